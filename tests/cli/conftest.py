@@ -8,11 +8,14 @@ from pathlib import Path
 import pytest
 
 from cli.servers import Server
+from kubeservers import kubernetes_server
 from localkube.cluster import Cluster
 from pgherd.api.crd import crds
 from pgherd.cli.output import console, errors
 from pgherd.controllers.registration import register
 from pgherd.kube.client import connect
+
+__all__ = ["kubernetes_server"]
 
 
 @pytest.fixture

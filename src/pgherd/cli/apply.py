@@ -9,6 +9,7 @@ Errors of the API server are printed verbatim. Errors that only the operator wou
 
 from __future__ import annotations
 
+import re
 import sys
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -21,6 +22,7 @@ from pgherd.client.manifests.apply import as_written, present_version, send
 from pgherd.client.manifests.files import files_of, objects
 from pgherd.client.manifests.findings import Findings, findings
 from pgherd.client.manifests.line_numbers import Document
+from pgherd.client.objects import controller_id
 from pgherd.client.operations.windows import open_window_annotation
 from pgherd.client.session import Session
 from pgherd.client.settings import readable
@@ -56,8 +58,9 @@ async def apply_file(session: Session, file: str, options: ApplyOptions, invocat
     source = "standard input" if file == "-" else file
     if not contents:
         raise PgherdError(f"{source}: contains no object. See examples/minimal.yaml for a manifest")
-    wrong, nameless, config = False, False, await readable(session)
+    wrong, nameless = False, False
     for one in contents:
+        config = await _configuration(session, one.content)
         findings = check(one.document, config)
         if findings.faults or findings.skipped:
             stored = await _stored(session, one.content, invocation)
@@ -96,6 +99,16 @@ def check(document: Document, config: OperatorConfiguration | None = None) -> Fi
     if obj["apiVersion"] != resource.api_version:
         return Findings((Fault("apiVersion", "does not match the kind", f"write {resource.api_version}"),))
     return result
+
+
+async def _configuration(session: Session, obj: Mapping[str, Any]) -> OperatorConfiguration | None:
+    """The configuration of the operator that would manage this object. None unless it is a cluster."""
+    metadata = obj.get("metadata") if isinstance(obj, Mapping) else None
+    if not isinstance(metadata, Mapping) or obj.get("kind") != POSTGRESQLS.kind:
+        return None
+    namespace = metadata.get("namespace") or session.namespace
+    is_valid = isinstance(namespace, str) and re.fullmatch(r"[a-z0-9-]+", namespace)
+    return await readable(session.in_namespace(namespace) if is_valid else session, controller_id(obj))
 
 
 def _is_missing(fault: Fault) -> bool:
@@ -137,7 +150,7 @@ async def _shown(session: Session, manifest: dict[str, Any]) -> dict[str, Any]:
     ref = POSTGRESQLS.whole().at(namespace, name)
     current = await session.kube.find(ref)
     try:
-        is_noticed = bool((await preview_one(Session(session.kube, namespace), manifest, PlanOptions()))["impacts"])
+        is_noticed = bool((await preview_one(session.in_namespace(namespace), manifest, PlanOptions()))["impacts"])
     except PgherdError as error:
         note(f"cannot preview this change: {error}", style="yellow")
         is_noticed = True  # assume the worst

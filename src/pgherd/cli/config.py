@@ -61,6 +61,11 @@ def convert(settings: Settings, to: str, name: str, *, anyway: bool) -> None:
 
     Unless ``anyway`` is set, raises PgherdError and prints no result if settings would be lost.
     """
+    if settings.is_published:
+        raise PgherdError(
+            f"only the settings without credentials can be read ({settings.source}). To fix: pass the configuration "
+            "as a file, or ask an administrator to name it with --configuration"
+        )
     source = settings.obj or {}
     target = to or ("crd" if source.get("kind") == CONFIG_MAP else "configmap")
     metadata = source.get("metadata") or {}

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import asyncio
 import sys
-from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
@@ -97,7 +96,10 @@ async def _address(session: Session, name: str) -> str:
     """Return the address of a Service; empty if it is missing, or the user may not read it."""
     try:
         return _cluster_ip(await session.kube.get(SERVICES.whole().at(session.namespace, name)))
-    except (NotFound, Forbidden):
+    except NotFound:
+        return ""
+    except Forbidden as refusal:
+        session.unread.add(f"the address of Service {name}", refusal)
         return ""
 
 
@@ -140,9 +142,11 @@ async def _for_applications(
         settings |= pooler_strings(pooler, options.database, options.user)
         settings["pooler failover URI"] = f"{settings['pooler URI']}&{client_timeouts.LIBPQ}"
         settings["pooler failover JDBC"] = f"{settings['pooler JDBC']}&{client_timeouts.JDBC}"
-    with suppress(Forbidden):
+    try:
         if secret := (await credentials(session, members)).get(options.user):
             settings |= {"Secret": secret.metadata.name, "keys of the Secret": ", ".join(sorted(secret.data))}
+    except Forbidden as refusal:
+        session.unread.add("the role's Secret", refusal)
     return settings
 
 

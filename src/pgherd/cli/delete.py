@@ -88,7 +88,8 @@ async def _question(session: Session, name: str) -> str:
     cluster = f"postgresql {session.namespace}/{name} on {session.server}"
     try:
         data = (await _outlook(session, name)).data
-    except PgherdError:  # for example, the configuration is unreadable
+    except PgherdError as error:
+        session.unread.add("what the operator keeps", error)
         data = "Its data will be lost, unless the operator keeps volumes."
     count = len(members.rows)
     return f"Delete {cluster} with its {count} member{'' if count == 1 else 's'}? {data}"
@@ -96,6 +97,8 @@ async def _question(session: Session, name: str) -> str:
 
 async def _outlook(session: Session, name: str) -> DeletionPreview:
     ahead = await preview_cluster(session, name, "")
+    for sentence in ahead.unread:
+        output.not_seen(sentence)
     return deletion_preview(ahead.planned.observed, ahead.config, datetime.now(UTC))
 
 

@@ -17,8 +17,10 @@ from typing import Any, TypeVar
 import typer
 
 from pgherd.cli.failures import INTERRUPTED
-from pgherd.client.session import ReadingSession, Session
-from pgherd.errors import PgherdError, Unreachable
+from pgherd.cli.output import not_seen
+from pgherd.client.refusals import with_fix
+from pgherd.client.session import ReadingSession, Session, Unread
+from pgherd.errors import Forbidden, PgherdError, Unreachable
 
 T = TypeVar("T")
 
@@ -100,7 +102,7 @@ class Invocation:
         kube = await connect(self.chosen, self.context)
         try:
             with self._with_fix():
-                yield Session(kube, self.namespace or kube.namespace)
+                yield Session(kube, self.namespace or kube.namespace, unread=Unread(not_seen))
         finally:
             await kube.close()
 
@@ -111,12 +113,14 @@ class Invocation:
 
         async with reader(self.chosen, self.context) as (kube, namespace):
             with self._with_fix():
-                yield ReadingSession(kube, self.namespace or namespace)
+                yield ReadingSession(kube, self.namespace or namespace, unread=Unread(not_seen))
 
     @contextmanager
     def _with_fix(self) -> Iterator[None]:
         try:
             yield
+        except Forbidden as refusal:
+            raise with_fix(refusal) from None
         except Unreachable as error:
             if self.is_local:
                 raise Unreachable(

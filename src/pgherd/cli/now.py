@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from pgherd.cli.invocation import Invocation, confirm
-from pgherd.cli.output import say
+from pgherd.cli.output import note, say
 from pgherd.cli.plan import PlanOptions, show_one
 from pgherd.client.operations.windows import open_window
+from pgherd.client.settings import UnknownSettings
 from pgherd.client.views.overview import find
 
 
@@ -13,10 +14,16 @@ async def run_pending(invocation: Invocation, name: str, *, yes: bool, dry_run: 
     """Show the steps, ask for confirmation, and approve them."""
     async with invocation.session() as session:
         resource = await find(session, name)
-        facts = await show_one(session, name, PlanOptions(now=True))
-        if dry_run or not facts["steps"]:
+        try:
+            facts = await show_one(session, name, PlanOptions(now=True))
+        except UnknownSettings as error:
+            if dry_run:
+                raise
+            note(f"cannot preview the pending steps: {error}", style="yellow")
+            facts = None
+        if dry_run or (facts is not None and not facts["steps"]):
             return
-        if facts["impacts"]:
+        if facts is None or facts["impacts"]:
             confirm(f"Run these steps now in {session.namespace}/{name} on {session.server}?", yes=yes)
         until = await open_window(session, resource)
     say(f"postgresqls.acid.zalan.do/{name}: maintenance windows are ignored until {until}")

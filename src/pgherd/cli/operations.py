@@ -104,7 +104,10 @@ async def _preview(session: Session, name: str, manifest: Mapping[str, Any]) -> 
     from pgherd.client.views.preview import Scenario, preview_cluster
 
     operation = requests.as_operation(manifest)
-    ahead = (await preview_cluster(session, name, "", Scenario(operation=operation))).forecast
+    preview = await preview_cluster(session, name, "", Scenario(operation=operation))
+    for sentence in preview.blind:
+        output.not_seen(sentence)
+    ahead = preview.forecast
     written = f"{POSTGRES_OPERATIONS.kind}/{operation.metadata.name}"
     does_something = False
     for step in (item.step for item in ahead.steps):

@@ -139,6 +139,11 @@ def note(message: str, style: str = "") -> None:
     errors().print(Text(shown(message), style=style))
 
 
+def not_seen(sentence: str) -> None:
+    """Report something that a result lacks."""
+    note(f"not seen    {sentence}", style="yellow")
+
+
 def heading(title: str, details: Mapping[str, object]) -> None:
     """Print a title followed by ``name: value`` lines. Empty values are omitted."""
     from rich.markup import escape

@@ -55,7 +55,7 @@ async def show_scenario(session: Session, name: str, options: PlanOptions, scena
     """Print what the operator would do after the action that is ``scenario``, and return it as plain data."""
     result = await preview_cluster(session, name, options.configuration, scenario)
     facts = await facts_of(session, result, options)
-    _show(facts, options)
+    _show(session, facts, options)
     return facts
 
 
@@ -71,7 +71,7 @@ async def preview(invocation: Invocation, name: str, files: Sequence[str], optio
             namespace = invocation.namespace_of(manifest, session.namespace)
             edited = as_written(manifest)
             edited["metadata"]["namespace"] = namespace
-            facts = await preview_one(Session(session.kube, namespace), edited, options)
+            facts = await preview_one(session.in_namespace(namespace), edited, options)
             would_act = would_act or bool(facts["steps"])
             refused += [facts["cluster"]] if facts["refused"] else []
     if refused:
@@ -85,7 +85,7 @@ async def preview_one(session: Session, manifest: Mapping[str, Any], options: Pl
         session, manifest["metadata"]["name"], options.configuration, Scenario(manifest=manifest, now=options.now)
     )
     facts = await facts_of(session, result, options)
-    _show(facts, options)
+    _show(session, facts, options)
     return facts
 
 
@@ -103,11 +103,12 @@ def _manifests(files: Sequence[str], name: str) -> list[dict[str, Any]]:
     return [one.content for one in chosen]
 
 
-def _show(facts: dict[str, Any], options: PlanOptions) -> None:
+def _show(session: Session, facts: dict[str, Any], options: PlanOptions) -> None:
     if options.form.for_programs:
         output.data(facts, options.form)
     else:
-        _print(facts, options)
+        new = [sentence for sentence in facts["notSeen"] if sentence not in session.unread.sentences]
+        _print({**facts, "notSeen": new}, options)
 
 
 async def facts_of(session: Session, result: ClusterPreview, options: PlanOptions) -> dict[str, Any]:
@@ -149,7 +150,7 @@ async def facts_of(session: Session, result: ClusterPreview, options: PlanOption
             for fault in (result.planned.context.held_parameters if result.planned.context else ())
         },
         "notHandled": list(result.planned.unhandled),
-        "notSeen": [*result.blind, *result.forecast.unforeseen],
+        "notSeen": [*session.unread.sentences, *result.blind, *result.forecast.unforeseen],
     }
 
 
@@ -265,4 +266,4 @@ def _print(facts: dict[str, Any], options: PlanOptions) -> None:
         for notice in facts["notices"]:
             output.say(f"  {notice}", style="yellow")
     for sentence in facts["notSeen"]:
-        output.note(f"not seen    {sentence}", style="yellow")
+        output.not_seen(sentence)

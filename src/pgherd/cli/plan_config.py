@@ -6,10 +6,10 @@ refers to, from the API server. It writes nothing and contacts no pod.
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, replace
-from typing import Any
+from functools import partial
+from typing import TYPE_CHECKING, Any
 
 from pgherd.api.configuration.compat import displayed
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
@@ -32,6 +32,9 @@ from pgherd.plan.configuration_change import Consequence, Disruption, consequenc
 from pgherd.plan.takeover import was_taken_over
 from pgherd.planning.options import AT_START, differing
 from pgherd.planning.passes import require_usable
+
+if TYPE_CHECKING:
+    from pgherd.observe.named_objects import NamedObjectsReader
 
 Contexts = Callable[[Postgresql, OperatorConfiguration], Awaitable[Context]]
 
@@ -62,15 +65,26 @@ async def show(invocation: Invocation, change: ConfigurationChange, form: Format
         consequences = await _consequences(_chosen(manifests, change.name), old, new, _offline)
     else:
         async with invocation.session() as session:
-            old = of_file(change.against) if change.against else await of_cluster(session, change.configuration)
+            current = partial(of_cluster, session, change.configuration, "", change.name)
+            old = of_file(change.against) if change.against else await current()
             manifests = await _of_cluster(session, invocation)
-            reader = _reader(session, old)
-            notes = []
-            consequences = await _consequences(_chosen(manifests, change.name), old, new, reader)
+            consequences, notes = await _live(session, _chosen(manifests, change.name), old, new)
             if change.name:
                 steps = await _steps(session, change, new)
     facts = {**_facts(old, new, consequences, notes), "steps": steps}
     _print(facts, form, reasons=reasons)
+
+
+async def _live(
+    session: Session, manifests: list[Any], old: Settings, new: Settings
+) -> tuple[dict[str, Consequence], list[str]]:
+    """The effect on each running cluster, and what could not be read."""
+    from pgherd.client.views.outside import NamedOrPublished, Outside
+
+    outside = Outside(session, old)
+    consequences = await _consequences(manifests, old, new, _reader(session, NamedOrPublished(outside, anywhere=True)))
+    withheld = "the operator publishes no secrets, so options with credentials may differ only in this comparison"
+    return consequences, [*outside.unknown, *([*old.remarks, withheld] if old.is_published else ())]
 
 
 async def _steps(session: Session, change: ConfigurationChange, new: Settings) -> list[dict[str, str]]:
@@ -78,6 +92,8 @@ async def _steps(session: Session, change: ConfigurationChange, new: Settings) -
     from pgherd.client.views.preview import Scenario, preview_cluster
 
     ahead = await preview_cluster(session, change.name, change.configuration, Scenario(config=new.config))
+    for sentence in ahead.blind:
+        output.not_seen(sentence)
     steps = (forecast.step for forecast in ahead.forecast.changes)
     return [{"step": step.describe(), "impact": str(step.impact), "reason": step.reason} for step in steps]
 
@@ -92,7 +108,8 @@ async def _of_cluster(session: Session, invocation: Invocation) -> list[Any]:
         return await session.kube.list(resources, Selection(invocation.namespace))
     try:
         return await session.kube.list(resources)
-    except Forbidden:
+    except Forbidden as refusal:
+        session.unread.add(f"the clusters outside namespace {session.namespace}", refusal)
         return await session.kube.list(resources, Selection(session.namespace))
 
 
@@ -109,11 +126,8 @@ async def _offline(manifest: Postgresql, config: OperatorConfiguration) -> Conte
     return offline_context(manifest, config)
 
 
-def _reader(session: Session, old: Settings) -> Contexts:
+def _reader(session: Session, named: NamedObjectsReader) -> Contexts:
     """Return a context builder that reads the objects named by the configuration."""
-    from pgherd.observe.named_objects import NamedObjectsReader
-
-    named = NamedObjectsReader(session.kube, old.namespace or session.namespace)
 
     async def context(manifest: Postgresql, config: OperatorConfiguration) -> Context:
         backup = bool(manifest.spec.enable_logical_backup)
@@ -137,21 +151,20 @@ def _reader(session: Session, old: Settings) -> Contexts:
 async def _seen(session: Session, manifest: Postgresql) -> Observed:
     """Read the objects that show the pods' version, their store and which operator created them.
 
-    Missing or forbidden objects are omitted.
+    Missing objects are omitted. Forbidden ones are reported.
     """
-    from pgherd.kube.resources import CONFIG_MAPS, SERVICES, STATEFUL_SETS
+    from pgherd.kube.resources import CONFIG_MAPS, SERVICES, STATEFUL_SETS, Ref
 
     key = Key(manifest.metadata.namespace or "default", manifest.metadata.name)
     children: dict[str, dict[str, View]] = {}
-    with contextlib.suppress(Forbidden):
-        if (statefulset := await session.kube.find(STATEFUL_SETS.at(*key))) is not None:
-            children["StatefulSet"] = {key.name: statefulset}
-    with contextlib.suppress(Forbidden):
-        if (service := await session.kube.find(SERVICES.at(*key))) is not None:
-            children["Service"] = {key.name: service}
-    with contextlib.suppress(Forbidden):
-        if (state := await session.kube.find(CONFIG_MAPS.at(key.namespace, f"{key.name}-config"))) is not None:
-            children["ConfigMap"] = {state.metadata.name: state}
+    state = CONFIG_MAPS.at(key.namespace, f"{key.name}-config")
+    refs: tuple[Ref[Any], ...] = (STATEFUL_SETS.at(*key), SERVICES.at(*key), state)
+    for ref in refs:
+        try:
+            if (child := await session.kube.find(ref)) is not None:
+                children[ref.resource.kind] = {ref.name: child}
+        except Forbidden as refusal:
+            session.unread.add(str(ref), refusal)
     return Observed(key, None, manifest, children)
 
 

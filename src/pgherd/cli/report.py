@@ -26,6 +26,7 @@ from pgherd import __version__
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.plan import PlanOptions, facts_of
+from pgherd.client.objects import controller_id
 from pgherd.client.operator_start import start_of_operator
 from pgherd.client.session import Session
 from pgherd.client.settings import Settings, of_cluster
@@ -91,7 +92,7 @@ async def report(invocation: Invocation, name: str, file: str) -> None:
 
 async def _collect(session: Session, name: str, resource: Mapping[str, Any]) -> _Bundle:
     bundle = _Bundle()
-    settings = await _settings(session, bundle)
+    settings = await _settings(session, resource, bundle)
     label = settings.config.kubernetes.cluster_name_label if settings is not None else "cluster-name"
     await _objects(session, resource, f"{label}={name}", bundle)
 
@@ -114,14 +115,15 @@ async def _collect(session: Session, name: str, resource: Mapping[str, Any]) -> 
     return bundle
 
 
-async def _settings(session: Session, bundle: _Bundle) -> Settings | None:
+async def _settings(session: Session, resource: Mapping[str, Any], bundle: _Bundle) -> Settings | None:
     """Add and return the operator's settings. None if they are unreadable."""
     try:
-        settings = await of_cluster(session)
+        settings = await of_cluster(session, "", controller_id(resource), resource["metadata"]["name"])
     except PgherdError as error:
         bundle.missing.append(f"configuration.yaml: {error}")
         return None
-    bundle.files["configuration.yaml"] = _yaml(settings.content)
+    published = settings.publication.settings.options if settings.publication is not None else {}
+    bundle.files["configuration.yaml"] = _yaml(published if settings.is_published else settings.content)
     bundle.secrets |= set(_hidden(settings.content))
     return settings
 
@@ -161,8 +163,9 @@ async def _logs(session: Session, pods: Mapping[str, str], settings: Settings | 
     places = [(session.namespace, pod, container) for pod, container in pods.items()]
     if settings is not None and settings.namespace:
         try:
-            operator = (await start_of_operator(session, settings.namespace, "")).pod
-            places += [(settings.namespace, operator, "")] if operator else []
+            start = await start_of_operator(session, settings.namespace, "")
+            places += [(settings.namespace, start.pod, "")] if start.pod else []
+            bundle.missing += [f"the operator's log: {start.refusal}"] if start.refusal else []
         except PgherdError as error:
             bundle.missing.append(f"the operator's log: {error}")
     for namespace, pod, container in places:

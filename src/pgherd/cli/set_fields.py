@@ -16,8 +16,9 @@ from pgherd.cli.plan import PlanOptions, show_one
 from pgherd.client.manifests.apply import change as send
 from pgherd.client.manifests.findings import findings
 from pgherd.client.manifests.line_numbers import Document
+from pgherd.client.objects import controller_id
 from pgherd.client.session import Session
-from pgherd.client.settings import readable
+from pgherd.client.settings import UnknownSettings, readable
 from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
 from pgherd.desired.patroni.unusable_parameters import PARAMETERS
@@ -51,23 +52,35 @@ async def change_one(session: Session, name: str, patch: Mapping[str, Any], opti
     if desired == resource:
         output.say(f"postgresql {session.namespace}/{name} already has these values")
         return
-    config = await readable(session)
+    config = await readable(session, controller_id(resource), name)
     known, new = (findings(Document(one, {}), config, created=True).faults for one in (resource, desired))
     if faults := [str(fault) for fault in new if fault not in known]:
         raise PgherdError(f"postgresql {session.namespace}/{name} was not changed: {'; '.join(faults)}")
-    facts = await show_one(session, name, PlanOptions(), patch)
-    parameters = ((patch.get("spec") or {}).get("postgresql") or {}).get("parameters") or {}
-    held = [text for path, text in facts["heldParameters"].items() if path.removeprefix(f"{PARAMETERS}.") in parameters]
-    if faults := [*facts["faults"], *held]:
-        raise PgherdError(f"postgresql {session.namespace}/{name} was not changed: {'; '.join(faults)}")
+    asks = await _preview(session, name, patch, dry_run=options.dry_run)
     if desired["spec"].get("numberOfInstances") != resource["spec"].get("numberOfInstances"):
         await _warn_of_lost_rollback(session, name, desired["spec"]["numberOfInstances"])
     if options.dry_run:
         return
-    if facts["impacts"] or facts["heldBack"]:
+    if asks:
         confirm(f"Change {session.namespace}/{name} on {session.server}?", yes=options.yes)
     await send(session.kube, POSTGRESQLS.at(session.namespace, name), patch, resource)
     output.say(f"postgresqls.acid.zalan.do/{name} changed")
+
+
+async def _preview(session: Session, name: str, patch: Mapping[str, Any], *, dry_run: bool) -> bool:
+    """Print the steps. True if the change needs a confirmation, as does one whose steps are unknown."""
+    try:
+        facts = await show_one(session, name, PlanOptions(), patch)
+    except UnknownSettings:
+        if dry_run:
+            raise
+        output.note("cannot preview this change without the operator's settings", style="yellow")
+        return True
+    parameters = ((patch.get("spec") or {}).get("postgresql") or {}).get("parameters") or {}
+    held = [text for path, text in facts["heldParameters"].items() if path.removeprefix(f"{PARAMETERS}.") in parameters]
+    if faults := [*facts["faults"], *held]:
+        raise PgherdError(f"postgresql {session.namespace}/{name} was not changed: {'; '.join(faults)}")
+    return bool(facts["impacts"] or facts["heldBack"])
 
 
 async def _warn_of_lost_rollback(session: Session, name: str, members: int) -> None:

@@ -6,6 +6,8 @@ from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Any
 
+from pgherd.facts.postgresql import CONTROLLER
+
 Object = Mapping[str, Any]
 
 
@@ -15,6 +17,12 @@ def at_path(obj: Object, path: str) -> Any:
     for part in path.strip(".").split("."):
         value = value.get(part) if isinstance(value, Mapping) else None
     return value
+
+
+def controller_id(obj: Object) -> str:
+    """The ID of the operator that manages this cluster. Empty for the operator without one."""
+    annotations = at_path(obj, ".metadata.annotations")
+    return str(annotations.get(CONTROLLER) or "") if isinstance(annotations, Mapping) else ""
 
 
 def conditions_of(obj: Object) -> dict[str, Object]:

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from collections.abc import Callable
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING, Self
+
+from pgherd.client.refusals import explained
 
 if TYPE_CHECKING:
     from pgherd.kube.client import Kube
@@ -11,11 +14,32 @@ if TYPE_CHECKING:
 
 
 @dataclass(frozen=True)
+class Unread:
+    """What a result lacks because the user may not read it. ``show`` is called once with each new sentence."""
+
+    show: Callable[[str], None] | None = None
+    sentences: list[str] = field(default_factory=list)
+
+    def add(self, what: str, why: object) -> None:
+        """Record that the result was made without ``what``. ``why`` is the refusal, or a text with a fix."""
+        sentence = f"{what}: {explained(why)}"
+        if sentence not in self.sentences:
+            self.sentences.append(sentence)
+            if self.show is not None:
+                self.show(sentence)
+
+
+@dataclass(frozen=True)
 class ReadingSession:
-    """A read-only session."""
+    """A read-only session. Code that continues after a refused read adds it to ``unread``."""
 
     kube: Reader
     namespace: str
+    unread: Unread = field(default_factory=Unread, kw_only=True, compare=False)
+
+    def in_namespace(self, namespace: str) -> Self:
+        """The same session with another default namespace."""
+        return replace(self, namespace=namespace)
 
     @property
     def server(self) -> str:

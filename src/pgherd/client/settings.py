@@ -1,40 +1,74 @@
-"""Loads the operator's settings from a file, from Kubernetes, or from the built-in defaults."""
+"""Loads the operator's settings from a file, from Kubernetes, or from the built-in defaults.
+
+Invariant: the defaults never silently replace settings that may not be read.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any
 
 from pgherd.api.configuration.configmap import keys, parse_configmap
 from pgherd.api.configuration.crd_form import KIND, default_configuration, overridden, parse_operator_configuration
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.client.manifests.files import ObjectInFile, objects
+from pgherd.client.objects import conditions_of
 from pgherd.errors import Forbidden, ManifestError, NotFound, PgherdError
 
 if TYPE_CHECKING:
+    from pgherd.client.published import Publication, Revealed
     from pgherd.client.session import Session
+    from pgherd.planning.published_settings import PublishedObjects
 
 CONFIG_MAP = "ConfigMap"
+ASSUMED = "the operator's settings, so the built-in defaults are assumed"
 LIKE_A_CONFIGURATION = 0.5
 """A ConfigMap counts as an operator configuration if at least this share of its keys are options."""
 
 
+class UnknownSettings(Forbidden):
+    """The user may not read the operator's configuration, and the operator has not published its settings."""
+
+
+class UnclearSettings(PgherdError):
+    """There are several configurations, and nothing shows which one the operator uses."""
+
+
 @dataclass(frozen=True)
 class Settings:
-    """A configuration and its ``source``. ``obj`` is the object as written, or None for the defaults.
+    """A configuration and its ``source``. ``obj`` is the object as written, if it was read.
 
-    ``remarks`` lists overrides whose values cannot be read.
+    ``remarks`` lists values that cannot be read. ``revealed`` is set if ``config`` comes from the ``publication``.
     """
 
     config: OperatorConfiguration
     source: str
     obj: Mapping[str, Any] | None = None
     remarks: tuple[str, ...] = ()
+    publication: Publication | None = field(default=None, repr=False)
+    revealed: Revealed | None = field(default=None, repr=False)
+    start_refusal: str = ""
+    """Why the overrides in the operator's pod could not be read."""
+
+    @property
+    def is_published(self) -> bool:
+        """True if these are the settings that the operator has published in the user's namespace."""
+        return self.revealed is not None
+
+    @property
+    def is_rejected(self) -> bool:
+        """True if the operator has refused this version of the object, and keeps its previous settings."""
+        verdict = conditions_of(self.obj or {}).get("ConfigurationValid", {})
+        generation = ((self.obj or {}).get("metadata") or {}).get("generation")
+        is_invalid = (verdict.get("status"), verdict.get("reason")) == ("False", "Invalid")
+        return is_invalid and verdict.get("observedGeneration") == generation
 
     @property
     def namespace(self) -> str:
-        """The object's namespace, which is also the operator's. Empty without an object."""
+        """The object's namespace, which is also the operator's. Empty for the defaults."""
+        if self.is_published:
+            return self.config.source.partition(" ")[2].rpartition("/")[0]
         return str(((self.obj or {}).get("metadata") or {}).get("namespace") or "")
 
     @property
@@ -98,62 +132,144 @@ def of_option(file: str) -> Settings:
     return of_file(file) if file else defaults()
 
 
-async def readable(session: Session) -> OperatorConfiguration:
-    """The live configuration, or the defaults if it cannot be read."""
+async def readable(session: Session, controller_id: str = "", cluster: str = "") -> OperatorConfiguration:
+    """The live configuration. If it cannot be read, the defaults, and ``session.unread`` says so."""
     try:
-        return (await of_cluster(session)).config
-    except PgherdError:
+        return (await of_cluster(session, "", controller_id, cluster)).config
+    except (Forbidden, UnclearSettings, ManifestError) as error:
+        session.unread.add(ASSUMED, error)
         return default_configuration()
 
 
-async def of_cluster(session: Session, place: str = "", controller_id: str = "") -> Settings:
-    """Load the live configuration: the one at ``place`` (NAMESPACE/NAME), or the only OperatorConfiguration.
+async def of_cluster(session: Session, place: str = "", controller_id: str = "", cluster: str = "") -> Settings:
+    """Load the live configuration: the one at ``place``, or the one that the operator of ``cluster`` uses.
 
-    If there are several, the one in the session's namespace is used, since each operator then has its own namespace.
-    If there is none, the running operator's ConfigMap is used. ``configmap/NAMESPACE/NAME`` names a ConfigMap.
-    ``controller_id`` selects the operator whose overrides apply. Raises PgherdError if the choice is ambiguous.
+    ``place`` is NAMESPACE/NAME or ``configmap/NAMESPACE/NAME``. ``controller_id`` selects the operator. Without a
+    ``cluster``, any of its clusters in the session's namespace counts. If the configuration may not be read, or the
+    operator has rejected it, the result is the published settings. Raises UnknownSettings if there are none, and
+    UnclearSettings if the choice is ambiguous.
     """
+    from pgherd.client.published import find_publication
+
+    try:
+        publication, why = await find_publication(session, controller_id, cluster), None
+    except Forbidden as refusal:
+        publication, why = None, refusal
+    try:
+        own = await _stored(session.operator or session, place, controller_id, publication)
+    except (Forbidden, ManifestError) as error:
+        if not place and (settings := await _published(session, publication, isinstance(error, ManifestError))):
+            return settings
+        if place or isinstance(error, ManifestError):
+            raise
+        raise _unknown(session, error, why) from None
+    is_named = place or (session.operator or session).configuration
+    if publication is not None and not is_named and not _is_in_effect(own, publication):
+        own = await _published(session, publication, own.is_rejected) or own
+    if own.start_refusal:
+        session.unread.add("the options that the operator's pod overrides", own.start_refusal)
+    return replace(own, publication=publication)
+
+
+async def published_objects(session: Session, settings: Settings) -> tuple[PublishedObjects | None, tuple[str, ...]]:
+    """The published content of the objects that the configuration names, and remarks about its withheld values."""
+    from pgherd.client.published import reveal
+
+    revealed = settings.revealed or (settings.publication and await reveal(session, settings.publication))
+    return (revealed.objects, revealed.remarks) if revealed else (None, ())
+
+
+async def _published(session: Session, publication: Publication | None, is_rejected: bool) -> Settings | None:
+    from pgherd.client.published import reveal
+
+    revealed = await reveal(session, publication) if publication is not None else None
+    if publication is None or revealed is None:
+        return None
+    source = f"{publication.settings.source or 'built-in defaults'}, as published in {publication.ref}"
+    rejected = ("the stored configuration has errors, so the operator keeps its previous settings",) * is_rejected
+    return Settings(revealed.config, source, None, (*rejected, *revealed.remarks), publication, revealed)
+
+
+def _unknown(session: Session, refusal: Forbidden, of_publication: Forbidden | None) -> UnknownSettings:
+    ask = "ask an administrator to run this command"
+    if of_publication is not None:
+        rest = f"nor its published settings ({of_publication}). To fix: {ask}, or for these permissions"
+    else:
+        rest = (
+            f"and no operator has published its settings in namespace {session.namespace}. pgherd's operator does "
+            f"that for each of its clusters. To fix: {ask}, or to update the operator if the namespace has clusters"
+        )
+    return UnknownSettings(f"cannot read the operator's configuration ({refusal}), {rest}", code=refusal.code)
+
+
+def _is_in_effect(settings: Settings, publication: Publication) -> bool:
+    is_source = settings.config.source == publication.settings.source
+    return is_source and not settings.is_rejected and not settings.start_refusal
+
+
+async def _stored(session: Session, place: str, controller_id: str, publication: Publication | None) -> Settings:
+    """Read the configuration object. Raises Forbidden unless it is certain that there is none."""
+    from pgherd.client.operator_start import config_map_of_operator
+    from pgherd.kube.resources import OPERATOR_CONFIGURATIONS
+
+    if place := place or session.configuration:
+        return await _at(session, place, controller_id)
+    refusal, configurations = None, []
+    try:
+        configurations = await session.kube.list(OPERATOR_CONFIGURATIONS.whole())
+    except Forbidden as error:
+        refusal = error
+    except NotFound:
+        pass
+    if publication is not None:
+        configurations = [one for one in configurations if f"{KIND} {_name(one)}" == publication.settings.source]
+    if configurations:
+        configuration = {"kind": KIND, **await _used(session, configurations, controller_id)}
+        source = f"{KIND} {_name(configuration)}"
+        return await _as_started(session, Settings(parse(configuration, ""), source, configuration), controller_id)
+    try:
+        name = await config_map_of_operator(session, controller_id)
+    except Forbidden as error:
+        raise refusal or error from None
+    if name:
+        try:
+            return await _at(session, f"configmap/{name}", controller_id)
+        except NotFound as error:
+            return defaults(str(error))
+    if refusal is not None:
+        raise refusal
+    return defaults("there is no OperatorConfiguration")
+
+
+async def _at(session: Session, place: str, controller_id: str) -> Settings:
     from pgherd.kube.resources import CONFIG_MAPS, OPERATOR_CONFIGURATIONS, Ref
 
-    session = session.operator or session
-    place = place or session.configuration
-    if place:
-        form, _, name = place.partition("/")
-        resource = CONFIG_MAPS if form.lower() in ("configmap", "cm") else OPERATOR_CONFIGURATIONS
-        namespace, _, name = (place if resource is OPERATOR_CONFIGURATIONS else name).rpartition("/")
-        ref: Ref[dict[str, Any]] = resource.whole().at(namespace or session.namespace, name)
-        obj = await session.kube.get(ref)
-        configuration = {"kind": resource.kind, **obj}
-        return await _as_started(
-            session, Settings(parse(configuration, str(ref)), str(ref), configuration), controller_id
-        )
-    resource_there = OPERATOR_CONFIGURATIONS.whole()
-    try:
-        configurations = await session.kube.list(resource_there)
-    except (Forbidden, NotFound) as error:
-        return await _of_config_map(session, controller_id, str(error))
-    if not configurations:
-        return await _of_config_map(session, controller_id, "there is no OperatorConfiguration")
+    form, _, name = place.partition("/")
+    resource = CONFIG_MAPS if form.lower() in ("configmap", "cm") else OPERATOR_CONFIGURATIONS
+    namespace, _, name = (place if resource is OPERATOR_CONFIGURATIONS else name).rpartition("/")
+    ref: Ref[dict[str, Any]] = resource.whole().at(namespace or session.namespace, name)
+    obj = await session.kube.get(ref)
+    configuration = {"kind": resource.kind, **obj}
+    return await _as_started(session, Settings(parse(configuration, str(ref)), str(ref), configuration), controller_id)
+
+
+async def _used(session: Session, configurations: list[dict[str, Any]], controller_id: str) -> dict[str, Any]:
+    """Choose the configuration that an operator's pod names, or else the one in the session's namespace."""
+    from pgherd.client.operator_start import start_of_operator
+
+    if len(configurations) > 1:
+        namespaces = {one["metadata"]["namespace"] for one in configurations}
+        named = {(await start_of_operator(session, one, controller_id)).configuration_object for one in namespaces}
+        configurations = [one for one in configurations if _name(one) in named] or configurations
     if len(configurations) > 1:
         own = [one for one in configurations if one["metadata"]["namespace"] == session.namespace]
-        configurations = own if len(own) == 1 else configurations
-    if len(configurations) > 1:
-        names = ", ".join(_name(configuration) for configuration in configurations)
-        raise PgherdError(f"there are several OperatorConfigurations: {names}. To fix: name one with --configuration")
-    configuration = {"kind": KIND, **configurations[0]}
-    source = f"{KIND} {_name(configuration)}"
-    return await _as_started(session, Settings(parse(configuration, ""), source, configuration), controller_id)
-
-
-async def _of_config_map(session: Session, controller_id: str, reason: str) -> Settings:
-    """Load the ConfigMap that the running operator uses. Without one, return the defaults and the ``reason``."""
-    from pgherd.client.operator_start import config_map_of_operator
-
-    name = await config_map_of_operator(session, controller_id)
-    try:
-        return await of_cluster(session, f"configmap/{name}", controller_id) if name else defaults(reason)
-    except (Forbidden, NotFound) as error:
-        return defaults(str(error))
+        if len(own) != 1:
+            names = ", ".join(_name(configuration) for configuration in configurations)
+            raise UnclearSettings(
+                f"there are several OperatorConfigurations: {names}. To fix: name one with --configuration"
+            )
+        configurations = own
+    return configurations[0]
 
 
 async def _as_started(session: Session, settings: Settings, controller_id: str) -> Settings:
@@ -163,7 +279,7 @@ async def _as_started(session: Session, settings: Settings, controller_id: str) 
     start = await start_of_operator(session, settings.namespace or session.namespace, controller_id)
     source = f"{settings.source}, overridden by Pod/{start.pod}" if start.overrides else settings.source
     config = overridden(settings.config, start.overrides)
-    return replace(settings, config=config, source=source, remarks=start.remarks)
+    return replace(settings, config=config, source=source, remarks=start.remarks, start_refusal=start.refusal)
 
 
 def _name(obj: Mapping[str, Any]) -> str:

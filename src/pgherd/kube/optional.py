@@ -9,7 +9,6 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Sequence
-from contextlib import suppress
 from typing import Any, NoReturn
 
 from pgherd.errors import Forbidden, NotFound, PgherdError
@@ -23,16 +22,6 @@ RETRY = 1.0
 """Seconds before retrying a failed request."""
 
 logger = logging.getLogger(__name__)
-
-
-async def installed(kube: Kube) -> tuple[Resource[Any], ...]:
-    """Return the optional kinds whose CRD exists and may be read."""
-    resources = []
-    for resource in OPTIONAL:
-        with suppress(Forbidden):
-            if await _is_installed(kube, resource):
-                resources.append(resource)
-    return tuple(resources)
 
 
 async def follow(kube: Kube, informer: Informer[Any], pause: float = RECHECK) -> NoReturn:

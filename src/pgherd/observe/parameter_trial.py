@@ -85,8 +85,9 @@ class _Answer:
 
 @dataclass
 class ParameterTrials:
-    """The answers of the last trial of each cluster."""
+    """The answers of the last trial of each cluster. ``on_failure`` is called if a trial cannot run."""
 
+    on_failure: Callable[[PgherdError], None] | None = None
     _answers: dict[Key, _Answer] = field(default_factory=dict)
 
     async def refused(self, kube: Kube, observed: Observed, manifest: Postgresql) -> Parameters:
@@ -113,6 +114,8 @@ class ParameterTrials:
             raise
         except PgherdError as error:
             logger.info("%s: cannot test the new parameters: %s", observed.key, error)
+            if self.on_failure is not None:
+                self.on_failure(error)
             refused = {}
         self._answers[observed.key] = _Answer(leader.uid, leader.server_version, desired, refused)
         return refused

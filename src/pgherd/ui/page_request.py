@@ -15,7 +15,8 @@ from urllib.parse import unquote
 from starlette.requests import Request
 
 from pgherd.client.recovery.archive import ArchiveContent, archive_content
-from pgherd.client.session import Session
+from pgherd.client.refusals import with_fix
+from pgherd.client.session import Session, Unread
 from pgherd.errors import Forbidden, ManifestError, NotFound, PgherdError
 from pgherd.facts.key import Key
 from pgherd.kube.client import Kube
@@ -81,6 +82,8 @@ class PageRequest:
     http: Request
     person: Person
     kept: dict[str, Any] = field(default_factory=dict)
+    unread: Unread = field(default_factory=Unread)
+    """What the page lacks. Every page ends with it."""
 
     @cached_property
     def kube(self) -> Kube:
@@ -93,7 +96,7 @@ class PageRequest:
 
     def session_in(self, namespace: str) -> Session:
         """Return a session for ``namespace``."""
-        return Session(self.kube, namespace, self.console.operator)
+        return Session(self.kube, namespace, self.console.operator, unread=self.unread)
 
     @property
     def key(self) -> Key:
@@ -169,4 +172,5 @@ def failure(error: PgherdError) -> Page:
     """Build the error page. It keeps the API server's 403 and 404; other errors become 502."""
     faults = error.faults if isinstance(error, ManifestError) else ()
     status = 404 if isinstance(error, NotFound) else 403 if isinstance(error, Forbidden) else 502
+    error = with_fix(error) if isinstance(error, Forbidden) else error
     return Page("failure.html", {"error": error, "faults": faults}, status=status)

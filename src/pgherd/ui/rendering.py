@@ -61,7 +61,7 @@ def whole(request: PageRequest, page: Page) -> str:
 
 def main_part(request: PageRequest, page: Page) -> str:
     """Render the part of a page that live updates replace."""
-    return _render(request, page, page.template)
+    return _render(request, page, "main.html", main=page.template)
 
 
 def part(request: PageRequest, template: str, **content: Any) -> str:
@@ -72,4 +72,5 @@ def part(request: PageRequest, template: str, **content: Any) -> str:
 def _render(request: PageRequest, page: Page, template: str, **content: Any) -> str:
     server, path = request.kube.server.partition("://")[2], request.http.url.path
     common = {"clock": request.clock, "person": request.person, "server": server, "path": path}
+    common["not_seen"] = request.unread.sentences
     return TEMPLATES.get_template(template).render({**common, **page.content, **content})

@@ -33,8 +33,8 @@ async def renewals(request: PageRequest, handler: Callable[[PageRequest], Awaita
     page = await _page(request, handler)
     last = ""
     async for _ in request.console.changes.of(page.about):
-        page = await _page(PageRequest(request.console, request.http, request.person, request.kept), handler)
-        body = main_part(request, page)
+        renewed = PageRequest(request.console, request.http, request.person, request.kept)
+        body = main_part(renewed, await _page(renewed, handler))
         yield QUIET if body == last else event(difference(last, body))
         last = body
 

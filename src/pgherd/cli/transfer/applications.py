@@ -25,7 +25,8 @@ async def secrets_of(session: Session, cluster: str, names: Sequence[str] = ()) 
     """Return the labelled Secrets and the named ones. Raises PgherdError if one is missing."""
     try:
         labelled = await session.kube.list(SECRETS, Selection(session.namespace, f"{LABEL}={cluster}"))
-    except Forbidden:
+    except Forbidden as refusal:
+        session.unread.add("the applications' Secrets that the switch redirects", refusal)
         labelled = []
     found = {secret.metadata.name: secret for secret in labelled}
     for name in names:
@@ -68,7 +69,8 @@ async def readers(session: Session, secrets: Sequence[SecretObject]) -> list[str
     names = {secret.metadata.name for secret in secrets}
     try:
         deployments = await session.kube.list(DEPLOYMENTS.whole(), Selection(session.namespace)) if names else []
-    except Forbidden:
+    except Forbidden as refusal:
+        session.unread.add("the Deployments that need a restart after the switch", refusal)
         return []
     return [one["metadata"]["name"] for one in deployments if names & set(_secret_names(one["spec"]["template"]))]
 

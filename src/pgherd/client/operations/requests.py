@@ -8,6 +8,7 @@ from typing import Any
 
 import msgspec
 
+from pgherd.client.refusals import USER_ROLES
 from pgherd.client.session import ReadingSession, Session
 from pgherd.errors import Forbidden, NotFound, PgherdError, ReadOnly
 from pgherd.facts import decoding
@@ -49,7 +50,7 @@ async def request(session: Session, cluster: str, manifest: Mapping[str, Any]) -
     except NotFound as error:
         raise PgherdError(f"{error}. To fix: pgherd crd | kubectl apply --server-side -f -; {around}") from None
     except Forbidden as error:
-        right = "ask for permission to create postgresoperations.pgherd.io"
+        right = f"ask for permission to create postgresoperations.pgherd.io ({USER_ROLES})"
         raise Forbidden(f"{error}. To fix: {right}; {around}", code=error.code) from None
 
 
@@ -69,7 +70,10 @@ async def of_cluster(session: ReadingSession, cluster: str) -> list[PostgresOper
     """A cluster's operations, newest first. Empty if the CRD or the permission is missing."""
     try:
         objects = await session.kube.list(POSTGRES_OPERATIONS, Selection(session.namespace))
-    except (NotFound, Forbidden):
+    except NotFound:
+        return []
+    except Forbidden as refusal:
+        session.unread.add("operations", refusal)
         return []
     mine = [operation for operation in objects if operation.spec.cluster == cluster]
     return sorted(mine, key=lambda operation: operation.metadata.creation_timestamp or "", reverse=True)

@@ -7,7 +7,6 @@ down. If no container is running, a temporary pod is used (:mod:`pgherd.client.r
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -22,7 +21,7 @@ from pgherd.client.recovery.location import SCRIPT, Location
 from pgherd.client.session import Session
 from pgherd.client.views.members import CONTAINER, read_members
 from pgherd.client.views.overview import find
-from pgherd.errors import KubernetesError, PgherdError
+from pgherd.errors import Forbidden, KubernetesError, PgherdError
 from pgherd.facts.pods import Pod
 from pgherd.kube.execute import Command, execute
 from pgherd.kube.resources import PODS
@@ -120,9 +119,13 @@ async def archive_location(session: Session, name: str) -> Location | None:
     """Ask a running container where the cluster archives. None if it has no archive, or none answers."""
     if pod := await _reader(session, name):
         command = Command(["sh", "-c", SCRIPT], CONTAINER, reads=True)
-        with contextlib.suppress(KubernetesError):
+        try:
             done = await execute(session.kube, PODS.at(session.namespace, pod), command)
             return Location.of_script(done.stdout.decode("utf-8", "replace"))
+        except Forbidden as refusal:
+            session.unread.add(f"where {name} archives", refusal)
+        except KubernetesError:
+            pass
     return None
 
 
@@ -136,6 +139,8 @@ async def _of_all_versions(session: Session, pod: str) -> Sequence[Archive]:
     command = Command([PROGRAM], CONTAINER, timeout=TIMEOUT, reads=True)
     try:
         done = await execute(session.kube, PODS.at(session.namespace, pod), command)
+    except Forbidden:
+        raise
     except KubernetesError:
         return ()
     return () if done.exit_code else list(json.loads(done.stdout.splitlines()[-1]))
@@ -193,6 +198,8 @@ async def _ask(session: Session, pod: str, verb: str) -> list[dict[str, Any]]:
     command = Command(["pgarchive", verb, "--json"], CONTAINER, timeout=TIMEOUT, reads=True)
     try:
         done = await execute(session.kube, PODS.at(session.namespace, pod), command)
+    except Forbidden:
+        raise
     except KubernetesError as error:
         raise NoProgram(
             f"{pod} cannot read the archive ({error}). Only pods of pgherd's own image have the program for it"

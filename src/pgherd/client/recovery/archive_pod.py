@@ -104,10 +104,10 @@ async def _template(session: Session, name: str, *, deleted: bool) -> Mapping[st
             live: Mapping[str, Any] = statefulset["spec"]["template"]["spec"]
             return live
     # Imported late: most commands need neither the configuration nor the planner.
-    from pgherd.client.views.preview import NOTHING_CHANGED, Scenario, preview_cluster
+    from pgherd.client.views.preview import Scenario, preview_cluster
     from pgherd.desired.pods.statefulset import desired_statefulset
 
-    scenario = Scenario(manifest=_any_cluster(session.namespace, name)) if deleted else NOTHING_CHANGED
+    scenario = Scenario(manifest=_any_cluster(session.namespace, name) if deleted else None, exact=True)
     context = (await preview_cluster(session, name, "", scenario)).planned.context
     if context is None:
         raise PgherdError(f"the manifest of {name} cannot be used. To fix: pgherd status {name}")

@@ -36,7 +36,8 @@ class FoundArchive:
 async def archives_of_name(session: Session, name: str) -> Sequence[FoundArchive]:
     """The archives of all clusters that had this name, by owner and then newest data first. Raises PgherdError."""
     archives = await read_archives(session, name, deleted=True)
-    return by_owner(archives, session.namespace, await _existing(session, name))
+    is_doubtful = any(archive["uid"] and not archive.get("owner") for archive in archives)
+    return by_owner(archives, session.namespace, await _existing(session, name, needs_all=is_doubtful))
 
 
 def by_owner(archives: Sequence[Archive], namespace: str, existing: Mapping[str, str]) -> Sequence[FoundArchive]:
@@ -56,12 +57,14 @@ def _owner(archive: Archive, namespace: str, existing: Mapping[str, str]) -> Own
     return Owner.RUNNING if not archive["uid"] and namespace in existing.values() else Owner.DELETED
 
 
-async def _existing(session: Session, name: str) -> Mapping[str, str]:
-    """Look in all namespaces if the user may."""
+async def _existing(session: Session, name: str, *, needs_all: bool) -> Mapping[str, str]:
+    """Look in all namespaces if the user may. Only an archive that records no owner ``needs_all``."""
     named = f"metadata.name={name}"
     try:
         clusters = await session.kube.list(POSTGRESQLS.whole(), Selection(fields=named))
-    except Forbidden:
+    except Forbidden as refusal:
+        if needs_all:
+            session.unread.add("whether a cluster in another namespace uses an archive that names no owner", refusal)
         clusters = await session.kube.list(POSTGRESQLS.whole(), Selection(session.namespace, fields=named))
     metadata = (cluster["metadata"] for cluster in clusters)
     return {one["uid"]: one["namespace"] for one in metadata if not one.get("deletionTimestamp")}

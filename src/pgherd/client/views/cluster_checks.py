@@ -1,19 +1,39 @@
-"""Read-only checks of the operator's requirements on Kubernetes."""
+"""Read-only checks of what the operator and its users need from Kubernetes."""
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Sequence
+from dataclasses import replace
+from typing import Any
 
 from pgherd.api.crd import crds
 from pgherd.api.release import released
 from pgherd.api.types import KUBERNETES_VERSIONS
-from pgherd.client.permissions import Right, may
-from pgherd.client.session import Session
+from pgherd.client.permissions import Right, is_served, may
+from pgherd.client.refusals import USER_ROLES
+from pgherd.client.session import Session, Unread
+from pgherd.client.settings import UnknownSettings, of_cluster
 from pgherd.client.views.checks import Check, CheckState
-from pgherd.errors import KubernetesError, NotFound
+from pgherd.errors import Forbidden, KubernetesError, NotFound, PgherdError
 from pgherd.facts import fingerprint
-from pgherd.kube.resources import CHILDREN, CUSTOM_RESOURCE_DEFINITIONS, LEASES, POSTGRESQLS, SECRETS
+from pgherd.kube.resources import (
+    CHILDREN,
+    CONFIG_MAPS,
+    CUSTOM_RESOURCE_DEFINITIONS,
+    LEASES,
+    OPERATOR_CONFIGURATIONS,
+    OPTIONAL,
+    PODS,
+    POSTGRES_OPERATIONS,
+    POSTGRESQLS,
+    SECRETS,
+    STATEFUL_SETS,
+    Resource,
+)
+
+LISTED = 3
+"""Number of missing permissions that a check names."""
 
 
 async def installation(session: Session) -> AsyncIterator[Check]:
@@ -39,13 +59,34 @@ async def _definition(session: Session, name: str, intent: str) -> Check:
     except NotFound:
         fix = "pgherd run installs it at startup; or: pgherd crd | kubectl apply --server-side -f -"
         return Check(title, CheckState.WARNING, "not installed", fix)
+    except Forbidden:
+        return await _discovered(session, title, name)
     except KubernetesError as error:
-        return Check(title, CheckState.WARNING, str(error), "ask for permission to get customresourcedefinitions")
+        return Check(title, CheckState.WARNING, str(error), "try again")
     if definition.metadata.annotations.get(fingerprint.APPLIED) == intent:
         return Check(title, CheckState.OK, "up to date")
     return Check(
         title, CheckState.OK, "another version is installed; pgherd run updates it unless CRD registration is off"
     )
+
+
+async def _discovered(session: Session, title: str, name: str) -> Check:
+    """Check a definition that the user may not read."""
+    resources: tuple[Resource[Any], ...] = (POSTGRESQLS, OPERATOR_CONFIGURATIONS, *OPTIONAL)
+    resource = next(one for one in resources if one.name == name)
+    if await is_served(session.kube, resource):
+        return Check(title, CheckState.OK, "installed; you may not read its version")
+    return Check(title, CheckState.WARNING, "not installed", "ask an administrator to install pgherd")
+
+
+def _of_users() -> list[Right]:
+    """Permissions that the commands need in the clusters' namespace."""
+    return [
+        *(Right(verb, POSTGRESQLS) for verb in ("list", "create", "patch", "delete")),
+        *(Right(verb, POSTGRES_OPERATIONS) for verb in ("list", "create")),
+        *(Right("list", resource) for resource in (STATEFUL_SETS, PODS, CONFIG_MAPS, SECRETS)),
+        *(Right("get", PODS, part) for part in ("log", "exec", "portforward")),
+    ]
 
 
 def _needed() -> list[Right]:
@@ -59,14 +100,40 @@ def _needed() -> list[Right]:
 
 
 async def rights(session: Session) -> Check:
-    """Check whether this kubeconfig has the operator's permissions."""
-    needed = _needed()
+    """Check whether this kubeconfig can run the operator, or else the commands in the session's namespace."""
     try:
-        answers = await asyncio.gather(*(may(session.kube, right) for right in needed))
+        if not (of_operator := await _lacking(session, _needed(), "")):
+            return Check("rights", CheckState.OK, "this kubeconfig has the operator's permissions")
+        lacking = await _lacking(session, _of_users(), session.namespace)
     except KubernetesError as error:
         return Check("rights", CheckState.WARNING, str(error))
-    lacking = [str(right) for right, allowed in zip(needed, answers, strict=True) if not allowed]
-    if lacking:
-        fix = "this checks your kubeconfig; the operator needs these permissions in its own role"
-        return Check("rights", CheckState.WARNING, f"may not: {', '.join(lacking)}", fix)
-    return Check("rights", CheckState.OK, "this kubeconfig has the operator's permissions")
+    place = f"in namespace {session.namespace}"
+    if not lacking:
+        but = f"only pgherd run needs more: {_listed(of_operator)}"
+        return Check("rights", CheckState.OK, f"you may manage clusters {place}; {but}")
+    fix = "ask for the role edit there"
+    fix += f"; {USER_ROLES}" if any(right.resource in (POSTGRESQLS, POSTGRES_OPERATIONS) for right in lacking) else ""
+    return Check("rights", CheckState.WARNING, f"{place}, you may not {_listed(lacking)}", fix)
+
+
+async def _lacking(session: Session, needed: Sequence[Right], namespace: str) -> list[Right]:
+    answers = await asyncio.gather(*(may(session.kube, right, namespace) for right in needed))
+    return [right for right, allowed in zip(needed, answers, strict=True) if not allowed]
+
+
+def _listed(lacking: Sequence[Right]) -> str:
+    more = f" and {len(lacking) - LISTED} more" if len(lacking) > LISTED else ""
+    return ", ".join(map(str, lacking[:LISTED])) + more
+
+
+async def operator_settings(session: Session) -> Check:
+    """Check that forecasts in the session's namespace can use the operator's settings."""
+    try:
+        settings = await of_cluster(replace(session, unread=Unread()))
+    except UnknownSettings:
+        found = f"not readable, and not published in namespace {session.namespace}"
+        return Check("settings", CheckState.WARNING, found, "create a cluster there, or ask for an operator update")
+    except PgherdError as error:
+        found, _, fix = str(error).partition(". To fix: ")
+        return Check("settings", CheckState.WARNING, found, fix)
+    return Check("settings", CheckState.OK, settings.source)

@@ -115,11 +115,15 @@ async def _labels_and_template(session: ReadingSession, name: str) -> tuple[Mapp
     with contextlib.suppress(NotFound):
         spec = (await session.kube.get(STATEFUL_SETS.whole().at(session.namespace, name)))["spec"]
         return spec["selector"].get("matchLabels") or {}, spec["template"]
-    with contextlib.suppress(NotFound, Forbidden):
+    try:
         service = await session.kube.get(SERVICES.at(session.namespace, name))
         labels = {key: value for key, value in service.metadata.labels.items() if value == name}
         if labels and (pods := await pods_of(session, name, labels)):
             return labels, await session.kube.get(PODS.whole().at(session.namespace, pods[0].metadata.name))
+    except NotFound:
+        pass
+    except Forbidden as refusal:
+        session.unread.add("pods that have no StatefulSet", refusal)
     return None
 
 

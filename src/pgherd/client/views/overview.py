@@ -150,7 +150,8 @@ async def _events(session: ReadingSession, name: str) -> list[dict[str, str]]:
     selection = Selection(session.namespace, fields=f"involvedObject.name={name}")
     try:
         objects = await session.kube.list(EVENTS.whole(), selection)
-    except Forbidden:
+    except Forbidden as refusal:
+        session.unread.add("events", refusal)
         return []
     events = [
         {

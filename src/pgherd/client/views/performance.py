@@ -92,7 +92,8 @@ async def read_incidents(session: Session, name: str) -> list[Incident]:
     try:
         members = await read_members(session, name, ask_patroni=False)
         reports = await _reports(session, [row.name for row in members.rows], ["incidents"])
-    except Forbidden:
+    except Forbidden as refusal:
+        session.unread.add("incidents of slowness", refusal)
         return []
     incidents = [replace(one, member=member) for member, answer in reports.items() for one in answer.incidents]
     for member, killed in memory_kills(members.pods).items():

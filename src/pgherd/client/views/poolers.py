@@ -35,7 +35,8 @@ async def read_poolers(session: ReadingSession, cluster: str) -> tuple[PoolerRow
             session.kube.list(PODS, selection),
             session.kube.list(SERVICES.whole(), selection),
         )
-    except Forbidden:
+    except Forbidden as refusal:
+        session.unread.add("poolers", refusal)
         return ()
     addresses = {service["metadata"]["name"]: _address(service["spec"]) for service in services}
     own = tuple(

@@ -7,7 +7,6 @@ instead of watching. Anything unreadable, such as unreachable pods or forbidden 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from functools import partial
@@ -19,8 +18,11 @@ from pgherd.api.conditions import Reason
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.client.manifests.apply import send
+from pgherd.client.permissions import is_served
+from pgherd.client.refusals import explained
 from pgherd.client.session import Session
-from pgherd.client.settings import of_cluster
+from pgherd.client.settings import ASSUMED, UnknownSettings, defaults, of_cluster
+from pgherd.client.views.outside import NamedOrPublished, Outside, SurroundingsOrPublished, TeamsOrPublished
 from pgherd.client.views.overview import find
 from pgherd.desired.databases.secrets import role_secrets
 from pgherd.errors import Forbidden, NotFound
@@ -37,24 +39,22 @@ from pgherd.history.durations import measured, pauses
 from pgherd.history.pages import history_of, load
 from pgherd.kube.caches import Caches
 from pgherd.kube.client import Selection
-from pgherd.kube.optional import installed
 from pgherd.kube.resources import (
     CHILDREN,
     CONFIG_MAPS,
+    EVENT_STREAMS,
+    OPTIONAL_CHILDREN,
     POSTGRES_OPERATIONS,
-    POSTGRES_TEAMS,
     POSTGRESQLS,
     SECRETS,
+    STATEFUL_SETS,
     Resource,
 )
 from pgherd.observe.children import on_request
 from pgherd.observe.databases import Databases
 from pgherd.observe.manifest import read_status
-from pgherd.observe.named_objects import NamedObjectsReader
 from pgherd.observe.observer import Observer
 from pgherd.observe.parameter_trial import ParameterTrials
-from pgherd.observe.surroundings import Surroundings
-from pgherd.observe.teams import TeamsReader
 from pgherd.plan.windows import OPEN_FOR, with_open_window
 from pgherd.planning.passes import PlannedPass, is_deleting, plan_pass, plan_tear_down
 from pgherd.planning.passes import session as http_session
@@ -74,6 +74,8 @@ class Scenario:
     config: OperatorConfiguration | None = None
     operation: PostgresOperation | None = None
     now: bool = False
+    exact: bool = False
+    """Raise UnknownSettings instead of assuming a setting, because the caller runs a pod with the result."""
 
 
 NOTHING_CHANGED = Scenario()
@@ -93,6 +95,8 @@ class ClusterPreview:
     forecast: Forecast
     blind: tuple[str, ...] = ()
     at_once: Forecast | None = None
+    unread: tuple[str, ...] = ()
+    """The part of ``blind`` that is about objects and settings, and not about running servers."""
 
 
 async def preview_cluster(
@@ -103,33 +107,24 @@ async def preview_cluster(
     ``configuration`` is NAMESPACE/NAME, or empty to find the only one.
 
     Raises PgherdError when there is no such cluster, or several configurations and none is named, or the API server
-    refuses the edited manifest.
+    refuses the edited manifest. Raises UnknownSettings instead of planning an existing cluster with the defaults.
     """
     key = Key(session.namespace, name)
-    if scenario.manifest is None:
-        await find(session, name)
-        ref = POSTGRESQLS.at(*key)
-        patch = scenario.patch
-        resource = await (session.kube.get(ref) if patch is None else session.kube.try_patch(ref, patch))
-    else:
-        answer = await send(session.kube, scenario.manifest, force_conflicts=True, dry_run=True)
-        resource = decoding.decode(POSTGRESQLS.view, msgspec.json.encode(answer))
-    settings = await of_cluster(session, configuration, resource.controller_id)
+    resource = await _resource(session, name, scenario)
+    outside = await _outside(session, configuration, resource, exact=scenario.exact)
+    settings = outside.settings
     config = scenario.config or settings.config
-    caches = Caches(
-        config.kubernetes.cluster_name_label,
-        (POSTGRESQLS, *CHILDREN, *on_request(config), *await installed(session.kube)),
-    )
-    named = NamedObjectsReader(session.kube, settings.namespace or session.namespace, caches=caches)
+    optional = [kind for kind in OPTIONAL_CHILDREN if await is_served(session.kube, kind)]
+    caches = Caches(config.kubernetes.cluster_name_label, (POSTGRESQLS, *CHILDREN, *on_request(config), *optional))
     unread = await _fill(session, caches, key)
     now = datetime.now(UTC)
     async with http_session() as http:
-        teams = TeamsReader(session.kube, http, settings.namespace or session.namespace)
-        around = Surroundings(session.kube)
+        around, teams = SurroundingsOrPublished(outside), TeamsOrPublished(outside, http)
+        named = NamedOrPublished(outside, caches, has_secrets=SECRETS.kind not in unread)
         observer = Observer(caches, http, around, named, session.kube.learned, unread, teams)
         observed = await observer.observe(key, resource, config)
         if not scenario.now and _waits_for_others(resource):
-            observed = replace(observed, rollout_wait_reason=await _others_first(session, key, config, now))
+            observed = replace(observed, rollout_wait_reason=await _others_first(session, resource, config, now))
         if (operation := scenario.operation) is not None:
             operations = {**observed.children.get(POSTGRES_OPERATIONS.kind, {}), operation.metadata.name: operation}
             observed = replace(observed, children={**observed.children, POSTGRES_OPERATIONS.kind: operations})
@@ -139,23 +134,63 @@ async def preview_cluster(
             planned = plan_tear_down(observed, config, now)
         else:
             databases = Databases(access=config.debug.enable_database_access is not False)
-            trial = partial(ParameterTrials().refused, session.kube)
+            trials = ParameterTrials(partial(outside.lacks, "whether PostgreSQL accepts the new parameters"))
+            trial = partial(trials.refused, session.kube)
             planned = await plan_pass(observed, config, databases, now, trial)
     result = planned.observed
-    blind = [f"{kind}: {why}" for kind, why in unread.items() if kind != SECRETS.kind]
-    blind += _secrets_not_known(planned)
-    if isinstance(result.patroni, Unknown) and result.instances:
-        blind.append(f"Patroni: {result.patroni.reason}")
-    if isinstance(result.catalogs, Unknown) and result.catalogs is not NOT_ASKED and result.instances:
-        blind.append(f"roles and databases: {result.catalogs.reason}")
+    lacking = (*outside.unknown, *_not_read(planned, unread))
+    blind = (*lacking, *_not_reached(result))
     if planned.context is None:
-        return ClusterPreview(planned, config, settings.source, Forecast(()), tuple(blind))
+        return ClusterPreview(planned, config, settings.source, Forecast(()), blind, None, lacking)
     history = caches.get(CONFIG_MAPS, key.namespace, history_of(key.name))
     entries = load(history.data).entries if history is not None else ()
     durations = Durations(measured(entries), pauses(entries))
     ahead = forecast(result, config, now, durations)
     at_once = _at_once(ahead, partial(forecast, config=config, now=now, measured=durations), result, now)
-    return ClusterPreview(planned, config, settings.source, ahead, tuple(blind), at_once)
+    return ClusterPreview(planned, config, settings.source, ahead, blind, at_once, lacking)
+
+
+async def _resource(session: Session, name: str, scenario: Scenario) -> PostgresqlResource:
+    """The resource as the API server would store it."""
+    if scenario.manifest is not None:
+        answer = await send(session.kube, scenario.manifest, force_conflicts=True, dry_run=True)
+        return decoding.decode(POSTGRESQLS.view, msgspec.json.encode(answer))
+    await find(session, name)
+    ref, patch = POSTGRESQLS.at(session.namespace, name), scenario.patch
+    return await (session.kube.get(ref) if patch is None else session.kube.try_patch(ref, patch))
+
+
+async def _outside(session: Session, configuration: str, resource: PostgresqlResource, *, exact: bool) -> Outside:
+    """Read the settings. A cluster without pods may be planned with the defaults, because no client depends on it."""
+    try:
+        settings = await of_cluster(session, configuration, resource.controller_id, resource.metadata.name)
+    except UnknownSettings as error:
+        if exact or await session.kube.find(STATEFUL_SETS.at(session.namespace, resource.metadata.name)) is not None:
+            raise
+        session.unread.add(ASSUMED, error)
+        return Outside(session, defaults("the operator's configuration may not be read"))
+    if settings.obj is None and settings.publication is None and read_status(resource):
+        fix = "if the cluster's operator has one, name it with --configuration"
+        session.unread.add(ASSUMED, f"no configuration was found. To fix: {fix}")
+    if exact and settings.revealed is not None and settings.revealed.remarks:
+        raise UnknownSettings(f"cannot read {'; '.join(settings.revealed.remarks)}", code=403)
+    return Outside(session, settings, dict.fromkeys(settings.remarks if settings.is_published else ()))
+
+
+def _not_read(planned: PlannedPass, unread: Mapping[str, str]) -> Iterator[str]:
+    observed = planned.observed
+    for kind, why in unread.items():
+        has_streams = isinstance(observed.manifest, Postgresql) and bool(observed.manifest.spec.streams)
+        if kind != SECRETS.kind and (kind != EVENT_STREAMS.kind or has_streams):
+            yield f"{kind}: {explained(why)}"
+    yield from _secrets_not_known(planned)
+
+
+def _not_reached(observed: Observed) -> Iterator[str]:
+    if isinstance(observed.patroni, Unknown) and observed.instances:
+        yield f"Patroni: {observed.patroni.reason}"
+    if isinstance(observed.catalogs, Unknown) and observed.catalogs is not NOT_ASKED and observed.instances:
+        yield f"roles and databases: {observed.catalogs.reason}"
 
 
 def _at_once(
@@ -176,15 +211,19 @@ def _waits_for_others(resource: PostgresqlResource) -> bool:
     return not resource.is_changing and any(condition.get("reason") == Reason.OTHERS_FIRST for condition in conditions)
 
 
-async def _others_first(session: Session, key: Key, config: OperatorConfiguration, now: datetime) -> str:
-    """The reason why this cluster waits for a rollout slot, judging by the clusters that the user can see."""
+async def _others_first(
+    session: Session, resource: PostgresqlResource, config: OperatorConfiguration, now: datetime
+) -> str:
+    """The reason why this cluster waits for a rollout slot. Without the other clusters, the status has it."""
     if not config.max_updating_clusters:
         return ""
     try:
         resources = await session.kube.list(POSTGRESQLS)
     except Forbidden:
-        resources = await session.kube.list(POSTGRESQLS, Selection(session.namespace))
-    return rollout_slots(resources, now).before(key, config.max_updating_clusters)
+        conditions = read_status(resource)["conditions"]
+        message = next(str(one["message"]) for one in conditions if one.get("reason") == Reason.OTHERS_FIRST)
+        return message.rpartition("held back: ")[2]
+    return rollout_slots(resources, now).before(resource.key, config.max_updating_clusters)
 
 
 def _secrets_not_known(planned: PlannedPass) -> Iterator[str]:
@@ -210,8 +249,6 @@ async def _fill(session: Session, caches: Caches, key: Key) -> dict[str, str]:
             caches.fill(resource, await _children(session, resource, f"{caches.label}={key.name}"))
         except (Forbidden, NotFound) as error:
             unread[resource.kind] = str(error)
-    with suppress(Forbidden, NotFound):
-        caches.fill(POSTGRES_TEAMS, await session.kube.list(POSTGRES_TEAMS, Selection("")))
     return unread
 
 

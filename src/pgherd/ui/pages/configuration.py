@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pgherd.api.reference.fields import option_defaults
+from pgherd.client.objects import controller_id
 from pgherd.client.settings import of_cluster
 from pgherd.client.views.members import dynamic_configuration, read_members
 from pgherd.client.views.overview import find
@@ -15,7 +16,7 @@ async def configuration(request: PageRequest) -> Page:
     """Show manifest fields and PostgreSQL parameters. The query parameter ``all`` includes unset fields."""
     resource = await find(request.session, request.key.name)
     members = await read_members(request.session, request.key.name)
-    settings = await of_cluster(request.session)
+    settings = await of_cluster(request.session, "", controller_id(resource), request.key.name)
     spec = resource["spec"]
     fields = list(of_manifest(spec, option_defaults(settings.config)))
     written = (spec.get("postgresql") or {}).get("parameters") or {}

@@ -18,6 +18,7 @@ async def delete(request: PageRequest) -> Page:
     key, mistyped = request.key, False
     resource = await find(request.session, key.name)
     ahead = await preview_cluster(request.session, key.name, "")
+    request.unread.sentences.extend(ahead.unread)
     options = ahead.config.kubernetes
     confirmation = {
         options.delete_annotation_date_key: f"{datetime.now(UTC):%Y-%m-%d}",

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
@@ -146,7 +145,7 @@ async def _consequence(request: PageRequest, draft: Draft, resource: Object | No
     ahead: ClusterPreview = await preview_cluster(
         request.session, request.key.name, "", Scenario(patch={"spec": patch})
     )
-    return promise(ahead.forecast)
+    return " ".join((promise(ahead.forecast), *(f"Not seen: {sentence}." for sentence in ahead.unread)))
 
 
 def _rebased(draft: Draft, resource: Object) -> Rebased:
@@ -177,10 +176,12 @@ async def editor(request: PageRequest, key: Key | None, draft: Draft, status: in
 
 async def _defaults(request: PageRequest, namespace: str) -> Mapping[str, tuple[str, str]]:
     """Return the defaults from the operator's configuration, or none if it cannot be read."""
-    with suppress(PgherdError):
+    try:
         settings = await of_cluster(request.session_in(namespace))
-        return option_defaults(settings.config) if settings.obj else {}
-    return {}
+    except PgherdError as error:
+        request.unread.add("the defaults of the operator's configuration", error)
+        return {}
+    return option_defaults(settings.config) if settings.obj or settings.is_published else {}
 
 
 def example(namespace: str) -> str:

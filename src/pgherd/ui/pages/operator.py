@@ -48,7 +48,7 @@ async def _settings(request: PageRequest) -> Settings:
     """Read the operator's settings. Raises Forbidden instead of falling back to defaults that may be wrong."""
     if not await request.console.permissions.allowed(request.person, request.kube, READ):
         raise Forbidden(f"viewing the operator's configuration needs the right to {READ}", code=403)
-    return await of_cluster(Session(request.kube, request.kube.namespace))
+    return await of_cluster(Session(request.kube, request.kube.namespace, unread=request.unread))
 
 
 async def _checks(session: Session) -> list[Any]:

@@ -17,15 +17,17 @@ from pgherd.cli.invocation import Invocation
 from pgherd.cli.psql import A_DAY, primary
 from pgherd.cli.set_fields import ChangeOptions, change_one
 from pgherd.client.manifests.files import postgresqls
+from pgherd.client.objects import controller_id
 from pgherd.client.operator_start import start_of_operator
+from pgherd.client.permissions import is_served
 from pgherd.client.session import Session
-from pgherd.client.settings import of_cluster
+from pgherd.client.settings import of_cluster, readable
 from pgherd.client.views.members import CONTAINER, read_members
 from pgherd.client.views.overview import find
-from pgherd.errors import NotFound, PgherdError
+from pgherd.errors import Forbidden, PgherdError
 from pgherd.kube.client import LogOptions
 from pgherd.kube.execute import Command, execute
-from pgherd.kube.resources import CUSTOM_RESOURCE_DEFINITIONS, PODS, POSTGRESQLS
+from pgherd.kube.resources import PODS, POSTGRESQLS
 
 DEFINITION = "postgresqls.acid.zalan.do"
 FLAGS = ("SUPERUSER", "REPLICATION", "INHERIT", "LOGIN", "NOLOGIN", "CREATEROLE", "CREATEDB", "BYPASSRLS")
@@ -45,11 +47,9 @@ class Place:
 async def check(invocation: Invocation) -> None:
     """Raise PgherdError if the CRD is missing."""
     async with invocation.session() as session:
-        try:
-            await session.kube.get(CUSTOM_RESOURCE_DEFINITIONS.at("", DEFINITION))
-        except NotFound:
+        if not await is_served(session.kube, POSTGRESQLS):
             fix = "pgherd crd | kubectl apply --server-side -f -"
-            raise PgherdError(f"{DEFINITION} is not installed. To fix: {fix}") from None
+            raise PgherdError(f"{DEFINITION} is not installed. To fix: {fix}")
         output.say(f"{DEFINITION} is installed")
 
 
@@ -79,7 +79,7 @@ async def delete(invocation: Invocation, name: str, file: str, *, yes: bool) -> 
 async def scale(invocation: Invocation, cluster: str, members: int, *, yes: bool) -> None:
     """Scale the cluster. Raises PgherdError for a number outside the operator's limits."""
     async with invocation.session() as session:
-        config = (await of_cluster(session)).config
+        config = await readable(session, controller_id(await find(session, cluster)), cluster)
         least, most = config.min_instances, config.max_instances
         if (least >= 0 and members < least) or (0 <= most < members):
             raise PgherdError(
@@ -156,8 +156,10 @@ async def follow(invocation: Invocation, place: Place | None) -> None:
             ref, container = PODS.at(session.namespace, await _member(session, place)), CONTAINER
         else:
             namespace = (await of_cluster(session)).namespace or session.namespace
-            name = (await start_of_operator(session, namespace, "")).pod
-            if not name:
+            start = await start_of_operator(session, namespace, "")
+            if start.refusal:
+                raise Forbidden(start.refusal, code=403)
+            if not (name := start.pod):
                 raise PgherdError(f"no leading operator pod found in namespace {namespace}. To fix: pgherd doctor")
             ref, container = PODS.at(namespace, name), ""
         async for line in session.kube.logs(ref, LogOptions(container=container, follow=True)):
