@@ -130,7 +130,7 @@ async def body(request: web.Request, node: Node | None = None) -> Any:
         return {}
     if "protobuf" in request.content_type:
         if node is None:
-            raise Status(415, "UnsupportedMediaType", "localkube reads protobuf only where an object is created or replaced")
+            raise Status(415, "UnsupportedMediaType", "localkube reads protobuf only in a create or an update")
         try:
             return protobuf.decode(raw, node)
         except ValueError as error:
