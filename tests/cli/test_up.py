@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import ipaddress
 import json
 import os
 import re
@@ -17,8 +18,10 @@ from pathlib import Path
 import aiohttp
 import psycopg
 import pytest
+import urllib3
 import yaml
 
+from api_client import Api
 from cli.servers import Ended, pgherd
 from localkube.supervisor import status as services
 from pgherd.cli.local.processes import build_of
@@ -124,6 +127,37 @@ async def test_up_down_up_and_kills(machine: Machine) -> None:
     await machine.must("local", "reset", "--yes")
     assert machine.pids() == set()
     assert [entry.name for entry in machine.home.iterdir()] == []
+
+
+@pytest.mark.long  # tests/e2e/test_etcd.py has the clusters' behaviour
+async def test_up_with_etcd(machine: Machine) -> None:
+    await machine.must("up", "--etcd")
+    await machine.sql("create table kept as select 42 as answer")
+    address = ipaddress.ip_network(machine.range)[1]
+    anonymous = await asyncio.to_thread(
+        urllib3.request, "POST", f"http://{address}:2379/v3/kv/range", json={"key": "Lw=="}
+    )
+    assert anonymous.status != 200
+    await machine.must("down")
+    assert machine.pids() == set()
+
+    await machine.must("up")
+    assert "etcd" in machine.service_pids()
+    assert await machine.sql("select answer from kept") == "42"
+    await switched(machine)
+    api = Api.of_kubeconfig(machine.home / "kubeconfig")
+    lock = api.get(f"{api.root()}/configmaps/{NAME}-leader")
+    assert "pgherd.io/copy-of" in lock["metadata"]["annotations"]
+
+    await machine.must("local", "reset", "--yes")
+    assert list(machine.home.iterdir()) == []
+
+
+async def test_an_existing_local_cluster_does_not_move_to_etcd(machine: Machine) -> None:
+    (machine.home / "settings.json").write_text(json.dumps({"address_range": machine.range, "port": 6443}))
+    refused = await machine.pgherd("up", "--etcd")
+    assert refused.code != 0
+    assert "was created without etcd" in refused.err
 
 
 @pytest.mark.long  # tests/e2e has each of these changes: test_operations.py, test_life.py and test_poolers.py

@@ -29,12 +29,15 @@ def up(
         ),
     ] = None,
     empty: Annotated[bool, typer.Option("--empty", help="Do not create a first cluster.")] = False,
+    etcd: Annotated[
+        bool, typer.Option("--etcd", envvar="PGHERD_ETCD", help="Start an etcd, in which all clusters elect leaders.")
+    ] = False,
 ) -> None:
     """Start a local Kubernetes, the operator and a first cluster. Existing data is reused."""
     _require_localkube()
     from pgherd.cli.local import up as up_
 
-    up_.up(default_home(), up_.UpOptions(address_range, manifest, empty))
+    up_.up(default_home(), up_.UpOptions(address_range, manifest, empty, etcd))
 
 
 def down() -> None:

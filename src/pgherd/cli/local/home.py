@@ -3,10 +3,11 @@
 ::
 
     kubeconfig       for kubectl and other clients; mode 0600
-    settings.json    the cluster's address range and port
+    settings.json    the cluster's address range and port, and whether it has an etcd
     programs.yaml    the local program for each image
     run/             supervisor, pids, logs of localkube, operator and console, and the console's link
     localkube/       objects, pods, claims, archives, logical backups: the data
+    etcd/            Patroni's state, with ``up --etcd``
     cache/           downloaded programs ($PGHERD_CACHE puts them elsewhere)
 """
 
@@ -59,6 +60,7 @@ class LocalSettings:
 
     address_range: str
     port: int = PORT
+    etcd: bool = False
 
     @property
     def address(self) -> str:
@@ -93,6 +95,10 @@ class Home:
         return self.directory / "localkube"
 
     @property
+    def etcd_data(self) -> Path:
+        return self.directory / "etcd"
+
+    @property
     def cache(self) -> Path:
         directory = os.environ.get("PGHERD_CACHE")
         return Path(directory).expanduser().absolute() if directory else self.directory / "cache"
@@ -108,7 +114,7 @@ class Home:
 
         The directory may also contain the user's own files.
         """
-        return (self.directory / "run", self.data, self.kubeconfig, self.programs, self.settings_file)
+        return (self.directory / "run", self.data, self.etcd_data, self.kubeconfig, self.programs, self.settings_file)
 
     @property
     def console_link(self) -> Path:
@@ -127,15 +133,20 @@ class Home:
         except (ValueError, TypeError) as error:
             raise LocalError(f"{self.settings_file}: cannot be read ({error}). To fix: pgherd local reset") from None
 
-    def choose(self, address_range: str | None) -> LocalSettings:
-        """The stored settings, or new ones with the requested range.
+    def choose(self, address_range: str | None, *, etcd: bool = False) -> LocalSettings:
+        """The stored settings, or the requested ones for a new cluster.
 
-        Raises LocalError if the range is invalid or differs from the stored one.
+        Raises LocalError if the range is invalid, or the request differs from the stored settings.
         """
         settings = self.settings
         network = _network(address_range) if address_range else None
         if settings is None:
-            return LocalSettings(network or default_range())
+            return LocalSettings(network or default_range(), etcd=etcd)
+        if etcd and not settings.etcd:
+            raise LocalError(
+                f"the cluster in {self.directory} was created without etcd, and cannot move there. To fix: omit --etcd,"
+                " set PGHERD_HOME to another directory, or delete the data first: pgherd local reset"
+            )
         if network and network != settings.address_range:
             raise LocalError(
                 f"the cluster in {self.directory} has the addresses {settings.address_range}, which cannot be changed."
@@ -147,7 +158,9 @@ class Home:
         """Create the directory and write localkube's configuration. Raises OSError."""
         self.directory.mkdir(parents=True, exist_ok=True)
         self.cache.mkdir(parents=True, exist_ok=True)
-        replace(self.settings_file, json.dumps(asdict(settings)) + "\n")
+        # Earlier releases refuse keys that they do not know.
+        stored = {key: value for key, value in asdict(settings).items() if value}
+        replace(self.settings_file, json.dumps(stored) + "\n")
         replace(self.programs, yaml.safe_dump({"images": IMAGES}, sort_keys=False))
 
 

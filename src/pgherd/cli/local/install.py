@@ -11,6 +11,7 @@ from typing import Any
 
 from pgherd.api.crd import crds
 from pgherd.cli.apply import ApplyOptions, apply_file
+from pgherd.cli.local import etcd
 from pgherd.cli.local.home import ARCHIVE, LOGICAL_BACKUP, POOLER, Home, LocalSettings, image
 from pgherd.cli.local.processes import CONFIGURATION, NAMESPACE, last_line
 from pgherd.cli.local.progress import Steps
@@ -35,11 +36,13 @@ async def install(home: Home, settings: LocalSettings, manifest: Path | None, st
         async with local_session(home) as session:
             kube = session.kube
             await register(kube, crds())
-            for resource, obj in _objects():
+            for resource, obj in _objects(settings):
                 try:
                     await kube.create(resource, obj)
                 except AlreadyExists:
                     continue
+            if settings.etcd:
+                await etcd.require_login(kube, home, settings)
     if manifest is None:
         return
     async with local_session(home) as session:
@@ -70,13 +73,13 @@ def _answers(server: str) -> bool:
         return False
 
 
-def _objects() -> list[tuple[Resource[Any], Mapping[str, Any]]]:
+def _objects(settings: LocalSettings) -> list[tuple[Resource[Any], Mapping[str, Any]]]:
     """The operator's objects, in creation order."""
     namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}}
     return [
         (NAMESPACES, namespace),
         (CLUSTER_ROLES, pod_role()),
-        (OPERATOR_CONFIGURATIONS.whole(), configuration()),
+        (OPERATOR_CONFIGURATIONS.whole(), configuration(settings)),
     ]
 
 
@@ -94,7 +97,7 @@ def pod_role() -> dict[str, Any]:
     }
 
 
-def configuration() -> dict[str, Any]:
+def configuration(settings: LocalSettings) -> dict[str, Any]:
     """The Zalando operator's defaults, with pgherd's images and the settings recommended for new installations."""
     return {
         "apiVersion": OPERATOR_CONFIGURATIONS.api_version,
@@ -102,6 +105,7 @@ def configuration() -> dict[str, Any]:
         "metadata": {"name": CONFIGURATION, "namespace": NAMESPACE},
         "configuration": {
             "docker_image": image(),
+            **(etcd.options(settings) if settings.etcd else {}),
             "aws_or_gcp": {"wal_s3_bucket": ARCHIVE},
             "enable_server_certificates": True,
             "enable_backup_proof": True,

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import localkube
 import pgherd
+from localkube.node import etcd
 from localkube.supervisor import Service, status
 from pgherd.cli import output
 from pgherd.cli.local.home import Home, LocalSettings
@@ -19,6 +20,7 @@ NAMESPACE = "pgherd"
 """Namespace of the operator, its Lease and its configuration."""
 
 CONFIGURATION = "pgherd"
+ETCD = "etcd"
 CONSOLE = "console"
 CONSOLE_PORT = 8081
 """The console listens on the API server's address, which differs for each user."""
@@ -46,10 +48,16 @@ def services(home: Home, settings: LocalSettings) -> list[Service]:
         "WATCHED_NAMESPACE": "*",
     }
     return [
+        *([_etcd(home, settings)] if settings.etcd else []),  # The first one stops last, after the pods.
         Service("localkube", server, build, stop="SIGUSR1"),
         Service("operator", [*operator, "run", "--patience", str(PATIENCE)], environment),
         Service(CONSOLE, console, build),
     ]
+
+
+def _etcd(home: Home, settings: LocalSettings) -> Service:
+    urls = (f"http://{settings.address}:{port}" for port in (etcd.CLIENT_PORT, etcd.PEER_PORT))
+    return Service(ETCD, etcd.command(etcd.ensure_etcd(home.cache), home.etcd_data, *urls))
 
 
 def build_of(packages: Iterable[Path]) -> str:

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from localkube import supervisor
+from localkube.node.etcd import ensure_etcd
 from localkube.node.installation import PackageError
 from localkube.node.packages import ensure_postgresql
 from pgherd.cli import invocation
@@ -30,13 +31,14 @@ class UpOptions:
     address_range: str | None = None
     manifest: Path | None = None
     empty: bool = False
+    etcd: bool = False
 
 
 def up(directory: Path, options: UpOptions) -> None:
     """Start the local cluster. Raises LocalError, or the API server's error."""
     begun = time.monotonic()
     home = Home(directory)
-    settings = home.choose(options.address_range)
+    settings = home.choose(options.address_range, etcd=options.etcd)
     manifest = options.manifest or first_cluster()
     steps = Steps()
     with steps.step("Checking this machine"):
@@ -47,8 +49,13 @@ def up(directory: Path, options: UpOptions) -> None:
         home.prepare(settings)
         with steps.step("PostgreSQL programs", measured=True) as step:
             _programs(home, manifest, step)
+        if settings.etcd:
+            with steps.step("etcd", measured=True) as step:
+                ensure_etcd(home.cache, step.tell)
         with steps.step("Local Kubernetes"):
             _start(home, settings)
+    except PackageError as error:
+        raise LocalError(f"{error}") from None
     except OSError as error:
         raise LocalError(f"{error.filename or directory}: {error.strerror}. To fix: {_fix(error)}") from None
     # Imported late: the Kubernetes client takes a second to load, while localkube and the operator start.
@@ -63,10 +70,7 @@ def up(directory: Path, options: UpOptions) -> None:
 
 def _programs(home: Home, manifest: Path, step: ProgressStep) -> None:
     for major in majors(manifest):
-        try:
-            ensure_postgresql(major, home.cache, lambda what, done: step.tell(what, done))
-        except PackageError as error:
-            raise LocalError(f"{error}") from None
+        ensure_postgresql(major, home.cache, step.tell)
 
 
 def _start(home: Home, settings: LocalSettings) -> None:
