@@ -51,9 +51,10 @@ def test_an_old_version_fails_over_and_is_upgraded(place: Platform, major: int, 
     eventually(cluster.synchronous, "the replica is synchronous")
     with Writer(cluster) as writer:
         writer.progress()
-        previous = cluster.primary()
-        done(place, "failover", cluster.name, "--to", cluster.replicas()[0], "--yes")
-        eventually(lambda: cluster.primary() not in ("", previous) and cluster.healthy(), "both members are back")
+        lost, heir = cluster.primary(), cluster.replicas()[0]
+        place.api.call("DELETE", f"{cluster.core}/pods/{lost}")
+        eventually(lambda: cluster.writable(heir), "the replica takes over")
+        eventually(cluster.healthy, "the previous primary follows")
         writer.progress()
         cluster.change(postgresql={"version": str(target)})
         mark = "last-major-upgrade-success"
