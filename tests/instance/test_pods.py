@@ -72,7 +72,7 @@ def test_a_real_api_server(pods: Pods, mode: str) -> None:
 
 @pytest.mark.parametrize(
     ("major", "mode"),
-    [*(pytest.param(major, "configmaps", marks=pytest.mark.long) for major in (12, 14)), (18, "endpoints")],
+    [(12, "configmaps"), pytest.param(14, "configmaps", marks=pytest.mark.long), (18, "endpoints")],
 )
 def test_the_life_of_a_cluster(pods: Pods, major: int, mode: str) -> None:
     scope = f"life{major}"
