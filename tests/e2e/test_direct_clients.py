@@ -16,6 +16,7 @@ from typing import Any
 
 import psycopg
 import pytest
+from psycopg.conninfo import conninfo_to_dict
 
 from clusters import SYNCHRONOUS, Cluster, example
 from example_clients import SQL, build
@@ -153,6 +154,8 @@ def test_reads_avoid_lagging_replicas(shared: Platform, new_cluster: Callable[[]
     pooled = connect_settings(shared, cluster, "--replica", "-U", "app_user", "-d", "app")
     assert pooled["Secret"].startswith("app-user.")
     assert pooled["pooler URI"].startswith(f"postgresql://app_user@{cluster.service_address('-pooler-repl')}:5432/app?")
+    assert conninfo_to_dict(pooled["pooler failover URI"]).keys() >= {"keepalives_idle", "tcp_user_timeout"}
+    assert pooled["pooler failover JDBC"].startswith(f"{pooled['pooler JDBC']}&connectTimeout=")
 
     cluster.change(maxReplicaLag="2Mi")
     cluster.wait_settled()
