@@ -84,7 +84,8 @@ def test_life_with_etcd_host_alone(place: Platform, etcd: Etcd) -> None:
             )
         with Writer(cluster) as writer, Sampler(cluster) as sampler:
             writer.progress()
-            with place.staying_dead(dead):
+            # On Kubernetes, staying_dead stops the kubelet, which must report the death.
+            with contextlib.nullcontext() if ON_KUBERNETES else place.staying_dead(dead):
                 place.kill_pod(dead)
                 eventually(lambda: cluster.primary() == heir, "the standby alone has the primary's label")
                 writer.progress()
