@@ -110,7 +110,8 @@ class Servers:
         port, folder = free_port(self._host), self._folder / name
         folder.mkdir()
         program = seaweedfs()
-        options = [f"-dir={folder}", f"-ip={self._host}", f"-ip.bind={self._host}", "-admin.ui=false", "-webdav=false"]
+        host = url_host(self._host)
+        options = [f"-dir={folder}", f"-ip={host}", f"-ip.bind={host}", "-admin.ui=false", "-webdav=false"]
         environment = {**os.environ, **S3_KEYS, "S3_BUCKET": BUCKET, "GOMEMLIMIT": "300MiB", "TMPDIR": str(folder)}
         options += _own_ports(self._host, port)
         self._run([str(program), "mini", *options, *more, f"-s3.port={port}"], environment)
