@@ -198,14 +198,14 @@ class People:
     def same(self, *words: str, code: int = 0) -> Printed:
         """Run a command that changes nothing as both. Fail unless they get the same result."""
         expected, printed = self.admin.run(*words, code=code), self.user.run(*words, code=code)
-        assert printed == expected
+        assert printed == expected, f"the user got:\n{printed.text}\nthe administrator got:\n{expected.text}"
         return printed
 
     def same_plan(self, *words: str, code: int = 0) -> Any:
         """Return the forecast of ``pgherd plan``. Only the name of the settings may differ."""
         expected, planned = (one.run("plan", *words, "-o", "json", code=code).data for one in (self.admin, self.user))
         assert planned.pop("configuration").startswith(f"{expected.pop('configuration')}, as published in ConfigMap")
-        assert planned == expected
+        assert planned == expected, f"the user got:\n{planned}\nthe administrator got:\n{expected}"
         return planned
 
 

@@ -77,10 +77,11 @@ class TeamsApi(BaseHTTPRequestHandler):
         return
 
 
-def configuration(teams_api: str) -> dict[str, Any]:
+def configuration(teams_api: str, watched: str) -> dict[str, Any]:
     """Options that change every object, with credentials and with objects in the operator's namespace."""
     sidecar = {"name": "agent", "image": "agent:1", "env": [{"name": "KEY", "value": SECRETS["sidecar"]}]}
     named = {
+        "watched_namespace": watched,
         "pod_environment_configmap": "variables",
         "infrastructure_roles_secrets": [{"secretname": "robot", "userkey": "user", "passwordkey": "password"}],
         "oauth_token_secret_name": "token",
@@ -98,7 +99,7 @@ def configuration(teams_api: str) -> dict[str, Any]:
     }
 
 
-def install(system: Api, teams_api: str) -> None:
+def install(system: Api, settings: dict[str, Any]) -> None:
     def create(path: str, name: str, **content: Any) -> None:
         eventually(lambda: system.call("POST", path, {"metadata": {"name": name}, **content}), f"{name} is stored")
 
@@ -113,7 +114,7 @@ def install(system: Api, teams_api: str) -> None:
     acid, version = system.root("acid.zalan.do/v1"), {"apiVersion": "acid.zalan.do/v1"}
     members = {"additionalMembers": {"acid": ["colleague"], "other": [SECRETS["outsider"]]}}
     create(f"{acid}/postgresteams", "teams", **version, kind="PostgresTeam", spec=members)
-    for name, content in ((CONFIGURATION, configuration(teams_api)), ("unused", {"max_instances": 1})):
+    for name, content in ((CONFIGURATION, settings), ("unused", {"max_instances": 1})):
         create(f"{acid}/operatorconfigurations", name, **version, kind="OperatorConfiguration", configuration=content)
 
 
@@ -125,10 +126,10 @@ def here(kubernetes_server: KubeServer, tmp_path_factory: pytest.TempPathFactory
         place.call("POST", "/api/v1/namespaces", {"metadata": {"name": place.namespace}})
     command = [sys.executable, "-m", "pgherd.cli", "--kubeconfig", str(server.kubeconfig), "run", "--kubeqps", "500"]
     watched = f"{api.namespace},{system.namespace}"
-    operator = Kept(command, home / "operator.log", operator_environment(system.namespace, watched))
+    operator = Kept(command, home / "operator.log", operator_environment(system.namespace, ""))
     with ThreadingHTTPServer(("127.0.0.1", 0), TeamsApi) as teams:
         Thread(target=teams.serve_forever, daemon=True).start()
-        install(system, f"http://127.0.0.1:{teams.server_port}")
+        install(system, configuration(f"http://127.0.0.1:{teams.server_port}", watched))
         operator.start()
         try:
             with people(api, server.kubeconfig, home, aggregates=False) as both:
@@ -163,6 +164,16 @@ def test_the_forecast_is_the_administrators(here: Installation, tmp_path: Path) 
     steps = [step["step"] for step in new["steps"]]
     assert "create Secret/acid-new-robot-login" in steps
     assert all(any(role in step for step in steps) for role in ("colleague", "from_the_api")), steps
+
+
+def test_a_team_in_an_unwatched_namespace_is_in_no_forecast(here: Installation) -> None:
+    path = f"/apis/acid.zalan.do/v1/namespaces/default/postgresteams/{here.system.namespace}"
+    team = {"apiVersion": "acid.zalan.do/v1", "kind": "PostgresTeam", "spec": {"additionalMembers": {"acid": ["eve"]}}}
+    here.system.apply(path, {**team, "metadata": {"name": here.system.namespace}})
+    try:
+        assert "role/eve" not in json.dumps(here.people.same_plan(NAME))
+    finally:
+        here.system.call("DELETE", path)
 
 
 def test_no_credential_and_no_other_team_is_published(here: Installation) -> None:

@@ -12,7 +12,7 @@ from typing import Any, TypeVar
 
 import aiohttp
 
-from pgherd.api.configuration.operator_configuration import OperatorConfiguration
+from pgherd.api.configuration.operator_configuration import OperatorConfiguration, Origin
 from pgherd.api.configuration.options import value_of
 from pgherd.client.session import Session
 from pgherd.client.settings import Settings, published_objects
@@ -61,6 +61,17 @@ class Outside:
             self._objects.append(objects)
             self.unknown |= dict.fromkeys(remarks)
         return self._objects[0]
+
+    def may_be_watched(self, namespace: str) -> bool:
+        """False if it is certain that the operator does not watch this namespace."""
+        settings, path = self.settings, "kubernetes.watched_namespace"
+        if settings.publication is None or settings.is_published:
+            return True
+        overrides = (settings.publication.settings.origins.get(path), settings.config.origins.get(path))
+        if overrides[0] is Origin.OVERRIDDEN and overrides[1] is not Origin.OVERRIDDEN:
+            return True
+        watched = settings.config.kubernetes.watched_namespace or self.namespace
+        return watched == "*" or namespace in (name.strip() for name in watched.split(","))
 
     def lacks(self, what: str, why: object) -> None:
         """Record that the forecast was made without ``what``."""
@@ -158,7 +169,8 @@ class TeamsOrPublished(TeamsReader):
 
     async def _postgres_teams(self, owner: str) -> Iterable[PostgresTeam] | str:
         try:
-            return await self.kube.list(POSTGRES_TEAMS, Selection(""))
+            teams = await self.kube.list(POSTGRES_TEAMS, Selection(""))
+            return [team for team in teams if self._outside.may_be_watched(team.metadata.namespace)]
         except NotFound:
             return ()
         except Forbidden as refusal:
