@@ -69,7 +69,8 @@ def _statefulset(object_: dict[str, Any]) -> None:
 
 
 def _deployment(object_: dict[str, Any]) -> None:
-    """Remove the pace of a rollout, which only pgherd sets. The Zalando operator replaces all pooler pods at once."""
+    """Remove what only pgherd sets: the pace of a rollout, and that pooler pods get no token."""
+    _drop(object_["spec"]["template"]["spec"], {"automountServiceAccountToken": False})
     _drop(object_["spec"], {"revisionHistoryLimit": 10, "progressDeadlineSeconds": 600, "strategy": _ROLLING})
     _drop(object_["spec"], {"minReadySeconds": MIN_READY_SECONDS, "strategy": ONE_AT_A_TIME})
     _template(object_["spec"]["template"])

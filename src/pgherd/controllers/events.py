@@ -1,4 +1,4 @@
-"""Steps and failovers → events on the resource, with the Zalando operator's reasons if it has one (lifecycle 0.3)."""
+"""Steps and failovers → events, with the Zalando operator's reason if it has one (spec lifecycle 0.3)."""
 
 from __future__ import annotations
 
