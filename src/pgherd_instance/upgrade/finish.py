@@ -24,7 +24,6 @@ from pgherd_instance.upgrade.place import Place, remove
 
 logger = logging.getLogger(__name__)
 
-DATABASES = "SELECT datname FROM pg_catalog.pg_database WHERE datallowconn ORDER BY datname"
 OUTDATED = """
 SELECT extname FROM pg_catalog.pg_extension JOIN pg_catalog.pg_available_extensions ON name = extname
 WHERE default_version <> extversion
@@ -89,7 +88,7 @@ def _update_extensions(conninfo: str) -> list[str]:
     """Update the extensions that post-init does not, and return the errors. A failed one keeps its old version."""
     errors = []
     with psycopg.connect(conninfo, autocommit=True) as server:
-        databases = [str(name) for (name,) in server.execute(DATABASES).fetchall()]
+        databases = [str(name) for (name,) in server.execute(statistics.DATABASES).fetchall()]
     for database in databases:
         with psycopg.connect(make_conninfo(conninfo, dbname=database), autocommit=True) as server:
             outdated = {str(extension) for (extension,) in server.execute(OUTDATED).fetchall()}
@@ -125,4 +124,4 @@ def analyze_options(major: str) -> tuple[tuple[str, ...], ...]:
 def _update_statistics(major: str) -> list[str]:
     """Analyze all databases and return the errors."""
     failed = [options for options in analyze_options(major) if not statistics.analyze(options)]
-    return [f"vacuumdb --all {' '.join(options)} failed; run it again" for options in failed]
+    return [f"vacuumdb {' '.join(options)} failed in a database, which the pod's log names" for options in failed]
