@@ -78,6 +78,9 @@ class Etcd:
         found = self.call("kv/range", key=_encoded(prefix), range_end=_encoded(end)).get("kvs", [])
         return {_decoded(one["key"]): _decoded(one.get("value", "")) for one in found}
 
+    def put(self, key: str, value: str) -> None:
+        self.call("kv/put", key=_encoded(key), value=_encoded(value))
+
     def call(self, method: str, **fields: Any) -> Any:
         """Call a method of API version 3, such as ``kv/put``."""
         if not self.password:

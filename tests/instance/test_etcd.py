@@ -21,6 +21,8 @@ pytestmark = pytest.mark.cluster
 
 PROBLEM, VERSION = "pgherd.io/store-error", "pgherd.io/lock-version"
 SHORT = {"ttl": 10, "retry_timeout": 3}
+TIGHTEST = {"ttl": 20, "loop_wait": 10, "retry_timeout": 5}
+"""The lock leaves no time for a third request that times out."""
 
 
 @pytest.fixture
@@ -124,9 +126,9 @@ def survives(pods: Pods, outage: AbstractContextManager[None], primary: Pod, rep
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("family", ["ETCD3", "ETCD"])
-def test_failsafe_mode_keeps_the_primary(pods: Pods, etcd: Etcd, family: str) -> None:
-    primary, replica = pair(pods, etcd, f"safe{family.lower()}", family=family, failsafe_mode=True, **SHORT)
+@pytest.mark.parametrize(("family", "times"), [("ETCD3", TIGHTEST), ("ETCD", SHORT)])
+def test_failsafe_mode_keeps_the_primary(pods: Pods, etcd: Etcd, family: str, times: dict[str, int]) -> None:
+    primary, replica = pair(pods, etcd, f"safe{family.lower()}", family=family, failsafe_mode=True, **times)
     wait("both are in the list", lambda: replica.name in primary.patroni("failsafe"), primary)
     has_label(pods, replica, "replica")
     started = primary.sql("SELECT pg_postmaster_start_time()")
@@ -167,6 +169,46 @@ def test_a_member_with_another_etcd_waits(pods: Pods, etcd: Etcd) -> None:
         wait("it waits or leads", lambda: replica.log().count(reason) > 1 or replica.is_primary(), replica)
         assert (replica.is_primary(), other.keys(), role_label(pods, replica)) == (False, {}, "None")
         wait("it says why", lambda: reason in annotations(pods, f"pods/{replica.name}").get(PROBLEM, ""), replica)
+
+
+@pytest.mark.parametrize("has_old_keys", [False, pytest.param(True, marks=pytest.mark.long)])
+def test_only_the_last_primary_leads_in_another_etcd(pods: Pods, etcd: Etcd, has_old_keys: bool) -> None:
+    primary, replica = pair(pods, etcd, f"moved{has_old_keys:d}")
+    copied_lock(pods, primary)
+    replica.signal(signal.SIGTERM)
+    replica.ended()
+    primary.sql("CREATE TABLE written ()")
+    primary.end()
+    with etcd_server() as other:
+        for key, value in etcd.keys().items():
+            if has_old_keys and key.endswith(("/initialize", "/config")):
+                other.put(key, value)
+        for pod in (replica, primary):
+            pod.variables = {**pod.variables, "ETCD3_HOSTS": other.host}
+        replica.start()
+        reason = f"{primary.name} was the last primary"
+        wait("it waits or leads", lambda: replica.log().count(reason) > 1 or replica.is_primary(), replica)
+        assert not replica.is_primary()
+        primary.start()
+        wait("the replica follows", replica.is_streaming, replica, primary)
+        assert primary.sql("SELECT to_regclass('written')") == "written"
+
+
+@pytest.mark.long
+def test_the_primary_keeps_its_label_while_it_retakes_its_lock(pods: Pods, etcd: Etcd) -> None:
+    """After an outage of etcd, the lease has expired with the lock and the member's key."""
+    pod = on_etcd(pods, etcd, "retaken-0")
+    pod.start()
+    has_label(pods, pod, "master")
+    wait("it leads", pod.is_primary, pod)
+    labels = {"master"}
+    for _ in range(3):
+        before = pod.log().count("acquired session lock")
+        for lease in etcd.call("lease/leases")["leases"]:
+            etcd.call("lease/revoke", **lease)
+        while pod.log().count("acquired session lock") == before:
+            labels.add(role_label(pods, pod))
+    assert labels == {"master"}
 
 
 @pytest.mark.long

@@ -43,6 +43,13 @@ def uses_etcd(configuration: Mapping[str, Any]) -> bool:
     return "etcd" in configuration or "etcd3" in configuration
 
 
+def etcd_addresses(configuration: Mapping[str, Any]) -> list[str]:
+    """Return the configured addresses of etcd. Settings that share none may mean different ones."""
+    settings = configuration.get("etcd3") or configuration.get("etcd") or {}
+    given = [settings[key] for key in ADDRESSES if key in settings]
+    return sorted(str(one) for value in given for one in (value if isinstance(value, list) else value.split(",")))
+
+
 def require_client(configuration: Mapping[str, Any]) -> None:
     """Raise ConfigurationError if Patroni's configuration names only stores whose client cannot be imported."""
     stores = [store.lower() for store in FOREIGN if store.lower() in configuration]

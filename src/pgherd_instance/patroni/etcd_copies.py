@@ -20,6 +20,7 @@ import patroni.postgresql  # noqa: F401 - it and patroni.ha import each other, a
 from patroni.ha import Ha
 from patroni.postgresql.misc import PostgresqlRole, PostgresqlState
 
+from pgherd_instance.config.dcs import etcd_addresses
 from pgherd_instance.store import copies
 from pgherd_instance.store.copier import LAST_COPY, Copier
 from pgherd_instance.store.etcd_keys import keys_of
@@ -36,9 +37,10 @@ BOOTSTRAPPING = (
 class PodCopy:
     """The pod's labels and its annotation ``status``. ``member`` is what Patroni last wrote to its member key."""
 
-    def __init__(self, ha: Any, api: Api) -> None:
-        self._ha, self._api = ha, api
+    def __init__(self, api: Api) -> None:
+        self._api = api
         self.member: Mapping[str, Any] = {}
+        self.leads = False
         self._written: Mapping[str, copies.Annotations] = {}
 
     def copy(self, compare: bool) -> None:
@@ -55,7 +57,7 @@ class PodCopy:
     def _desired(self) -> dict[str, copies.Annotations]:
         member = self.member
         return {
-            "labels": labels(self._api.settings, member, leads=self._ha.is_leader()),
+            "labels": labels(self._api.settings, member, leads=self.leads),
             "annotations": {"status": json.dumps(member, separators=(",", ":"))},
         }
 
@@ -80,8 +82,9 @@ def labels(settings: Mapping[str, Any], member: Mapping[str, Any], *, leads: boo
 class StateCopy:
     """The ConfigMaps."""
 
-    def __init__(self, dcs: Any, api: Api) -> None:
+    def __init__(self, dcs: Any, api: Api, addresses: list[str]) -> None:
         self._dcs, self._api = dcs, api
+        self._last = {copies.LAST_LEADER: api.member, copies.LAST_ETCD: ",".join(addresses)}
         self._written: copies.Copies = {}
         self._lock: dict[str, str] = {}
         self._may_be_named = True
@@ -110,23 +113,25 @@ class StateCopy:
         if self._lock.get(copies.LOCK_VERSION) != version:
             now = datetime.now(UTC).isoformat()
             self._lock = {"acquireTime": now, **self._lock, "renewTime": now, copies.LOCK_VERSION: version}
-        return {"leader": leader.name, "ttl": str(self._dcs.ttl), **self._lock}
+        return {"leader": leader.name, "ttl": str(self._dcs.ttl), **self._lock, **self._last}
 
 
 class Copying:
     """Connects the two threads with one Patroni."""
 
     def __init__(self, ha: Any, api: Api) -> None:
-        self._ha, self._pod = ha, PodCopy(ha, api)
+        self._ha, self._pod = ha, PodCopy(api)
         self._copiers = (
             Copier("this member's role and status", self._pod.copy),
-            Copier("the cluster's state", StateCopy(ha.dcs, api).copy),
+            Copier("the cluster's state", StateCopy(ha.dcs, api, etcd_addresses(ha.patroni.config)).copy),
         )
         self._touch, self._release = ha.dcs.touch_member, ha.dcs._delete_leader
         self._cycle, self._shutdown = ha.run_cycle, ha.shutdown
 
     def touch_member(self, member: Mapping[str, Any]) -> Any:
-        self._publish(member)
+        """A primary whose lease has expired writes this key before it takes the lock again. It keeps its label."""
+        is_retaking = self._pod.leads and self._ha.cluster.is_unlocked() and _is_running_primary(member)
+        self._publish(member, leads=is_retaking)
         return self._touch(member)
 
     def release(self, leader: Any) -> Any:
@@ -149,10 +154,14 @@ class Copying:
         for copier in self._copiers:
             copier.finish(deadline)
 
-    def _publish(self, member: Mapping[str, Any]) -> None:
-        self._pod.member = member
+    def _publish(self, member: Mapping[str, Any], *, leads: bool = False) -> None:
+        self._pod.member, self._pod.leads = member, leads or self._ha.is_leader()
         for copier in self._copiers:
             copier.wake()
+
+
+def _is_running_primary(member: Mapping[str, Any]) -> bool:
+    return (member["state"], member["role"]) == (PostgresqlState.RUNNING, PostgresqlRole.PRIMARY)
 
 
 def install() -> None:

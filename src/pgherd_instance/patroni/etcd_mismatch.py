@@ -4,14 +4,16 @@ A new address may lead to the same etcd or to another one, which the operator ca
 restarted member would find no leader and become a second primary. The same follows from a changed prefix or API
 version.
 
-So a stopped member that finds no state asks the cluster's other pods, and waits as long as one of them is a primary. It
-does not become healthy, so a rolling update ends there.
+So a stopped member that finds no leader waits if the store is empty, or has other addresses than the last leader's.
+It does not become healthy, so a rolling update ends there. Only the last leader may begin in such a store, because the
+others may lack its commits, and only while no other pod is a primary.
 """
 
 from __future__ import annotations
 
 import json
 import logging
+from collections.abc import Mapping
 from typing import Any
 from urllib.parse import urlsplit
 
@@ -20,7 +22,9 @@ import urllib3
 from patroni.exceptions import DCSError
 from patroni.ha import Ha
 
+from pgherd_instance.config.dcs import etcd_addresses
 from pgherd_instance.config.environment import host_port
+from pgherd_instance.store.copies import COPY_OF, LAST_ETCD, LAST_LEADER
 from pgherd_instance.store.kubernetes_api import Api, ApiError
 
 logger = logging.getLogger(__name__)
@@ -39,23 +43,42 @@ def install() -> None:
 
     def load_and_check(self: Any) -> None:
         load(self)
-        is_empty = self.cluster.initialize is None and self.cluster.is_unlocked()
-        if is_empty and not self.state_handler.is_running() and (reason := _objection(self.patroni)):
-            message = f"etcd has no cluster below {self.dcs.client_path('')}, {reason}"
-            logger.error("%s", message)
-            raise Mismatch(message)
+        api = Api.of(self.patroni.config)
+        if api and self.cluster.is_unlocked() and not self.state_handler.is_running():
+            is_empty = self.cluster.initialize is None
+            if reason := _objection(self.patroni, api, is_empty=is_empty):
+                message = (
+                    f"etcd has no {'cluster' if is_empty else 'leader'} below {self.dcs.client_path('')}, {reason}"
+                )
+                logger.error("%s", message)
+                raise Mismatch(message)
 
     Ha.load_cluster_from_dcs = load_and_check
 
 
-def _objection(patroni: Any) -> str:
-    api = Api.of(patroni.config)
+def _objection(patroni: Any, api: Api, *, is_empty: bool) -> str:
+    """Return why this member must wait, or "". A cluster that finds its keys starts without the API server."""
     try:
-        pods = api.other_pods() if api else []
+        lock = _copied_lock(patroni, api)
+        is_moved = LAST_ETCD in lock and set(lock[LAST_ETCD].split(",")).isdisjoint(etcd_addresses(patroni.config))
+        if not is_empty and not is_moved:
+            return ""
+        pods = api.other_pods()
     except ApiError as error:
-        return f"and the other pods cannot be listed: {error}"
-    primary = next((pod["metadata"]["name"] for pod in pods if _leads(patroni, pod)), "")
-    return primary and f"but {primary} runs as its primary. Give this member the etcd settings of {primary}"
+        return f"and Kubernetes cannot be asked who led it: {error}" if is_empty else ""
+    if primary := next((pod["metadata"]["name"] for pod in pods if _leads(patroni, pod)), ""):
+        return f"but {primary} runs as its primary. Give this member the etcd settings of {primary}"
+    last = lock.get(LAST_LEADER)
+    if not last or (last == api.member and not patroni.postgresql.data_directory_empty()):
+        return ""
+    accept = f"kubectl annotate configmap {api.scope}-leader {LAST_LEADER}-"
+    return f"and {last} was the last primary. Waiting for its data. To give up its last commits: {accept}"
+
+
+def _copied_lock(patroni: Any, api: Api) -> Mapping[str, str]:
+    """Return the annotations of the lock's copy; none if it is that of an earlier cluster of this name."""
+    annotations = (api.metadata(f"configmaps/{api.scope}-leader") or {}).get("annotations") or {}
+    return annotations if annotations.get(COPY_OF) == patroni.dcs.client_path("") else {}
 
 
 def _leads(patroni: Any, pod: Any) -> bool:

@@ -1,6 +1,6 @@
 """Copies of the state in etcd, in the ConfigMaps and the format of Patroni's Kubernetes store.
 
-The operator reads them, so it needs no access to etcd. No pod decides anything from a copy.
+The operator reads them, so it needs no access to etcd. A copy can make a pod wait, but never lets it lead.
 
 Invariant: a copy never goes back to an older state. The writer reads the ConfigMap first and etcd afterwards, and its
 write depends on the ConfigMap's resource version.
@@ -21,6 +21,8 @@ COPY_OF = "pgherd.io/copy-of"
 """Marks a ConfigMap as a copy. The value is the prefix of the keys in etcd."""
 LOCK_VERSION = "pgherd.io/lock-version"
 """The version of the leader lock in etcd. A request to release the lock must name it."""
+LAST_LEADER, LAST_ETCD = "pgherd.io/last-leader", "pgherd.io/last-etcd"
+"""The last holder of the lock, and its addresses of etcd. Both stay when the lock is released."""
 TRIES = 3
 
 Annotations = Mapping[str, str | None]

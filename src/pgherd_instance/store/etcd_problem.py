@@ -13,7 +13,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 import etcd
-from patroni.dcs.etcd import AbstractEtcdClientWithFailover, EtcdClient
+from patroni.dcs.etcd import AbstractEtcdClientWithFailover, EtcdClient, StaleEtcdNode
 from patroni.dcs.etcd3 import Etcd3Client, Etcd3ClientError
 
 from pgherd_instance.store.copier import LAST_COPY, Copier
@@ -93,13 +93,15 @@ def _noting(problem: Problem, request: Callable[..., Any]) -> Callable[..., Any]
 
 def describe(error: BaseException, version: int) -> str:
     """Return the first cause of an error as a sentence without changing figures."""
-    while not isinstance(error, Etcd3ClientError | OSError):
+    while not isinstance(error, Etcd3ClientError | OSError | StaleEtcdNode):
         earlier = getattr(error, "reason", None) or error.__cause__ or error.__context__
         if not isinstance(earlier, BaseException):
             break
         error = earlier
     if isinstance(error, TimeoutError):
         return NO_ANSWER
+    if isinstance(error, StaleEtcdNode):
+        return "etcd has an older state than before. If it was rebuilt or restored, delete the cluster's pods"
     text = getattr(error, "error", None) or getattr(error, "strerror", None) or str(error)
     text = re.sub(r" \(_ssl\.c:\d+\)| at 0x[0-9a-f]+", "", str(text)).strip()[:300]
     return f"cannot use etcd through API version {version}: {text}"
