@@ -24,7 +24,7 @@ from scratch import scratch_folder
 
 START_SECONDS = 240
 # PostgreSQL refuses to run as root. In a user namespace it runs as another user, with root's file access.
-_USER = ["unshare", "-U", "--map-user=1000", "--map-group=1000"] if os.getuid() == 0 else []
+_USER = ["unshare", "-U", "--map-user=65534", "--map-group=65534"] if os.getuid() == 0 else []
 _SETTINGS = {
     "listen_addresses": "",
     "fsync": "off",

@@ -97,7 +97,7 @@ def is_sound(pod: Pod, major: int) -> None:
     assert pod.sql("SELECT count(*), count(DISTINCT word) FROM before") == "20000|20000"
     program = pod.root / f"usr/lib/postgresql/{major}/bin/pg_amcheck"
     if major >= 14:
-        pod.run(str(program), "--all", "--heapallindexed", "-h", sockets(pod))
+        pod.run(str(program), "--all", "--heapallindexed", "-h", sockets(pod), "-U", "postgres")
     else:
         pod.sql("SELECT bt_index_check('before_pkey', true)")
 
