@@ -152,11 +152,17 @@ async def ended(pid: int) -> None:
 async def kill_all(container_id: str, directories: Iterable[Path] = ()) -> None:
     """SIGKILL until nothing of the container runs: a process may fork while the list is read."""
     places = tuple(directories)
-    while pids := members(container_id, places):
-        # As a rule parents first: a shell would write to the log of its child's death.
-        for pid in sorted(pids):
-            send(pid, signal.SIGKILL)
+    # On a busy machine, reading /proc takes seconds, for which the API server must not stall.
+    while await asyncio.to_thread(_kill_members, container_id, places):  # noqa: ASYNC110 - no event tells
         await asyncio.sleep(0.01)
+
+
+def _kill_members(container_id: str, directories: Iterable[Path]) -> bool:
+    """Return True if there were any. As a rule parents die first: a shell would log its child's death."""
+    pids = sorted(members(container_id, directories))
+    for pid in pids:
+        send(pid, signal.SIGKILL)
+    return bool(pids)
 
 
 async def end_pod(directory: Path) -> None:
