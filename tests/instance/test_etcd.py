@@ -201,13 +201,17 @@ def test_the_primary_keeps_its_label_while_it_retakes_its_lock(pods: Pods, etcd:
     pod.start()
     has_label(pods, pod, "master")
     wait("it leads", pod.is_primary, pod)
-    labels = {"master"}
+    labels = set()
+
+    def has_a_new_lock(revoked: str) -> bool:
+        labels.add(role_label(pods, pod))
+        return any(key.endswith("/leader") for key in etcd.keys()) and lock_version(etcd, pod) != revoked  # noqa: SIM118
+
     for _ in range(3):
-        before = pod.log().count("acquired session lock")
+        version = lock_version(etcd, pod)
         for lease in etcd.call("lease/leases")["leases"]:
             etcd.call("lease/revoke", **lease)
-        while pod.log().count("acquired session lock") == before:
-            labels.add(role_label(pods, pod))
+        wait("it takes the lock again", lambda version=version: has_a_new_lock(version), pod)
     assert labels == {"master"}
 
 
