@@ -64,6 +64,18 @@ async def test_roles_lags_and_the_superuser_need_no_configuration(server: Server
         choose(members, "7")
 
 
+async def test_the_last_report_of_a_lost_primary_does_not_make_it_the_leader(server: Server) -> None:
+    await server.kube.create(STATEFUL_SETS, statefulset("acid-a"))
+    await make_pod(server, "acid-a-0", {"role": "primary", "state": "running", "timeline": 1})
+    await make_pod(server, "acid-a-1", {"role": "primary", "state": "running", "timeline": 2})
+    members = await read_members(Session(server.kube, "default"), "acid-a")
+    assert [(row.leads, row.healthy, row.trouble) for row in members.rows] == [
+        (False, False, "no report since it led"),
+        (True, True, ""),
+    ]
+    assert choose(members, "") == "acid-a-1"
+
+
 async def test_members_are_found_while_their_statefulset_is_replaced(server: Server) -> None:
     session = Session(server.kube, "default")
     metadata = {"name": "acid-a", "namespace": "default", "labels": {**LABELS, "spilo-role": "master"}}

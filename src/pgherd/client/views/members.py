@@ -103,7 +103,7 @@ async def read_members(session: ReadingSession, name: str, *, ask_patroni: bool 
     on_pods = view_of_pods({pod.metadata.name: pod.metadata.annotations.get(PATRONI_STATUS, "") for pod in pods})
     view = await _ask(name, pods, on_pods) if ask_patroni else Unknown("Patroni was not asked")
     rows = tuple(_row(instance, on_pods.member(instance.name)) for instance in instances(pods, view, ""))
-    return Members(rows, labels, view, _superuser(template), tuple(pods))
+    return Members(_with_one_leader(rows, view), labels, view, _superuser(template), tuple(pods))
 
 
 async def _labels_and_template(session: ReadingSession, name: str) -> tuple[Mapping[str, str], Object] | None:
@@ -218,6 +218,19 @@ def _row(instance: Instance, on_pod: Member | None) -> MemberRow:
         timeline=_number(member.timeline),
         lag=_number(member.lag),
         pending_restart=member.pending_restart,
+    )
+
+
+def _with_one_leader(rows: Sequence[MemberRow], view: PatroniCluster | Unknown) -> tuple[MemberRow, ...]:
+    """A lost primary cannot withdraw its annotation. Patroni's own answer decides, or else the newer timeline."""
+    known = view.leader.name if isinstance(view, PatroniCluster) and view.leader else ""
+    claims = [row for row in rows if row.leads]
+    leader = max(claims, key=lambda row: (row.name == known, row.timeline or 0, row.ready), default=None)
+    return tuple(
+        replace(row, role="", state="", lag=None, trouble=row.trouble or "no report since it led")
+        if row.leads and row is not leader
+        else row
+        for row in rows
     )
 
 
