@@ -77,7 +77,6 @@ Deployment/acid-demo-pooler-repl:
           spilo-role: replica
       spec:
         serviceAccountName: postgres-pod
-        automountServiceAccountToken: false
         terminationGracePeriodSeconds: 300
         securityContext:
           runAsUser: 100
