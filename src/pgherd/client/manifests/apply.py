@@ -27,7 +27,7 @@ UNPATCHED = ("apiVersion", "kind", "metadata", "status")
 
 
 async def send(
-    kube: Kube, manifest: Mapping[str, Any], *, force_conflicts: bool = False, dry_run: bool = False
+    kube: Kube, manifest: Mapping[str, Any], *, force_conflicts: bool = False, dry_run: bool = False, tries: int = 5
 ) -> dict[str, Any]:
     """Apply a manifest server-side and return the resulting object. Fields of other managers are kept.
 
@@ -49,6 +49,9 @@ async def send(
     removed = owners.left_behind(tried)
     result = without(tried, removed)
     if not force_conflicts and (undone := owners.overwritten(tried, removed)):
+        # A field that its owner gave up between the two requests, as the operator does in the status, looks taken.
+        if tries > 1 and await kube.find(ref) != current:
+            return await send(kube, manifest, dry_run=dry_run, tries=tries - 1)
         raise PgherdError(_refusal(ref, owners, undone, current, result))
     if dry_run:
         return await _checked(kube, ref, current, result) if removed else tried
