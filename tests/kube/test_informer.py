@@ -91,9 +91,13 @@ async def test_no_request_is_sent_while_nothing_happens(kube: Kube) -> None:
     scope = Scope(namespaces=(namespace,))
     asked = kube.connection.counts["GET", 200]
     async with caches_of(kube, scope) as (caches, _):
-        await until(lambda: kube.connection.counts["GET", 200] == asked + 2 * len(caches.informers))
-        before = kube.connection.counts.copy()
-        await asyncio.sleep(2)
+        await until(lambda: kube.connection.counts["GET", 200] >= asked + 2 * len(caches.informers))
+        # The shared API server ends a watch when another test updates the CRD, so not every period is quiet.
+        for _ in range(5):
+            before = kube.connection.counts.copy()
+            await asyncio.sleep(2)
+            if kube.connection.counts == before:
+                break
         assert kube.connection.counts == before
 
 
