@@ -40,6 +40,7 @@ def test_writes_move_to_a_standby_and_back(shared: Platform, new_cluster: Callab
     source.wait_settled(members=1)
     standby = new_cluster().create(numberOfInstances=1, standby={"standby_host": source.name})
     standby.wait_settled(members=1)
+    eventually(lambda: standby.ask("SELECT 1"), "the nodes know the standby's Service")
     assert standby.ask(IN_RECOVERY) is True
 
     with Writer(source) as writer:
