@@ -13,7 +13,8 @@ from pgherd.api.configuration.options import all_options
 from pgherd.api.configuration.startup import FLAGS, VARIABLES
 from pgherd.api.crd import crds
 from pgherd.api.manifest.inherited import MEANINGS, OPTIONS
-from pgherd.api.reference.differences import BEHAVIOUR_DIFFERENCES, DEFAULT_DIFFERENCES, SCHEMA_DIFFERENCES, Difference
+from pgherd.api.reference.behaviour_differences import BEHAVIOUR_DIFFERENCES
+from pgherd.api.reference.differences import DEFAULT_DIFFERENCES, SCHEMA_DIFFERENCES, Difference
 from pgherd.api.reference.fields import option_defaults, schemas
 from pgherd.api.reference.support import GAPS, Support, Verdict, verdict_of_field, verdict_of_option
 from pgherd.fields.costs import WITH_COSTS, Cost, cost_of

@@ -14,7 +14,8 @@ from typing import Any
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.configuration.option import State
 from pgherd.api.configuration.options import all_options, value_of
-from pgherd.api.reference.differences import BEHAVIOUR_DIFFERENCES, DEFAULT_DIFFERENCES, SCHEMA_DIFFERENCES, Difference
+from pgherd.api.reference.behaviour_differences import BEHAVIOUR_DIFFERENCES
+from pgherd.api.reference.differences import DEFAULT_DIFFERENCES, SCHEMA_DIFFERENCES, Difference
 
 
 @dataclass(frozen=True)
