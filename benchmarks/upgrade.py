@@ -25,10 +25,10 @@ import psycopg
 from psycopg import sql
 
 from pgherd_instance.config.environment import Role
-from pgherd_instance.upgrade import snapshot
-from pgherd_instance.upgrade.journal import Journal, Phase
-from pgherd_instance.upgrade.pg_upgrade import pg_upgrade
-from pgherd_instance.upgrade.place import Place, run
+from pgherd_instance.generations import snapshot
+from pgherd_instance.generations.journal import Journal, Phase
+from pgherd_instance.postgres.pg_upgrade import pg_upgrade
+from pgherd_instance.system.volume import VolumeLayout, run
 
 PR_SET_CHILD_SUBREAPER = 36
 CASES = ((10, 10), (10, 300), (10, 1200), (1000, 300), (5000, 300))
@@ -38,12 +38,12 @@ CASES = ((10, 10), (10, 300), (10, 1200), (1000, 300), (5000, 300))
 def measure(installed: Path, source: str, target: str, tables: int, megabytes: int) -> tuple[float, float, float]:
     """Return the wall and CPU seconds of pg_upgrade, and the seconds of the snapshot."""
     with tempfile.TemporaryDirectory(prefix="upg-") as folder:
-        place = Place(Path(folder) / "data", installed, Role("postgres", ""))
-        for major, data in ((source, place.data), (target, place.new)):
+        layout = VolumeLayout(Path(folder) / "data", installed, Role("postgres", ""))
+        for major, data in ((source, layout.data), (target, layout.new)):
             sums = ["--no-data-checksums"] if int(major) >= 18 else []
             options = ["--username=postgres", "--auth=trust", "--no-sync", "--encoding=UTF8", "--locale=C", *sums]
-            run(place, [place.program(major, "initdb"), "-D", str(data), *options], Path(folder)).check_returncode()
-        control = [place.program(source, "pg_ctl"), "-D", str(place.data), "-w", "-l", f"{folder}/log"]
+            run(layout, [layout.program(major, "initdb"), "-D", str(data), *options], Path(folder)).check_returncode()
+        control = [layout.program(source, "pg_ctl"), "-D", str(layout.data), "-w", "-l", f"{folder}/log"]
         start = f"-c listen_addresses='' -k {folder} -c fsync=off -c max_wal_size=8GB -c max_locks_per_transaction=9999"
         subprocess.run([*control, "-o", start, "start"], check=True, stdout=subprocess.DEVNULL)
         with psycopg.connect(host=folder, user="postgres", dbname="postgres", autocommit=True) as server:
@@ -56,11 +56,11 @@ def measure(installed: Path, source: str, target: str, tables: int, megabytes: i
         subprocess.run([*control, "stop"], check=True, stdout=subprocess.DEVNULL)
         os.sync()
         began, before = time.monotonic(), processors()
-        done = pg_upgrade(place, source, target)
+        done = pg_upgrade(layout, source, target)
         upgraded, after = time.monotonic(), processors()
         if done.returncode:
             raise SystemExit(done.stdout[-2000:])
-        snapshot.make(place, Journal(Phase.LINKED, source, target))
+        snapshot.make(layout, Journal(Phase.LINKED, source, target))
         return upgraded - began, after - before, time.monotonic() - upgraded
 
 

@@ -1,17 +1,18 @@
 """Programs of a database pod.
 
 The pod reads the environment variables of the Spilo image (the "Spilo contract", spec instance 1), writes Patroni's
-configuration, and supervises Patroni. The contract is the only link to the operator: nothing here imports ``pgherd``.
+configuration, and supervises Patroni. Nothing here imports ``pgherd``. Each folder imports only the folders below it:
 
-* ``config`` turns the environment into Patroni's configuration.
-* ``main`` prepares the pod and then executes ``supervise``, the parent process of Patroni.
+* ``supervisor`` prepares the pod, and is the parent of its processes.
 * ``patroni`` runs Patroni with our patches.
-* ``data`` fills the data directory of a replica or a clone.
-* ``bootstrap`` and ``server`` work on the running PostgreSQL server.
+* ``jobs`` do one task and exit, such as a backup, a restore, an upgrade or an import.
 * ``sampler`` records the server's load, forwards its log and serves its metrics.
-* ``archive`` takes and verifies base backups. ``dumps`` takes and restores logical backups.
-* ``upgrade`` and ``logical_upgrade`` change the major version. ``upgrade`` also restores in place.
-* ``transfer`` imports and exports running databases.
+* ``generations`` knows the data on the volume, and switches between them.
+* ``replication`` has the slots, publications and subscriptions of logical replication.
+* ``postgres`` runs PostgreSQL's programs, and connects to its servers.
+* ``dcs`` reads and writes Patroni's store.
+* ``config`` turns the environment into Patroni's configuration.
+* ``system`` has paths, files, locks, signals and processes.
 
 ``supervise``, ``token_login``, ``patroni`` and ``pooler`` are started with ``python -m``, so their names must stay.
 """

@@ -8,42 +8,42 @@ import os
 import sys
 from collections.abc import Sequence
 
-from pgherd_instance import LOG_FORMAT, imports, program, signals
-from pgherd_instance.errors import InstanceError
-from pgherd_instance.main import termination_log
+from pgherd_instance import LOG_FORMAT
+from pgherd_instance.system import imports, program, signals, termination_log
+from pgherd_instance.system.errors import InstanceError
 
 # Imported on demand: the main process needs no database driver, so the pod starts sooner.
 COMMANDS = {
-    "run": "pgherd_instance.main.entry:main",
-    "configure": "pgherd_instance.main.entry:show",
-    "scripts": "pgherd_instance.main.layout:main",
-    "post-init": "pgherd_instance.bootstrap.post_init:main",
-    "on-role-change": "pgherd_instance.server.callbacks:on_role_change",
-    "checkpoint": "pgherd_instance.server.checkpoint:main",
-    "analyze": "pgherd_instance.server.statistics:main",
-    "mend-indexes": "pgherd_instance.server.collations:main",
-    "basebackup": "pgherd_instance.data.basebackup:main",
-    "base-backup": "pgherd_instance.archive.backup_start:main",
-    "request-backup": "pgherd_instance.archive.archive_status:request_backup",
-    "clone-from-archive": "pgherd_instance.data.clone:from_archive",
-    "clone-from-primary": "pgherd_instance.data.clone:from_primary",
-    "from-archive": "pgherd_instance.data.from_archive:main",
-    "begin-timeline": "pgherd_instance.upgrade.timelines:main",
-    "upgrade": "pgherd_instance.upgrade.prepare:main",
-    "name-data": "pgherd_instance.store.name_data:main",
-    "finish-upgrade": "pgherd_instance.upgrade.finish:main",
-    "follow-upgrade": "pgherd_instance.logical_upgrade.rollback:main",
-    "forget-upgrade": "pgherd_instance.logical_upgrade.preparation:clean_up",
-    "prove-backup": "pgherd_instance.archive.prove_backup:main",
-    "check-image": "pgherd_instance.extensions.check:main",
-    "check-extensions": "pgherd_instance.extensions.check:main",
-    "postgres-log": "pgherd_instance.server.postgres_log:main",
-    "read-archive": "pgherd_instance.archive.read_archive:main",
-    "logical-backup": "pgherd_instance.dumps.logical_backup:main",
-    "ship-logs": "pgherd_instance.log_shipping.main:main",
+    "run": "pgherd_instance.supervisor.entry:main",
+    "configure": "pgherd_instance.supervisor.entry:show",
+    "scripts": "pgherd_instance.supervisor.contract_files:main",
+    "post-init": "pgherd_instance.jobs.bootstrap.post_init:main",
+    "on-role-change": "pgherd_instance.jobs.callbacks:on_role_change",
+    "checkpoint": "pgherd_instance.postgres.checkpoint:main",
+    "analyze": "pgherd_instance.postgres.statistics:main",
+    "mend-indexes": "pgherd_instance.postgres.collations:main",
+    "basebackup": "pgherd_instance.jobs.copy.basebackup:main",
+    "base-backup": "pgherd_instance.jobs.backup.backup_start:main",
+    "request-backup": "pgherd_instance.jobs.backup.archive_status:request_backup",
+    "clone-from-archive": "pgherd_instance.jobs.copy.clone:from_archive",
+    "clone-from-primary": "pgherd_instance.jobs.copy.clone:from_primary",
+    "from-archive": "pgherd_instance.jobs.copy.from_archive:main",
+    "begin-timeline": "pgherd_instance.generations.timelines:main",
+    "upgrade": "pgherd_instance.jobs.upgrade.prepare:main",
+    "name-data": "pgherd_instance.jobs.restore.name_data:main",
+    "finish-upgrade": "pgherd_instance.jobs.upgrade.finish:main",
+    "follow-upgrade": "pgherd_instance.jobs.logical_upgrade.rollback:main",
+    "forget-upgrade": "pgherd_instance.jobs.logical_upgrade.preparation:clean_up",
+    "prove-backup": "pgherd_instance.jobs.backup.prove_backup:main",
+    "check-image": "pgherd_instance.jobs.image_check:main",
+    "check-extensions": "pgherd_instance.jobs.image_check:main",
+    "postgres-log": "pgherd_instance.postgres.postgres_log:main",
+    "read-archive": "pgherd_instance.jobs.backup.read_archive:main",
+    "logical-backup": "pgherd_instance.jobs.dumps.logical_backup:main",
+    "ship-logs": "pgherd_instance.jobs.log_shipping.main:main",
     "sampler": "pgherd_instance.sampler.main:main",
     "slow": "pgherd_instance.sampler.slow:main",
-    "transfer": "pgherd_instance.transfer.main:main",
+    "transfer": "pgherd_instance.jobs.transfer.main:main",
 }
 FATAL_COMMANDS = (
     "run", "clone-from-archive", "clone-from-primary", "from-archive", "post-init", "check-image", "check-extensions",

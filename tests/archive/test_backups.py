@@ -31,7 +31,7 @@ from pgarchive.sentinel import Backup
 from pgarchive.server import ServerError
 from pgarchive.target_search import find
 from pgarchive.verify import problems
-from pgherd_instance.data.replay import reporting_progress
+from pgherd_instance.postgres.replay import reporting_progress
 
 pytestmark = pytest.mark.cluster
 

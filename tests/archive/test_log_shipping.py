@@ -19,10 +19,10 @@ from object_stores import BUCKET, S3_KEYS
 from pgarchive import environment
 from pgarchive.store import open_store
 from pgherd_instance.config.environment import parse
-from pgherd_instance.log_shipping import report, settings, timer
-from pgherd_instance.log_shipping.main import next_run, ship
-from pgherd_instance.log_shipping.spool import Spool
-from pgherd_instance.log_shipping.upload import Uploader
+from pgherd_instance.jobs.log_shipping import report, settings, timer
+from pgherd_instance.jobs.log_shipping.main import next_run, ship
+from pgherd_instance.jobs.log_shipping.spool import Spool
+from pgherd_instance.jobs.log_shipping.upload import Uploader
 from scripted_store import LOST_ANSWER, SLOW_DOWN, ScriptedStore, method
 
 MONDAY = datetime(2026, 3, 2, 12, 30, tzinfo=UTC)

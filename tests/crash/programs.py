@@ -1,7 +1,7 @@
 """Stand-ins for the programs that the operator starts in a database pod.
 
-An upgrade or a restore in place finishes immediately and reports this on its pod, as ``pgherd_instance.upgrade`` does.
-``tests/instance`` covers the real programs.
+An upgrade or a restore in place finishes immediately and reports this on its pod, as ``pgherd_instance.jobs.upgrade``
+does. ``tests/instance`` covers the real programs.
 """
 
 from __future__ import annotations

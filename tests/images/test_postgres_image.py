@@ -138,7 +138,7 @@ def test_a_second_member_follows_the_first(api: ApiServer, postgres_root: Path, 
 def test_any_major_makes_a_cluster_without_a_password_file_entry(postgres_root: Path, tmp_path: Path) -> None:
     """initdb needs the user's name."""
     script = " && ".join(
-        ["python3 -c 'from pgherd_instance.main.user import ensure; ensure()'"]
+        ["python3 -c 'from pgherd_instance.system.user import ensure; ensure()'"]
         + [
             f"/usr/lib/postgresql/{major}/bin/initdb -D /tmp/{major} >/dev/null 2>&1 && cat /tmp/{major}/PG_VERSION"
             for major in majors(postgres_root)

@@ -14,21 +14,21 @@ import yaml
 
 from archive.test_memory import container
 from instance.test_supervise import PATIENCE, supervised, wait_for
-from pgherd_instance.archive import archive_status
-from pgherd_instance.archive.backup_attempts import DELAYS, Delayed, attempt
-from pgherd_instance.main.backup_timer import ATTEMPT
-from pgherd_instance.server.connection import PATRONI_YML
+from pgherd_instance.jobs.backup import archive_status
+from pgherd_instance.jobs.backup.backup_attempts import DELAYS, Delayed, attempt
+from pgherd_instance.postgres.connection import PATRONI_YML
+from pgherd_instance.supervisor.backup_timer import ATTEMPT
 
 KILLED = """
 import os, pathlib, sys
-from pgherd_instance.archive.backup_attempts import attempt
+from pgherd_instance.jobs.backup.backup_attempts import attempt
 with attempt(pathlib.Path(sys.argv[1]), sys.argv[2], now=True):
     os.kill(os.getpid(), 9)
 """
 WITHOUT_MEMORY = """
 import pathlib, sys
 from pgarchive.memory import Budget, Memory
-from pgherd_instance.archive import backup_start
+from pgherd_instance.jobs.backup import backup_start
 status = backup_start.main(sys.argv[2:], Budget(Memory(pathlib.Path(sys.argv[1])), patience=0))
 print(status, "psycopg" in sys.modules)
 """

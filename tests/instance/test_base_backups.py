@@ -14,8 +14,8 @@ from archive.timelines import contents, full_backup, increment_on, time_of
 from pgarchive.choose import Choice, Target, choose
 from pgarchive.names import Segment, Timeline
 from pgarchive.numbers import DEFAULT_SCHEDULE as SCHEDULE
-from pgherd_instance.archive import archive_status
-from pgherd_instance.archive.base_backups import (
+from pgherd_instance.jobs.backup import archive_status
+from pgherd_instance.jobs.backup.base_backups import (
     GRACE_PERIOD,
     Duty,
     Plan,
@@ -25,9 +25,9 @@ from pgherd_instance.archive.base_backups import (
     duty_of,
     settings_of,
 )
-from pgherd_instance.archive.continuity import UnarchivedWal, has_gap
-from pgherd_instance.data.from_archive import Leader, too_far
-from pgherd_instance.server import connection
+from pgherd_instance.jobs.backup.continuity import UnarchivedWal, has_gap
+from pgherd_instance.jobs.copy.from_archive import Leader, too_far
+from pgherd_instance.postgres import connection
 
 LAST = datetime(2026, 1, 5, 1, tzinfo=UTC)
 NEXT = LAST + timedelta(days=1)

@@ -8,11 +8,11 @@ import pytest
 
 from instance.pods import PATIENCE, Pod, Pods, wait
 from instance.test_collations import CURRENT, OLD
-from pgherd_instance.bootstrap import post_init
 from pgherd_instance.config.environment import Role
-from pgherd_instance.upgrade import journal
-from pgherd_instance.upgrade.journal import Journal, Phase
-from pgherd_instance.upgrade.place import Place
+from pgherd_instance.generations import journal
+from pgherd_instance.generations.journal import Journal, Phase
+from pgherd_instance.jobs.bootstrap import post_init
+from pgherd_instance.system.volume import VolumeLayout
 
 pytestmark = pytest.mark.cluster
 
@@ -37,11 +37,11 @@ def test_the_setup_is_repeated_after_a_restart_has_interrupted_it(pods: Pods) ->
     assert interrupted(pod, (*program, "mend-indexes"), lock="LOCK words") == 0
     assert pod.sql(CURRENT) == "t"
 
-    place = Place(pod.data, pod.root / "usr/lib/postgresql", Role("postgres", ""))
-    pod.run("mkdir", "-p", str(place.directory))
-    journal.write(place, Journal(Phase.FINISH, "17", "18"))
+    layout = VolumeLayout(pod.data, pod.root / "usr/lib/postgresql", Role("postgres", ""))
+    pod.run("mkdir", "-p", str(layout.directory))
+    journal.write(layout, Journal(Phase.FINISH, "17", "18"))
     assert interrupted(pod, (*program, "finish-upgrade"), lock="LOCK pg_available_extensions") == 0
-    assert journal.read(place) == Journal(Phase.DONE, "17", "18", message="PostgreSQL 18 is running after the upgrade")
+    assert journal.read(layout) == Journal(Phase.DONE, "17", "18", message="PostgreSQL 18 is running after the upgrade")
 
 
 def test_statistics_are_collected_again_after_a_restart_has_interrupted_that(pods: Pods) -> None:
@@ -54,11 +54,11 @@ def test_statistics_are_collected_again_after_a_restart_has_interrupted_that(pod
     wait("the table is analyzed", lambda: pod.sql(ANALYZED_ROWS) == "10", pod)
 
     pod.sql("INSERT INTO numbers VALUES (11)")
-    place = Place(pod.data, pod.root / "usr/lib/postgresql", Role("postgres", ""))
-    pod.run("mkdir", "-p", str(place.directory))
-    journal.write(place, Journal(Phase.FINISH, "17", "18"))
+    layout = VolumeLayout(pod.data, pod.root / "usr/lib/postgresql", Role("postgres", ""))
+    pod.run("mkdir", "-p", str(layout.directory))
+    journal.write(layout, Journal(Phase.FINISH, "17", "18"))
     assert interrupted(pod, (pod.sandbox.python, "-m", "pgherd_instance", "finish-upgrade"), lock="LOCK numbers") == 0
-    assert journal.read(place) == Journal(Phase.DONE, "17", "18", message="PostgreSQL 18 is running after the upgrade")
+    assert journal.read(layout) == Journal(Phase.DONE, "17", "18", message="PostgreSQL 18 is running after the upgrade")
     assert pod.sql(ANALYZED_ROWS) == "11"
 
 

@@ -12,7 +12,7 @@ import pytest
 
 PARENT = """
 import logging, os, sys, time
-from pgherd_instance.main import children
+from pgherd_instance.system import children
 logging.basicConfig(level=logging.INFO)
 children.load_shared()
 secret, shared = os.memfd_create("secret", 0), os.memfd_create("shared")

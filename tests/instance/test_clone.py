@@ -14,11 +14,11 @@ from localkube.node.packages import MAJORS
 from object_stores import Servers
 from pgarchive.store import open_store
 from pgherd_instance.config.archive_settings import FROM_ARCHIVE
-from pgherd_instance.data.clone import from_archive
-from pgherd_instance.errors import InstanceError
-from pgherd_instance.server.connection import PATRONI_YML
-from pgherd_instance.upgrade import restore_in_place
-from pgherd_instance.upgrade.place import Place
+from pgherd_instance.jobs.copy.clone import from_archive
+from pgherd_instance.jobs.restore import restore_in_place
+from pgherd_instance.postgres.connection import PATRONI_YML
+from pgherd_instance.system.errors import InstanceError
+from pgherd_instance.system.volume import VolumeLayout
 from postgresql_server import binaries
 from scripted_store import NO_BACKEND, RESET, SLOW_DOWN, Fault, scripted_store
 
@@ -87,11 +87,11 @@ def test_a_time_before_a_rollback_is_not_restored_in_place(tmp_path: Path) -> No
     patroni = yaml.safe_load((tmp_path / "patroni.yml").read_text())
     patroni["postgresql"][FROM_ARCHIVE] = {"environment": f"{tmp_path}/env"}
     (tmp_path / "patroni.yml").write_text(yaml.safe_dump(patroni))
-    place, time = Place.configured(patroni), "2026-12-17T07:25:22+00:00"
+    layout, time = VolumeLayout.configured(patroni), "2026-12-17T07:25:22+00:00"
     with pytest.raises(InstanceError, match=r"ran PostgreSQL 17, which was rolled back\. To fix: restore into a new"):
-        restore_in_place.check(place, time)
+        restore_in_place.check(layout, time)
     (tmp_path / "wal/17").unlink()
-    assert "reach that time" in restore_in_place.check(place, time)
+    assert "reach that time" in restore_in_place.check(layout, time)
 
 
 def installed(pod: Pod, majors: Iterable[int]) -> None:
@@ -139,8 +139,8 @@ def test_a_running_server_becomes_a_cluster_of_18(pods: Pods) -> None:
     wait("the source leads", source.is_primary, source)
     source.sql("CREATE TABLE kept AS SELECT generate_series(1, 1000) AS number")
     user, password = (source.variables[name] for name in ("PGUSER_STANDBY", "PGPASSWORD_STANDBY"))
-    place = {"CLONE_HOST": source.address, "CLONE_USER": user, "CLONE_PASSWORD": password}
-    clone = pods.make("copy-0", 18, CLONE_METHOD="CLONE_WITH_BASEBACKUP", CLONE_SCOPE="source", **place)
+    layout = {"CLONE_HOST": source.address, "CLONE_USER": user, "CLONE_PASSWORD": password}
+    clone = pods.make("copy-0", 18, CLONE_METHOD="CLONE_WITH_BASEBACKUP", CLONE_SCOPE="source", **layout)
     installed(clone, [min(MAJORS)])
     clone.start()
     wait("the clone leads", clone.is_primary, source, clone)
@@ -157,8 +157,8 @@ def test_a_pod_dies_while_it_copies_the_first_data(pods: Pods) -> None:
     wait("the source leads", source.is_primary, source)
     source.sql("CREATE TABLE kept AS SELECT g, repeat('x', 1000) AS t FROM generate_series(1, 100000) AS g")
     user, password = (source.variables[name] for name in ("PGUSER_STANDBY", "PGPASSWORD_STANDBY"))
-    place = {"CLONE_HOST": source.address, "CLONE_USER": user, "CLONE_PASSWORD": password}
-    clone = pods.make("twice-0", 18, CLONE_METHOD="CLONE_WITH_BASEBACKUP", CLONE_SCOPE="origin", **place)
+    layout = {"CLONE_HOST": source.address, "CLONE_USER": user, "CLONE_PASSWORD": password}
+    clone = pods.make("twice-0", 18, CLONE_METHOD="CLONE_WITH_BASEBACKUP", CLONE_SCOPE="origin", **layout)
     standbys = [pods.make(f"faraway-{number}", 18, STANDBY_HOST=source.address) for number in (0, 1)]
     for pod in (clone, *standbys):
         pod.start()

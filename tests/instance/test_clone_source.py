@@ -9,10 +9,10 @@ import pytest
 from instance.environments import common
 from pgarchive.ownership import record
 from pgarchive.store import open_store
-from pgherd_instance.archive.clone_source import refuse_other_namespace
 from pgherd_instance.config import wal_environment
 from pgherd_instance.config.environment import parse
-from pgherd_instance.errors import ConfigurationError
+from pgherd_instance.jobs.copy.clone_source import refuse_other_namespace
+from pgherd_instance.system.errors import ConfigurationError
 
 
 def test_a_clone_of_another_namespace_needs_the_path(tmp_path: Path) -> None:

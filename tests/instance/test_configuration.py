@@ -16,7 +16,7 @@ from pgarchive.archiver import ask
 from pgherd_instance.config.configuration import configure
 from pgherd_instance.config.environment import parse
 from pgherd_instance.config.machine import Installation
-from pgherd_instance.errors import ConfigurationError
+from pgherd_instance.system.errors import ConfigurationError
 
 GOLDEN = Path(__file__).parent / "golden"
 ASK = f"{sys.executable} -I -S {ask.__file__} /run/postgresql/.s.archiver /run/etc/wal-e.d/env"

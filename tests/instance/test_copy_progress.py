@@ -6,7 +6,7 @@ import os
 from pathlib import Path
 
 from pgarchive.progress import say
-from pgherd_instance.data import basebackup, copy_progress
+from pgherd_instance.jobs.copy import basebackup, copy_progress
 
 
 def test_a_member_reports_the_progress_of_a_copy_until_it_ends(tmp_path: Path) -> None:

@@ -11,7 +11,7 @@ import pytest
 
 from instance.pods import Pod, Pods, wait
 from instance.test_pods import two_members
-from pgherd_instance.server.postmaster import children
+from pgherd_instance.postgres.postmaster import children
 from system_processes import command_lines, signal_all
 
 pytestmark = pytest.mark.cluster

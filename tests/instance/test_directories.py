@@ -8,15 +8,15 @@ from pathlib import Path
 import pytest
 
 from pgherd_instance.config.environment import Role
-from pgherd_instance.upgrade import journal, snapshot
-from pgherd_instance.upgrade.follow import complete_exchange
-from pgherd_instance.upgrade.journal import Journal, Phase
-from pgherd_instance.upgrade.place import Place
+from pgherd_instance.generations import journal, snapshot
+from pgherd_instance.generations.join import complete_exchange
+from pgherd_instance.generations.journal import Journal, Phase
+from pgherd_instance.system.volume import VolumeLayout
 
 
 @pytest.fixture
-def place(tmp_path: Path) -> Place:
-    return Place(tmp_path / "data", tmp_path / "installed", Role("postgres", ""))
+def layout(tmp_path: Path) -> VolumeLayout:
+    return VolumeLayout(tmp_path / "data", tmp_path / "installed", Role("postgres", ""))
 
 
 def fill(folder: Path) -> Path:
@@ -27,35 +27,35 @@ def fill(folder: Path) -> Path:
     return folder
 
 
-def test_an_interrupted_swap_keeps_the_previous_data(place: Place) -> None:
+def test_an_interrupted_swap_keeps_the_previous_data(layout: VolumeLayout) -> None:
     """The pod then starts as root and creates the missing data folder."""
-    aside, origin = fill(place.kept("7")), fill(place.new)
-    place.data.mkdir()
-    journal.exchange(place, Journal(Phase.EXCHANGE, "18", "18").exchange(origin, aside))
-    assert (place.data / "name").read_text() == origin.name
+    aside, origin = fill(layout.kept("7")), fill(layout.new)
+    layout.data.mkdir()
+    journal.exchange(layout, Journal(Phase.EXCHANGE, "18", "18").exchange(origin, aside))
+    assert (layout.data / "name").read_text() == origin.name
     assert (aside / "name").read_text() == aside.name
 
 
-def test_a_replica_that_died_after_its_exchange_keeps_no_links(place: Place) -> None:
+def test_a_replica_that_died_after_its_exchange_keeps_no_links(layout: VolumeLayout) -> None:
     """They would keep the disk space of each table that is dropped later."""
-    origin, previous = fill(place.new), fill(place.data)
-    entry = Journal(Phase.EXCHANGE, "17", "18").exchange(origin, place.old)
-    journal.exchange(place, entry)
-    assert (place.old / "name").read_text() == previous.name
-    complete_exchange(place, entry)
-    assert not place.old.exists()
-    assert (place.data / "name").read_text() == origin.name
+    origin, previous = fill(layout.new), fill(layout.data)
+    entry = Journal(Phase.EXCHANGE, "17", "18").exchange(origin, layout.old)
+    journal.exchange(layout, entry)
+    assert (layout.old / "name").read_text() == previous.name
+    complete_exchange(layout, entry)
+    assert not layout.old.exists()
+    assert (layout.data / "name").read_text() == origin.name
 
 
-def test_an_upgraded_primary_serves_though_there_is_no_space_for_its_snapshot(place: Place) -> None:
+def test_an_upgraded_primary_serves_though_there_is_no_space_for_its_snapshot(layout: VolumeLayout) -> None:
     """Replicas copy everything then."""
-    fill(place.data)
-    (fill(place.new) / "catalogue").write_bytes(bytes(1 << 20))
-    place.directory.mkdir()
+    fill(layout.data)
+    (fill(layout.new) / "catalogue").write_bytes(bytes(1 << 20))
+    layout.directory.mkdir()
     limits = resource.getrlimit(resource.RLIMIT_FSIZE)
     resource.setrlimit(resource.RLIMIT_FSIZE, (1 << 16, limits[1]))
     try:
-        snapshot.make(place, Journal(Phase.LINKED, "17", "18"))
+        snapshot.make(layout, Journal(Phase.LINKED, "17", "18"))
     finally:
         resource.setrlimit(resource.RLIMIT_FSIZE, limits)
-    assert not any(place.directory.iterdir())
+    assert not any(layout.directory.iterdir())

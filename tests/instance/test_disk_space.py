@@ -13,7 +13,7 @@ import pytest
 
 from instance.pods import Pod, Pods, wait
 from localkube.node import limited_volumes
-from pgherd_instance.data.disk_space import MEBIBYTE, Growth, Volume, tag
+from pgherd_instance.system.disk_space import MEBIBYTE, Growth, Volume, tag
 
 NOON = datetime(2026, 3, 2, 12, tzinfo=UTC)
 GIGABYTES = 1000 * MEBIBYTE

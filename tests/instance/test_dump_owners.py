@@ -9,9 +9,9 @@ import pytest
 
 from pgarchive.ownership.record import Cluster
 from pgarchive.store import Store, open_store
-from pgherd_instance.dumps import dump_files, dump_store
-from pgherd_instance.dumps.dump_owners import Dumps, reserved
-from pgherd_instance.errors import InstanceError
+from pgherd_instance.jobs.dumps import dump_files, dump_store
+from pgherd_instance.jobs.dumps.dump_owners import Dumps, reserved
+from pgherd_instance.system.errors import InstanceError
 
 PROD, STAGING = Cluster("prod", "acid-shop"), Cluster("staging", "acid-shop")
 

@@ -15,7 +15,7 @@ from archive.databases import Database, source
 from object_stores import Servers
 from pgarchive.errors import Unavailable
 from pgarchive.store import open_store
-from pgherd_instance.dumps import dump_files, dump_restore
+from pgherd_instance.jobs.dumps import dump_files, dump_restore
 from postgresql_server import binaries
 from scripted_store import RESET, SLOW_DOWN, Fault, ScriptedStore, method, scripted_store
 

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from pgherd_instance.__main__ import COMMANDS
-from pgherd_instance.dumps import dump_restore
+from pgherd_instance.jobs.dumps import dump_restore
 from pgherd_instance.patroni.startup_time import start_postmaster
 
 RELEASED_COMMANDS = {

@@ -19,7 +19,7 @@ import patroni.postgresql
 from patroni.dcs import get_dcs
 from patroni.ha import Ha
 from pgherd_instance.patroni import etcd_lock
-from pgherd_instance.store.writes import writes_of
+from pgherd_instance.dcs.writes import writes_of
 
 host, mode = sys.argv[1:]
 if mode == "patched":

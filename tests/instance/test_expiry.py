@@ -16,10 +16,10 @@ from archive.databases import place
 from archive.test_servers import MAJOR, Pod, initialise
 from google_storage import Faults, google_storage
 from pgarchive.archive import open_archive, read_contents
-from pgherd_instance.archive import archive_status
-from pgherd_instance.archive.base_backups import SOON
-from pgherd_instance.main.backup_timer import ATTEMPT
-from pgherd_instance.server.connection import PATRONI_YML
+from pgherd_instance.jobs.backup import archive_status
+from pgherd_instance.jobs.backup.base_backups import SOON
+from pgherd_instance.postgres.connection import PATRONI_YML
+from pgherd_instance.supervisor.backup_timer import ATTEMPT
 
 pytestmark = pytest.mark.cluster
 

@@ -21,7 +21,7 @@ from pgherd.observe.extension_uses import used_extensions
 from pgherd_instance.config import machine
 from pgherd_instance.config.configuration import configure
 from pgherd_instance.config.environment import parse
-from pgherd_instance.extensions.combine import provide
+from pgherd_instance.postgres.combine import provide
 from postgresql_server import SUPERUSER_PASSWORD, binaries, running_server
 
 

@@ -18,8 +18,8 @@ from instance.test_restore_in_place import MAJOR, restore_to
 from instance.test_upgrade import archives, report
 from pgarchive.archive import backups, open_archive
 from pgherd_instance.config.wal_environment import BUCKETS_DIRECTORY
-from pgherd_instance.data import disk_space
-from pgherd_instance.data.headroom import Headroom, NoHeadroom
+from pgherd_instance.postgres.headroom import Headroom, NoHeadroom
+from pgherd_instance.system import disk_space
 
 MEBIBYTE = 2**20
 Member = tuple[Pods, Pod, Path]
@@ -40,7 +40,7 @@ def member(api: api_server.ApiServer) -> Iterator[Member]:
             wait("there is a backup", lambda: list(folder.glob("*/*_sentinel.json")), pod)
             increment = (
                 "from psycopg.conninfo import make_conninfo;"
-                "from pgarchive import archive, backup; from pgherd_instance.server import connection as c;"
+                "from pgarchive import archive, backup; from pgherd_instance.postgres import connection as c;"
                 f"backup.back_up(archive.open_archive({{'WALG_FILE_PREFIX': '{folder}'}}), c.data(),"
                 "make_conninfo(**c.local()), backup.Policy(replication=(make_conninfo(**c.replication()[0]),)))"
             )

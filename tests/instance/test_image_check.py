@@ -20,10 +20,10 @@ from localkube.node.sandbox import probe
 from pgherd.desired.template_check import desired_check
 from pgherd.facts.needs import Need, Needs
 from pgherd.postgres.needs import OF_THE_IMAGE, read_needs
-from pgherd_instance.bootstrap import post_init
-from pgherd_instance.config.paths import Paths
-from pgherd_instance.extensions.combine import combine
-from pgherd_instance.extensions.declared import Extension
+from pgherd_instance.config.extension_images import Extension
+from pgherd_instance.jobs.bootstrap import post_init
+from pgherd_instance.postgres.combine import combine
+from pgherd_instance.system.paths import Paths
 from postgresql_server import Server, binaries, running_server
 
 CURRENT, WITHOUT_PROGRAM = "current image", "Spilo or an early release"

@@ -7,7 +7,7 @@ import pytest
 from instance.environments import A
 from pgherd_instance.config.defaults import extensions
 from pgherd_instance.config.environment import parse
-from pgherd_instance.main.layout import write_archives, write_scripts
+from pgherd_instance.supervisor.contract_files import write_archives, write_scripts
 
 
 def test_after_create_scripts_are_where_pgextwlist_expects_them(tmp_path: Path) -> None:

@@ -18,10 +18,10 @@ from google_storage import Storage, google_storage
 from pgarchive.errors import ArchiveError
 from pgarchive.location import locate
 from pgarchive.store import open_store
-from pgherd_instance.dumps import dump_files
-from pgherd_instance.dumps.dump_store import outdated, variables
-from pgherd_instance.dumps.logical_backup import pods, sources
-from pgherd_instance.errors import ConfigurationError, InstanceError
+from pgherd_instance.jobs.dumps import dump_files
+from pgherd_instance.jobs.dumps.dump_store import outdated, variables
+from pgherd_instance.jobs.dumps.logical_backup import pods, sources
+from pgherd_instance.system.errors import ConfigurationError, InstanceError
 
 SCOPE = {"SCOPE": "acid-a"}
 

@@ -33,11 +33,11 @@ from instance.test_upgrade import (
 )
 from localkube.node import limited_volumes
 from pgherd_instance.config.environment import Role
-from pgherd_instance.server import postmaster
-from pgherd_instance.upgrade.follow import takes_copy
-from pgherd_instance.upgrade.lock import COPY
-from pgherd_instance.upgrade.place import Place
-from pgherd_instance.upgrade.stop import HELD
+from pgherd_instance.generations.join import takes_copy
+from pgherd_instance.jobs.upgrade.stop import HELD
+from pgherd_instance.postgres import postmaster
+from pgherd_instance.system.lock import COPY
+from pgherd_instance.system.volume import VolumeLayout
 from postgresql_server import binaries
 
 pytestmark = [pytest.mark.cluster, pytest.mark.usefixtures("with_sampler")]
@@ -122,13 +122,13 @@ def follow_and_take_over(pods: Pods, made: list[Pod]) -> None:
 
 def test_data_stays_while_the_dcs_has_no_identifier(tmp_path: Path) -> None:
     """An incomplete copy has no identifier either, and must not replace the data."""
-    place = Place(tmp_path / "data", tmp_path, Role("postgres", ""))
-    for folder in (place.data, place.kept("18"), place.directory):
+    layout = VolumeLayout(tmp_path / "data", tmp_path, Role("postgres", ""))
+    for folder in (layout.data, layout.kept("18"), layout.directory):
         folder.mkdir()
-    (place.data / "rows").touch()
-    (place.directory / COPY).write_text("data_18")
-    assert not takes_copy(place, "", "7")
-    assert (place.data / "rows").exists()
+    (layout.data / "rows").touch()
+    (layout.directory / COPY).write_text("data_18")
+    assert not takes_copy(layout, "", "7")
+    assert (layout.data / "rows").exists()
 
 
 @pytest.mark.parametrize("again", [False, pytest.param(True, marks=pytest.mark.long)], ids=["once", "twice"])

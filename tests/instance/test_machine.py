@@ -15,10 +15,10 @@ from instance.environments import A, machine
 from pgherd_instance.config.configuration import configure
 from pgherd_instance.config.environment import Environment, parse, with_secret_files
 from pgherd_instance.config.machine import cgroup_limit, data_version, has_locale, installations, memory
-from pgherd_instance.config.paths import SOCKET_PATH_LIMIT, Paths
 from pgherd_instance.config.patroni_environment import patroni_environment
-from pgherd_instance.errors import ConfigurationError
-from pgherd_instance.main import certificates, layout
+from pgherd_instance.supervisor import certificates, contract_files
+from pgherd_instance.system.errors import ConfigurationError
+from pgherd_instance.system.paths import SOCKET_PATH_LIMIT, Paths
 
 GIB = 1024**3
 
@@ -105,30 +105,30 @@ def test_a_socket_directory_of_another_user_is_not_used(tmp_path: Path, monkeypa
     sockets.parent.mkdir()
     sockets.symlink_to(trap)
     with pytest.raises(ConfigurationError, match="belongs to another user"):
-        layout.create_socket_directory(environment)
+        contract_files.create_socket_directory(environment)
     sockets.unlink()
     promised = environment.paths.run_dir / "postgresql"
     promised.mkdir(parents=True)
-    layout.create_socket_directory(environment)
+    contract_files.create_socket_directory(environment)
     assert promised.readlink() == sockets
     assert stat.S_IMODE(sockets.stat().st_mode) == 0o700
 
 
 def test_files_of_a_pod(tmp_path: Path) -> None:
     environment = pod(tmp_path / "pod")
-    layout.create_directories(environment)
-    file = layout.write_patroni_yml(environment, configure(environment, machine()).patroni)
+    contract_files.create_directories(environment)
+    file = contract_files.write_patroni_yml(environment, configure(environment, machine()).patroni)
     assert stat.S_IMODE(file.stat().st_mode) == 0o600
     assert stat.S_IMODE(environment.paths.data.stat().st_mode) == 0o700
     home = tmp_path / "pod/home/postgres"
     for link in (home / "postgres.yml", home / ".config/patroni/patronictl.yaml"):
         assert yaml.safe_load(link.read_text())["scope"] == "acid-demo"
     assert sorted(log.name for log in environment.paths.log.iterdir()) == [f"postgresql-{day}.csv" for day in range(8)]
-    layout.write_scripts(environment.paths.scripts)
+    contract_files.write_scripts(environment.paths.scripts)
     assert os.access(environment.paths.scripts / "post_init.sh", os.X_OK)
     # This simulates the next start of the container.
-    layout.create_directories(environment)
-    layout.write_patroni_yml(environment, {"scope": "other"})
+    contract_files.create_directories(environment)
+    contract_files.write_patroni_yml(environment, {"scope": "other"})
     assert (home / "postgres.yml").read_text() == "scope: other\n"
 
 
@@ -190,7 +190,7 @@ def test_data_of_another_user_is_refused_with_a_fix(tmp_path: Path) -> None:
     data.mkdir()
     os.chown(data, 4711, 4711)
     with pytest.raises(ConfigurationError, match=r"belongs to user 4711.*Set spiloRunAsUser to 4711"):
-        layout.create_directories(
+        contract_files.create_directories(
             parse(
                 {
                     **A,

@@ -5,8 +5,9 @@ from __future__ import annotations
 from pathlib import Path
 
 from instance.test_post_init import PEOPLE, conninfo, rows
-from pgherd_instance.bootstrap import post_init
-from pgherd_instance.upgrade import obstacles, own_extensions
+from pgherd_instance.jobs.bootstrap import post_init
+from pgherd_instance.jobs.upgrade import own_extensions
+from pgherd_instance.postgres import obstacles
 from postgresql_server import running_server
 
 INSTALLED = "SELECT extname FROM pg_extension WHERE extname IN ('pg_stat_statements', 'file_fdw', 'amcheck') ORDER BY 1"

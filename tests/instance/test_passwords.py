@@ -9,7 +9,7 @@ import pytest
 from psycopg.conninfo import make_conninfo
 
 from pgherd_instance.config.environment import Role
-from pgherd_instance.server import passwords
+from pgherd_instance.postgres import passwords
 from postgresql_server import Server, running_server
 
 pytestmark = pytest.mark.xdist_group("instance-passwords")

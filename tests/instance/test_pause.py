@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from pgherd_instance.main import pause
+from pgherd_instance.supervisor import pause
 
 
 @pytest.mark.parametrize("value", [True, False])

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from subprocess import CompletedProcess
 
-from pgherd_instance.upgrade.pg_upgrade import error_message
+from pgherd_instance.postgres.pg_upgrade import error_message
 
 REFUSAL = """Performing Consistency Checks on Old Live Server
 ------------------------------------------------

@@ -9,8 +9,8 @@ import pytest
 from psycopg.conninfo import make_conninfo
 
 from localkube.node.packages import MAJORS
-from pgherd_instance.bootstrap import post_init
-from pgherd_instance.errors import InstanceError
+from pgherd_instance.jobs.bootstrap import post_init
+from pgherd_instance.system.errors import InstanceError
 from postgresql_server import Server, running_server
 
 pytestmark = pytest.mark.xdist_group("instance-post-init")

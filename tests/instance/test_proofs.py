@@ -22,9 +22,9 @@ from pgarchive.archive import Archive, open_archive
 from pgarchive.commands.backups import described
 from pgarchive.proof import Proof
 from pgherd.cli.backups import remarks
-from pgherd_instance.archive import integrity
-from pgherd_instance.archive.evidence import Evidence
 from pgherd_instance.config.wal_environment import BUCKETS_DIRECTORY
+from pgherd_instance.jobs.backup import integrity
+from pgherd_instance.jobs.backup.evidence import Evidence
 
 MAJOR = 18
 LEGAL = (

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from pgherd_instance.archive import read_archive
+from pgherd_instance.jobs.backup import read_archive
 
 
 def test_the_archive_with_the_newest_data_wins_over_the_one_with_the_newest_backup() -> None:

@@ -6,7 +6,7 @@ import os
 
 import psycopg
 
-from pgherd_instance.server.statistics import analyze_databases
+from pgherd_instance.postgres.statistics import analyze_databases
 from postgresql_server import SUPERUSER_PASSWORD, binaries, running_server
 
 # Like the table postgres_log, when a log file has the lines of an older version.

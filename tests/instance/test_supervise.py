@@ -13,15 +13,15 @@ from pathlib import Path
 
 import pytest
 
-from pgherd_instance.main import reexec
+from pgherd_instance.system import reexec
 
 PATIENCE = 120
 SUPERVISOR = """
 import sys
 from pathlib import Path
-from pgherd_instance import supervise
+from pgherd_instance.supervisor import loop
 folder = Path(sys.argv[1])
-sys.exit(supervise.run(["/bin/sh", "-c", sys.argv[2]], folder / "data", [folder / "crt"]))
+sys.exit(loop.run(["/bin/sh", "-c", sys.argv[2]], folder / "data", [folder / "crt"]))
 """
 # Like Patroni's postmaster, the orphans have another session and parent. They ignore SIGTERM.
 ORPHAN = (
@@ -119,7 +119,7 @@ def test_patroni_is_signalled_when_the_main_process_is_killed(tmp_path: Path) ->
 # A Patroni that renews once and then hangs. Its PostgreSQL is the orphan.
 STANDSTILL = f"""{ORPHAN} exec {sys.executable} -c '
 import os, time
-from pgherd_instance.main.watchdog import VARIABLE, Deadline, now
+from pgherd_instance.system.watchdog import VARIABLE, Deadline, now
 Deadline(int(os.environ[VARIABLE])).set(now() + float(os.environ["SECONDS"]))
 print("up", file=open("up", "w"), flush=True)
 time.sleep(1000)

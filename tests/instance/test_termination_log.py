@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from pgherd_instance.main import termination_log
-from pgherd_instance.server import postgres_log
+from pgherd_instance.postgres import postgres_log
+from pgherd_instance.system import termination_log
 from postgresql_server import binaries, unprivileged
 
 FAULTY_FILE = """\

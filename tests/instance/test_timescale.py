@@ -14,10 +14,10 @@ import pytest
 from instance.test_image_check import check
 from instance.test_post_init import conninfo, rows
 from pgherd.postgres.needs import read_needs
-from pgherd_instance.bootstrap import post_init
-from pgherd_instance.config.paths import Paths
-from pgherd_instance.extensions.combine import combine
-from pgherd_instance.extensions.declared import Extension
+from pgherd_instance.config.extension_images import Extension
+from pgherd_instance.jobs.bootstrap import post_init
+from pgherd_instance.postgres.combine import combine
+from pgherd_instance.system.paths import Paths
 from postgresql_server import Server, running_server
 from timescale import CURRENT, MAJOR, PREVIOUS, without_timescale, write_timescale
 

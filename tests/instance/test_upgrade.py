@@ -20,7 +20,7 @@ import pytest
 from instance.pods import DCS, INITDB, PATIENCE, Pod, Pods, wait
 from localkube.node.packages import MAJORS, PREVIEWS
 from localkube.node.sandbox import Sandbox
-from pgherd_instance.upgrade import finish
+from pgherd_instance.jobs.upgrade import finish
 from postgresql_server import binaries
 from system_processes import signal_all
 

@@ -6,11 +6,11 @@ import subprocess
 import sys
 from pathlib import Path
 
-from pgherd_instance.upgrade import lock
+from pgherd_instance.system import lock
 
 ROLLBACK = """
 import pathlib, sys
-from pgherd_instance.upgrade import lock
+from pgherd_instance.jobs.upgrade import lock
 directory = pathlib.Path(sys.argv[1])
 with lock.held(directory), lock.awaiting_replication(directory):
     print("waiting", flush=True)

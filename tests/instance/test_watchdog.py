@@ -20,7 +20,7 @@ import pytest
 from instance.patroni_here import Supervisor, Watchdog, WatchdogConfig
 from instance.pods import DCS, Pod, Pods, wait
 from instance.test_pods import patroni_process, two_members
-from pgherd_instance.main.watchdog import NEVER, Deadline
+from pgherd_instance.system.watchdog import NEVER, Deadline
 
 SETTINGS = {"ttl": 30, "loop_wait": 10, "watchdog": {"safety_margin": 3}}
 

@@ -14,7 +14,7 @@ from pgherd.observe.replication import observe_replication
 from pgherd.plan.isolation import isolation_conditions
 from pgherd.plan.slots import slot_conditions
 from pgherd.postgres.connection import Connection, connect
-from pgherd_instance.data import subscriptions
+from pgherd_instance.replication import subscriptions
 from plan.worlds import LEADER, REPLICA, make_cluster
 from postgresql_server import SUPERUSER_PASSWORD, Server, running_server
 

@@ -17,7 +17,7 @@ import pytest
 
 from instance.pods import free_address
 from pgdiagnosis.causes import Kind
-from pgherd_instance.server.postmaster import children
+from pgherd_instance.postgres.postmaster import children
 from pooler_pod import SETUP, pooler_pod
 from postgresql_server import free_port
 from sampler.shops import Shop, wait

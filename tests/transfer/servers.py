@@ -14,11 +14,11 @@ from typing import Any
 
 import psycopg
 
-from pgherd_instance.transfer import sides
-from pgherd_instance.transfer.follow import Report
-from pgherd_instance.transfer.replication import store_password
-from pgherd_instance.transfer.request import Request
-from pgherd_instance.transfer.worker import Worker
+from pgherd_instance.jobs.transfer import sides
+from pgherd_instance.jobs.transfer.follow import Report
+from pgherd_instance.jobs.transfer.replication import store_password
+from pgherd_instance.jobs.transfer.request import Request
+from pgherd_instance.jobs.transfer.worker import Worker
 from platforms import eventually
 from postgresql_server import SUPERUSER_PASSWORD, UNPRIVILEGED_ID, Server, binaries, running_server
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from pgherd_instance.transfer import definitions, sides
+from pgherd_instance.jobs.transfer import definitions, sides
 from postgresql_server import Server
 from transfer.servers import Move, Shop, connect, managed, new_shop, run
 

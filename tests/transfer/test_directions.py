@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from pgherd_instance.transfer import cleanup, switch
-from pgherd_instance.transfer.definitions import Definitions
-from pgherd_instance.transfer.main import compared
+from pgherd_instance.jobs.transfer import cleanup, switch
+from pgherd_instance.jobs.transfer.definitions import Definitions
+from pgherd_instance.jobs.transfer.main import compared
 from postgresql_server import Server
 from transfer.servers import Move, Shop, managed, new_shop, run, traces
 

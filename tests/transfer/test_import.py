@@ -11,9 +11,9 @@ import psycopg
 import pytest
 
 from localkube.node.packages import MAJORS
-from pgherd_instance.archive import integrity
-from pgherd_instance.transfer import check, cleanup, fence
-from pgherd_instance.transfer.main import compared
+from pgherd_instance.jobs.backup import integrity
+from pgherd_instance.jobs.transfer import check, cleanup, fence
+from pgherd_instance.jobs.transfer.main import compared
 from platforms import eventually
 from postgresql_server import SUPERUSER_PASSWORD, Server, binaries
 from transfer.servers import PASSWORD, Move, Shop, cluster, connect, managed, new_shop, run, traces

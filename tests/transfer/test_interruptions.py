@@ -24,7 +24,7 @@ pytestmark = pytest.mark.long
 
 WORKER = """
 import pickle, sys
-from pgherd_instance.transfer.worker import Worker
+from pgherd_instance.jobs.transfer.worker import Worker
 worker = Worker(pickle.load(sys.stdin.buffer), lambda report: print(report.phase, flush=True))
 print("start", flush=True)
 while True:

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from pgherd_instance.transfer import follow
-from pgherd_instance.transfer.guard import Guard
+from pgherd_instance.jobs.transfer import follow
+from pgherd_instance.jobs.transfer.guard import Guard
 from platforms import eventually
 from postgresql_server import Server
 from transfer.servers import Move, connect, managed, new_shop, run, traces

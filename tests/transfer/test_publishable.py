@@ -12,10 +12,9 @@ import pytest
 from psycopg import sql
 from psycopg.conninfo import make_conninfo
 
-from pgherd_instance.errors import InstanceError
-from pgherd_instance.logical_upgrade import obstacles, publisher
-from pgherd_instance.server import publishable
-from pgherd_instance.transfer import guard, replication, sides, tables
+from pgherd_instance.jobs.transfer import guard, replication, sides, tables
+from pgherd_instance.replication import obstacles, publishable, publisher
+from pgherd_instance.system.errors import InstanceError
 from postgresql_server import SUPERUSER_PASSWORD, Server
 from transfer.servers import Move, cluster, connect, managed, new_shop, run, traces
 

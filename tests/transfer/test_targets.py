@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from pgherd_instance.transfer import check
+from pgherd_instance.jobs.transfer import check
 from postgresql_server import Server, binaries, running_server
 from transfer.servers import LOGICAL, Move, Shop, cluster, managed, new_shop, run, traces
 

@@ -1,4 +1,4 @@
-"""Progress of an import or export, which the primary reports on its pod (``pgherd_instance.transfer``)."""
+"""Progress of an import or export, which the primary reports on its pod (``pgherd_instance.jobs.transfer``)."""
 
 from __future__ import annotations
 
@@ -18,7 +18,8 @@ UNSTARTED = "unstarted"
 
 
 class TransferReport(Part, frozen=True, kw_only=True):
-    """``token`` identifies the request. ``pgherd_instance.transfer.worker`` lists the phases. ``at`` is a heartbeat.
+    """``token`` identifies the request. ``pgherd_instance.jobs.transfer.worker`` lists the phases. ``at`` is a
+    heartbeat.
 
     ``moved`` maps the databases whose writes go to the target to their names there. It is None while that is unknown.
     """

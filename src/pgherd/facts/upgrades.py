@@ -1,4 +1,4 @@
-"""Upgrade status that a member reports in annotations of its pod (``pgherd_instance.upgrade``)."""
+"""Upgrade status that a member reports in annotations of its pod (``pgherd_instance.jobs.upgrade``)."""
 
 from __future__ import annotations
 

@@ -92,7 +92,7 @@ def _pod_version(observed: Observed) -> str:
     """Return the value for ``PGVERSION``; empty while the manifest decides, because there is no data.
 
     After an upgrade with Spilo it must match the data, because new members copy the data with that version's binaries.
-    pgherd's image asks the other members instead (``pgherd_instance.main.cluster_version``).
+    pgherd's image asks the other members instead (``pgherd_instance.supervisor.cluster_version``).
     """
     if never_started(observed):
         return ""

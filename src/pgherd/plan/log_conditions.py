@@ -1,4 +1,4 @@
-"""The LogsShipped condition, from the tag ``logs`` of each member (:mod:`pgherd_instance.log_shipping.report`)."""
+"""The LogsShipped condition, from the tag ``logs`` of each member (:mod:`pgherd_instance.jobs.log_shipping.report`)."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Finds what would break on a server if extension images were removed.
 
-The server lists the files that only these images provide (``pgherd_instance.extensions.combine``). A server without
+The server lists the files that only these images provide (``pgherd_instance.postgres.combine``). A server without
 that list has none of them.
 """
 

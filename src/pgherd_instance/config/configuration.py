@@ -21,11 +21,11 @@ from typing import Any
 
 from pgherd_instance.config import archive_settings, dcs, defaults, encoding
 from pgherd_instance.config.environment import Environment, host_port, is_on
+from pgherd_instance.config.extension_images import declared
 from pgherd_instance.config.machine import Installation, Machine
 from pgherd_instance.config.merge import merged
-from pgherd_instance.errors import ConfigurationError
-from pgherd_instance.extensions.declared import declared
 from pgherd_instance.patroni import access
+from pgherd_instance.system.errors import ConfigurationError
 
 # Seconds between the watchdog stopping a primary and the earliest promotion of another member. PostgreSQL must exit
 # within this time (``postmaster.IMMEDIATE_SHUTDOWN``).

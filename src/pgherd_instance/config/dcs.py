@@ -10,14 +10,14 @@ from typing import Any
 import yaml
 
 from pgherd_instance.config.environment import Environment, Kubernetes, is_on, kubernetes_settings
-from pgherd_instance.errors import ConfigurationError
+from pgherd_instance.system.errors import ConfigurationError
 
 # Unless the Kubernetes API is used, the first of these that has an address is chosen.
 FOREIGN = ("ZOOKEEPER", "EXHIBITOR", "CONSUL", "ETCD3", "ETCD")
 ADDRESSES = frozenset({"host", "hosts", "url", "proxy", "srv", "srv_domain", "discovery_srv"})
 FILES = ("cacert", "cert", "key")
 COPIES = "kubernetes_copies"
-"""With etcd, this section has the labels and the connection for :mod:`pgherd_instance.store.copies`."""
+"""With etcd, this section has the labels and the connection for :mod:`pgherd_instance.dcs.copies`."""
 # Kubernetes sets these for each Service of the namespace, such as ETCD_PORT=tcp://10.0.0.1:2379 for one named etcd.
 _OF_A_SERVICE = re.compile(r"\w+_(SERVICE_(HOST|PORT)\w*=|PORT_\d+_(TCP|UDP|SCTP)\w*=|PORT=(tcp|udp|sctp)://)")
 

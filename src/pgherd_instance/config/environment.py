@@ -15,8 +15,8 @@ from typing import Any
 
 import yaml
 
-from pgherd_instance.config.paths import Paths
-from pgherd_instance.errors import ConfigurationError
+from pgherd_instance.system.errors import ConfigurationError
+from pgherd_instance.system.paths import Paths
 
 OFF = frozenset({"", "0", "false", "no", "off"})
 SECRET_FILES = ("PGPASSWORD_SUPERUSER", "PGPASSWORD_STANDBY")

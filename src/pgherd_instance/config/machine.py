@@ -13,7 +13,7 @@ from pathlib import Path
 
 from pgarchive.memory import own_group
 from pgherd_instance.config.environment import Environment
-from pgherd_instance.config.paths import Paths
+from pgherd_instance.system.paths import Paths
 
 MEBIBYTE = 1024 * 1024
 # Default for a pod that runs as a plain process. No limit is enforced there, and it must not take all the memory.

@@ -42,13 +42,13 @@ WITH_ETCD = ("etcd_errors", "etcd_lock", "etcd_timeouts", "etcd_mismatch", "etcd
 
 def main() -> int:
     """Run Patroni with our patches."""
-    from pgherd_instance import imports
+    from pgherd_instance.system import imports
 
     with imports.fast():
         from patroni.__main__ import main as patroni
 
         from pgherd_instance.config.dcs import uses_etcd
-        from pgherd_instance.server import connection
+        from pgherd_instance.postgres import connection
 
         for change in (*CHANGES, *(WITH_ETCD if uses_etcd(connection.patroni()) else ())):
             import_module(f"pgherd_instance.patroni.{change}").install()

@@ -5,8 +5,8 @@ primary had not archived is then lost, and no restore can cross the gap. With ``
 archive command; its archiver normally leaves the upload to the primary (``pgarchive.archiver.standby``). The dynamic
 configuration still says ``on``, because members with other images may read it. ``off`` stays off.
 
-The tags come from :mod:`pgherd_instance.archive.archive_status`, :mod:`pgherd_instance.data.copy_progress` and
-:mod:`pgherd_instance.log_shipping.report`.
+The tags come from :mod:`pgherd_instance.jobs.backup.archive_status`, :mod:`pgherd_instance.jobs.copy.copy_progress` and
+:mod:`pgherd_instance.jobs.log_shipping.report`.
 """
 
 from __future__ import annotations
@@ -18,10 +18,10 @@ from typing import Any
 from patroni.ha import Ha
 from patroni.postgresql.config import ConfigHandler
 
-from pgherd_instance.archive import archive_status
-from pgherd_instance.data import copy_progress
-from pgherd_instance.main.backup_timer import VARIABLE
-from pgherd_instance.main.helpers import LOG_ENVIRONMENT
+from pgherd_instance.jobs.backup import archive_status
+from pgherd_instance.jobs.copy import copy_progress
+from pgherd_instance.supervisor.backup_timer import VARIABLE
+from pgherd_instance.supervisor.helpers import LOG_ENVIRONMENT
 
 
 def install() -> None:
@@ -52,7 +52,7 @@ def _add_tags() -> None:
         own = {archive_status.TAG: facts, copy_progress.TAG: copy_progress.read(data)}
         if logs := os.environ.get(LOG_ENVIRONMENT):
             # Imported on demand, because most pods ship no logs.
-            from pgherd_instance.log_shipping import report
+            from pgherd_instance.jobs.log_shipping import report
 
             own[report.TAG] = report.read(Path(logs))
         return {**tags(self), **{name: value for name, value in own.items() if value}}

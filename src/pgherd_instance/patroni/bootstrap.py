@@ -7,7 +7,7 @@ end of recovery after bootstrap"). The demotion is unnecessary. No other member 
 
 **The pod dies.** The key then blocks all members, including the restarted pod, and Patroni would try to start the
 result of an unfinished ``initdb``. So ``initdb`` runs in a staging directory, and the member releases its own key
-(:mod:`pgherd_instance.data.new_data`). It never releases another member's key: a second bootstrap would replace a
+(:mod:`pgherd_instance.jobs.copy.new_data`). It never releases another member's key: a second bootstrap would replace a
 cluster that already has clients with an empty one.
 
 **An answer is lost.** A member may take the key without learning that it did, and then waits for itself. So the
@@ -35,9 +35,9 @@ from patroni.ha import Ha
 from patroni.postgresql import Postgresql
 from patroni.postgresql.bootstrap import Bootstrap
 
-from pgherd_instance.data import new_data
-from pgherd_instance.main import backup_timer
-from pgherd_instance.store.writes import INITIALIZE, OWNER, writes_of
+from pgherd_instance.dcs.writes import INITIALIZE, OWNER, writes_of
+from pgherd_instance.jobs.copy import new_data
+from pgherd_instance.supervisor import backup_timer
 
 _create_role = Bootstrap.create_or_update_role
 _write_config = Kubernetes.patch_or_create_config

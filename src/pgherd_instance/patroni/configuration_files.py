@@ -11,7 +11,7 @@ import os
 from pathlib import Path
 from typing import Any
 
-from pgherd_instance import whole_files
+from pgherd_instance.system import whole_files
 
 
 class Draft(io.StringIO):

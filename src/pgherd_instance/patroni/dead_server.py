@@ -1,7 +1,7 @@
 """Fails over at once if PostgreSQL dies or hangs on a primary whose pod keeps running.
 
 Patroni would notice a dead postmaster in its next loop, up to ten seconds later, and then wait for crash recovery. It
-would not notice a hang, which only the watchdog ends (:mod:`pgherd_instance.main.watchdog`).
+would not notice a hang, which only the watchdog ends (:mod:`pgherd_instance.system.watchdog`).
 
 Invariant: the leader lock is released only to a synchronous standby, which has every acknowledged commit, and only
 after the server is dead. Otherwise a dead server is restarted, and a hanging one is left to the watchdog. Setting
@@ -29,7 +29,7 @@ import patroni.postgresql  # noqa: F401 - it and patroni.ha import each other, a
 from patroni.ha import Ha
 from patroni.postgresql.misc import PostgresqlRole, PostgresqlState
 
-from pgherd_instance.server import postmaster
+from pgherd_instance.postgres import postmaster
 
 logger = logging.getLogger(__name__)
 

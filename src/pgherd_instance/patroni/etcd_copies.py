@@ -1,7 +1,7 @@
 """With etcd, copies to Kubernetes what Patroni's Kubernetes store would have written there.
 
 Each member labels and annotates its pod, by which Services and the operator find it. The leader also writes the
-ConfigMaps (:mod:`pgherd_instance.store.copies`). While there is no leader, every member does.
+ConfigMaps (:mod:`pgherd_instance.dcs.copies`). While there is no leader, every member does.
 
 Invariant: Patroni's loop never waits for the API server. It only wakes two threads, one for the pod and one for the
 ConfigMaps, so the labels follow the role even while etcd is down. Each thread writes at once what has changed. It also
@@ -21,10 +21,10 @@ from patroni.ha import Ha
 from patroni.postgresql.misc import PostgresqlRole, PostgresqlState
 
 from pgherd_instance.config.dcs import etcd_addresses
-from pgherd_instance.store import copies
-from pgherd_instance.store.copier import LAST_COPY, Copier
-from pgherd_instance.store.etcd_keys import keys_of
-from pgherd_instance.store.kubernetes_api import Api
+from pgherd_instance.dcs import copies
+from pgherd_instance.dcs.copier import LAST_COPY, Copier
+from pgherd_instance.dcs.etcd_keys import keys_of
+from pgherd_instance.dcs.kubernetes_api import Api
 
 BOOTSTRAPPING = (
     PostgresqlState.INITDB,

@@ -1,4 +1,4 @@
-"""Members report why they cannot use etcd (:mod:`pgherd_instance.store.etcd_problem`)."""
+"""Members report why they cannot use etcd (:mod:`pgherd_instance.dcs.etcd_problem`)."""
 
 from __future__ import annotations
 
@@ -8,9 +8,9 @@ from typing import Any
 import patroni.postgresql  # noqa: F401 - it and patroni.ha import each other, and only this order works
 from patroni.ha import Ha
 
+from pgherd_instance.dcs import etcd_problem
 from pgherd_instance.patroni.etcd_mismatch import Mismatch
-from pgherd_instance.server import connection
-from pgherd_instance.store import etcd_problem
+from pgherd_instance.postgres import connection
 
 
 def install() -> None:

@@ -22,8 +22,8 @@ from patroni.dcs.etcd import Etcd
 from patroni.dcs.etcd3 import Etcd3
 from patroni.ha import Ha
 
-from pgherd_instance.store.etcd_keys import ABSENT, Version2, Version3
-from pgherd_instance.store.etcd_writes import EtcdWrites
+from pgherd_instance.dcs.etcd_keys import ABSENT, Version2, Version3
+from pgherd_instance.dcs.etcd_writes import EtcdWrites
 
 
 def install() -> None:

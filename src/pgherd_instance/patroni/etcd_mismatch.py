@@ -24,8 +24,8 @@ from patroni.ha import Ha
 
 from pgherd_instance.config.dcs import etcd_addresses
 from pgherd_instance.config.environment import host_port
-from pgherd_instance.store.copies import COPY_OF, LAST_ETCD, LAST_LEADER
-from pgherd_instance.store.kubernetes_api import Api, ApiError
+from pgherd_instance.dcs.copies import COPY_OF, LAST_ETCD, LAST_LEADER
+from pgherd_instance.dcs.kubernetes_api import Api, ApiError
 
 logger = logging.getLogger(__name__)
 

@@ -18,8 +18,8 @@ from patroni.exceptions import DCSError
 from patroni.ha import Ha
 from patroni.postgresql.misc import PostgresqlState
 
-from pgherd_instance.store.etcd_keys import keys_of
-from pgherd_instance.store.kubernetes_api import Api, ApiError
+from pgherd_instance.dcs.etcd_keys import keys_of
+from pgherd_instance.dcs.kubernetes_api import Api, ApiError
 
 logger = logging.getLogger(__name__)
 

@@ -19,7 +19,7 @@ import patroni.postgresql  # noqa: F401 - it and patroni.ha import each other, a
 from patroni.dcs.etcd import AbstractEtcdClientWithFailover
 from patroni.ha import Ha
 
-from pgherd_instance.store.connect import in_background
+from pgherd_instance.dcs.connect import in_background
 
 
 def install() -> None:

@@ -2,7 +2,7 @@
 
 Patroni itself only reports ``start failed`` or exits with a traceback. The operator reads the tag from the member's DCS
 entry. A failed bootstrap stops the container, so Kubernetes reports that reason
-(:mod:`pgherd_instance.main.termination_log`). If ``initdb`` fails, the reason is its error with its options.
+(:mod:`pgherd_instance.system.termination_log`). If ``initdb`` fails, the reason is its error with its options.
 
 Until the logging collector runs, PostgreSQL's standard error goes through a pipe, which a thread copies to the
 container's log. Without a collector there is no pipe: it would carry the whole log, and a hung Patroni would block the
@@ -28,8 +28,8 @@ from patroni.ha import Ha
 from patroni.postgresql import Postgresql, postmaster
 from patroni.postgresql.misc import PostgresqlState
 
-from pgherd_instance.main import termination_log
 from pgherd_instance.patroni.startup_time import start_postmaster
+from pgherd_instance.system import termination_log
 
 TAG = "start_failed"
 KEPT_LINES = 200

@@ -1,4 +1,4 @@
-"""Makes the database read-only while its volume is nearly full (:mod:`pgherd_instance.data.disk_space`).
+"""Makes the database read-only while its volume is nearly full (:mod:`pgherd_instance.system.disk_space`).
 
 A thread measures every second, because a fast writer can fill a small volume between two of Patroni's cycles. The
 thread only wakes Patroni, which applies the parameter like any other. No state is stored: a restarted Patroni measures
@@ -18,7 +18,7 @@ import patroni.postgresql  # noqa: F401 - it and patroni.ha import each other, a
 from patroni.ha import Ha
 from patroni.postgresql.config import ConfigHandler
 
-from pgherd_instance.data import disk_space
+from pgherd_instance.system import disk_space
 
 logger = logging.getLogger(__name__)
 

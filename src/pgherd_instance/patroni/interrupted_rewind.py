@@ -24,8 +24,8 @@ from patroni.ha import Ha
 from patroni.postgresql.rewind import Rewind
 
 from patroni import global_config
-from pgherd_instance.upgrade.journal import sync, write_durably
-from pgherd_instance.upgrade.place import CONTROL
+from pgherd_instance.generations.journal import sync, write_durably
+from pgherd_instance.system.volume import CONTROL
 
 logger = logging.getLogger(__name__)
 

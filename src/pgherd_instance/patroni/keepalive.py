@@ -1,6 +1,6 @@
 """Patroni's side of the watchdog: passes the primary's deadline to the supervisor.
 
-See :mod:`pgherd_instance.main.watchdog` for the design. Patroni calls ``keepalive`` after each successful renewal of
+See :mod:`pgherd_instance.system.watchdog` for the design. Patroni calls ``keepalive`` after each successful renewal of
 the leader lock, and the deadline counts from just before that renewal was sent. A device in Patroni's section
 ``watchdog`` replaces ours, and ``mode: off`` disables it.
 """
@@ -16,7 +16,7 @@ import patroni.postgresql  # noqa: F401 - it and patroni.ha import each other, a
 from patroni.ha import Ha
 from patroni.watchdog.base import WatchdogBase, WatchdogConfig
 
-from pgherd_instance.main.watchdog import NEVER, VARIABLE, Deadline, now
+from pgherd_instance.system.watchdog import NEVER, VARIABLE, Deadline, now
 
 # Methods that acquire or renew leadership. After each of them Patroni calls ``open`` or ``keepalive``.
 RENEWALS = ("acquire_lock", "update_lock", "check_failsafe_topology", "post_bootstrap")

@@ -21,9 +21,9 @@ from typing import Any
 import patroni.postgresql  # noqa: F401 - it and patroni.ha import each other, and only this order works
 from patroni.ha import Ha
 
+from pgherd_instance.dcs.client import forget_position
+from pgherd_instance.dcs.writes import writes_of
 from pgherd_instance.patroni.upgrades import has_other_data
-from pgherd_instance.store.writes import writes_of
-from pgherd_instance.upgrade.store import forget_position
 
 logger = logging.getLogger(__name__)
 

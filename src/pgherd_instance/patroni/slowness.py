@@ -10,8 +10,8 @@ from typing import Any
 
 from patroni.ha import Ha
 
+from pgherd_instance.postgres import connection
 from pgherd_instance.sampler import files
-from pgherd_instance.server import connection
 
 
 def install() -> None:

@@ -1,7 +1,7 @@
 """Patches that major upgrades need.
 
 * Patroni exits if the local system identifier differs from the one in the DCS. That is normal after an upgrade or a
-  rollback, so a special exit status tells the main program to swap the data (:mod:`pgherd_instance.upgrade.follow`).
+  rollback, so a special exit status tells the main program to swap the data (:mod:`pgherd_instance.generations.join`).
 * At startup, Patroni drops every slot that neither a member nor its configuration needs. The slots of a logical upgrade
   are exempt while they are in use. So are those of an import or export on a primary, whose worker watches them.
 """
@@ -14,9 +14,9 @@ from typing import Any
 from patroni.ha import Ha
 from patroni.postgresql.slots import SlotsHandler
 
-from pgherd_instance.main.reexec import OTHER_DATA
-from pgherd_instance.transfer.request import PREFIX
-from pgherd_instance.upgrade import lock
+from pgherd_instance.jobs.transfer.request import PREFIX
+from pgherd_instance.system import lock
+from pgherd_instance.system.reexec import OTHER_DATA
 
 
 def install() -> None:

@@ -11,6 +11,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NoReturn
 
 from pgarchive.memory import own_group
+from pgherd_instance.postgres import connection
 from pgherd_instance.sampler import files, inheritance, metrics
 from pgherd_instance.sampler.history import History
 from pgherd_instance.sampler.host import ControlGroup
@@ -20,7 +21,6 @@ from pgherd_instance.sampler.log_forwarder import LogForwarder
 from pgherd_instance.sampler.memory_guard import MemoryGuard
 from pgherd_instance.sampler.recorder import Recorder
 from pgherd_instance.sampler.slow import own_store
-from pgherd_instance.server import connection
 
 logger = logging.getLogger(__name__)
 

@@ -22,10 +22,10 @@ from pgarchive.memory import Usage
 from pgdiagnosis.causes import Change
 from pgdiagnosis.rules import memory
 from pgdiagnosis.sessions import Session
+from pgherd_instance.postgres import postmaster
 from pgherd_instance.sampler import files
 from pgherd_instance.sampler.crowding import Crowding
 from pgherd_instance.sampler.host import ControlGroup, client_role, is_backup, private_memory
-from pgherd_instance.server import postmaster
 
 logger = logging.getLogger(__name__)
 

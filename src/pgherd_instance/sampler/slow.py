@@ -14,11 +14,11 @@ import msgspec
 
 from pgdiagnosis.report import NEAR, Report, nearest, report
 from pgdiagnosis.usual import usual
-from pgherd_instance.errors import InstanceError
+from pgherd_instance.postgres import connection
 from pgherd_instance.sampler import crowding, files
 from pgherd_instance.sampler.history import settled
 from pgherd_instance.sampler.store import HOUR, Store
-from pgherd_instance.server import connection
+from pgherd_instance.system.errors import InstanceError
 
 
 def own_store() -> Store:

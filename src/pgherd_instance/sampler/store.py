@@ -33,8 +33,8 @@ import msgspec
 from pgdiagnosis.frames import Frame, merged, trimmed
 from pgdiagnosis.incidents import Incident
 from pgdiagnosis.usual import DAYS
-from pgherd_instance.data import disk_space
 from pgherd_instance.sampler import files
+from pgherd_instance.system import disk_space
 
 T = TypeVar("T")
 HOUR, DAY = 3600, 86400

@@ -9,7 +9,7 @@ import signal
 
 when, _, phase = os.environ.get("PGHERD_TEST_DEATH", "").partition(":")
 if phase:
-    from pgherd_instance.upgrade import journal
+    from pgherd_instance.generations import journal
 
     write = journal.write
 

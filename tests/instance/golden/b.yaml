@@ -66,7 +66,7 @@ bootstrap:
   - data-checksums
   - auth-host: scram-sha-256
   - auth-local: trust
-watchdog: {safety_margin: 3}  # ours: pgherd_instance/main/watchdog.py
+watchdog: {safety_margin: 3}  # ours: pgherd_instance/system/watchdog.py
 restapi:
   listen: ':8008'
   connect_address: 10.2.0.8:8008

@@ -29,10 +29,10 @@ from pgherd.desired.names import expand
 from pgherd.desired.redirect import Route, logins
 from pgherd.errors import PgherdError
 from pgherd.facts.secret import Secret
-from pgherd_instance.errors import InstanceError
-from pgherd_instance.transfer import survey
-from pgherd_instance.transfer.request import Request
-from pgherd_instance.transfer.survey import Survey
+from pgherd_instance.jobs.transfer import survey
+from pgherd_instance.jobs.transfer.request import Request
+from pgherd_instance.jobs.transfer.survey import Survey
+from pgherd_instance.system.errors import InstanceError
 
 STABLE = [version for version in POSTGRES_VERSIONS if int(version) >= 14 and version not in PREVIEW_VERSIONS]
 """Versions that an import keeps. Older ones lack some of its features, such as a limit on the rate."""

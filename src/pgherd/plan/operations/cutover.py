@@ -1,6 +1,6 @@
 """The cutover of a logical upgrade, in which the new version replaces the running one.
 
-The pods prepare it without affecting clients (``pgherd_instance.logical_upgrade``). The primary's pod replicates
+The pods prepare it without affecting clients (``pgherd_instance.jobs.logical_upgrade``). The primary's pod replicates
 logically to the new version, and each replica's pod creates a standby of it. The operator triggers the cutover: it
 waits for a maintenance window and pauses the pooler.
 """

@@ -2,7 +2,7 @@
 
 Invariant: the cluster runs on its current data until the restored copy is complete on the primary's volume. The primary
 keeps the replaced data until the user confirms. As in an upgrade, the pod does the work and reports its progress
-(``pgherd_instance.upgrade``), so an operator crash has no effect. If no server is running, see
+(``pgherd_instance.jobs.upgrade``), so an operator crash has no effect. If no server is running, see
 :mod:`restore_without_server`.
 """
 

@@ -1,8 +1,8 @@
 """``Revert`` and ``Confirm``: roll back to the data from before an upgrade or a restore, or delete it.
 
-The system identifier in Patroni's store determines which data the members use (``pgherd_instance.upgrade``). A rollback
-is therefore a single write of the previous identifier. The member with that data becomes the leader, and the others
-copy it. Later writes are lost; ``pgherd upgrade NAME --back`` warns about this.
+The system identifier in Patroni's store determines which data the members use (``pgherd_instance.jobs.upgrade``). A
+rollback is therefore a single write of the previous identifier. The member with that data becomes the leader, and the
+others copy it. Later writes are lost; ``pgherd upgrade NAME --back`` warns about this.
 
 After a logical upgrade, the previous version can replicate from the new one. The rollback is then a reverse cutover and
 loses nothing (:mod:`pgherd.plan.operations.cutover`).

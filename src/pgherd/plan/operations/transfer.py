@@ -1,7 +1,7 @@
 """``Import`` and ``Export``: the record of the work that ``spec.import`` or ``spec.export`` requests.
 
-A worker in the primary's pod does the work and keeps its state in the databases (``pgherd_instance.transfer``). The
-operator only makes sure that the current leader runs a worker with the current request, and copies its reports.
+A worker in the primary's pod does the work and keeps its state in the databases (``pgherd_instance.jobs.transfer``).
+The operator only makes sure that the current leader runs a worker with the current request, and copies its reports.
 
 The operation outlives the section, because the other server must be cleaned up. It can take days, so it does not occupy
 the queue of operations.

@@ -2,7 +2,7 @@
 
 Invariant: the operator keeps no state, so it can crash at any point. The primary's pod reports the progress of each
 operation, and the members report their version. The pod runs all preflight checks while the server is up
-(``pgherd_instance.upgrade``), so a refused upgrade causes no downtime.
+(``pgherd_instance.jobs.upgrade``), so a refused upgrade causes no downtime.
 
 A failed upgrade is not retried until the user removes the annotation :data:`FAILED_AT` or reverts the version in the
 manifest (spec lifecycle 6.3).

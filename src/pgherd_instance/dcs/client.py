@@ -1,0 +1,178 @@
+"""Access to Patroni's DCS for programs that run before or next to Patroni."""
+
+from __future__ import annotations
+
+import functools
+import json
+import logging
+import time
+from collections.abc import Collection, Mapping
+from concurrent import futures
+from typing import Any
+
+from patroni.dcs import Cluster
+from patroni.exceptions import DCSError
+
+from pgherd_instance.dcs.connect import connect
+from pgherd_instance.dcs.kubernetes_api import Api, ApiError
+from pgherd_instance.dcs.writes import Writes, writes_of
+from pgherd_instance.system import signals
+
+logger = logging.getLogger(__name__)
+
+REPORT = "pgherd.io/upgrade"
+"""Pod annotation with the progress of the member's upgrade, as JSON."""
+PREVIOUS_DATA = "pgherd.io/former-data"
+"""Pod annotation with the version and system identifier of the previous data that the member keeps, as JSON."""
+PAUSE = 0.5
+TRIES = 10
+
+
+class Dcs:
+    """A DCS client. ``configuration`` is the part of Patroni's configuration with the DCS and the member name.
+
+    See :func:`~pgherd_instance.dcs.connect.connect` for ``reports``.
+    """
+
+    def __init__(self, configuration: Mapping[str, Any], *, reports: bool = False) -> None:
+        self._reports = reports
+        self.name = str(configuration["name"])
+        self._configuration = configuration
+        self._api = Api.of(configuration)
+
+    @functools.cached_property
+    def _dcs(self) -> Any:
+        """Connects on first use, so that progress can be reported while etcd is down."""
+        connecting = connect(self._configuration, reports=self._reports)
+        while not futures.wait([connecting], PAUSE).done:
+            wait()
+        return connecting.result()
+
+    @functools.cached_property
+    def _writes(self) -> Writes:
+        return writes_of(self._dcs, self._configuration)
+
+    def read(self) -> Cluster:
+        """Read the cluster's state, retrying until the DCS answers. Exits the process on a stop signal."""
+        waits = False
+        while True:
+            try:
+                return self._dcs.get_cluster()
+            except DCSError as error:
+                if not waits:
+                    logger.warning("waiting for Patroni's DCS: %s", error)
+                waits = True
+                wait()
+
+    def permanent_slots(self) -> Collection[str]:
+        """Return the slots that Patroni recreates when they are missing."""
+        configuration = self.read().config
+        return dict((configuration.data.get("slots") if configuration else None) or {}).keys()
+
+    def waits_for_this_member(self, cluster: Cluster, previous: str) -> bool:
+        """Return True if no write can have happened since this member stopped.
+
+        That holds if the cluster is paused, has no other leader, and still has the identifier ``previous``.
+        """
+        leader = cluster.leader.name if cluster.leader else ""
+        return is_paused(cluster) and leader in ("", self.name) and cluster.initialize == previous
+
+    def identify(self, previous: str, identifier: str) -> bool:
+        """Change the cluster's system identifier from ``previous`` to ``identifier``.
+
+        Returns False and changes nothing if the cluster did not wait for this member. The write fails if the pause
+        changed since it was read.
+        """
+        while (cluster := self.read()).initialize != identifier:
+            if not self.waits_for_this_member(cluster, previous):
+                return False
+            try:
+                self._writes.identify(cluster, identifier)
+            except Exception as error:  # each DCS has its own errors; the next read decides
+                logger.warning("cannot write the new system identifier to the DCS: %s", error)
+                wait()
+        self._writes.publish()
+        return True
+
+    def pause(self, *, paused: bool) -> None:
+        """Enable or disable Patroni's maintenance mode, which prevents failovers."""
+        while is_paused(cluster := self.read()) != paused:
+            dynamic = {**(cluster.config.data if cluster.config else {}), "pause": True}
+            if not paused:
+                del dynamic["pause"]
+            version = cluster.config.version if cluster.config else None
+            try:
+                self._dcs.set_config_value(json.dumps(dynamic, separators=(",", ":")), version)
+            except Exception as error:  # as above
+                logger.warning("cannot write the pause to the DCS: %s", error)
+                wait()
+        self._writes.publish()
+
+    def forget_position(self) -> None:
+        """See :func:`forget_position`."""
+        forget_position(self._writes)
+
+    def forget_synchronous(self) -> None:
+        """Clear the list of synchronous replicas. It describes the replaced data, and bars all unlisted members."""
+        for _ in range(TRIES):
+            sync = self.read().sync
+            if sync.is_empty:
+                self._writes.publish()
+                return
+            try:
+                self._dcs.delete_sync_state(version=sync.version)
+            except Exception as error:  # as above
+                logger.warning("cannot clear the list of synchronous replicas in the DCS: %s", error)
+            wait()
+
+    def report(self, text: Mapping[str, str]) -> None:
+        """Publish the progress of the upgrade."""
+        self.annotate(REPORT, text)
+
+    def report_previous_data(
+        self, version: str, identifier: str, state: str = "", *, spare: bool = False, superseded: bool = False
+    ) -> None:
+        """Publish the previous data that this member keeps for a rollback. An empty ``version`` means none.
+
+        ``spare`` means that a rollback uses another member's copy. ``state`` is the state of replication to the
+        previous version (:mod:`pgherd_instance.jobs.logical_upgrade.rollback`). ``superseded`` means that the data has
+        no unique rows (:mod:`pgherd_instance.generations.superseded`).
+        """
+        text = {"version": version, "identifier": identifier, **({"state": state} if state else {})}
+        if spare:
+            text["spare"] = "true"
+        if superseded:
+            text["superseded"] = "true"
+        self.annotate(PREVIOUS_DATA, text if version else None)
+
+    def annotate(self, name: str, text: Mapping[str, object] | None) -> None:
+        """Annotate the pod, if there is one. A failure only hides progress, so it is just logged."""
+        try:
+            if self._api is not None:
+                self._api.patch(f"pods/{self.name}", annotations={name: json.dumps(text) if text else None})
+        except ApiError as error:
+            logger.warning("cannot annotate the pod with %s: %s", name, error)
+
+
+def forget_position(writes: Writes) -> None:
+    """Clear the last leader's WAL position and the ``failsafe_mode`` member list.
+
+    Either could keep the member with the cluster's data from becoming the leader. A leader that stopped last is alone
+    in that list.
+    """
+    try:
+        writes.forget_position()
+    except Exception as error:  # each DCS has its own errors
+        logger.warning("cannot clear the previous leader's position in the DCS: %s", error)
+
+
+def is_paused(cluster: Cluster) -> bool:
+    return bool(cluster.config and cluster.config.data.get("pause"))
+
+
+def wait() -> None:
+    """Sleep until the next attempt. On a stop signal, exit here, between two steps."""
+    deadline = time.monotonic() + PAUSE
+    while (left := deadline - time.monotonic()) > 0:
+        if signals.wait(left) in signals.STOP:
+            raise SystemExit(0)

@@ -1,0 +1,72 @@
+"""The implementation of :class:`~pgherd_instance.dcs.writes.Writes` for etcd."""
+
+from __future__ import annotations
+
+import json
+import logging
+from typing import Any
+
+from patroni.dcs import Cluster
+from patroni.exceptions import DCSError
+
+from pgherd_instance.dcs import copies
+from pgherd_instance.dcs.etcd_keys import ABSENT, keys_of
+from pgherd_instance.dcs.kubernetes_api import Api, ApiError
+from pgherd_instance.dcs.writes import INITIALIZE, OWNER
+
+logger = logging.getLogger(__name__)
+
+
+class EtcdWrites:
+    """``api`` is None outside Kubernetes."""
+
+    def __init__(self, dcs: Any, api: Api | None) -> None:
+        self._dcs, self._api, self._keys = dcs, api, keys_of(dcs)
+
+    def identify(self, cluster: Cluster, identifier: str) -> bool:
+        present = self._keys.get(INITIALIZE)
+        if (present and present.value) != cluster.initialize:
+            return False
+        unchanged = {
+            INITIALIZE: present.version if present else ABSENT,
+            "config": str(cluster.config.version) if cluster.config else ABSENT,
+        }
+        return self._keys.change({INITIALIZE: identifier}, unchanged)
+
+    def forget_position(self) -> None:
+        """The key ``status`` also has the positions of the slots, which stay."""
+        present = self._keys.get("status")
+        status = json.dumps({**json.loads(present.value if present else "{}"), "optime": 0})
+        self._keys.change({"status": status, "failsafe": None}, {})
+
+    def begin_bootstrap(self) -> bool:
+        """Create the empty :data:`INITIALIZE` and name its owner. Return False if another member was first."""
+        return self._keys.change({INITIALIZE: "", OWNER: self._dcs._name}, {INITIALIZE: ABSENT})
+
+    def own_bootstrap(self) -> str | None:
+        """Keys of one transaction have one version. So an owner of an earlier bootstrap does not count."""
+        key, owner = self._keys.get(INITIALIZE), self._keys.get(OWNER)
+        is_own = key and owner and (key.value, key.version, owner.value) == ("", owner.version, self._dcs._name)
+        return key.version if key and is_own else None
+
+    def release_bootstrap(self, version: str) -> None:
+        self._keys.change({INITIALIZE: None, OWNER: None}, {INITIALIZE: version})
+
+    def has_unlisted_members(self, cluster: Cluster) -> bool:
+        """A member's key expires while it is down, but its pod stays."""
+        try:
+            return self._api is None or any(not cluster.has_member(_name(pod)) for pod in self._api.other_pods())
+        except ApiError as error:
+            logger.warning("cannot list the cluster's pods: %s", error)
+            return True
+
+    def publish(self) -> None:
+        try:
+            if self._api is not None:
+                copies.write(self._api, self._dcs, ("config", "sync"), lambda: copies.of_state(copies.read(self._dcs)))
+        except (ApiError, DCSError) as error:
+            logger.warning("cannot copy the cluster's state to Kubernetes: %s", error)
+
+
+def _name(pod: Any) -> str:
+    return str(pod["metadata"]["name"])

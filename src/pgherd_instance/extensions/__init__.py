@@ -1,1 +1,0 @@
-"""Extensions that come in images of their own (``spec.extensions``)."""

@@ -1,0 +1,1 @@
+"""The data on a volume: which generations exist, and how a member switches between them."""

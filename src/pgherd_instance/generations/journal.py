@@ -1,0 +1,154 @@
+"""The journal of an upgrade. Each phase is recorded before it begins, so recovery from a crash is unambiguous.
+
+Before :attr:`Phase.LINKED` is recorded, recovery returns to the old version. After that, it continues to the new one.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import time
+from dataclasses import asdict, dataclass, replace
+from datetime import UTC, datetime
+from enum import StrEnum
+from pathlib import Path
+
+from pgherd_instance.generations import superseded
+from pgherd_instance.system.volume import VolumeLayout, remove
+
+
+class Phase(StrEnum):
+    """The phases in order. The last two are final."""
+
+    PAUSE = "pause"
+    """Patroni is being paused. The old server is running."""
+    STOP = "stop"
+    """The old server stops, and the main program is re-executed."""
+    LINK = "link"
+    """``pg_upgrade`` works on both directories."""
+    LINKED = "linked"
+    """The new data is complete."""
+    EXCHANGE = "exchange"
+    """The directories are being renamed."""
+    ANNOUNCE = "announce"
+    """The data is in place. Its identifier has to be written to the DCS."""
+    RETURN = "return"
+    """Another member may have become the leader with the old data, so the directories are swapped back."""
+    FINISH = "finish"
+    """The new version is running. Extensions and statistics are being updated."""
+    DONE = "done"
+    FAILED = "failed"
+
+
+UNFINISHED = frozenset(Phase) - {Phase.FINISH, Phase.DONE, Phase.FAILED}
+"""Phases in which the data directory must not be started as it is."""
+
+
+@dataclass(frozen=True)
+class Journal:
+    """State of an upgrade or in-place restore. The field names are the keys of a JSON file on the volume.
+
+    ``source`` and ``target`` are major versions, and ``identifiers`` their system identifiers. ``checkpoint`` is where
+    the old primary stopped. ``keeper`` is the replica that keeps the old data. ``folders`` are the directories to swap.
+    """
+
+    phase: Phase
+    source: str
+    target: str
+    identifiers: tuple[str, ...] = ()
+    checkpoint: str = ""
+    members: int = 1
+    keeper: str = ""
+    message: str = ""
+    folders: tuple[str, ...] = ()
+    operation: str = ""
+    """The caller's name for this operation, repeated in every report."""
+    moment: str = ""
+    """Target time of a :mod:`restore_in_place`; empty for an upgrade."""
+    timeline: int = 0
+    """Timeline on which the restored data continues."""
+    beside: str = ""
+    """Name of the directory that takes over; empty for ``VolumeLayout.new``."""
+    logical: bool = False
+    """True for an upgrade by logical replication (:mod:`pgherd_instance.jobs.logical_upgrade`)."""
+
+    def report(self, phase: str, message: str) -> dict[str, str]:
+        """Build a report. ``phase``: ``check``, ``ready`` (awaits approval), ``stop``, ``run``, ``done``,
+        ``failed``."""
+        known = {"operation": self.operation, "from": self.source, "to": self.target}
+        now = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+        return {**known, "phase": phase, "message": message, "at": now}
+
+    def stopped_at(self, checkpoint: str) -> Journal:
+        return replace(self, phase=Phase.LINK, checkpoint=checkpoint)
+
+    def exchange(self, origin: Path, aside: Path) -> Journal:
+        """Return the entry for a swap: the data directory moves to ``aside``, and ``origin`` takes its place."""
+        return replace(self, phase=Phase.EXCHANGE, folders=(origin.name, aside.name))
+
+    def exchange_back(self, message: str) -> Journal:
+        """Return the entry that undoes the swap."""
+        return replace(self, phase=Phase.RETURN, folders=self.folders[::-1], message=message)
+
+    def at(self, phase: Phase, message: str = "") -> Journal:
+        return replace(self, phase=phase, message=message)
+
+
+def read(layout: VolumeLayout) -> Journal | None:
+    """Return the journal, or None if this member never took part in an upgrade."""
+    try:
+        written = json.loads(_file(layout).read_text())
+    except OSError:
+        return None
+    lists = {name: tuple(written[name]) for name in ("identifiers", "folders")}
+    return Journal(**{**written, **lists, "phase": Phase(written["phase"])})
+
+
+def age(layout: VolumeLayout) -> float:
+    """Return the seconds since the last phase began."""
+    return time.time() - _file(layout).stat().st_mtime
+
+
+def write(layout: VolumeLayout, journal: Journal) -> Journal:
+    """Write the journal durably."""
+    write_durably(_file(layout), json.dumps(asdict(journal)))
+    return journal
+
+
+def exchange(layout: VolumeLayout, entry: Journal) -> None:
+    """Swap the directories in the journal. Safe to repeat after a crash."""
+    origin, aside = (layout.data.with_name(name) for name in entry.folders)
+    if origin.exists():
+        (origin / superseded.FILE).unlink(missing_ok=True)
+        sync(origin)
+        # A pod that starts as root between the two renames creates an empty data directory.
+        if layout.data.exists() and any(layout.data.iterdir()):
+            remove(aside)
+            layout.data.rename(aside)
+        origin.rename(layout.data)
+        sync(layout.data.parent)
+
+
+def write_durably(file: Path, text: str) -> None:
+    """Replace the file atomically and durably."""
+    file.parent.mkdir(mode=0o700, exist_ok=True)
+    aside = file.with_name(f"{file.name}.new")
+    with aside.open("w") as stream:
+        stream.write(text)
+        stream.flush()
+        os.fsync(stream.fileno())
+    aside.replace(file)
+    sync(file.parent)
+
+
+def sync(directory: Path) -> None:
+    """Make renames in this directory durable."""
+    descriptor = os.open(directory, os.O_RDONLY)
+    try:
+        os.fsync(descriptor)
+    finally:
+        os.close(descriptor)
+
+
+def _file(layout: VolumeLayout) -> Path:
+    return layout.directory / "journal.json"

@@ -1,0 +1,40 @@
+"""Tells the archive that data has returned after it was set aside (:mod:`pgarchive.absence`).
+
+A rollback must not wait for the archive. It leaves a note in the data directory, and the backup program records it.
+"""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime
+from pathlib import Path
+
+from pgarchive import absence
+from pgarchive.absence import Absence
+from pgarchive.archive import Archive, record_absence
+from pgarchive.names import is_segment
+from pgherd_instance.generations import journal
+from pgherd_instance.supervisor.backup_timer import RETURNED
+from pgherd_instance.system.volume import VolumeLayout, control
+
+
+def note(layout: VolumeLayout, data: Path) -> None:
+    """Note that the stopped cluster ``data`` has been absent from its last write to the WAL until now."""
+    timeline = int(control(layout, data)["Latest checkpoint's TimeLineID"])
+    now = datetime.now(UTC)
+    writes = (file.stat().st_mtime for file in (data / "pg_wal").iterdir() if is_segment(file.name))
+    absent = Absence(timeline, datetime.fromtimestamp(max(writes, default=now.timestamp()), UTC), now)
+    journal.write_durably(data / RETURNED, "".join(f"{one}\n" for one in (*_unrecorded(data), absent)))
+
+
+def record(archive: Archive, data: Path) -> None:
+    """Move the notes to the archive. Raises Unavailable."""
+    for absent in _unrecorded(data):
+        record_absence(archive, absent)
+    (data / RETURNED).unlink(missing_ok=True)
+
+
+def _unrecorded(data: Path) -> tuple[Absence, ...]:
+    try:
+        return absence.parse((data / RETURNED).read_text().split())
+    except FileNotFoundError:
+        return ()

@@ -1,0 +1,1 @@
+"""Programs that do one task and exit."""

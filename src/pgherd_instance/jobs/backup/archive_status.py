@@ -1,0 +1,177 @@
+"""The archive status that a member publishes in its Patroni tag ``archive``.
+
+``backup``
+    when the newest base backup finished
+``since``
+    the earliest point in time that can be restored
+``gaps``
+    the most recent ranges that cannot be restored, each as ``[begin, end]``
+``off``
+    true if ``archive_mode`` is off
+``problem``, ``failing``, ``full``
+    why WAL archiving fails, since when, and when the volume will be full
+``conflict``, ``warning``
+    why the archive refuses this cluster, or why another cluster can write there too
+``full_because``
+    why the newest base backup is full although an incremental one was due
+``settings``
+    invalid backup variables, and the fallback for each
+``progress``
+    progress of the base backup that this member is taking
+``unsaved``, ``tried``
+    why the last base backup failed, and when
+``wanted``
+    true while a required or requested base backup is incomplete
+``requested``, ``answered``
+    the current backup request, and the last one that succeeded or failed
+
+Times are strings in UTC. Patroni writes the tag to the member's DCS entry. On Kubernetes that is a pod annotation, so
+the operator sees each change without polling.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
+from datetime import UTC, datetime
+from itertools import pairwise
+from pathlib import Path
+from typing import Any
+
+from pgarchive.archiver import trouble
+from pgarchive.archiver.disk import BACKUP_REQUEST, STATE
+from pgarchive.choose import all_windows
+from pgarchive.contents import Contents
+from pgarchive.ownership.notes import read_verdict
+from pgarchive.progress import listening
+from pgherd_instance.postgres import connection
+
+TAG = "archive"
+BACKUPS = "backups.json"
+REQUESTED = "backup-requested"
+"""File that contains the name of the pending backup request."""
+PROGRESS = "backup-progress"
+UNNAMED = "a user"
+"""Name of a request that was made without one."""
+GAPS = 3
+"""Maximum number of reported gaps. The tag is part of every member's DCS entry, so it must stay small."""
+_TIME = "%Y-%m-%dT%H:%M:%SZ"
+
+switched_off = False
+"""True if ``archive_mode`` is off. Set only in Patroni's process, which computes the parameters."""
+
+
+def read(data: Path) -> dict[str, Any]:
+    """Return the tag's value. It is empty if the member archives nothing or has nothing to report yet."""
+    noted = trouble.read(data)
+    renamed = {"problem": noted.get("problem"), "failing": noted.get("since"), "full": noted.get("full")}
+    request = requested(data)
+    pending = bool(request) or (data.parent / STATE / BACKUP_REQUEST).exists()
+    facts = {**renamed, "progress": _text(data, PROGRESS), "wanted": pending, "requested": request, "off": switched_off}
+    return {**_backups(data), **read_verdict(data), **{key: value for key, value in facts.items() if value}}
+
+
+def awaits_first_attempt(data: Path) -> bool:
+    """Return True if a backup is needed or requested, and no failure of it has been recorded."""
+    status = read(data)
+    return "unsaved" not in status and ("wanted" in status or "backup" not in status)
+
+
+def _backups(data: Path) -> dict[str, Any]:
+    try:
+        facts = json.loads((data.parent / STATE / BACKUPS).read_text())
+    except (OSError, ValueError):
+        return {}
+    return facts if isinstance(facts, dict) else {}
+
+
+def record_backups(data: Path, contents: Contents, request: str = "", settings: str = "") -> None:
+    """Record the current contents of the archive, and mark ``request`` as answered."""
+    possible = all_windows(contents)
+    facts = _answered(data, request) | ({"settings": settings} if settings else {})
+    if contents.backups:
+        newest = max(contents.backups, key=lambda backup: backup.finished)
+        facts |= {"backup": newest.finished.strftime(_TIME)}
+        facts |= {"since": possible[0].start.strftime(_TIME)} if possible else {}
+        gaps = [(previous.end, later.start) for previous, later in pairwise(possible) if previous.end < later.start]
+        facts |= {"gaps": [[edge.strftime(_TIME) for edge in gap] for gap in gaps[-GAPS:]]} if gaps else {}
+        facts |= {"full_because": newest.no_increment} if newest.no_increment else {}
+    _write(data, facts)
+    _forget(data, request)
+
+
+def record_failure(data: Path, problem: object, request: str = "") -> None:
+    """Record a failed base backup. A request counts as answered: the user decides whether to retry."""
+    failure = {"unsaved": str(problem), "tried": datetime.now(UTC).strftime(_TIME)}
+    _write(data, {**_backups(data), **failure, **_answered(data, request)})
+    _forget(data, request)
+
+
+def _answered(data: Path, request: str) -> dict[str, Any]:
+    last = request or _backups(data).get("answered")
+    return {"answered": last} if last else {}
+
+
+def _forget(data: Path, request: str) -> None:
+    """Remove the request. Write the answer first: if the operator sees neither, it repeats the request."""
+    if request and requested(data) == request:
+        (data.parent / STATE / REQUESTED).unlink(missing_ok=True)
+
+
+def requested(data: Path) -> str:
+    """Return the name of the pending request for a full backup, or ''."""
+    return _text(data, REQUESTED)
+
+
+def _text(data: Path, name: str) -> str:
+    """Return the content of a state file, or '' if it is missing."""
+    try:
+        return (data.parent / STATE / name).read_text().strip()
+    except OSError:
+        return ""
+
+
+@contextmanager
+def reporting_progress(data: Path) -> Iterator[None]:
+    """Publish the progress of the backup that runs in this block."""
+    file = data.parent / STATE / PROGRESS
+
+    def note(line: str) -> None:
+        with suppress(OSError):
+            file.parent.mkdir(parents=True, exist_ok=True)
+            unfinished = file.with_name(f"{PROGRESS}.new")
+            unfinished.write_text(line)
+            unfinished.rename(file)
+
+    # A killed backup may have left the file.
+    file.unlink(missing_ok=True)
+    with listening(note):
+        try:
+            yield
+        finally:
+            file.unlink(missing_ok=True)
+
+
+def request_backup(arguments: Sequence[str]) -> int:
+    """``[NAME]``: ask the supervisor to start a full base backup now. The operator runs this by exec.
+
+    The operator repeats a request until it sees an effect, so requests with the same name cause only one backup.
+    """
+    data, name = connection.data(), arguments[0] if arguments else UNNAMED
+    if name in (requested(data), _backups(data).get("answered")) and name != UNNAMED:
+        return 0
+    state = data.parent / STATE
+    state.mkdir(parents=True, exist_ok=True)
+    unfinished = state / f"{REQUESTED}.new"
+    unfinished.write_text(name)
+    unfinished.rename(state / REQUESTED)
+    return 0
+
+
+def _write(data: Path, facts: dict[str, Any]) -> None:
+    file = data.parent / STATE / BACKUPS
+    file.parent.mkdir(parents=True, exist_ok=True)
+    unfinished = file.with_suffix(".new")
+    unfinished.write_text(json.dumps(facts))
+    unfinished.rename(file)

@@ -1,0 +1,320 @@
+"""Scheduled base backups and their retention (spec instance 1.12, 1.13).
+
+In every pod, the supervisor starts this program at the time that its last run scheduled. The program keeps no other
+state: a backup is due if the archive has none since the last scheduled time. This also covers new clusters and
+scheduled times at which no pod was running. The primary also takes one if the archive has a gap (``continuity``).
+
+One member takes the backup. To spare the primary, this is a replica with little lag. Asynchronous replicas come first
+and names break ties, so all pods choose the same one. If it does not start in time, the primary takes the backup.
+"""
+
+from __future__ import annotations
+
+import argparse
+import fcntl
+import json
+import logging
+import os
+import ssl
+import time
+import urllib.request
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime, timedelta
+from enum import Enum
+from pathlib import Path
+from typing import Any
+
+from cronsim import CronSim, CronSimError
+from psycopg import pq
+from psycopg.conninfo import make_conninfo
+
+from pgarchive import backup, environment, numbers, proof, removal, retention, server
+from pgarchive.archive import Archive, open_archive, read_contents
+from pgarchive.archiver.disk import request_backup
+from pgarchive.backup import NotArchived
+from pgarchive.contents import Contents
+from pgarchive.errors import ArchiveError, ConfigurationError
+from pgarchive.names import BACKUP_DIRECTORY, SENTINEL_SUFFIX
+from pgarchive.ownership.guard import NotOwner, require_owner
+from pgherd_instance.config.environment import is_on
+from pgherd_instance.generations import returns
+from pgherd_instance.jobs.backup import archive_status, continuity
+from pgherd_instance.jobs.backup.backup_attempts import Delayed, attempt
+from pgherd_instance.postgres import connection
+from pgherd_instance.supervisor.backup_timer import PENDING
+
+logger = logging.getLogger(__name__)
+
+GRACE_PERIOD = timedelta(minutes=15)
+"""Time that the primary waits for a replica to start. A backup that uploads nothing for this long is abandoned."""
+SOON = timedelta(minutes=1)
+MAX_LAG = 64 << 20
+"""Maximum lag of a replica that takes a backup, in bytes."""
+REPLICAS = ("replica", "sync_standby", "quorum_standby")
+LEADERS = ("leader", "standby_leader")
+
+
+class Duty(Enum):
+    """A member's responsibility for the next backup."""
+
+    YES = "yes"
+    FALLBACK = "as fallback"
+    NO = "no"
+
+
+class ServerNotReady(Exception):
+    """A backup is due while this member's server is down or starting, as after the start of its pod."""
+
+
+@dataclass(frozen=True)
+class Plan:
+    """The decision to take a backup now or not, and the time of the next check."""
+
+    make: bool
+    next_check: datetime
+
+
+@dataclass(frozen=True)
+class Settings:
+    """Backup settings.
+
+    ``retained`` is the number of backups and days to keep; None keeps all. ``problem`` describes invalid variables and
+    their fallbacks.
+    """
+
+    schedule: str
+    retained: int | None
+    problem: str = ""
+
+
+def main(arguments: Sequence[str]) -> int:
+    """``--environment DIRECTORY --next FILE [--now]``. Return 1 if the backup failed."""
+    parser = argparse.ArgumentParser(prog="postgres_backup.sh")
+    parser.add_argument("--environment", type=Path, required=True, help="directory with the archive's variables")
+    parser.add_argument("--next", type=Path, help="file that receives the time of the next run")
+    parser.add_argument("--now", action="store_true", help="take a full backup on this member now")
+    options, _ = parser.parse_known_args(arguments)
+    os.nice(5)
+    # The --next file is opened first, so that a promotion that removes it during this run causes another run.
+    with options.environment.with_suffix(".lock").open("w") as lock, open(options.next or os.devnull, "a") as note:
+        try:
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            logger.info("a base backup is already running")
+            return 0
+        next_check, status = datetime.now(UTC) + GRACE_PERIOD, 1
+        data = connection.data()
+        request = archive_status.requested(data)
+        waiting = {""}
+        try:
+            next_check = run(environment.enter(options.environment), now=options.now, request=request)
+            status = 0
+        except ServerNotReady:
+            logger.info("the base backup waits until PostgreSQL accepts connections")
+            next_check = datetime.now(UTC) + SOON
+        except Delayed as delay:
+            logger.error("%s", delay)
+            next_check, waiting = delay.retry, {"", request}
+        except (ArchiveError, OSError) as error:
+            logger.error("base backup failed: %s", error)
+            # A restart or a promotion may have interrupted the backup, and a takeover of the archive ends a conflict.
+            is_interrupted = isinstance(error, server.ServerError) and archive_status.awaits_first_attempt(data)
+            if is_interrupted or isinstance(error, NotOwner):
+                next_check = datetime.now(UTC) + SOON
+            archive_status.record_failure(data, error, request)
+        if archive_status.requested(data) not in waiting or (status == 0 and (data.parent / PENDING).exists()):
+            # A request that arrived during this backup needs another one.
+            next_check = datetime.now(UTC)
+        if options.next:
+            note.truncate(0)
+            note.write(str(int(next_check.timestamp())))
+        return status
+
+
+def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> datetime:
+    """Take a backup if one is due on this member or was requested.
+
+    Returns the time of the next check. Raises ArchiveError, or ServerNotReady unless a user waits for the result.
+    """
+    members = cluster_members()
+    archive = open_archive(variables)
+    require_owner(archive.store)
+    settings = settings_of(variables)
+    try:
+        unarchived, is_checked = continuity.unarchived_wal(connection.data()), True
+    except server.ServerError:
+        unarchived, is_checked = None, False
+    returns.record(archive, connection.data())
+    contents = read_contents(archive)
+    duty = duty_of(
+        connection.member_name(), members, variables.get("WALG_BACKUP_FROM_REPLICA"), first=not contents.backups
+    )
+    plan = decide(contents, _last_write(archive), settings.schedule, duty, datetime.now(UTC))
+    marker = connection.data().parent / PENDING
+    if contents.backups and unarchived and not marker.exists() and continuity.has_gap(contents, unarchived):
+        request_backup(connection.data(), "the archive lacks WAL between its backups and the current data")
+    at_once, began = now or bool(request) or marker.exists(), time.time()
+    if plan.make or at_once:
+        if not (now or request or _server_accepts_connections()):
+            raise ServerNotReady
+        try:
+            with attempt(connection.data(), request, now=now), archive_status.reporting_progress(connection.data()):
+                make(archive, variables, members, full=at_once)
+        except NotArchived:
+            # The backup is stored. Another one would also have to wait for its WAL.
+            marker.unlink(missing_ok=True)
+            raise
+        with suppress(FileNotFoundError):
+            # This backup does not cover WAL that was lost after it began.
+            if marker.stat().st_mtime <= began:
+                marker.unlink()
+        # Expire only after a successful backup. While backups fail, the old ones are the only ones.
+        expire(archive, settings.retained)
+        contents = read_contents(archive)
+    archive_status.record_backups(connection.data(), contents, request, settings.problem)
+    # A primary that was restarting may still have a gap, and no promotion follows that would check it again.
+    return plan.next_check if is_checked else min(plan.next_check, datetime.now(UTC) + SOON)
+
+
+def _server_accepts_connections() -> bool:
+    """True even if it would refuse the login. The backup then fails and reports why."""
+    return pq.PGconn.ping(make_conninfo(**connection.local()).encode()) == pq.Ping.OK
+
+
+def require_archive_mode() -> None:
+    """Raise ServerError if ``archive_mode`` is off: a backup cannot be restored without its WAL."""
+    try:
+        connected = server.connect(make_conninfo(**connection.local()))
+    except server.ServerError:
+        # The server has not started yet. The backup itself reports that.
+        return
+    with connected as session:
+        if session.execute("SHOW archive_mode").fetchone() == ("off",):
+            raise server.ServerError("archive_mode is off, and without WAL no base backup can be restored")
+
+
+def make(archive: Archive, variables: Mapping[str, str], members: Sequence[Mapping[str, Any]], *, full: bool) -> None:
+    """Back up this pod's server. Raises ArchiveError."""
+    require_archive_mode()
+    if variables.get("WALG_BACKUP_COMPRESSION_METHOD"):
+        archive = open_archive({**variables, "WALG_COMPRESSION_METHOD": variables["WALG_BACKUP_COMPRESSION_METHOD"]})
+    local = connection.local()
+    leader = next((member for member in members if member["role"] in LEADERS), None)
+    primary = make_conninfo(**{**local, "host": leader["host"], "port": str(leader["port"])}) if leader else ""
+    policy = replace(
+        backup.policy_of(variables),
+        primary=primary,
+        replication=tuple(make_conninfo(**login) for login in connection.replication()),
+    )
+    backup.back_up(
+        archive, connection.data(), make_conninfo(**local), replace(policy, increments=0) if full else policy
+    )
+
+
+def settings_of(variables: Mapping[str, str]) -> Settings:
+    """Parse the settings. An invalid value is logged; it neither deletes nor prevents a backup."""
+    problems, schedule, retained = [], numbers.DEFAULT_SCHEDULE, None
+    try:
+        desired = numbers.schedule(variables)
+        CronSim(desired, datetime.now(UTC))
+        schedule = desired
+    except ConfigurationError as error:
+        problems.append(f"{error}. Until then {schedule} is used")
+    except CronSimError as error:
+        problems.append(f"{numbers.SCHEDULE} cannot be used ({error}). Until it is corrected, {schedule} is used")
+    try:
+        retained = numbers.number(variables, "BACKUP_NUM_TO_RETAIN")
+    except ConfigurationError as error:
+        problems.append(f"{error}. Until then all backups are kept")
+    for problem in problems:
+        logger.error("%s", problem)
+    return Settings(schedule, retained, "; ".join(problems))
+
+
+def expire(archive: Archive, number: int | None) -> None:
+    """Apply the retention: keep ``number`` backups and days, or everything if it is None.
+
+    If the store refuses, the error is logged and the backups stay.
+    """
+    if number is None:
+        return
+    policy = retention.Policy.of_number_to_retain(number)
+    try:
+        contents = read_contents(archive)
+        unsound = proof.unsound(archive, contents.backups)
+        removal.remove(archive, contents, retention.expire(contents, policy, datetime.now(UTC), unsound))
+        removal.remove_garbage(archive, contents)
+    except ArchiveError as error:
+        logger.error("cannot delete expired backups: %s", error)
+
+
+def decide(contents: Contents, last_write: datetime | None, schedule: str, duty: Duty, now: datetime) -> Plan:
+    """Decide if a backup is due. ``last_write`` is the time of the last upload of an unfinished backup."""
+    due, following = next(CronSim(schedule, now, reverse=True)), next(CronSim(schedule, now))
+    # Ignore backups dated in the future. A wrong clock must not suspend backups until that date.
+    if any(due <= backup.started <= now + GRACE_PERIOD for backup in contents.backups):
+        return Plan(False, following)
+    # Only the primary takes the first backup. If it finds an unfinished one, a restart has interrupted that.
+    is_running = bool(contents.backups) and last_write is not None and now - last_write < GRACE_PERIOD
+    if not is_running and (duty is Duty.YES or (duty is Duty.FALLBACK and now - due > GRACE_PERIOD)):
+        return Plan(True, following)
+    return Plan(False, min(following, now + (GRACE_PERIOD if contents.backups else SOON)))
+
+
+def duty_of(name: str, members: Sequence[Mapping[str, Any]], from_replica: str | None, *, first: bool) -> Duty:
+    """Return the responsibility of member ``name``.
+
+    ``first`` means that the archive has no backup yet. The primary takes that one, because replicas may come much
+    later.
+    """
+    is_leader = any(member["name"] == name and member["role"] in LEADERS for member in members)
+    if first or choose_member(members, from_replica) == name:
+        return Duty.YES if is_leader or not first else Duty.NO
+    return Duty.FALLBACK if is_leader and not is_on(from_replica or "") else Duty.NO
+
+
+def choose_member(members: Sequence[Mapping[str, Any]], from_replica: str | None) -> str:
+    """Return the name of the member that takes the backup, or '' if none qualifies.
+
+    ``from_replica`` is ``WALG_BACKUP_FROM_REPLICA``: on allows only replicas, off only the primary.
+    """
+    replicas = [
+        (member["role"] != "replica", member["name"])
+        for member in members
+        if member["role"] in REPLICAS and member.get("state") == "streaming" and _lag(member) <= MAX_LAG
+    ]
+    leader = next((member["name"] for member in members if member["role"] in LEADERS), "")
+    if from_replica is not None and not is_on(from_replica):
+        return str(leader)
+    if replicas:
+        return str(min(replicas)[1])
+    return "" if from_replica is not None else str(leader)
+
+
+def _lag(member: Mapping[str, Any]) -> float:
+    lag = member.get("lag")
+    return lag if isinstance(lag, int) else float("inf")
+
+
+def cluster_members() -> Sequence[Mapping[str, Any]]:
+    """Return the members as this pod's Patroni sees them, or none if it is unreachable."""
+    trusting = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    trusting.check_hostname, trusting.verify_mode = False, ssl.CERT_NONE
+    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=trusting))
+    try:
+        with direct.open(f"{connection.rest_api()}/cluster", timeout=10) as answer:
+            members: Sequence[Mapping[str, Any]] = json.load(answer)["members"]
+    except (OSError, ValueError, KeyError):
+        return ()
+    return members
+
+
+def _last_write(archive: Archive) -> datetime | None:
+    """Return the time of the last upload of an unfinished backup, or None."""
+    finished = {stored.name for stored in archive.store.listing(BACKUP_DIRECTORY).objects}
+    directories = archive.store.listing(BACKUP_DIRECTORY).directories
+    unfinished = [directory for directory in directories if f"{directory}{SENTINEL_SUFFIX}" not in finished]
+    times = [stored.modified for directory in unfinished for stored in archive.store.tree(directory)]
+    return max(times, default=None)

@@ -1,0 +1,56 @@
+"""Detects that no base backup leads to the primary's current data, because WAL is missing from the archive.
+
+Archiving itself can succeed while that is so. ``pg_rewind`` and a new copy of the data skip WAL that this server never
+archives, and in a standby cluster no other member does either. Without this check, nothing written after a promotion
+could be restored until the next scheduled backup.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+from pathlib import Path
+
+from psycopg.conninfo import make_conninfo
+
+from pgarchive import server
+from pgarchive.archiver.wal_directory import WalDirectory
+from pgarchive.choose import windows
+from pgarchive.contents import Contents
+from pgarchive.names import Segment, Timeline, history_file, is_segment
+from pgherd_instance.postgres import connection
+
+CURRENT_SEGMENT = "SELECT pg_walfile_name(pg_current_wal_flush_lsn())"
+
+
+@dataclass(frozen=True)
+class UnarchivedWal:
+    """The primary's timeline, its ``current`` segment, and the complete segments that are ``waiting`` for upload."""
+
+    timeline: Timeline
+    current: Segment
+    waiting: tuple[Segment, ...]
+
+
+def unarchived_wal(data: Path) -> UnarchivedWal | None:
+    """Ask the local server. Returns None for a replica, and raises ServerError if the server does not answer.
+
+    Call this before listing the archive. A segment that is uploaded in between then counts twice instead of never.
+    """
+    with server.connect(make_conninfo(**connection.local())) as session, server.refusal("cannot read the position"):
+        identity = server.identify(session)
+        if identity.in_recovery:
+            return None
+        ((name,),) = session.execute(CURRENT_SEGMENT).fetchall()
+    current, wal = Segment.parse(str(name), identity.segment_size), WalDirectory(data, "")
+    history = wal.path / history_file(current.timeline)
+    timeline = Timeline.parse(current.timeline, history.read_text() if history.exists() else "")
+    waiting = tuple(Segment.parse(file, current.size) for file in wal.waiting() if is_segment(file))
+    return UnarchivedWal(timeline, current, waiting)
+
+
+def has_gap(contents: Contents, wal: UnarchivedWal) -> bool:
+    """True if no backup would reach the primary's position even after it has uploaded all of its WAL."""
+    uploads = dict.fromkeys((*wal.waiting, wal.current), datetime.now(UTC))
+    complete = replace(contents, segments={**uploads, **contents.segments})
+    return not any(window.end_lsn >= wal.current.end for window in windows(complete, wal.timeline))

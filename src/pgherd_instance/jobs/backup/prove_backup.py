@@ -1,0 +1,177 @@
+"""``prove-backup``: verify the newest base backup by restoring it to this pod's volume and checking it.
+
+A CronJob runs this in a pod like a member's, with the archive's variables and an empty volume. It never contacts the
+cluster, so it also proves that the archive alone is enough to recover the data.
+
+Invariant: the exit status is 0 only if the newest base backup was verified, now or by an earlier run. The result is
+stored next to the backup. A backup fails only with evidence of damage. After any other fault it is not tested.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+import os
+import shutil
+import signal
+import sys
+import time
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+from pathlib import Path
+
+from pgarchive import data_size, proof, recovery, restore, target_search
+from pgarchive.archive import Archive, open_archive, read_contents
+from pgarchive.backup import await_wal
+from pgarchive.choose import Impossible, Target
+from pgarchive.contents import Contents
+from pgarchive.errors import ArchiveError, Damaged, Missing
+from pgarchive.ownership.guard import require_owner
+from pgarchive.proof import Proof
+from pgherd_instance.config import machine, wal_environment
+from pgherd_instance.config.environment import Environment, parse, with_secret_files
+from pgherd_instance.config.patroni_environment import patroni_environment
+from pgherd_instance.jobs.backup import evidence
+from pgherd_instance.jobs.backup.integrity import Count, Inconclusive, Unsound, compare_files, examine
+from pgherd_instance.jobs.copy.clone import RESTORE_COMMAND
+from pgherd_instance.postgres import combine
+from pgherd_instance.postgres.headroom import Headroom, NoHeadroom
+from pgherd_instance.postgres.replay import prepared_transactions, recovered
+from pgherd_instance.system import user
+from pgherd_instance.system.errors import InstanceError
+
+logger = logging.getLogger(__name__)
+
+COMMAND = "prove-backup"
+WAL_TIMEOUT = 60.0
+"""Seconds to wait for the WAL of a very recent backup to reach the archive."""
+PREPARED = 100
+"""Least ``max_prepared_transactions``. The source may have raised its own since the backup."""
+
+
+class NotTested(InstanceError):
+    """The proof could not be completed. This says nothing about the backup."""
+
+
+@dataclass(frozen=True)
+class Source:
+    """An archive and its variables. Each major version of a cluster has its own."""
+
+    major: str
+    variables: Mapping[str, str]
+    archive: Archive
+    contents: Contents
+
+
+def main(_: Sequence[str]) -> int:
+    """Return 0 if the newest base backup is verified.
+
+    :raises InstanceError: there is no backup, it fails the checks, or it could not be tested.
+    """
+    # PID 1 drops signals that have no handler.
+    signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
+    environment = parse(with_secret_files(os.environ))
+    if os.geteuid() == 0 and environment.paths.root is None:
+        user.drop_root(environment.paths, COMMAND)
+    user.ensure()
+    combine.provide(os.environ, environment.paths)
+    try:
+        source = _newest(environment)
+        require_owner(source.archive.store)
+        backup = source.contents.backups[-1]
+        earlier = proof.read(source.archive, backup.name)
+        if earlier and not earlier.problem:
+            logger.info("%s was verified at %s", backup.name, earlier.finished)
+            return 0
+        outcome = prove(environment, source)
+        proof.write(source.archive, backup.name, outcome)
+    except NotTested as error:
+        with contextlib.suppress(ArchiveError):
+            proof.write_not_tested(source.archive, backup.name, str(error))
+        raise InstanceError(f"{backup.name} was not tested: {error}") from None
+    except ArchiveError as error:
+        raise InstanceError(str(error)) from None
+    if outcome.problem:
+        raise InstanceError(f"{backup.name} failed verification: {outcome.problem}")
+    logger.info(
+        "%s is verified: %d tables with %d rows, %d s", backup.name, outcome.tables, outcome.rows, outcome.seconds
+    )
+    return 0
+
+
+def _newest(environment: Environment) -> Source:
+    """Return the archive with the newest backup among the installed versions. Raises InstanceError if there is none."""
+    sources = []
+    for major in machine.installations(environment.paths):
+        variables = wal_environment.variables(environment, wal_environment.OWN, major)
+        if variables and wal_environment.has_directory(variables):
+            archive = open_archive(variables)
+            sources.append(Source(major, variables, archive, read_contents(archive)))
+    with_backups = [source for source in sources if source.contents.backups]
+    if not with_backups:
+        raise InstanceError("there is no base backup yet" if sources else "no archive is configured")
+    newest = max(with_backups, key=lambda source: source.contents.backups[-1].finished)
+    # If all versions share one prefix, each of them finds the same backups.
+    major = str(newest.contents.backups[-1].major)
+    return next((source for source in with_backups if source.major == major), newest)
+
+
+def prove(environment: Environment, source: Source) -> Proof:
+    """Restore the newest backup with all later WAL, check the result, and delete it. Raises NotTested."""
+    began, problem, count = time.monotonic(), "", Count(0, 0)
+    # Not the data directory: a user may run this in a member's pod.
+    directory = environment.paths.data.with_name("proof")
+    shutil.rmtree(directory, ignore_errors=True)
+    try:
+        count = _examine(environment, source, directory / "data")
+    except (Unsound, Damaged, Missing) as error:
+        problem = str(error)
+    except (Inconclusive, InstanceError, ArchiveError, OSError, MemoryError) as error:
+        raise NotTested(str(error) or "out of memory") from None
+    finally:
+        shutil.rmtree(directory, ignore_errors=True)
+    return Proof(datetime.now(UTC), round(time.monotonic() - began), problem, count.tables, count.rows)
+
+
+def _examine(environment: Environment, source: Source, data: Path) -> Count:
+    newest = source.contents.backups[-1]
+    await_wal(source.archive, newest, source.contents.segment_size, WAL_TIMEOUT)
+    contents = replace(read_contents(source.archive), backups=source.contents.backups)
+    answer = target_search.find(source.archive, contents, Target())
+    if isinstance(answer, Impossible):
+        raise Unsound(answer.reason)
+    choice, limit = answer
+    if choice.chain[-1].name != newest.name:
+        raise Unsound("a backup that it is based on is missing")
+    data.mkdir(mode=0o700, parents=True, exist_ok=True)
+    headroom = Headroom(data, has_member=bool(machine.data_version(environment.paths.data)))
+    # If the size is not certain, the restore itself finds out.
+    headroom.require_disk(data_size.of_chain(choice.chain).known)
+    places = {space.oid: data.with_name("tablespaces") / space.oid for space in choice.chain[-1].tablespaces}
+    restore.restore(source.archive, choice.chain, data, replace(headroom.restore_options(), places=places, sync=False))
+    compare_files(data, environment.paths.bin_dir(source.major))
+    return _recover_and_read(environment, source, headroom, recovery.settings(choice, limit, RESTORE_COMMAND))
+
+
+def _recover_and_read(environment: Environment, source: Source, headroom: Headroom, target: Mapping[str, str]) -> Count:
+    """Raise Unsound or Damaged if the server fails with evidence of damage."""
+    data, programs, found = headroom.directory, environment.paths.bin_dir(source.major), evidence.Evidence()
+    own = {"fsync": "off", "max_prepared_transactions": str(max(PREPARED, prepared_transactions(data, programs)))}
+    settings = {**headroom.server_settings(), **evidence.SETTINGS, **own, **target}
+    variables = {**patroni_environment(environment, str(programs)), **source.variables}
+    try:
+        with (
+            headroom.watching(data),
+            evidence.collecting(found) as log,
+            recovered(data, programs, settings, variables, log) as socket,
+        ):
+            return examine(programs, socket, environment.superuser.name)
+    except NoHeadroom:
+        raise
+    except (InstanceError, Inconclusive) as error:
+        if found.damage:
+            raise Unsound(f"PostgreSQL reports damage: {found.damage}") from None
+        if found.unfetched:
+            source.archive.wal.fetch(found.unfetched, data / "unfetched")
+        raise Inconclusive(found.error or str(error)) from None

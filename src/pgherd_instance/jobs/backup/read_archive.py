@@ -1,0 +1,109 @@
+"""``read-archive``: list a cluster's archives from a pod that has a member's variables but runs no server.
+
+The last line of output is JSON with one entry per archive, newest data first. ``--deleted`` lists the archives of all
+clusters that ever had this name; each ``uid`` has its own. ``owner`` is the recorded cluster or null, and
+``foreign`` is true if the record does not name this pod's namespace and name.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import os
+import signal
+import sys
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from datetime import datetime
+from typing import Any
+
+from pgarchive.archive import open_archive
+from pgarchive.commands import backups
+from pgarchive.errors import ArchiveError, Damaged, Refused
+from pgarchive.ownership import record
+from pgarchive.store import open_store
+from pgherd_instance.config import machine, wal_environment
+from pgherd_instance.config.environment import Environment, parse, with_secret_files
+from pgherd_instance.system import user
+from pgherd_instance.system.errors import InstanceError
+
+COMMAND = "read-archive"
+UID = "WAL_BUCKET_SCOPE_SUFFIX"
+"""Variable with the path component that distinguishes clusters of the same name."""
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Print the archives. Raises InstanceError if none is configured or the store is unreachable."""
+    signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
+    parser = argparse.ArgumentParser(prog=COMMAND)
+    parser.add_argument("--deleted", action="store_true", help="include all clusters that had this name")
+    options = parser.parse_args(arguments)
+    environment = parse(with_secret_files(os.environ))
+    if os.geteuid() == 0 and environment.paths.root is None:
+        user.drop_root(environment.paths, COMMAND)
+    try:
+        suffixes = _suffixes(environment) if options.deleted else [environment.variables.get(UID, "")]
+        found = [content for suffix in suffixes for content in _contents(environment, suffix)]
+    except ArchiveError as error:
+        raise InstanceError(str(error)) from None
+    sys.stdout.write(f"\n{json.dumps(sorted(found, key=newest, reverse=True))}\n")
+    return 0
+
+
+def newest(content: Mapping[str, Any]) -> datetime:
+    """Return the latest restorable time. Backup times would mislead after the rollback of an upgrade."""
+    ends = [window["end"] for window in content["windows"]] or [content["backups"][-1]["finished"]]
+    return max(map(datetime.fromisoformat, ends))
+
+
+def _contents(environment: Environment, suffix: str) -> Iterator[Mapping[str, Any]]:
+    """Yield one entry for each major version that has a base backup."""
+    given = {**environment.variables, UID: suffix}
+    environment, seen = replace(environment, variables=given), set()
+    for major in machine.installations(environment.paths):
+        variables = wal_environment.variables(environment, wal_environment.OWN, major)
+        if not variables:
+            raise InstanceError("no archive is configured")
+        # One prefix may serve all versions.
+        place = str(open_store(variables))
+        if place in seen or not wal_environment.has_directory(variables):
+            continue
+        seen.add(place)
+        archive = open_archive(variables)
+        if found := backups.described(archive):
+            content = {"uid": suffix.strip("/"), "major": major, "backups": found, "windows": backups.limits(archive)}
+            yield {**content, **_ownership(environment, variables), "location": _location(environment, variables)}
+
+
+def _ownership(environment: Environment, variables: Mapping[str, str]) -> Mapping[str, Any]:
+    root = open_store(record.without_version(variables))
+    try:
+        stored = record.read(root)
+    except (Refused, Damaged):
+        stored = None
+    if stored is None:
+        return {"owner": None, "foreign": False}
+    writers = (stored.owner, *record.sharers(root, stored))
+    return {"owner": stored.owner.document, "foreign": wal_environment.cluster(environment) not in writers}
+
+
+def _location(environment: Environment, variables: Mapping[str, str]) -> Mapping[str, Any]:
+    name = next(name for name in variables if name.endswith("_PREFIX"))
+    return {"variable": name, "prefix": variables[name], "fixed": variables[name] in environment.variables.values()}
+
+
+def _suffixes(environment: Environment) -> Iterator[str]:
+    """Yield the suffixes of all paths that clusters of this name may have used, from the archive's directory names."""
+    marked = {**environment.variables, UID: "/"}
+    variables = wal_environment.variables(replace(environment, variables=marked), wal_environment.OWN, "")
+    name = next((name for name in variables if name.endswith("_PREFIX")), "")
+    above, found, _ = variables.get(name, "").partition("//wal/")
+    if not found:
+        # A fixed prefix.
+        yield ""
+        return
+    above_all = {**variables, name: above}
+    if not wal_environment.has_directory(above_all):
+        return
+    for directory in open_store(above_all).listing("").directories:
+        yield "" if directory.strip("/") == "wal" else f"/{directory.strip('/')}"

@@ -1,0 +1,311 @@
+"""Creates the database objects of the Spilo contract (spec instance 1.20).
+
+Runs after bootstrap, after each promotion and after upgrades, and is idempotent. Each database and each extension has
+its own transaction, so a missing or broken extension affects only its own objects. Cluster-wide objects go into the
+database of the connection. The others go into every database that allows connections, ``template1`` first, so that new
+databases inherit them.
+
+Extensions with the version in their library's name are updated first, because a new image may lack the library that
+every other statement would load.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import partial
+from importlib import resources
+
+import psycopg
+from psycopg import sql
+from psycopg.conninfo import make_conninfo
+
+from pgherd_instance.jobs.bootstrap import missing_files
+from pgherd_instance.replication import publisher, subscriber
+from pgherd_instance.supervisor import backup_timer
+from pgherd_instance.system.errors import InstanceError
+
+logger = logging.getLogger(__name__)
+
+# Advisory lock that serializes concurrent runs: "pgherd" in ASCII.
+LOCK = 0x706768657264
+_SETTINGS = {
+    "synchronous_commit": "local",
+    "search_path": "pg_catalog",
+    "statement_timeout": "0",
+    "lock_timeout": "1min",
+    "default_transaction_read_only": "off",
+    "client_min_messages": "warning",
+}
+SETTINGS = "; ".join(f"SET {name} = '{value}'" for name, value in _SETTINGS.items())
+_WITHOUT_LOADER = {"timescaledb.disable_load": "on"}
+"""Keeps TimescaleDB from loading its library at the first statement of a session."""
+_DATABASES = """
+SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY datname <> 'template1', datname
+"""
+# Extension → SQL file with the objects that depend on it.
+IN_EACH_DATABASE = {"pg_stat_statements": "statements", "pg_stat_kcache": "", "set_user": "set_user"}
+# Our objects that depend on a view which the extension's update replaces. They are recreated after the update.
+DROP_BEFORE_UPDATE = {
+    "pg_stat_statements": (
+        sql.SQL("DROP EXTENSION IF EXISTS pg_stat_kcache"),
+        sql.SQL("DROP VIEW IF EXISTS metric_helpers.pg_stat_statements"),
+        sql.SQL("DROP FUNCTION IF EXISTS metric_helpers.pg_stat_statements(boolean)"),
+    )
+}
+FOREIGN_OWNERS = """
+SELECT nspname, rolname FROM pg_catalog.pg_namespace JOIN pg_catalog.pg_roles AS r ON r.oid = nspowner
+WHERE nspname IN ('metric_helpers', 'user_management') AND NOT rolsuper
+"""
+UPDATED_ONLY = ("timescaledb", "timescaledb_toolkit", "postgis")
+CREATED_HERE = frozenset({*IN_EACH_DATABASE, "pg_auth_mon", "pg_cron", "file_fdw", "pg_mon"})
+UPDATED_HERE = CREATED_HERE | frozenset(UPDATED_ONLY)
+"""Only this module updates these extensions. Concurrent updates of one extension would block each other."""
+_RANDOM = {"random_bytes": sql.SQL("pg_catalog.uuid_send(pg_catalog.gen_random_uuid())"), "random_rights": sql.SQL("")}
+_RANDOM_OF_12 = {
+    "random_bytes": sql.SQL("pg_catalog.pg_read_binary_file('/dev/urandom', 0, 16)"),
+    "random_rights": sql.SQL("SECURITY DEFINER"),
+}
+"""Without an extension, PostgreSQL 12 has no function for strong random numbers."""
+Connection = psycopg.Connection[tuple[object, ...]]
+
+
+def main(arguments: Sequence[str]) -> int:
+    """``HUMAN_ROLE CONNSTRING-OR-DATABASE``, as Patroni passes them. Return the exit status."""
+    human_role, target = arguments[0], arguments[-1]
+    conninfo = target if "=" in target or "://" in target else make_conninfo(dbname=target)
+    try:
+        missing_files.publish(run(human_role, conninfo))
+    except psycopg.Error as error:
+        raise InstanceError(f"post-init: {_message(error)}") from None
+    finally:
+        # The new primary may need a backup, whether or not these objects exist.
+        backup_timer.wake()
+    return 0
+
+
+def run(human_role: str, conninfo: str) -> dict[str, list[str]]:
+    """Create all objects. A failure in one database does not affect the others.
+
+    Returns database → the extensions and libraries that it needs and the image lacks. A failure in such a database is
+    only logged: at the bootstrap of a clone, an error would discard the restored data.
+
+    Raises psycopg.Error or InstanceError if an object that needs no extension cannot be created.
+    """
+    failed: dict[str, str] = {}
+    missing: dict[str, list[str]] = {}
+    with _connect(conninfo, _WITHOUT_LOADER) as lock:
+        lock.execute("SELECT pg_advisory_lock(%s)", (LOCK,))
+        with lock.transaction():
+            _script(lock, "roles", human_role)
+        databases = [str(name) for (name,) in lock.execute(_DATABASES).fetchall()]
+        stages: list[tuple[str, Callable[[str], list[str] | None]]] = [
+            *((name, _update_libraries) for name in databases),
+            (lock.info.dbname, partial(_with_connection, _cluster_wide)),
+            *((name, partial(_with_connection, partial(_in_database, human_role=human_role))) for name in databases),
+        ]
+        for database, stage in stages:
+            try:
+                if files := stage(make_conninfo(conninfo, dbname=database)):
+                    missing[database] = files
+            except psycopg.Error as error:
+                failed.setdefault(database, _message(error))
+    for database in failed.keys() & missing.keys():
+        logger.error("post-init: incomplete in database %s: %s", database, failed.pop(database))
+    if failed:
+        reasons = "; ".join(f"{database}: {reason}" for database, reason in failed.items())
+        raise InstanceError(f"post-init: incomplete in database {reasons}")
+    return missing
+
+
+def _connect(conninfo: str, more: Mapping[str, str] | None = None) -> Connection:
+    """Connect without sending a statement."""
+    options = " ".join(f"-c {name}={value}" for name, value in {**_SETTINGS, **(more or {})}.items())
+    return psycopg.connect(conninfo, autocommit=True, options=options)
+
+
+def _with_connection(create: Callable[[Connection], None], conninfo: str) -> None:
+    with _connect(conninfo) as server:
+        create(server)
+
+
+def _update_libraries(conninfo: str) -> list[str]:
+    """Update the extensions with versioned libraries, and return what the database still lacks.
+
+    TimescaleDB accepts its update only as the first statement of a session.
+    """
+    with _connect(conninfo, _WITHOUT_LOADER) as catalog:
+        for name in [name for name in UPDATED_ONLY if _is_outdated(catalog, name)]:
+            try:
+                with _connect(conninfo) as server:
+                    server.execute(sql.SQL("ALTER EXTENSION {} UPDATE").format(sql.Identifier(name)))
+            except psycopg.Error as error:
+                _log_not_updated(catalog, name, error)
+        return list(missing_files.find(catalog, CREATED_HERE, partial(_connect, conninfo, _WITHOUT_LOADER)))
+
+
+def _cluster_wide(server: Connection) -> None:
+    if _extension(server, "pg_auth_mon", "public"):
+        _dependent(server, "pg_auth_mon")
+    if _extension(server, "pg_cron", "pg_catalog"):
+        _dependent(server, "pg_cron")
+    if _extension(server, "file_fdw", "public"):
+        _dependent(server, "logs")
+        row = server.execute("SHOW log_filename").fetchone()
+        make_log_tables(server, hourly=row is not None and "%H" in str(row[0]))
+
+
+def _in_database(server: Connection, human_role: str) -> None:
+    publisher.forget_abandoned(server)
+    subscriber.forget(server)
+    is_ours = _owns_its_schemas(server)
+    if is_ours:
+        with server.transaction():
+            _script(server, "user_management", human_role)
+            _script(server, "metric_helpers")
+    for extension, script in IN_EACH_DATABASE.items():
+        if _extension(server, extension, "public") and script and is_ours:
+            _dependent(server, script)
+    if _monitored(server):
+        _extension(server, "pg_mon", "public")
+    if _installed(server, "hypopg"):
+        _dependent(server, "hypopg")
+
+
+def _owns_its_schemas(server: Connection) -> bool:
+    """Return True unless a non-superuser owns one of our schemas.
+
+    Our functions run as superuser and call each other. The schema's owner could replace one and become superuser.
+    """
+    owners = server.execute(FOREIGN_OWNERS).fetchall()
+    for schema, role in owners:
+        logger.warning(
+            "schema %s of database %s belongs to %s; helper objects skipped. To fix: ALTER SCHEMA %s RENAME TO …",
+            schema, server.info.dbname, role, schema,
+        )  # fmt: skip
+    return not owners
+
+
+def _script(server: Connection, name: str, human_role: str = "") -> None:
+    text = resources.files(__package__).joinpath("sql", f"{name}.sql").read_text()
+    # Only scripts that name the role are templates. In the others, braces are literal.
+    statement = sql.SQL(text)
+    random = _RANDOM if server.info.server_version >= 130000 else _RANDOM_OF_12
+    server.execute(statement.format(human_role_name=sql.Literal(human_role), **random) if human_role else statement)
+
+
+def _dependent(server: Connection, name: str) -> None:
+    """Create the objects that depend on an extension. An unexpected version must not stop the bootstrap."""
+    try:
+        with server.transaction():
+            _script(server, name)
+    except psycopg.Error as error:
+        logger.warning("%s: skipped in database %s: %s", name, server.info.dbname, _message(error))
+
+
+def _extension(server: Connection, name: str, schema: str) -> bool:
+    """Create or update the extension. If it is unavailable or cannot be created, log this and return False."""
+    available = server.execute("SELECT 1 FROM pg_catalog.pg_available_extensions WHERE name = %s", (name,)).fetchone()
+    if available is None:
+        logger.info("the extension %s is not installed; skipped in database %s", name, server.info.dbname)
+        return False
+    try:
+        with server.transaction():
+            statement = sql.SQL("CREATE EXTENSION IF NOT EXISTS {} SCHEMA {}")
+            server.execute(statement.format(sql.Identifier(name), sql.Identifier(schema)))
+    except psycopg.Error as error:
+        logger.warning("the extension %s: skipped in database %s: %s", name, server.info.dbname, _message(error))
+        return False
+    _update(server, name)
+    return True
+
+
+def _installed(server: Connection, name: str) -> bool:
+    return server.execute("SELECT 1 FROM pg_catalog.pg_extension WHERE extname = %s", (name,)).fetchone() is not None
+
+
+def _is_outdated(server: Connection, name: str) -> bool:
+    outdated = server.execute(
+        "SELECT 1 FROM pg_catalog.pg_extension JOIN pg_catalog.pg_available_extensions ON name = extname"
+        " WHERE extname = %s AND default_version <> extversion",
+        (name,),
+    )
+    return outdated.fetchone() is not None
+
+
+def _update(server: Connection, name: str) -> None:
+    if not _is_outdated(server, name):
+        return
+    try:
+        with server.transaction():
+            for statement in DROP_BEFORE_UPDATE.get(name, ()):
+                server.execute(statement)
+            server.execute(sql.SQL("ALTER EXTENSION {} UPDATE").format(sql.Identifier(name)))
+    except psycopg.Error as error:
+        _log_not_updated(server, name, error)
+
+
+def _log_not_updated(server: Connection, name: str, error: psycopg.Error) -> None:
+    logger.warning("the extension %s: not updated in database %s: %s", name, server.info.dbname, _message(error))
+
+
+def _monitored(server: Connection) -> bool:
+    row = server.execute("SHOW shared_preload_libraries").fetchone()
+    return row is not None and "pg_mon" in str(row[0]).split(",")
+
+
+def make_log_tables(server: Connection, *, hourly: bool) -> None:
+    """Create daily or hourly foreign tables over the CSV logs, and drop those of the other kind."""
+    with server.transaction():
+        for table in _tables(not hourly):
+            _drop(server, "FOREIGN TABLE", "f", table)
+        if not hourly:
+            for day in range(8):
+                _drop(server, "VIEW", "v", f"postgres_log_{day}")
+        for table in _tables(hourly):
+            _log_table(server, table)
+        if hourly:
+            for day in range(8):
+                parts = [f"TABLE ONLY public.postgres_log_{day}_{hour:02}" for hour in range(24)]
+                view = sql.Identifier(f"postgres_log_{day}")
+                server.execute(
+                    sql.SQL("CREATE OR REPLACE VIEW public.{} AS {}").format(view, sql.SQL(" UNION ALL ".join(parts)))
+                )
+                server.execute(sql.SQL("GRANT SELECT ON public.{} TO admin").format(view))
+
+
+def _tables(hourly: bool) -> Iterator[str]:
+    for day in range(8):
+        if hourly:
+            yield from (f"postgres_log_{day}_{hour:02}" for hour in range(24))
+        else:
+            yield f"postgres_log_{day}"
+
+
+def _drop(server: Connection, kind: str, relkind: str, name: str) -> None:
+    """Drop the relation only if it has this kind: a day is a view in hourly mode and a table in daily mode."""
+    same_kind = "SELECT FROM pg_catalog.pg_class WHERE oid = pg_catalog.to_regclass(%s) AND relkind = %s"
+    if server.execute(same_kind, (f"public.{name}", relkind)).fetchone() is not None:
+        server.execute(sql.SQL("DROP {} public.{} CASCADE").format(sql.SQL(kind), sql.Identifier(name)))
+
+
+def _log_table(server: Connection, table: str) -> None:
+    suffix = table.removeprefix("postgres_log_")
+    name, view = sql.Identifier(table), sql.Identifier(f"failed_authentication_{suffix}")
+    exists = server.execute("SELECT pg_catalog.to_regclass(%s)", (f"public.{table}",)).fetchone()
+    if exists == (None,):
+        options = sql.Literal(f"../pg_log/postgresql-{suffix.replace('_', '-')}.csv")
+        create = "CREATE FOREIGN TABLE public.{} () INHERITS (public.postgres_log) SERVER pglog"
+        server.execute(sql.SQL(create + " OPTIONS (filename {}, format 'csv', header 'false')").format(name, options))
+    server.execute(sql.SQL("GRANT SELECT ON public.{} TO admin").format(name))
+    server.execute(
+        sql.SQL(
+            "CREATE OR REPLACE VIEW public.{} WITH (security_barrier) AS SELECT * FROM public.{}"
+            " WHERE command_tag = 'authentication' AND error_severity = 'FATAL'"
+        ).format(view, name)
+    )
+    server.execute(sql.SQL("GRANT SELECT ON public.{} TO robot_zmon").format(view))
+
+
+def _message(error: psycopg.Error) -> str:
+    return error.diag.message_primary or str(error).strip()

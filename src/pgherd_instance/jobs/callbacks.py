@@ -1,0 +1,94 @@
+"""Patroni's callback for role changes and for the start of a clone (spec instance 1.21).
+
+On Kubernetes, Patroni itself labels the pods and fills the Endpoints, so the callback plays no part in routing. It runs
+the user's callback. After a promotion it also refreshes the statistics in the background, the passwords that the pods
+log in with, and the objects of post-init.
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+import subprocess
+import sys
+import time
+from collections.abc import Sequence
+
+import psycopg
+from psycopg.conninfo import make_conninfo
+
+from pgherd_instance.jobs.bootstrap import post_init
+from pgherd_instance.jobs.upgrade import finish
+from pgherd_instance.postgres import connection, passwords
+from pgherd_instance.postgres.restarts import repeat_after_restart
+from pgherd_instance.system.errors import InstanceError
+from pgherd_instance.system.volume import VolumeLayout
+
+logger = logging.getLogger(__name__)
+
+END_OF_RECOVERY = 3600.0
+"""Seconds to wait for a promotion. A standby that lags or is blocked by a query has to replay WAL first. Patroni stops
+this program if the role changes again."""
+
+
+def on_role_change(arguments: Sequence[str]) -> int:
+    """``HUMAN_ROLE COMMAND... ACTION ROLE SCOPE``. Return the exit status."""
+    human_role, command, event = arguments[0], list(arguments[1:-3]), list(arguments[-3:])
+    action, role, _ = event
+    theirs = {name: value for name, value in os.environ.items() if name != "PGOPTIONS"}
+    status = subprocess.run([*command, *event], env=theirs).returncode if command and command != ["true"] else 0
+    if status:
+        logger.warning("the user's callback exited with status %d", status)
+    # Patroni before 4.0 says master.
+    if action not in {"on_start", "on_role_change"} or role not in {"primary", "master"}:
+        return status
+    upgraded = finish.is_due(VolumeLayout.configured(connection.patroni()))
+    if action == "on_start":
+        if upgraded:
+            finish.begin()
+        _begin(["mend-indexes"])
+        return status
+    conninfo = make_conninfo(**connection.local())
+    _wait_for_primary(conninfo)
+    if upgraded:
+        finish.begin()
+    else:
+        _begin(["analyze"])
+    _begin(["mend-indexes"])
+    return status if repeat_after_restart(conninfo, lambda: _set_up(human_role, conninfo)) else 1
+
+
+def _set_up(human_role: str, conninfo: str) -> bool:
+    """Reset the passwords and run post-init. Log errors, and return True if there were none."""
+    succeeded = True
+    try:
+        passwords.keep(conninfo, connection.roles())
+    except psycopg.Error as error:
+        logger.error("cannot check the superuser and replication passwords: %s", error)
+        succeeded = False
+    try:
+        post_init.main([human_role, conninfo])
+    except InstanceError as error:
+        logger.error("%s", error)
+        succeeded = False
+    return succeeded
+
+
+def _begin(command: Sequence[str]) -> None:
+    """Start one of our commands in a separate session, because Patroni kills this callback for a newer event."""
+    command = [sys.executable, "-m", "pgherd_instance", *command]
+    subprocess.Popen(command, stdin=subprocess.DEVNULL, start_new_session=True)
+
+
+def _wait_for_primary(conninfo: str) -> None:
+    """Wait until the server accepts writes. Raises InstanceError after a timeout."""
+    deadline = time.monotonic() + END_OF_RECOVERY
+    while time.monotonic() < deadline:
+        try:
+            with psycopg.connect(conninfo, autocommit=True) as server:
+                if server.execute("SELECT pg_catalog.pg_is_in_recovery()").fetchone() == (False,):
+                    return
+        except psycopg.OperationalError as error:
+            logger.info("waiting for the server: %s", str(error).strip())
+        time.sleep(0.5)
+    raise InstanceError(f"the server is still in recovery {END_OF_RECOVERY:.0f} s after its promotion")

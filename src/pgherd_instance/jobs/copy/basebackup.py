@@ -1,0 +1,80 @@
+"""Creates a replica by copying the leader (spec instance 1.15).
+
+``pg_basebackup -X stream`` uses a temporary slot, so no WAL is lost during a long copy and the segment size need not be
+known. Patroni passes ``--scope --role --datadir --connstring --retries`` and a pgpass file.
+"""
+
+from __future__ import annotations
+
+import argparse
+import logging
+import re
+import subprocess
+import sys
+import time
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+
+from pgarchive.progress import Progress
+from pgherd_instance.jobs.copy import copy_progress, new_data
+from pgherd_instance.system.errors import InstanceError
+
+logger = logging.getLogger(__name__)
+
+PAUSE = 10.0
+COPIED = re.compile(r"\s*(\d+)/(\d+) kB ")
+"""The line that ``pg_basebackup --progress`` writes every second."""
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Return 0 if the copy is complete. Otherwise return 1, and Patroni tries its next method."""
+    parser = argparse.ArgumentParser(prog="basebackup.sh")
+    parser.add_argument("--datadir", type=Path, required=True)
+    parser.add_argument("--connstring", required=True)
+    parser.add_argument("--retries", type=int, default=2)
+    options, _ = parser.parse_known_args(arguments)
+    with copy_progress.reporting(options.datadir, "copying the leader"):
+        if not copy(new_data.staging(options.datadir), options.connstring, options.retries):
+            return 1
+    new_data.complete(options.datadir)
+    return 0
+
+
+def copy(data: Path, connstring: str, retries: int) -> bool:
+    """Replace the contents of ``data`` with a copy of the server at ``connstring``. Return True on success."""
+    for attempt in range(retries + 1):
+        if attempt:
+            time.sleep(PAUSE * attempt)
+        new_data.empty(data)
+        command = ["pg_basebackup", "--pgdata", str(data), "--dbname", connstring]
+        try:
+            run(command)
+        except InstanceError as error:
+            logger.warning("%s (attempt %d of %d)", error, attempt + 1, retries + 1)
+        else:
+            # Patroni needs these files. Debian's servers keep them outside the data directory.
+            for name in ("postgresql.conf", "pg_hba.conf", "pg_ident.conf"):
+                (data / name).touch(0o600)
+            return True
+    return False
+
+
+def run(command: Sequence[str], environment: Mapping[str, str] | None = None) -> None:
+    """Run a ``pg_basebackup`` command, and log its progress and messages. Raises InstanceError if it fails."""
+    progress, messages = Progress("copying", 0), ""
+    command = [*command, "--wal-method=stream", "--checkpoint=fast", "--no-password", "--progress"]
+    with subprocess.Popen(command, env=environment, stderr=subprocess.PIPE, text=True, errors="replace") as program:
+        assert program.stderr is not None
+        try:
+            for line in program.stderr:
+                if hit := COPIED.match(line):
+                    progress.reach(int(hit[1]) << 10, int(hit[2]) << 10)
+                else:
+                    sys.stderr.write(line)
+                    messages = (messages + line)[-300:]
+        except BaseException:
+            # The caller may be giving up because the volume is almost full.
+            program.kill()
+            raise
+    if program.returncode:
+        raise InstanceError(f"pg_basebackup exited with status {program.returncode}: {messages.strip()}")

@@ -1,0 +1,164 @@
+"""Bootstraps a cluster from another cluster's archive or running primary (spec instance 1.16).
+
+Patroni passes ``--scope`` and ``--datadir``. The result is a consistent data directory of the pod's major version
+(:mod:`pgherd_instance.jobs.copy.copied_data`). If the source is unavailable, the bootstrap fails and never falls back
+to an empty cluster.
+"""
+
+from __future__ import annotations
+
+import argparse
+import logging
+import os
+import re
+import shlex
+import sys
+from collections.abc import Mapping, Sequence
+from datetime import datetime
+from pathlib import Path
+
+import psycopg
+
+from pgarchive import environment, progress, recovery, target_search
+from pgarchive import restore as restoring
+from pgarchive.archive import Archive, open_archive, read_contents
+from pgarchive.choose import Choice, Impossible, Target
+from pgarchive.errors import ArchiveError
+from pgherd_instance.generations import timelines, versions
+from pgherd_instance.jobs.copy import basebackup, copy_progress
+from pgherd_instance.jobs.copy.clone_source import refuse_other_namespace
+from pgherd_instance.jobs.copy.copied_data import Copy
+from pgherd_instance.postgres import connection
+from pgherd_instance.postgres.replay import reporting_progress
+from pgherd_instance.system.errors import ConfigurationError, InstanceError
+from pgherd_instance.system.volume import major_of
+
+logger = logging.getLogger(__name__)
+
+OLDEST = 10
+"""Oldest major version whose archive is searched. Earlier major versions had two-part numbers."""
+RESTORE_COMMAND = f"{shlex.quote(sys.executable)} -m pgarchive wal-fetch %f %p"
+
+
+def from_primary(arguments: Sequence[str]) -> int:
+    """``clone_with_basebackup``: copy the running source. Return 1 on failure."""
+    parser = argparse.ArgumentParser(prog="clone_with_basebackup.sh")
+    parser.add_argument("--datadir", type=Path, required=True)
+    parser.add_argument("--connstring", required=True)
+    parser.add_argument("--pgpass", required=True, help="a file with the password")
+    options, _ = parser.parse_known_args(arguments)
+    os.environ["PGPASSFILE"] = options.pgpass
+    copy = Copy.beginning(connection.patroni(), options.datadir)
+    if (source := _server_version(options.connstring)) is not None:
+        copy.require(source)
+    with copy_progress.reporting(options.datadir, "copying the source"):
+        if not basebackup.copy(copy.layout.data, options.connstring, retries=2):
+            return 1
+    # A copy of a standby has this file, and would wait for more WAL forever.
+    (copy.layout.data / "standby.signal").unlink(missing_ok=True)
+    if major_of(copy.layout.data) != copy.target or timelines.unused(copy.target):
+        # The copy includes all the WAL that it needs.
+        copy.end_recovery({"restore_command": "false"}, without_archives(os.environ))
+    copy.complete()
+    return 0
+
+
+def without_archives(environment: Mapping[str, str]) -> dict[str, str]:
+    """Return the environment without archive locations, which may point to the clone's own archive."""
+    return {name: value for name, value in environment.items() if not re.fullmatch(r"WAL[EG]_\w+_PREFIX", name)}
+
+
+def _server_version(connstring: str) -> str | None:
+    """Return the source's major version, or None if it is unreachable. The copy then reports the error."""
+    try:
+        with psycopg.connect(connstring, connect_timeout=10) as server:
+            return str(server.info.server_version // 10000)
+    except psycopg.Error as error:
+        logger.warning("cannot read the version of the source: %s", error)
+        return None
+
+
+def from_archive(arguments: Sequence[str]) -> int:
+    """``clone_with_wale`` and ``clone_with_walg``: restore the source's archive, and replay its WAL up to the target.
+
+    :raises InstanceError: the target cannot be reached; the message has the nearest one.
+    """
+    parser = argparse.ArgumentParser(prog="clone_with_walg.sh")
+    parser.add_argument("--datadir", type=Path, required=True)
+    parser.add_argument("--environment", type=Path, required=True, help="directory with the archive's variables")
+    parser.add_argument("--recovery-target-time", default="")
+    parser.add_argument("--recovery-target-timeline", default="latest")
+    parser.add_argument("--recovery-target-inclusive", choices=("true", "false"), default="true")
+    parser.add_argument("--dry-run", action="store_true", help="show what would be restored")
+    options, _ = parser.parse_known_args(arguments)
+    timeline = options.recovery_target_timeline
+    target = Target(
+        time=_time(options.recovery_target_time),
+        timeline=None if timeline == "latest" else int(timeline),
+        inclusive=options.recovery_target_inclusive == "true",
+    )
+    try:
+        given = environment.enter(options.environment)
+        refuse_other_namespace(given)
+        _refuse_newer_version(given, target)
+        variables, archive, choice, limit = _find(given, target)
+        logger.info("restoring %s, then WAL up to %s", ", ".join(backup.name for backup in choice.chain), limit)
+        if not options.dry_run:
+            copy = Copy.beginning(connection.patroni(), options.datadir)
+            copy.require(str(choice.chain[-1].major))
+            if copy.layout.data.exists():
+                # Left by an earlier attempt. The marker makes the restore empty its tablespaces too.
+                (copy.layout.data / restoring.MARK).touch()
+            with copy_progress.reporting(options.datadir, f"restoring {choice.chain[-1].name}"):
+                restoring.restore(archive, choice.chain, copy.layout.data, restoring.Options())
+                progress.say(f"replaying the WAL up to {limit}")
+                source = {**without_archives(os.environ), **variables}
+                with reporting_progress(copy.layout.data, choice):
+                    copy.end_recovery(recovery.settings(choice, limit, RESTORE_COMMAND), source)
+            copy.complete()
+    except ArchiveError as error:
+        raise InstanceError(f"cannot create the clone: {error}") from None
+    return 0
+
+
+def _time(text: str) -> datetime | None:
+    """Parse the target time. Raises ConfigurationError without a zone: assuming the pod's could shift it by hours."""
+    if not text:
+        return None
+    try:
+        time = datetime.fromisoformat(text)
+    except ValueError:
+        time = None
+    if time is None or time.tzinfo is None:
+        raise ConfigurationError(
+            "spec.clone.timestamp",
+            f"{text!r} is not a timestamp with a time zone",
+            "write it like 2026-12-16T13:57:40+01:00",
+        )
+    return time
+
+
+def _refuse_newer_version(variables: Mapping[str, str], target: Target) -> None:
+    """Raise ConfigurationError if the source ran a higher major version than this pod at the target time."""
+    if target.time is not None and target.timeline is None and (major := versions.newer_at(variables, target)):
+        problem = f"is {connection.major()}, but the source ran PostgreSQL {major} at {target}"
+        raise ConfigurationError("spec.postgresql.version", problem, f'set it to "{major}"')
+
+
+def _find(variables: Mapping[str, str], target: Target) -> tuple[Mapping[str, str], Archive, Choice, Target]:
+    """Find the archive that covers the target. An upgraded source has one for each major version.
+
+    Returns (its variables, the archive, the backups to restore, the recovery target for the server).
+    """
+    refusal: Impossible | None = None
+    for candidate in (*versions.directories(variables, range(int(connection.major()), OLDEST - 1, -1)), variables):
+        archive = open_archive(candidate)
+        contents = read_contents(archive)
+        answer = target_search.find(archive, contents, target)
+        if not isinstance(answer, Impossible):
+            return candidate, archive, *answer
+        if refusal is None or (contents.backups and not refusal.nearest):
+            refusal = answer
+    assert refusal is not None
+    nearest = f"; the nearest possible target is {refusal.nearest}" if refusal.nearest else ""
+    raise InstanceError(f"cannot create the clone: {refusal.reason}{nearest}")

@@ -1,0 +1,130 @@
+"""Recovers and upgrades a copy of another cluster before it becomes the data directory (spec instance 1.16, 1.18).
+
+Invariant: the data directory is either empty or holds complete data of this pod's version. All work happens in a
+staging directory next to it, and starts over if the pod restarts.
+
+Data of an older major version finishes recovery with its own binaries and then goes through ``pg_upgrade``. Extensions
+and statistics are updated when clients can already connect (:mod:`pgherd_instance.jobs.upgrade.finish`).
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any
+
+from psycopg.conninfo import make_conninfo
+
+from pgherd_instance.generations import journal, timelines
+from pgherd_instance.generations.journal import Journal, Phase
+from pgherd_instance.jobs.copy import new_data
+from pgherd_instance.jobs.upgrade import new_cluster, own_extensions
+from pgherd_instance.postgres import obstacles
+from pgherd_instance.postgres.pg_upgrade import error_message, pg_upgrade
+from pgherd_instance.postgres.replay import recovered, replay
+from pgherd_instance.replication import subscriptions
+from pgherd_instance.system.errors import ConfigurationError, InstanceError
+from pgherd_instance.system.volume import VolumeLayout, major_of, remove, run
+
+logger = logging.getLogger(__name__)
+
+PRELOADED = "shared_preload_libraries"
+
+
+@dataclass(frozen=True)
+class Copy:
+    """A copy in the staging directory ``layout.data``, which will become ``data``.
+
+    ``target`` is this pod's major version. ``libraries`` is its ``shared_preload_libraries``.
+    """
+
+    layout: VolumeLayout
+    data: Path
+    target: str
+    libraries: str
+
+    @classmethod
+    def beginning(cls, patroni: Mapping[str, Any], data: Path) -> Copy:
+        """Start a copy. ``patroni`` is the content of patroni.yml. Files of an earlier attempt may still exist."""
+        layout = replace(VolumeLayout.configured(patroni), data=new_data.staging(data))
+        remove(layout.new)
+        postgresql = patroni["postgresql"]
+        target = Path(postgresql["bin_dir"]).parent.name
+        return cls(layout, data, target, postgresql.get("parameters", {}).get(PRELOADED, ""))
+
+    def require(self, source: str) -> None:
+        """Raise ConfigurationError if this pod cannot use or upgrade data of major version ``source``."""
+        subject = "spec.postgresql.version"
+        if int(source) > int(self.target):
+            problem = f"is {self.target}, but the source runs PostgreSQL {source} and cannot be downgraded"
+            raise ConfigurationError(subject, problem, f'set it to "{source}"')
+        if source != self.target and not self.layout.has(source):
+            problem = f"is {self.target}, but this pod lacks PostgreSQL {source}, which the source runs"
+            raise ConfigurationError(subject, problem, f'set it to "{source}" for the clone, and upgrade the clone')
+
+    def end_recovery(self, settings: Mapping[str, str], environment: Mapping[str, str]) -> None:
+        """Recover the copy, shut it down cleanly, and upgrade it to this pod's version if necessary.
+
+        ``settings`` define the recovery target. ``environment`` is passed to the restore command.
+
+        :raises InstanceError: the recovery or the upgrade failed.
+        """
+        source = major_of(self.layout.data)
+        if source == self.target:
+            replay(self.layout.data, self._programs(source), settings, environment)
+            if timeline := timelines.unused(self.target, environment):
+                timelines.separate(self.layout, self.layout.data, self.target, timeline)
+            else:
+                timelines.resume(self.layout, self.layout.data, self.target, environment)
+            return
+        self.upgrade(settings, environment)
+        journal.write(self.layout, Journal(Phase.FINISH, source, self.target))
+
+    def upgrade(self, settings: Mapping[str, str], environment: Mapping[str, str]) -> None:
+        """Like :meth:`end_recovery`, for an older version. The caller updates extensions and statistics."""
+        source = major_of(self.layout.data)
+        self._make_new(source, settings, environment)
+        upgraded = pg_upgrade(self.layout, source, self.target)
+        if upgraded.returncode:
+            raise InstanceError(f"{error_message(upgraded)}. {_workaround(source)}")
+        logger.info("upgraded the data from PostgreSQL %s to %s", source, self.target)
+        remove(self.layout.data)
+        self.layout.new.rename(self.layout.data)
+
+    def complete(self) -> None:
+        """Disable the copy's subscriptions, and move it into the place of the empty data directory.
+
+        :raises InstanceError: the copy does not start.
+        """
+        libraries = new_cluster.loadable(self.layout, self.target, self.libraries)
+        subscriptions.disable_in(self.layout, self.layout.data, libraries=libraries)
+        # If the pod restarted now, Patroni would take the source's configuration from this file, including its slots.
+        (self.layout.data / "patroni.dynamic.json").unlink(missing_ok=True)
+        new_data.complete(self.data)
+
+    def _make_new(self, source: str, settings: Mapping[str, str], environment: Mapping[str, str]) -> None:
+        """Finish recovery, run the upgrade checks, and create the empty cluster of the new version."""
+        layout, libraries = self.layout, new_cluster.loadable(self.layout, source, self.libraries)
+        with recovered(layout.data, self._programs(source), {**settings, PRELOADED: libraries}, environment) as socket:
+            conninfo = make_conninfo(host=socket, user=layout.superuser.name, dbname="postgres")
+            share = run(layout, [layout.program(self.target, "pg_config"), "--sharedir"]).stdout.strip()
+            own_extensions.drop(conninfo, Path(share) / "extension")
+            problems = [*map(str, obstacles.find(conninfo, self.target, Path(share) / "extension"))]
+            if problems:
+                complaints = "; ".join(problems)
+                raise InstanceError(f"cannot upgrade to PostgreSQL {self.target}: {complaints}. {_workaround(source)}")
+            new_cluster.make(layout, self.target, conninfo)
+        # pg_upgrade starts both servers with their own configuration, and the copy's refers to the source machine.
+        (layout.data / "postgresql.conf").write_text(f"{PRELOADED} = '{libraries}'\n")
+        (layout.data / "pg_hba.conf").write_text("local all all trust\n")
+        altered = new_cluster.altered(layout, self.target)
+        (layout.new / "postgresql.auto.conf").write_text("".join(f"{line}\n" for line in altered))
+
+    def _programs(self, major: str) -> Path:
+        return Path(self.layout.program(major, "postgres")).parent
+
+
+def _workaround(source: str) -> str:
+    return f'Or set spec.postgresql.version to "{source}" for the clone, and upgrade the clone afterwards'

@@ -1,0 +1,113 @@
+"""Creates a replica or a standby leader from the archive (spec instance 1.15).
+
+Patroni passes ``--datadir``, ``--connstring`` and the method's options. After any failure here, it copies the leader.
+"""
+
+from __future__ import annotations
+
+import argparse
+import logging
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+import psycopg
+
+from pgarchive import data_size, environment, restore
+from pgarchive.archive import open_archive, read_contents
+from pgarchive.choose import Choice, Impossible, Target, choose
+from pgarchive.contents import Contents
+from pgarchive.errors import ArchiveError
+from pgarchive.names import parse_lsn
+from pgarchive.ownership.guard import is_own
+from pgarchive.store import PATIENCE, SHORT_PATIENCE
+from pgherd_instance.jobs.copy import copy_progress, new_data
+
+logger = logging.getLogger(__name__)
+
+MEBIBYTE = 1 << 20
+
+
+@dataclass(frozen=True)
+class Leader:
+    """WAL position of the server that the replica will follow."""
+
+    system_identifier: int
+    timeline: int
+    lsn: int
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Return 0 if the data directory was restored, else 1."""
+    parser = argparse.ArgumentParser(prog="walg_restore.sh")
+    parser.add_argument("--datadir", type=Path, required=True)
+    parser.add_argument("--environment", type=Path, required=True, help="directory with the archive's variables")
+    parser.add_argument("--connstring", default="")
+    parser.add_argument("--threshold_megabytes", type=int, default=10240)
+    parser.add_argument("--threshold_backup_size_percentage", type=int, default=30)
+    parser.add_argument("--no_leader", type=int, default=0)
+    options, _ = parser.parse_known_args(arguments)
+    leader = query_leader(options.connstring) if options.connstring else None
+    if leader is None and not options.no_leader:
+        logger.info("not restoring from the archive: the leader is unreachable and no_leader is off")
+        return 1
+    try:
+        variables = environment.enter(options.environment)
+        # If the leader can be copied instead, do not wait for the end of an archive outage.
+        archive = open_archive(variables, SHORT_PATIENCE if leader else PATIENCE)
+        if leader and not is_own(archive.store):
+            logger.info("not restoring from the archive: it is not recorded as this cluster's")
+            return 1
+        contents = read_contents(archive)
+        choice = choose(contents, Target(timeline=leader.timeline if leader else None))
+        reason = choice.reason if isinstance(choice, Impossible) else ""
+        if leader and isinstance(choice, Choice):
+            share = options.threshold_backup_size_percentage / 100
+            reason = too_far(contents, choice, leader, options.threshold_megabytes * MEBIBYTE, share)
+        if reason or isinstance(choice, Impossible):
+            logger.info("not restoring from the archive: %s", reason)
+            return 1
+        logger.info("restoring %s", ", ".join(backup.name for backup in choice.chain))
+        directory = new_data.staging(options.datadir)
+        if directory.exists():
+            # Left by an earlier attempt. The marker makes the restore empty its tablespaces too.
+            (directory / restore.MARK).touch()
+        with copy_progress.reporting(options.datadir, f"restoring {choice.chain[-1].name}"):
+            restore.restore(open_archive(variables), choice.chain, directory, restore.Options())
+        new_data.complete(options.datadir)
+    except ArchiveError as error:
+        logger.warning("not restoring from the archive: %s", error)
+        return 1
+    return 0
+
+
+def query_leader(connstring: str) -> Leader | None:
+    """Return the leader's position, or None if it is unreachable."""
+    query = (
+        "SELECT system_identifier, timeline_id,"
+        " CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END::text"
+        " FROM pg_control_system(), pg_control_checkpoint()"
+    )
+    try:
+        with psycopg.connect(connstring, dbname="postgres", connect_timeout=10) as connection:
+            row = connection.execute(query).fetchone()
+    except psycopg.Error as error:
+        logger.warning("the leader is unreachable: %s", error)
+        return None
+    return Leader(row[0], row[1], parse_lsn(row[2])) if row else None
+
+
+def too_far(contents: Contents, choice: Choice, leader: Leader, most: int, share: float) -> str:
+    """Return why copying the leader is cheaper or necessary, or '' if the archive is the better source.
+
+    The WAL to replay may be at most ``most`` bytes, and at most ``share`` of the cluster's size.
+    """
+    backup = choice.chain[-1]
+    if backup.system_identifier not in (0, leader.system_identifier):
+        return f"{backup.name} has system identifier {backup.system_identifier}, not {leader.system_identifier}"
+    behind = leader.lsn - backup.start_lsn
+    size = data_size.of_chain(choice.chain).most
+    limit = min(most, int(size * share))
+    if behind > limit:
+        return f"{behind >> 20} MB of WAL were written since {backup.name}, more than the limit of {limit >> 20} MB"
+    return ""

@@ -1,0 +1,206 @@
+"""Restores a logical backup into a running cluster: roles first, then each database.
+
+Invariant: a restore fails if its input is cut off. ``psql`` would treat that as the end of the dump, keep the partial
+rows and exit with status 0. So it is killed, and PostgreSQL rolls back the unfinished statement.
+
+Existing objects are kept and the errors about them are ignored, because the operator may already have created roles and
+empty databases. Existing roles keep their passwords, which Secrets and pods depend on.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import json
+import logging
+import re
+import subprocess
+from collections.abc import Iterable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+
+from pgarchive.compression import decompress
+from pgarchive.errors import Missing
+from pgarchive.progress import Progress, readable
+from pgarchive.store import Store
+from pgherd_instance.jobs.dumps import dump_store
+from pgherd_instance.jobs.dumps.dump_files import GLOBALS, StoredFile
+from pgherd_instance.replication import subscriptions
+from pgherd_instance.system.errors import InstanceError
+
+# `pgherd restore --dump` finds the result in the log by this name, also when its version differs from the image's.
+logger = logging.getLogger("pgherd_instance.dump_restore")
+
+LATEST = "latest"
+EXPECTED = re.compile(r"already exists|current user cannot be dropped")
+SHOWN = 20
+"""Maximum number of errors in the message. The log has all of them."""
+DATABASES = "SELECT datname FROM pg_database"
+ROLES = "SELECT quote_ident(rolname) FROM pg_roles"
+SUBSCRIPTIONS = "SELECT oid FROM pg_subscription"
+PASSWORD = re.compile(rb" PASSWORD '[^']*'")
+
+
+def restore(store: Store, desired: str, host: str) -> None:
+    """Restore the dump ``desired``: ``latest`` or a Unix timestamp. Credentials and port come from the environment.
+
+    :raises InstanceError: the dump does not exist, or PostgreSQL rejected a part of it.
+    :raises ArchiveError: the dump cannot be read completely and is partly restored.
+    """
+    known = dump_store.timestamps(store)
+    if not known:
+        raise InstanceError(f"{store} has no dump")
+    timestamp = known[-1] if desired == LATEST else int(desired) if desired.isdecimal() else 0
+    if timestamp not in known:
+        raise InstanceError(f"{store} has no dump {desired}; available: {', '.join(map(str, known))}")
+    logger.info("restoring %d from %s into %s", timestamp, store, host)
+    errors, files = [], _files(store, timestamp)
+    reader = DumpReader(store, files)
+    with _without_slots(host):
+        for file in files:
+            if file.database:
+                errors += _restore_database(reader.read(file), file.database, host)
+            else:
+                errors += _run_sql(reader.read(file), host)
+    missing = {file.database for file in files if file.database} - set(_psql(host, DATABASES).splitlines())
+    errors += [f"database {name} is missing" for name in sorted(missing)]
+    errors = errors or reader.differences()
+    if errors:
+        more = f" and {len(errors) - SHOWN} more" if len(errors) > SHOWN else ""
+        raise InstanceError(f"the dump {timestamp} was restored with errors: {'; '.join(errors[:SHOWN])}{more}")
+    # `pgherd restore` reports success only if it finds this line.
+    logger.info("%d is restored: %s", timestamp, readable(sum(file.size for file in files)))
+
+
+@contextlib.contextmanager
+def _without_slots(host: str) -> Iterator[None]:
+    """Detach the subscriptions that the block restores. A dump disables them, but names the original's slots."""
+    existing = [int(oid) for oid in _psql(host, SUBSCRIPTIONS).split()]
+    try:
+        yield
+    finally:
+        subscriptions.disable(dump_store.conninfo("postgres"), host=host, spared=existing)
+
+
+def _files(store: Store, timestamp: int) -> list[StoredFile]:
+    """Return the dump's files, roles first. Dumps of the Zalando operator have no manifest."""
+    try:
+        description = json.loads(b"".join(store.read(f"{timestamp}{dump_store.MANIFEST}")))
+    except Missing:
+        description = {}
+    files = [
+        StoredFile(file["name"], file["size"], file["sha256"], file["database"])
+        for file in description.get("files") or ()
+    ]
+    if not files:
+        name = f"{timestamp}{dump_store.DUMP}"
+        sizes = {stored.name: stored.size for stored in store.listing("").objects}
+        files = [StoredFile(name, sizes.get(name, 0), description.get("sha256", ""))]
+    return sorted(files, key=lambda file: not file.name.endswith(GLOBALS))
+
+
+def _run_sql(stored: Iterable[bytes], host: str) -> list[str]:
+    existing = set(_psql(host, ROLES).encode().splitlines())
+    content = _keeping(existing, decompress("gz", stored))
+    return _feed(
+        ["psql", "--no-psqlrc", "--quiet", "--host", host, "--file=-", dump_store.conninfo("postgres")], content
+    )
+
+
+def _keeping(existing: set[bytes], content: Iterable[bytes]) -> Iterator[bytes]:
+    """Filter out password changes of existing roles. In a dump, roles precede the first database."""
+    line, in_roles = b"", True
+    for piece in content:
+        if not in_roles:
+            yield piece
+            continue
+        *whole, line = (line + piece).split(b"\n")
+        for number, text in enumerate(whole):
+            if text.startswith(b"\\connect "):
+                in_roles = False
+                yield b"\n".join([*whole[number:], line])
+                line = b""
+                break
+            role = re.match(rb'(CREATE|ALTER) ROLE ("(?:[^"]|"")+"|[^ ;]+)', text)
+            if role is None or role[2] not in existing:
+                yield text + b"\n"
+            elif role[1] == b"ALTER":
+                yield PASSWORD.sub(b"", text) + b"\n"
+    yield line
+
+
+def _restore_database(content: Iterable[bytes], database: str, host: str) -> list[str]:
+    """Restore one database, creating it if necessary."""
+    exists = database in _psql(host, DATABASES).splitlines()
+    target = dump_store.conninfo(database if exists else "postgres")
+    return _feed(["pg_restore", "--host", host, *([] if exists else ["--create"]), "--dbname", target], content)
+
+
+def _psql(host: str, query: str) -> str:
+    command = ["psql", "--no-psqlrc", "--host", host, "--tuples-only", "--no-align", "--command", query]
+    answer = subprocess.run([*command, dump_store.conninfo("postgres")], stdout=subprocess.PIPE, text=True, check=False)
+    if answer.returncode:
+        raise InstanceError(f"psql exited with status {answer.returncode}; see its output above")
+    return answer.stdout
+
+
+def _feed(command: Sequence[str], content: Iterable[bytes]) -> list[str]:
+    """Pipe ``content`` into the command and return its unexpected errors. Exceptions of ``content`` propagate."""
+    errors = []
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stderr=subprocess.PIPE, stdout=subprocess.DEVNULL) as program:
+        assert program.stdin is not None
+        assert program.stderr is not None
+        with ThreadPoolExecutor(1, "complaints") as thread:
+            output = thread.submit(program.stderr.read)
+            try:
+                with contextlib.suppress(BrokenPipeError):
+                    for piece in content:
+                        program.stdin.write(piece)
+                    program.stdin.close()
+            except BaseException:
+                program.kill()
+                program.wait()
+                # The buffer may hold data that can no longer be flushed.
+                with contextlib.suppress(BrokenPipeError):
+                    program.stdin.close()
+                raise
+            lines = output.result().decode(errors="replace").splitlines()
+    for line in lines:
+        logger.info("%s: %s", command[0], line)
+        if "ERROR:" in line and not EXPECTED.search(line):
+            errors.append(line.partition("ERROR:")[2].strip())
+    if program.returncode and not any("ERROR:" in line for line in lines):
+        errors.append(f"{command[0]} exited with status {program.returncode}: {' '.join(lines[-2:])}")
+    return errors
+
+
+class DumpReader:
+    """Reads a dump's files and compares them with the manifest. Without a manifest, ``sha256`` is empty."""
+
+    def __init__(self, store: Store, files: Sequence[StoredFile]) -> None:
+        self._store, self._files = store, files
+        self._progress = Progress("restoring the dump", sum(file.size for file in files))
+        self._read: dict[str, tuple[int, str]] = {}
+
+    def read(self, file: StoredFile) -> Iterator[bytes]:
+        """Yield the file in chunks. Raises the errors of :meth:`pgarchive.store.Store.read`."""
+        return self._noted(file, self._store.read(file.name))
+
+    def _noted(self, file: StoredFile, content: Iterator[bytes]) -> Iterator[bytes]:
+        checksum, size = hashlib.sha256(), 0
+        for piece in self._progress.counted(content):
+            checksum.update(piece)
+            size += len(piece)
+            self._read[file.name] = size, ""
+            yield piece
+        self._read[file.name] = size, checksum.hexdigest()
+
+    def differences(self) -> list[str]:
+        """Return the size and checksum mismatches. Call this after reading the last file."""
+        found = []
+        for file in self._files:
+            size, checksum = self._read.get(file.name, (0, ""))
+            if size != file.size:
+                found.append(f"{size} of {file.size} bytes of {file.name} were read")
+            elif file.sha256 and checksum and checksum != file.sha256:
+                found.append(f"{file.name} is damaged: its checksum does not match the dump's manifest")
+        return found

@@ -1,0 +1,153 @@
+"""``check-image MAJOR...``: tries this image with a member's environment, before any member gets them.
+
+It runs in a pod of its own. The startup code of a member builds Patroni's configuration. An empty server of each major
+version then starts with the libraries of that configuration, and tries ``spec.extensions``. The first major version is
+that of the data, and also tries what the data needs (:mod:`pgherd_instance.postgres.needs`).
+
+The termination message has the reason for a failure, or warnings after a success. The operator shows it in the
+cluster's status.
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+import shutil
+import subprocess
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+
+import psycopg
+from psycopg import sql
+
+from pgherd_instance.config.configuration import configure
+from pgherd_instance.config.environment import Environment, parse
+from pgherd_instance.config.extension_images import Extension, declared
+from pgherd_instance.postgres import needs
+from pgherd_instance.postgres.combine import combine
+from pgherd_instance.postgres.needs import Server
+from pgherd_instance.supervisor import contract_files, entry
+from pgherd_instance.system import termination_log, user
+from pgherd_instance.system.errors import InstanceError
+from pgherd_instance.system.paths import Paths
+
+logger = logging.getLogger(__name__)
+
+COMMAND = "check-image"
+LIBRARIES = "PGHERD_LIBRARIES"
+"""Variable with the libraries that the manifest's parameters load."""
+TIMEOUT = 600
+"""Seconds for the server's start and for each statement."""
+
+
+def main(majors: Sequence[str]) -> int:
+    """Return 0 if members would work. Raises InstanceError with the problems."""
+    environment = parse(os.environ)
+    if os.geteuid() == 0 and environment.paths.root is None:
+        user.drop_root(environment.paths, COMMAND, *majors)
+    user.ensure()
+    contract_files.create_socket_directory(environment)
+    try:
+        warnings = check(environment, majors)
+    except InstanceError as error:
+        raise InstanceError(str(error).replace(str(environment.paths.combined.resolve()), "")) from None
+    termination_log.write(termination_log.one_line(warnings))
+    logger.info("the check passed%s", "".join(f"; {warning}" for warning in warnings))
+    return 0
+
+
+def check(environment: Environment, majors: Sequence[str]) -> list[str]:
+    """Return the optional needs that the image does not meet. Raises InstanceError if a member would not work.
+
+    Without ``majors``, the newest installed version is tried.
+    """
+    paths, variables = environment.paths, environment.variables
+    extensions = declared(variables, paths)
+    if problems := [problem for one in extensions for major in majors if (problem := one.problem(major))]:
+        raise InstanceError("; ".join(problems))
+    combine(extensions, paths)
+    _, machine = entry.inspect(environment)
+    installed = sorted(machine.installations, key=int)
+    unmet: dict[str, bool] = {}
+    for position, major in enumerate(majors or installed[-1:] or [environment.version]):
+        if major not in installed:
+            raise InstanceError(f"the image has no PostgreSQL {major}, only {', '.join(installed) or 'none'}")
+        configured = configure(environment, replace(machine, data_version=major))
+        preloaded = configured.patroni["postgresql"]["parameters"]["shared_preload_libraries"]
+        with _server(paths, major, ",".join(filter(None, (preloaded, variables.get(LIBRARIES))))) as connect:
+            try:
+                if not position:
+                    unmet = {needs.problem(need, connect): need.optional for need in needs.read(variables)}
+                for extension in extensions:
+                    _try(connect, extension, major)
+            except psycopg.Error as error:
+                raise InstanceError(f"PostgreSQL {major} crashed with a library of the data: {error}") from None
+    if problems := [problem for problem, optional in unmet.items() if problem and not optional]:
+        raise InstanceError("; ".join(problems))
+    return list(filter(None, unmet))
+
+
+def _try(connect: Callable[..., Server], extension: Extension, major: str) -> None:
+    """Create the extension and load its libraries. Raises InstanceError."""
+    try:
+        if (extension.shared(major) / f"extension/{extension.name}.control").exists():
+            with connect() as server:
+                create = sql.SQL("CREATE EXTENSION IF NOT EXISTS {} CASCADE")
+                server.execute(create.format(sql.Identifier(extension.name)))
+        for library in sorted(extension.libraries(major).glob("*.so")):
+            if b"Pg_magic_func" in library.read_bytes():  # the others are libraries that modules need
+                with connect("template1") as server:
+                    needs.load(server, library.name)
+    except psycopg.Error as error:
+        reason = termination_log.one_line((error.diag.message_primary or str(error), error.diag.message_detail or ""))
+        raise InstanceError(f"extension {extension.name} fails on PostgreSQL {major}: {reason}") from None
+
+
+@contextmanager
+def _server(paths: Paths, major: str, libraries: str) -> Iterator[Callable[..., Server]]:
+    """Run an empty server, and yield a function that connects to one of its databases."""
+    programs, data, sockets = paths.bin_dir(major), paths.data.with_name(f"check_{major}"), paths.sockets(5432)
+    data.parent.mkdir(parents=True, exist_ok=True)
+    try:
+        _run(programs / "initdb", "-D", data, "-U", "postgres", "--no-sync", "--no-locale", "-E", "UTF8", "-A", "trust")
+        settings = {
+            "listen_addresses": "",
+            "unix_socket_directories": str(sockets),
+            "shared_preload_libraries": libraries,
+            "wal_level": "logical",
+            "fsync": "off",
+            "huge_pages": "off",
+            "statement_timeout": f"{TIMEOUT}s",
+        }
+        with (data / "postgresql.conf").open("a") as file:
+            for name, value in settings.items():
+                file.write("{} = '{}'\n".format(name, value.replace("\\", "\\\\").replace("'", "''")))
+        _start(programs, data, major)
+        yield partial(_connect, sockets)
+    finally:
+        subprocess.run([programs / "pg_ctl", "stop", "-D", data, "-m", "immediate"], capture_output=True, check=False)
+        shutil.rmtree(data, ignore_errors=True)
+
+
+def _connect(sockets: Path, database: str = "postgres") -> Server:
+    return psycopg.connect(host=str(sockets), port=5432, dbname=database, user="postgres", options="", autocommit=True)
+
+
+def _start(programs: Path, data: Path, major: str) -> None:
+    log = data / "log"
+    try:
+        _run(programs / "pg_ctl", "start", "-D", data, "-l", log, "-o", "-p 5432", "-t", str(TIMEOUT))
+    except InstanceError as error:
+        reason = termination_log.of_lines(log.read_text(errors="replace").splitlines()) if log.exists() else ""
+        raise InstanceError(
+            f"PostgreSQL {major} does not start with the preloaded libraries: {reason or error}"
+        ) from None
+
+
+def _run(*command: str | Path) -> None:
+    done = subprocess.run(command, capture_output=True, text=True, check=False, env={**os.environ, "LC_ALL": "C"})
+    if done.returncode:
+        raise InstanceError(f"{Path(command[0]).name} failed: {termination_log.one_line(done.stderr.splitlines())}")

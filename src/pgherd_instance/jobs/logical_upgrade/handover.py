@@ -1,0 +1,91 @@
+"""Transfers the last changes and the sequences to the new server while no client can reach either server.
+
+Runs in the pod's main program after the old server has stopped. The old data is not harmed: until the directories are
+swapped, it serves again after any failure.
+"""
+
+from __future__ import annotations
+
+import time
+from pathlib import Path
+
+import psycopg
+
+from pgherd_instance.generations.journal import Journal
+from pgherd_instance.jobs.logical_upgrade import rollback
+from pgherd_instance.jobs.logical_upgrade.preparation import private_conninfo, subscriber_server
+from pgherd_instance.postgres.replay import private_server
+from pgherd_instance.replication import publisher, subscriber
+from pgherd_instance.replication.subscriber import PORT
+from pgherd_instance.system.errors import InstanceError
+from pgherd_instance.system.lock import SLOTS
+from pgherd_instance.system.volume import VolumeLayout
+
+TIMEOUT = 30.0
+"""Seconds allowed for the last changes. The lag was small, and clients are waiting."""
+POLL_INTERVAL = 0.02
+PREPARED = "SELECT gid FROM pg_catalog.pg_prepared_xacts LIMIT 1"
+MARK = "SELECT pg_catalog.pg_logical_emit_message(true, 'pgherd', 'the last change')"
+CAUGHT_UP = """
+SELECT pg_catalog.count(*) FROM pg_catalog.pg_replication_slots
+WHERE pg_catalog.starts_with(slot_name, %s) AND confirmed_flush_lsn >= %s::pg_lsn AND active
+"""
+PUBLISHER_SETTINGS = {
+    "port": PORT,
+    # Enough for all slots that exist in the data directory.
+    "max_replication_slots": "1000",
+    # Retain unarchived WAL for the cluster's own archiver.
+    "archive_mode": "on",
+    "archive_command": "",
+}
+
+
+def complete(layout: VolumeLayout, entry: Journal) -> str:
+    """Run the handover. Return the reason if it failed, else ''."""
+    previous = Path(layout.program(entry.source, "postgres")).parent
+    try:
+        with private_server(
+            layout.data, previous, {**PUBLISHER_SETTINGS, **subscriber.limits(layout)}, layout.environment()
+        ) as socket:
+            source = private_conninfo(layout, socket)
+            databases = publisher.databases(source)
+            reached = {**layout.environment(), "PGHOST": socket, "PGPORT": PORT, "PGUSER": layout.superuser.name}
+            settings = subscriber.settings(layout, len(databases), entry.target)
+            with subscriber_server(layout, origin(layout, entry), reached, settings) as socket_of_new:
+                new = private_conninfo(layout, socket_of_new)
+                subscriber.Monitor(new, source, "the pod's log").keep_running()
+                publisher.require_complete(source)
+                _await_last_change(source, len(databases))
+                subscriber.take_sequences(new, source)
+                subscriber.end(new)
+                if int(entry.target) > int(entry.source):
+                    position = publisher.publish(new, holds=False)
+                    rollback.write(layout, rollback.Note(layout.kept(entry.source).name, position))
+    except (InstanceError, psycopg.Error) as error:
+        return f"the last changes did not reach the new version: {str(error).strip()}"
+    return ""
+
+
+def origin(layout: VolumeLayout, entry: Journal) -> Path:
+    """Return the directory of the data that takes over."""
+    return layout.data.with_name(entry.beside) if entry.beside else layout.new
+
+
+def _await_last_change(source: str, databases: int) -> None:
+    """Wait until every database's slot confirms a position after the last commit.
+
+    The new server has then flushed all commits. A missing slot counts as unconfirmed.
+    """
+    with publisher.connected(source, "postgres") as server:
+        if prepared := server.execute(PREPARED).fetchone():
+            # Its changes replicate only at commit, and the client was promised that it can commit.
+            raise InstanceError(f"transaction {prepared[0]} is prepared, and only the previous version can commit it")
+        server.execute(MARK)
+        end = publisher.position(source).lsn
+        deadline = time.monotonic() + TIMEOUT
+        while True:
+            if server.execute(CAUGHT_UP, (SLOTS, end)).fetchone() == (databases,):
+                return
+            if time.monotonic() > deadline:
+                raise InstanceError(f"timed out after {TIMEOUT:.0f} s")
+            time.sleep(POLL_INTERVAL)

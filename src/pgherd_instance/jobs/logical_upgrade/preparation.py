@@ -1,0 +1,249 @@
+"""Copies the running primary, upgrades the copy, and lets it catch up.
+
+All files are in ``layout.new`` and belong to the running program. If it dies, the next attempt or the next pod start
+removes them.
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+import signal
+import threading
+import time
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from psycopg.conninfo import make_conninfo
+
+from pgarchive.progress import listening
+from pgherd_instance.jobs.copy import basebackup
+from pgherd_instance.jobs.copy.copied_data import Copy
+from pgherd_instance.postgres import connection, postmaster
+from pgherd_instance.postgres.replay import private_server
+from pgherd_instance.replication import publisher, subscriber
+from pgherd_instance.replication.publisher import COPY_SLOT, connected
+from pgherd_instance.replication.subscriber import PORT
+from pgherd_instance.system import disk_space, lock
+from pgherd_instance.system.errors import InstanceError
+from pgherd_instance.system.lock import FOLLOWS, PUBLISHED
+from pgherd_instance.system.volume import VolumeLayout, major_of, remove_new, run
+
+logger = logging.getLogger(__name__)
+
+MAX_LAG = 1024 * 1024
+"""Maximum lag of the new server when the old one stops, in bytes. Applying it takes milliseconds."""
+PAUSE = 0.5
+FULL = "the volume is almost full"
+MAKE_SLOT = "SELECT pg_catalog.pg_create_physical_replication_slot(%s, true)"
+DROP_SLOT = "SELECT pg_catalog.pg_drop_replication_slot(%s)"
+Say = Callable[[str], None]
+
+
+class _VolumeFull(BaseException):
+    """Raised by a signal handler. It is no Exception, because logging would swallow that."""
+
+
+@dataclass(frozen=True)
+class Source:
+    """The running primary. ``conninfo`` connects as superuser."""
+
+    conninfo: str
+    version: str
+
+    @classmethod
+    def here(cls, version: str) -> Source:
+        return cls(make_conninfo(**connection.local()), version)
+
+
+def prepare(layout: VolumeLayout, source: Source, target: str, say: Say, may_end: Callable[[], bool]) -> None:
+    """Build version ``target`` in ``layout.new`` and replicate to it until ``may_end`` returns True.
+
+    The new server is then shut down, and the primary's slots retain later changes. ``say`` receives progress messages.
+
+    :raises InstanceError: the preparation failed and was removed from the primary.
+    """
+    forget(layout, source)
+    subscriber.end(source.conninfo)
+    (layout.directory / PUBLISHED).touch()
+    try:
+        with disk_space_guard(layout):
+            _prepare(layout, source, target, say, may_end)
+    except BaseException:
+        forget(layout, source)
+        raise
+
+
+@contextmanager
+def disk_space_guard(layout: VolumeLayout) -> Iterator[None]:
+    """Interrupt the block with InstanceError as soon as the volume is almost full.
+
+    The copy and the WAL that it retains must not stop the running server.
+    """
+
+    def give_up(*_: object) -> None:
+        raise _VolumeFull
+
+    def watch() -> None:
+        while not ended.wait(PAUSE):
+            if not disk_space.measure(layout.data.parent).has_space_for(0):
+                os.kill(os.getpid(), signal.SIGUSR2)
+                return
+
+    ended, previous = threading.Event(), signal.signal(signal.SIGUSR2, give_up)
+    watcher = threading.Thread(target=watch, name="disk-space", daemon=True)
+    watcher.start()
+    try:
+        yield
+    except _VolumeFull:
+        raise InstanceError(FULL) from None
+    finally:
+        ended.set()
+        watcher.join()
+        signal.signal(signal.SIGUSR2, previous)
+
+
+def _prepare(layout: VolumeLayout, source: Source, target: str, say: Say, may_end: Callable[[], bool]) -> None:
+    say("copying the data; the database is available")
+    with listening(say):
+        position = _copy(layout, source, target)
+    say("the new version is catching up; the database is available")
+    settings = {
+        **subscriber.settings(layout, len(publisher.databases(source.conninfo)), target),
+        **_open_to_replicas(layout),
+    }
+    with subscriber_server(layout, layout.new, as_superuser(layout), settings) as socket:
+        conninfo = private_conninfo(layout, socket)
+        subscriber.subscribe(conninfo, source.conninfo, position, int(target))
+        _analyze(layout, target, socket)
+        monitor = subscriber.Monitor(conninfo, source.conninfo, f"{Path.cwd()}/last_upgrade.log in the primary's pod")
+        catch_up(layout, source, say, monitor)
+        while not may_end():
+            time.sleep(PAUSE)
+            catch_up(layout, source, say, monitor)
+        publisher.require_complete(source.conninfo)
+        with connected(conninfo, "postgres") as server:
+            server.execute("CHECKPOINT")
+
+
+def forget(layout: VolumeLayout, source: Source) -> None:
+    """Remove all traces of a preparation, from the volume and from the primary."""
+    publisher.withdraw(source.conninfo)
+    remove_new(layout)
+    (layout.directory / PUBLISHED).unlink(missing_ok=True)
+
+
+@contextmanager
+def subscriber_server(
+    layout: VolumeLayout, data: Path, publisher_at: Mapping[str, str], settings: Mapping[str, str]
+) -> Iterator[str]:
+    """Run a private server on ``data`` and yield its socket directory.
+
+    Its subscriptions find the publisher through the libpq variables in ``publisher_at``, which keeps the password out
+    of the catalog.
+    """
+    programs = Path(layout.program(major_of(data), "postgres")).parent
+    with private_server(data, programs, settings, publisher_at) as socket:
+        yield socket
+
+
+def private_conninfo(layout: VolumeLayout, socket: str) -> str:
+    """Return the connection string of a private server."""
+    return make_conninfo(host=socket, port=PORT, user=layout.superuser.name)
+
+
+def _open_to_replicas(layout: VolumeLayout) -> Mapping[str, str]:
+    """Return the settings that let other pods copy the new server (:mod:`replica_copies`)."""
+    postgresql = connection.patroni()["postgresql"]
+    rules = layout.directory / "pg_hba.conf"
+    rules.write_text(f"local all all trust\nhostssl replication {connection.roles()[-1].name} all md5\n")
+    certificate = {name: postgresql["parameters"][name] for name in ("ssl_cert_file", "ssl_key_file")}
+    return {
+        **certificate,
+        "ssl": "on",
+        "listen_addresses": postgresql["listen"].rpartition(":")[0].strip("[]"),
+        "hba_file": str(rules),
+        # Lets a standby resume after a short disconnection.
+        "wal_keep_size": "1GB",
+    }
+
+
+def as_superuser(layout: VolumeLayout) -> dict[str, str]:
+    """Return the libpq variables with which a private server connects to the primary."""
+    server = connection.local()
+    variables = {"PGHOST": server["host"], "PGPORT": server["port"], "PGUSER": server["user"]}
+    return {**layout.environment(), **variables, "PGPASSWORD": server["password"]}
+
+
+def _copy(layout: VolumeLayout, source: Source, target: str) -> str:
+    """Copy the primary, recover the copy to the start of the slots, upgrade it, and return that position."""
+    # The upgraded cluster is created next to the copy, as for a clone of an older version.
+    copy = Copy(replace(layout, data=layout.new), layout.new, target, _preloaded(source))
+    server = connection.local()
+    replication = connection.roles()[-1]
+    environment = {**layout.environment(), "PGPASSWORD": replication.password}
+    reached = f"host={server['host']} port={server['port']} user={replication.name}"
+    with connected(source.conninfo, "postgres") as primary:
+        primary.execute(MAKE_SLOT, (COPY_SLOT,))
+    command = [layout.program(source.version, "pg_basebackup"), "--pgdata", str(copy.layout.data), "--dbname", reached]
+    basebackup.run([*command, "--slot", COPY_SLOT, "--no-sync"], environment)
+    position = publisher.publish(source.conninfo, holds=True)
+    (copy.layout.data / "standby.signal").touch(mode=0o600)
+    target_settings = {
+        "primary_conninfo": reached,
+        "primary_slot_name": COPY_SLOT,
+        "recovery_target_lsn": position,
+        # A transaction that commits exactly here arrives through its slot.
+        "recovery_target_inclusive": "off",
+        "recovery_target_action": "promote",
+    }
+    copy.upgrade(target_settings, environment)
+    with connected(source.conninfo, "postgres") as primary:
+        primary.execute(DROP_SLOT, (COPY_SLOT,))
+    return position
+
+
+def _preloaded(source: Source) -> str:
+    with connected(source.conninfo, "postgres") as server:
+        row = server.execute("SHOW shared_preload_libraries").fetchone()
+    return str(row[0]) if row else ""
+
+
+def _analyze(layout: VolumeLayout, target: str, socket: str) -> None:
+    """Collect statistics. Without them, the new version would be slow for its first minutes."""
+    command = [layout.program(target, "vacuumdb"), "--all", "--analyze-only", "--quiet"]
+    analyzed = run(layout, [*command, "--maintenance-db", private_conninfo(layout, socket)])
+    if analyzed.returncode:
+        logger.warning("vacuumdb --analyze-only: %s", analyzed.stderr.strip()[-300:])
+
+
+def catch_up(layout: VolumeLayout, source: Source, say: Say, monitor: subscriber.Monitor | None = None) -> None:
+    """Wait until the subscriber's lag is small. With a ``monitor``, also check it for errors."""
+    while True:
+        if monitor:
+            monitor.keep_running()
+        behind, connected_all = publisher.behind(source.conninfo)
+        if connected_all and behind <= MAX_LAG and not (monitor and monitor.is_retrying):
+            return
+        if not disk_space.measure(layout.data.parent).has_space_for(0):
+            raise InstanceError(f"{FULL}, and the subscriber is {behind >> 20} MiB behind")
+        say(f"the new version is catching up: {behind >> 20} MiB left; the database is available")
+        time.sleep(PAUSE)
+
+
+def clean_up(_: Sequence[str]) -> int:
+    """Remove the publications, slots and copy of an abandoned upgrade. Return the exit status."""
+    layout = VolumeLayout.configured(connection.patroni())
+    with lock.held(layout.directory) as acquired:
+        if acquired:
+            forget_abandoned(layout)
+    return 0
+
+
+def forget_abandoned(layout: VolumeLayout) -> None:
+    """Remove what a logical upgrade has left, unless the previous version still replicates. Needs the lock."""
+    if (layout.directory / PUBLISHED).exists() and not (layout.directory / FOLLOWS).exists():
+        postmaster.stop(layout.new)
+        forget(layout, Source.here(""))

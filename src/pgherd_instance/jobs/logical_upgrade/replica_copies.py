@@ -1,0 +1,89 @@
+"""Gives replicas the new version before the switch, so that the cluster never has only one copy of its data.
+
+Each replica's pod copies the new server and runs the copy as its standby, next to the current data. At the switch, the
+pod only has to swap the two directories (:mod:`pgherd_instance.generations.join`).
+"""
+
+from __future__ import annotations
+
+import argparse
+import time
+from pathlib import Path
+from urllib.parse import urlsplit
+
+from psycopg.conninfo import make_conninfo
+
+from pgherd_instance.dcs.client import Dcs
+from pgherd_instance.generations import journal
+from pgherd_instance.generations.journal import Journal
+from pgherd_instance.jobs.copy import basebackup
+from pgherd_instance.jobs.logical_upgrade.preparation import disk_space_guard, private_conninfo
+from pgherd_instance.jobs.reporter import Reporter
+from pgherd_instance.jobs.upgrade import checks
+from pgherd_instance.postgres import connection
+from pgherd_instance.postgres.replay import private_server
+from pgherd_instance.replication import publisher, subscriber
+from pgherd_instance.replication.subscriber import PORT
+from pgherd_instance.system.errors import InstanceError
+from pgherd_instance.system.lock import COPY
+from pgherd_instance.system.volume import VolumeLayout, remove, require_none_kept
+
+PAUSE = 1.0
+DISCONNECT_TIMEOUT = 600.0
+"""Seconds without a connection to the new server after which the copy is discarded."""
+RECEIVES = "SELECT count(*) FROM pg_catalog.pg_stat_wal_receiver WHERE status = 'streaming'"
+
+
+def follow_copy(layout: VolumeLayout, store: Dcs, request: Journal, _: argparse.Namespace) -> None:
+    """Run the standby until the switch or until cancelled. Raises InstanceError if the copy fails."""
+    reporter, directory, note = Reporter(store, request), layout.kept(request.target), layout.directory / COPY
+    if note.exists():  # left by a crashed run
+        remove(directory)
+    require_none_kept(layout)
+    local = make_conninfo(**connection.local())
+    if lacking := checks.check_disk_space(layout, local, copies=True):
+        raise checks.Refused(*lacking)
+    journal.write_durably(note, directory.name)
+    reporter.say("check", f"copying PostgreSQL {request.target} next to the current data")
+    replication = connection.roles()[-1]
+    environment = {**layout.environment(), "PGPASSWORD": replication.password}
+    try:
+        source = f"host={_leader(store)} port={PORT} user={replication.name} sslmode=require"
+        with disk_space_guard(layout):
+            _copy(layout, request.target, directory, source, environment)
+            (directory / "standby.signal").touch(mode=0o600)
+            settings = {
+                **subscriber.settings(layout, len(publisher.databases(local)), request.target),
+                "hot_standby": "on",
+                "primary_conninfo": source,
+            }
+            programs = Path(layout.program(request.target, "postgres")).parent
+            with private_server(directory, programs, settings, environment) as socket:
+                _stay(private_conninfo(layout, socket), reporter, request.target)
+    finally:
+        remove(directory)
+        note.unlink(missing_ok=True)
+
+
+def _leader(store: Dcs) -> str:
+    leader = store.read().leader
+    host = urlsplit(leader.member.conn_url).hostname if leader and leader.member.conn_url else None
+    if host is None or leader is None or leader.name == store.name:
+        raise checks.Refused("there is no leader to copy")
+    return str(host)
+
+
+def _copy(layout: VolumeLayout, version: str, directory: Path, source: str, environment: dict[str, str]) -> None:
+    command = [layout.program(version, "pg_basebackup"), "--pgdata", str(directory), "--dbname", source]
+    basebackup.run(command, environment)
+
+
+def _stay(conninfo: str, reporter: Reporter, version: str) -> None:
+    received = time.monotonic()
+    while time.monotonic() < received + DISCONNECT_TIMEOUT:
+        with publisher.connected(conninfo, "postgres") as server:
+            if server.execute(RECEIVES).fetchone() != (0,):
+                received = time.monotonic()
+                reporter.say("ready", f"a standby of PostgreSQL {version} is streaming")
+        time.sleep(PAUSE)
+    raise InstanceError("the server of the new version is unreachable")

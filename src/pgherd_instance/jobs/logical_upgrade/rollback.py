@@ -1,0 +1,167 @@
+"""Replicates from the new version to the old one, so that a rollback loses no data.
+
+At the switch, both servers have the same rows. The new one creates slots, and a :class:`Note` next to the data records
+where they begin. From then on the supervisor keeps :func:`main` running, which starts the old server privately as a
+subscriber.
+
+Replication stops (:func:`give_up`) if a table definition changes, the volume fills up, or another member becomes the
+leader, because slots exist on one server only. The old data then stays unchanged until the user confirms the upgrade.
+
+Logical replication omits sequences, and a sequence that is behind its table causes duplicate keys. So they are copied
+regularly, and once more after the last change.
+"""
+
+from __future__ import annotations
+
+import json
+import logging
+import time
+from collections.abc import Sequence
+from dataclasses import asdict, dataclass
+from pathlib import Path
+
+import psycopg
+from psycopg.conninfo import make_conninfo
+
+from pgherd_instance.dcs.client import Dcs
+from pgherd_instance.generations import journal
+from pgherd_instance.generations.join import report_kept_data
+from pgherd_instance.jobs.logical_upgrade.preparation import as_superuser, private_conninfo, subscriber_server
+from pgherd_instance.postgres import connection, postmaster
+from pgherd_instance.replication import publisher, subscriber
+from pgherd_instance.system import disk_space, lock
+from pgherd_instance.system.errors import InstanceError
+from pgherd_instance.system.volume import VolumeLayout, major_of
+
+logger = logging.getLogger(__name__)
+
+PAUSE, RETRY_PAUSE = 10.0, 1.0
+NO_WORKERS = {"max_logical_replication_workers": "0"}
+IS_REPLICA = "SELECT pg_catalog.pg_is_in_recovery()"
+
+
+@dataclass(frozen=True)
+class Note:
+    """The name of the old data's directory, and the LSN at which its subscriptions begin. Stored as JSON."""
+
+    folder: str
+    position: str
+
+
+def write(layout: VolumeLayout, note: Note) -> None:
+    journal.write_durably(_file(layout), json.dumps(asdict(note)))
+
+
+def read(layout: VolumeLayout) -> Note | None:
+    """Return the note, or None if no old version replicates."""
+    try:
+        return Note(**json.loads(_file(layout).read_text()))
+    except OSError:
+        return None
+
+
+def forget(layout: VolumeLayout) -> None:
+    """Remove the note."""
+    _file(layout).unlink(missing_ok=True)
+
+
+def _file(layout: VolumeLayout) -> Path:
+    return layout.directory / lock.FOLLOWS
+
+
+def main(_: Sequence[str]) -> int:
+    """Replicate until that becomes impossible or the pod stops. Return the exit status."""
+    patroni = connection.patroni()
+    layout, store = VolumeLayout.configured(patroni), Dcs(patroni)
+    note = read(layout)
+    if note is None or lock.excludes_replication(layout.directory):
+        return 0
+    try:
+        try:
+            reason = _follow(layout, store, note)
+        except InstanceError as error:
+            if lock.excludes_replication(layout.directory):
+                return 0
+            # The old server cannot start or apply a change. If the whole pod is stopping, this query raises instead.
+            publisher.slots(make_conninfo(**connection.local()))
+            reason = str(error)
+        _take_last_sequences(layout, note)
+    except psycopg.OperationalError as error:
+        # The server may be starting or stopping. The supervisor retries.
+        logger.info("replication to the previous version is interrupted: %s", str(error).strip())
+        return 1
+    give_up(layout)
+    logger.warning("replication to the previous version has ended: %s", reason)
+    report_kept_data(layout, store, reason)
+    return 0
+
+
+def _follow(layout: VolumeLayout, store: Dcs, note: Note) -> str:
+    """Replicate for as long as possible, and return the reason for stopping."""
+    primary, data = make_conninfo(**connection.local()), layout.data.with_name(note.folder)
+    if other := _other_leader(store):
+        return other
+    if not _accepts_writes(primary):
+        raise psycopg.OperationalError("the server is being promoted")
+    publisher.require_complete(primary)
+    version = major_of(data)
+    settings = subscriber.settings(layout, len(publisher.slots(primary)), version)
+    with subscriber_server(layout, data, as_superuser(layout), settings) as socket:
+        previous = private_conninfo(layout, socket)
+        publisher.withdraw(previous)
+        subscriber.subscribe(previous, primary, note.position, int(version))
+        report_kept_data(layout, store, lock.FOLLOWING)
+        monitor = subscriber.Monitor(previous, primary, "the pod's log")
+        while True:
+            publisher.require_complete(primary)
+            monitor.keep_running()
+            if other := _other_leader(store):
+                return other
+            if not disk_space.measure(data.parent).has_space_for(0):
+                return "the volume is almost full"
+            _take_sequences(previous, primary)
+            time.sleep(RETRY_PAUSE if monitor.is_retrying else PAUSE)
+
+
+def _take_last_sequences(layout: VolumeLayout, note: Note) -> None:
+    """Start the old server without its subscriptions, and copy the sequences of this pod's server.
+
+    That server may be a replica by now. Raises OperationalError while it accepts no connections.
+    """
+    current, data = make_conninfo(**connection.local()), layout.data.with_name(note.folder)
+    settings = subscriber.settings(layout, len(publisher.databases(current)), major_of(data))
+    try:
+        with subscriber_server(layout, data, as_superuser(layout), {**settings, **NO_WORKERS}) as socket:
+            _take_sequences(private_conninfo(layout, socket), current)
+    except InstanceError as error:
+        logger.warning("the sequences of the previous version may be behind its tables: %s", error)
+
+
+def _take_sequences(previous: str, current: str) -> None:
+    try:
+        subscriber.take_sequences(previous, current, only_shared=True)
+    except (psycopg.DataError, psycopg.ProgrammingError) as error:
+        # A sequence was altered or dropped in the new version.
+        logger.warning("the sequences of the previous version may be behind its tables: %s", error)
+
+
+def _other_leader(store: Dcs) -> str:
+    """Return a message if another member is the leader. Without a leader, this member may still become it.
+
+    The message names this member, because the leader may have changed several times since it lost the lead.
+    """
+    leader = store.read().leader
+    return f"{store.name} lost the lead" if leader and leader.name not in ("", store.name) else ""
+
+
+def _accepts_writes(conninfo: str) -> bool:
+    with publisher.connected(conninfo, "postgres") as server:
+        return server.execute(IS_REPLICA).fetchone() == (False,)
+
+
+def give_up(layout: VolumeLayout) -> None:
+    """Stop replicating to the old version. The supervisor drops the slots."""
+    note = read(layout)
+    forget(layout)
+    if note is not None:
+        postmaster.stop(layout.data.with_name(note.folder), gently=True)

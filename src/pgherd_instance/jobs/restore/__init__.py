@@ -1,0 +1,1 @@
+"""Point-in-time recovery that replaces a cluster's own data."""

@@ -1,0 +1,45 @@
+"""``name-data IDENTIFIER``: makes the data with this system identifier the cluster's data, for a rollback.
+
+The operator runs this in a pod if it cannot write to the store itself. It needs only the container's variables, because
+Patroni does not run while a member waits for its data.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from pgherd_instance.config.configuration import membership
+from pgherd_instance.config.environment import parse, with_secret_files
+from pgherd_instance.config.patroni_environment import patroni_environment
+from pgherd_instance.dcs.connect import connect, in_background
+from pgherd_instance.dcs.writes import Writes, writes_of
+from pgherd_instance.system.errors import InstanceError
+
+PATIENCE = 12.0
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Raises InstanceError if the identifier may not have been written."""
+    if len(arguments) != 1 or not arguments[0].isdecimal():
+        raise InstanceError("name-data needs one argument: a system identifier, as pg_controldata prints it")
+    environment = parse(with_secret_files(os.environ))
+    os.environ.clear()
+    os.environ.update(patroni_environment(environment, bin_dir="/usr/bin"))
+    try:
+        writes = in_background(lambda: _write(membership(environment), arguments[0])).result(PATIENCE)
+    except TimeoutError:
+        raise InstanceError(f"cannot write the system identifier: no answer from the DCS in {PATIENCE:.0f} s") from None
+    except Exception as error:  # each DCS has its own errors
+        raise InstanceError(f"cannot write the system identifier to the DCS: {error}") from None
+    writes.publish()
+    return 0
+
+
+def _write(configuration: Mapping[str, Any], identifier: str) -> Writes:
+    dcs = connect(configuration).result()
+    writes = writes_of(dcs, configuration)
+    while (cluster := dcs.get_cluster()).initialize != identifier and not writes.identify(cluster, identifier):
+        pass
+    return writes

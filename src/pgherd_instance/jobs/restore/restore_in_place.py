@@ -1,0 +1,148 @@
+"""Point-in-time recovery that replaces a cluster's own data.
+
+The data is restored from the archive while the running server serves clients. It gets a new system identifier and is
+then swapped in like upgraded data (:mod:`switch`). So the DCS decides which data is valid, no replica with the previous
+data can take over, and a rollback is a single write.
+
+The restored data starts a timeline without ancestors (:mod:`timelines`), beyond the end of the previous WAL. It
+overwrites nothing in the archive, so every point in time before and after the restore stays recoverable.
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+import shutil
+import struct
+import time
+from datetime import datetime
+from pathlib import Path
+
+from google_crc32c import value as crc32c
+
+from pgarchive import data_size, environment, recovery, restore, target_search
+from pgarchive.archive import Archive, open_archive, read_contents
+from pgarchive.choose import Choice, Impossible, Target
+from pgarchive.errors import ArchiveError
+from pgarchive.names import parse_lsn
+from pgarchive.ownership.guard import require_owner
+from pgherd_instance.config.archive_settings import FROM_ARCHIVE
+from pgherd_instance.generations import timelines, versions
+from pgherd_instance.generations.journal import Journal
+from pgherd_instance.jobs.copy.clone import RESTORE_COMMAND
+from pgherd_instance.postgres import connection
+from pgherd_instance.postgres.headroom import Headroom, NoHeadroom
+from pgherd_instance.postgres.replay import replay, reporting_progress
+from pgherd_instance.replication import subscriptions
+from pgherd_instance.system import disk_space, tablespaces
+from pgherd_instance.system.errors import InstanceError
+from pgherd_instance.system.volume import CONTROL, VolumeLayout, control, remove, require_none_kept
+
+logger = logging.getLogger(__name__)
+
+SPACE_FACTOR = 1.2
+"""Disk space that a restore needs, relative to the size of the data. Recovery also writes WAL."""
+SMALLEST, LARGEST = 200, 600
+"""Range of offsets that contains the control file's checksum in every version."""
+
+
+def check(layout: VolumeLayout, target_time: str) -> str:
+    """Describe what would be restored. Raises InstanceError if the restore is impossible."""
+    _, _, (choice, _) = _find(layout, target_time)
+    return f"{choice.chain[-1].name} and the WAL after it reach that time, and the volume has enough space"
+
+
+def make(layout: VolumeLayout, target_time: str) -> int:
+    """Restore into ``layout.new``, shut it down cleanly, and return the timeline on which it can continue.
+
+    Raises InstanceError, in which case the current data is unchanged.
+    """
+    variables, archive, (choice, limit) = _find(layout, target_time)
+    remove(layout.new)
+    try:
+        _restore(layout, archive, (choice, limit), variables)
+    except NoHeadroom as error:
+        raise InstanceError(f"the restore was stopped to protect the running database: {error}") from None
+    except ArchiveError as error:
+        raise InstanceError(f"the backup cannot be restored: {error}") from None
+    # Their slots are past the restored rows, and the previous data needs them for a rollback.
+    subscriptions.disable_in(layout, layout.new, own_slots=True)
+    dynamic = layout.data / "patroni.dynamic.json"
+    if dynamic.exists():
+        shutil.copy2(dynamic, layout.new)
+    _assign_identifier(layout.new)
+    current = int(control(layout, layout.data)["Latest checkpoint's TimeLineID"])
+    return timelines.after(max(current, timelines.newest(archive)))
+
+
+def _restore(layout: VolumeLayout, archive: Archive, answer: tuple[Choice, Target], variables: dict[str, str]) -> None:
+    headroom, (choice, limit) = Headroom(layout.data.parent), answer
+    restore.restore(archive, choice.chain, layout.new, headroom.restore_options())
+    settings = {**headroom.server_settings(), **recovery.settings(choice, limit, RESTORE_COMMAND)}
+    with headroom.watching(layout.new), reporting_progress(layout.new, choice):
+        replay(layout.new, connection.programs(), settings, {**os.environ, **variables})
+
+
+def begin_timeline(layout: VolumeLayout, entry: Journal) -> str:
+    """Start the new timeline after the old server has stopped. Return the reason if that fails, else ''."""
+    current = control(layout, layout.data)
+    first = parse_lsn(current["Latest checkpoint's REDO location"]) // int(current["Bytes per WAL segment"]) + 2
+    try:
+        timelines.begin(layout, layout.new, entry.target, entry.timeline, first)
+        timelines.start_once(layout, layout.new, entry.target)
+    except InstanceError as error:
+        return str(error)
+    return ""
+
+
+def _find(layout: VolumeLayout, target_time: str) -> tuple[dict[str, str], Archive, tuple[Choice, Target]]:
+    """Return (the archive's variables, the archive, the backups and recovery target)."""
+    section = connection.patroni()["postgresql"].get(FROM_ARCHIVE)
+    if section is None:
+        raise InstanceError("this cluster has no archive")
+    require_none_kept(layout)
+    target = Target(time=datetime.fromisoformat(target_time))
+    try:
+        variables = dict(environment.read(Path(section["environment"])))
+        archive = open_archive(variables)
+        require_owner(archive.store)
+        answer = target_search.find(archive, read_contents(archive), target)
+    except ArchiveError as error:
+        raise InstanceError(str(error)) from None
+    if newer := versions.newer_at(versions.without_version(variables), target):
+        fix = "restore into a new cluster"
+        raise InstanceError(f"at that time, the cluster ran PostgreSQL {newer}, which was rolled back. To fix: {fix}")
+    if isinstance(answer, Impossible):
+        nearest = f"; the nearest possible target is {answer.nearest}" if answer.nearest else ""
+        raise InstanceError(f"{answer.reason}{nearest}")
+    newest = answer[0].chain[-1]
+    if newest.tablespaces or tablespaces.exist(layout.data):
+        raise InstanceError("an in-place restore does not support tablespaces. To fix: restore into a new cluster")
+    headroom, volume = Headroom(layout.data.parent), disk_space.measure(layout.data.parent)
+    headroom.require_disk(int(data_size.of_chain(answer[0].chain).likely(volume.size - volume.free) * SPACE_FACTOR))
+    headroom.server_settings()
+    return variables, archive, answer
+
+
+def _assign_identifier(data: Path) -> None:
+    """Give a stopped cluster a new system identifier, as ``pg_createsubscriber`` does.
+
+    Run ``pg_resetwal`` afterwards, because the WAL still has the old identifier.
+    """
+    file = data / CONTROL
+    content = bytearray(file.read_bytes())
+    end = next((end for end in range(SMALLEST, LARGEST, 4) if _checksum(content, end) == content[end : end + 4]), None)
+    if end is None:
+        raise InstanceError(f"{file} has no valid checksum")
+    seconds, nanoseconds = divmod(time.time_ns(), 10**9)
+    # The same formula as in initdb.
+    content[:8] = struct.pack("=Q", seconds << 32 | (nanoseconds // 1000) << 12 | os.getpid() & 0xFFF)
+    content[end : end + 4] = _checksum(content, end)
+    with file.open("r+b") as stream:
+        stream.write(content)
+        stream.flush()
+        os.fsync(stream.fileno())
+
+
+def _checksum(content: bytearray, end: int) -> bytes:
+    return struct.pack("=I", crc32c(bytes(content[:end])))

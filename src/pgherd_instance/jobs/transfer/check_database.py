@@ -1,0 +1,171 @@
+"""The part of :mod:`check` that examines one database and its place at the target."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+import psycopg
+from psycopg import sql
+
+from pgarchive.progress import readable
+from pgherd_instance.jobs.transfer import direct, tables
+from pgherd_instance.jobs.transfer.request import PREFIX, Request
+from pgherd_instance.jobs.transfer.sides import Database, Link
+from pgherd_instance.jobs.transfer.tables import Table
+from pgherd_instance.postgres.obstacles import Obstacle, in_database
+from pgherd_instance.replication.obstacles import ALWAYS, LARGE_OBJECTS
+
+Finding = Obstacle | str
+"""A string is a note."""
+DUMP = "pass --method dump"
+LOCALE = """
+SELECT pg_encoding_to_char(encoding), datcollate::text, datctype::text, coalesce(j ->> 'datlocprovider', 'c'),
+  coalesce(j ->> 'datlocale', j ->> 'daticulocale', '')
+FROM pg_database d, to_jsonb(d) j WHERE datname = %s
+"""
+HAS_LOCALE = """
+SELECT %s IN ('C', 'POSIX') OR EXISTS (
+  SELECT FROM pg_collation WHERE replace(lower(collcollate), '-', '') = replace(lower(%s), '-', ''))
+"""
+OWNER = "SELECT pg_has_role(datdba, 'USAGE'), datdba::regrole::text FROM pg_database WHERE datname = current_database()"
+USER_OBJECTS = """
+SELECT n.nspname, o.name FROM (
+  SELECT oid, relnamespace, relname FROM pg_class UNION ALL SELECT oid, pronamespace, proname FROM pg_proc
+) o (oid, schema, name) JOIN pg_namespace n ON n.oid = o.schema
+WHERE n.nspname !~ %s AND NOT EXISTS (SELECT FROM pg_depend WHERE objid = o.oid AND deptype IN ('e', 'i')) LIMIT 1
+"""
+COLLATIONS = """
+SELECT DISTINCT collname::text FROM pg_attribute JOIN pg_collation c ON c.oid = attcollation
+WHERE attrelid >= 16384 AND collnamespace = 'pg_catalog'::regnamespace AND NOT attisdropped
+"""
+FOREIGN_LARGE_OBJECTS = """
+SELECT DISTINCT lomowner::regrole::text FROM pg_largeobject_metadata WHERE NOT pg_has_role(lomowner, 'USAGE')
+"""
+SUBSCRIPTIONS = """
+SELECT subname FROM pg_subscription s JOIN pg_database d ON d.oid = subdbid
+WHERE datname = current_database() AND subenabled AND strpos(subname, %s) <> 1
+"""
+CONSUMERS = """
+SELECT slot_name FROM pg_replication_slots
+WHERE database = current_database() AND strpos(slot_name, %s) <> 1 AND slot_name !~ '_sync_'
+"""
+EXTENSIONS = "SELECT extname FROM pg_extension ORDER BY 1"
+UNSUPPORTED = ("citus", "timescaledb")
+
+
+def find(request: Request, link: Link) -> Iterator[Finding]:
+    yield from of_source(request, link.source)
+    yield from _of_target(link)
+    yield from _of_extensions(link)
+
+
+def of_source(request: Request, source: Database) -> Iterator[Finding]:
+    """Yield the findings that do not depend on the target."""
+    found, sizes = tables.read(source), tables.sizes(source)
+    counts = f"{len(sizes)} tables, {len(tables.sequences(source))} sequences, {readable(sum(sizes.values()))}"
+    yield f"database {source.name}: {counts}"
+    yield from _of_rights(source, found)
+    for (name,) in source.run(EXTENSIONS).fetchall():
+        if name in UNSUPPORTED:
+            yield Obstacle(f"the tables of the extension {name} cannot be moved", "use its own migration tools")
+        elif not tables.is_transferred(name) and name not in tables.MONITORING:
+            yield f"the extension {name} belongs to the service and is left out"
+    for schema, table, trigger in source.session.execute(ALWAYS).fetchall():
+        change = sql.SQL("ALTER TABLE {} ENABLE TRIGGER {}").format(
+            sql.Identifier(schema, table), sql.Identifier(trigger)
+        )
+        problem = f"the trigger {trigger} of {schema}.{table} would fire for copied rows, too"
+        yield Obstacle(problem, in_database(source.name, change.as_string()))
+    for (name,) in source.run(SUBSCRIPTIONS, source.server.name).fetchall():
+        disable = sql.SQL("ALTER SUBSCRIPTION {} DISABLE").format(sql.Identifier(name)).as_string()
+        yield Obstacle(
+            f"the subscription {name} would keep writing after the switch", in_database(source.name, disable)
+        )
+    for (name,) in source.run(CONSUMERS, PREFIX).fetchall():
+        yield f"the replication slot {name} is not moved; its consumer needs a new one"
+    if request.replicates:
+        yield from _of_unreplicated(source, found, sizes)
+
+
+def _of_rights(source: Database, found: Sequence[Table]) -> Iterator[Finding]:
+    user, bypasses = source.run(
+        "SELECT quote_ident(rolname), rolsuper OR rolbypassrls FROM pg_roles WHERE rolname = current_user"
+    ).fetchall()[0]
+    ((owns_database, owner),) = source.run(OWNER).fetchall()
+    owned = {table.owner: f"the table {table.name}" for table in found if not (table.is_owned or table.of_extension)}
+    owned |= {role: "large objects" for (role,) in source.run(FOREIGN_LARGE_OBJECTS).fetchall()}
+    owned |= {} if owns_database else {owner: f"database {source.name}"}
+    for role, what in owned.items():
+        yield Obstacle(f"{user} lacks the rights of {role}, the owner of {what}", f"GRANT {role} TO {user}")
+    for table in found:
+        if table.hides_rows and not bypasses:
+            yield Obstacle(f"row security hides rows of {table.name} from {user}", f"ALTER ROLE {user} BYPASSRLS")
+
+
+def _of_target(link: Link) -> Iterator[Finding]:
+    source, target = link.source, link.target
+    encoding, collation, _, provider, locale = source.run(LOCALE, source.name).fetchall()[0]
+    if target.exists() and not target.has_state():
+        if row := target.run(USER_OBJECTS, tables.ignored(target)).fetchone():
+            fix = f"drop that database, or choose another name: --database {source.name}=NAME"
+            yield Obstacle(f"{target} is not empty: it has {tables.name_of(*row)}", fix)
+        there = target.run(LOCALE, target.name).fetchall()[0]
+        if there[0] != encoding:
+            fix = "drop it and remove it from the manifest, so that it is created like the source"
+            yield Obstacle(f"{target} has the encoding {there[0]}, and the source has {encoding}", fix)
+        if (there[1], there[4]) != (collation, locale):
+            yield f"{target} sorts text by {there[4] or there[1]}, and the source by {locale or collation}"
+    elif target.server.rows(HAS_LOCALE, collation, collation) == [(False,)]:
+        yield f"{target.server} lacks the locale {collation}, so text in {target.name} may sort differently"
+    known = {name for (name,) in target.server.rows("SELECT DISTINCT collname::text FROM pg_collation")}
+    if provider == "i" and "und-x-icu" not in known:
+        yield f"{target.server} lacks ICU, so text in {target.name} may sort differently"
+    for (name,) in source.run(COLLATIONS).fetchall():
+        if name not in known:
+            yield Obstacle(f"{target.server} lacks the collation {name}", "use a target image that has it")
+
+
+def _of_extensions(link: Link) -> Iterator[Finding]:
+    source, server = link.source, link.target.server
+    available = {name for (name,) in server.rows("SELECT name FROM pg_available_extensions")}
+    for (name,) in source.run(EXTENSIONS).fetchall():
+        if not tables.is_transferred(name) or name in UNSUPPORTED:
+            continue
+        drop = in_database(source.name, sql.SQL("DROP EXTENSION {}").format(sql.Identifier(name)).as_string())
+        if name not in available:
+            yield Obstacle(f"{server} lacks the extension {name}", f"install it there, or {drop}")
+        elif not link.target.has_state() and (error := _refusal(link.target, name)):
+            reason = error.diag.message_primary or type(error).__name__
+            # dfmgr.c loads libraries. Other errors can depend on the database or on a concurrent session.
+            if error.diag.source_file == "dfmgr.c" or "shared_preload_libraries" in str(error):
+                problem = f"{server} cannot create the extension {name}: {reason}"
+                yield Obstacle(problem, f"install or preload its libraries there, or {drop}")
+            else:
+                yield f"the extension {name} could not be tried in {server}: {reason}"
+
+
+def _refusal(target: Database, extension: str) -> psycopg.Error | None:
+    """Create the extension and roll that back. A server also lists extensions whose library it cannot load."""
+    with target.server.connect(target.name if target.exists() else "") as session:
+        try:
+            with session.transaction(force_rollback=True):
+                session.execute("SET LOCAL search_path = public")
+                session.execute(sql.SQL("CREATE EXTENSION IF NOT EXISTS {} CASCADE").format(sql.Identifier(extension)))
+        except psycopg.Error as error:
+            return error
+    return None
+
+
+def _of_unreplicated(source: Database, found: Sequence[Table], sizes: dict[str, int]) -> Iterator[Finding]:
+    """Report what is copied while writes are stopped."""
+    for table in found:
+        if not table.has_rows or not table.unreplicated:
+            continue
+        size = sizes.get(table.name, 0)
+        problem = f"the table {table.name} ({readable(size)}) is copied during the switch, because {table.unreplicated}"
+        fix = f"{in_database(source.name, table.fix)}; or {DUMP}" if table.fix else DUMP
+        yield Obstacle(f"{problem}, and that takes too long", fix) if size > direct.SMALL else problem
+    if count := source.session.execute(LARGE_OBJECTS).fetchall()[0][0]:
+        size = source.value("SELECT pg_table_size('pg_largeobject')")
+        problem = f"{count} large objects ({readable(size)}) are copied during the switch"
+        yield Obstacle(f"{problem}, and that takes too long", DUMP) if size > direct.SMALL else problem

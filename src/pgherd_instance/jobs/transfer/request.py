@@ -1,0 +1,64 @@
+"""The request that the operator or the command line sends on standard input."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from dataclasses import dataclass, field, fields
+
+from pgherd_instance.system.errors import InstanceError
+
+
+@dataclass(frozen=True, kw_only=True)
+class Request:
+    """An import or an export.
+
+    * ``id`` makes slots and schemas unique, because several clusters may import the same database.
+    * ``token`` identifies this version of the request in reports.
+    * ``url`` connects to the other server and contains its password.
+    * ``databases`` are names or ``SOURCE=TARGET``. The default is the database in the URL of a source, or else all.
+    * ``stage`` is ``follow``, ``switch``, ``back``, ``confirm``, or ``end`` after the manifest's section was removed.
+    * ``max_rate`` limits the bytes per second that the copy and the comparison read; 0 is no limit.
+    * ``logins`` are those of the applications, each as (Secret, user, password, database or empty).
+    * ``address`` is the ``HOST:PORT`` at which the other server reaches this cluster.
+    """
+
+    id: str
+    url: str = field(repr=False)
+    token: str = ""
+    direction: str = "import"
+    databases: tuple[str, ...] = ()
+    method: str = "logical"
+    stage: str = "follow"
+    max_retained_wal: int = 10 * 2**30
+    max_rate: int = 0
+    logins: Sequence[Sequence[str]] = field(default=(), repr=False)
+    address: str = ""
+    way_back: bool = False
+
+    @classmethod
+    def parse(cls, text: str) -> Request:
+        """Read JSON. Keys from a newer operator are ignored. Raises InstanceError, which never quotes the text."""
+        try:
+            given = json.loads(text)
+            known = {one.name: given[one.name] for one in fields(cls) if one.name in given}
+            return cls(**{**known, "databases": tuple(known.get("databases", ()))})
+        except (ValueError, TypeError):
+            raise InstanceError("standard input must be a JSON object with the keys id and url") from None
+
+    @property
+    def name(self) -> str:
+        """Name of the schema, publication, subscription, triggers and sessions; also the prefix of the slots."""
+        return f"{PREFIX}{self.id}"
+
+    @property
+    def is_export(self) -> bool:
+        return self.direction == "export"
+
+    @property
+    def replicates(self) -> bool:
+        """False for the dump method, which copies all rows while writes are stopped."""
+        return self.method == "logical"
+
+
+PREFIX = "pgherd_transfer_"

@@ -1,0 +1,181 @@
+"""The tables and sequences that a transfer moves, and how each table travels.
+
+A table is published only if that cannot break the source (:mod:`pgherd_instance.replication.publishable`). The other
+tables are copied while writes are stopped.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from psycopg import errors, sql
+
+from pgherd_instance.jobs.transfer.request import PREFIX
+from pgherd_instance.jobs.transfer.services import SERVICE_EXTENSION
+from pgherd_instance.jobs.transfer.sides import Database
+from pgherd_instance.replication import publishable
+from pgherd_instance.system.errors import InstanceError
+
+OWN_SCHEMAS = ("metric_helpers", "user_management", "pooler", "pgherd_upgrade", "heroku_ext", "_heroku")
+"""Schemas of pgherd, Spilo and services. They have no tables, so one with a table belongs to the user."""
+WITH_TABLES = """
+SELECT DISTINCT n.nspname::text FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+WHERE c.relkind IN ('r', 'p') AND n.nspname = ANY (%s)
+  AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = c.oid AND deptype = 'e')
+"""
+MONITORING = ("pg_stat_statements", "pg_stat_kcache", "set_user", "pg_auth_mon", "pg_mon", "plpgsql")
+"""Extensions that each server provides for itself."""
+# Of an extension's tables, only those that it marks as configuration hold user data, as in pg_dump.
+TABLES = """
+SELECT c.oid, n.nspname, c.relname, c.relkind, c.relpersistence,
+  ARRAY(SELECT attname::text FROM pg_attribute a WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped
+        AND coalesce(to_jsonb(a) ->> 'attgenerated', '') = '' ORDER BY attnum),
+  (SELECT attname::text FROM pg_index JOIN pg_attribute ON attrelid = indrelid AND attnum = indkey[0]
+   WHERE indrelid = c.oid AND indisprimary AND atttypid IN (20, 21, 23)),
+  c.relfilenode || '.' || c.relnatts, pg_has_role(c.relowner, 'USAGE'), c.relowner::regrole::text,
+  c.relforcerowsecurity, e.extname::text, e.extcondition[array_position(e.extconfig, c.oid)]
+FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+LEFT JOIN pg_depend d ON d.classid = 'pg_class'::regclass AND d.objid = c.oid AND d.deptype = 'e'
+LEFT JOIN pg_extension e ON e.oid = d.refobjid
+WHERE c.relkind IN ('r', 'p') AND n.nspname !~ %s AND (e.oid IS NULL OR c.oid = ANY (e.extconfig)) ORDER BY 1, 2
+"""
+SIZES = """
+SELECT n.nspname, c.relname, coalesce(pg_table_size(c.oid), 0) FROM pg_class c
+JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind = 'r' AND n.nspname !~ %s
+"""
+SEQUENCES = """
+SELECT n.nspname, c.relname, e.extname::text FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+LEFT JOIN pg_depend d ON d.classid = 'pg_class'::regclass AND d.objid = c.oid AND d.deptype = 'e'
+LEFT JOIN pg_extension e ON e.oid = d.refobjid
+WHERE c.relkind = 'S' AND n.nspname !~ %s AND (e.oid IS NULL OR c.oid = ANY (e.extconfig)) ORDER BY 1, 2
+"""
+
+
+@dataclass(frozen=True)
+class Table:
+    """``name`` is qualified and quoted. ``unreplicated`` is the reason why the table cannot be published, if any.
+
+    ``fix`` makes it publishable. ``key`` is the first column of the primary key if it is an integer. ``file`` changes
+    with each TRUNCATE, rewrite or new column. ``condition`` is the WHERE clause that selects the user's rows in an
+    extension's table.
+    """
+
+    oid: int
+    name: str
+    parts: tuple[str, str]
+    columns: tuple[str, ...]
+    has_rows: bool
+    unreplicated: str
+    fix: str
+    key: str | None
+    file: str
+    is_owned: bool
+    owner: str
+    hides_rows: bool
+    of_extension: bool
+    condition: str
+
+    @property
+    def identifier(self) -> sql.Identifier:
+        return sql.Identifier(*self.parts)
+
+    @property
+    def column_list(self) -> sql.Composable:
+        return sql.SQL(", ").join(map(sql.Identifier, self.columns))
+
+    @property
+    def selection(self) -> sql.Composable:
+        """The text after FROM."""
+        return sql.SQL("ONLY {} {}").format(self.identifier, sql.SQL(self.condition))
+
+
+def own_schemas(database: Database) -> list[str]:
+    """Return the schemas of pgherd, Spilo and services, which are not transferred."""
+    used = {name for (name,) in database.run(WITH_TABLES, list(OWN_SCHEMAS)).fetchall()}
+    return [f"{PREFIX}*", *(name for name in OWN_SCHEMAS if name not in used)]
+
+
+def ignored(database: Database) -> str:
+    """Return a regular expression for all schemas that are not transferred."""
+    return f"^(pg_.*|information_schema|{'|'.join(own_schemas(database)).replace('*', '.*')})$"
+
+
+def is_transferred(extension: str) -> bool:
+    return extension not in MONITORING and not SERVICE_EXTENSION.fullmatch(extension)
+
+
+def read(database: Database) -> list[Table]:
+    """Return the user's tables, including partitioned ones."""
+    tables = []
+    problems = {problem.oid: problem for problem in publishable.problems(database.session)}
+    for row in database.run(TABLES, ignored(database)).fetchall():
+        oid, schema, relation, kind, persistence, columns, key, file, *rest = row
+        is_owned, owner, hides_rows, extension, condition = rest
+        if extension and not is_transferred(extension):
+            continue
+        name, problem = sql.Identifier(schema, relation).as_string(), problems.get(oid)
+        unreplicated, fix = (
+            (f"it belongs to the extension {extension}", "") if extension
+            else ("it is unlogged", f"ALTER TABLE {name} SET LOGGED") if persistence != "p"
+            else (f"it {problem.reason}", problem.fix) if problem
+            else ("", "")
+        )  # fmt: skip
+        tables.append(
+            Table(
+                oid=oid,
+                name=name_of(schema, relation),
+                parts=(schema, relation),
+                columns=tuple(columns),
+                has_rows=kind == "r",
+                unreplicated=unreplicated,
+                fix=fix,
+                key=key,
+                file=file,
+                is_owned=is_owned,
+                owner=owner,
+                hides_rows=hides_rows,
+                of_extension=bool(extension),
+                condition=condition or "",
+            )
+        )
+    return tables
+
+
+def name_of(schema: str, relation: str) -> str:
+    """Return a qualified name. PostgreSQL's own quoting depends on the keywords of its version."""
+    parts = (part if re.fullmatch("[a-z_][a-z0-9_]*", part) else _quoted(part) for part in (schema, relation))
+    return ".".join(parts)
+
+
+def _quoted(name: str) -> str:
+    return '"' + name.replace('"', '""') + '"'
+
+
+@contextlib.contextmanager
+def locked(database: Database, table: Table) -> Iterator[None]:
+    """Run a transaction that excludes the table's writers. Raises InstanceError if they do not finish in time."""
+    try:
+        with database.session.transaction():
+            database.run("LOCK TABLE ONLY {table} IN SHARE ROW EXCLUSIVE MODE", table=table.identifier)
+            yield
+    except errors.LockNotAvailable:
+        raise InstanceError(f"a long transaction holds a lock on {table.name} in {database}") from None
+
+
+def replicated(database: Database) -> list[Table]:
+    return [table for table in read(database) if table.has_rows and not table.unreplicated]
+
+
+def sizes(database: Database) -> dict[str, int]:
+    """Return the bytes of each table, without indexes."""
+    return {
+        name_of(schema, name): int(size) for schema, name, size in database.run(SIZES, ignored(database)).fetchall()
+    }
+
+
+def sequences(database: Database) -> list[sql.Identifier]:
+    rows = database.run(SEQUENCES, ignored(database)).fetchall()
+    return [sql.Identifier(schema, name) for schema, name, owner in rows if not owner or is_transferred(owner)]

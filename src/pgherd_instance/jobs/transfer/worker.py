@@ -1,0 +1,254 @@
+"""The loop that leads a transfer to the requested stage. It reports these phases:
+
+===========  ================================================================================
+blocked      An obstacle needs a fix. The worker keeps checking.
+copy         Definitions, rows or indexes are being copied, or the target is catching up.
+compare      Tables are being compared.
+ready        The target follows the source, and a switch is possible.
+paused       The source retained too much WAL. Another limit resumes the copy.
+switch       Writes are moving to the other side.
+refused      The switch or the return failed, and nothing has changed. It is not repeated.
+switched     The target takes the writes.
+interrupted  An error occurred. The worker tries again.
+done         The transfer is complete and cleaned up.
+cancelled    The transfer ended before the switch and is cleaned up.
+===========  ================================================================================
+"""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+import time
+from collections.abc import Callable, Sequence
+
+import psycopg
+
+from pgherd_instance.jobs.transfer import check, cleanup, definitions, fence, replication, switch
+from pgherd_instance.jobs.transfer.definitions import Definitions
+from pgherd_instance.jobs.transfer.follow import Follower, Report, Say
+from pgherd_instance.jobs.transfer.guard import Guard
+from pgherd_instance.jobs.transfer.sides import Link, Server, Transfer, first_line
+from pgherd_instance.jobs.transfer.switch import RETURNED, SWITCHED
+from pgherd_instance.system.errors import InstanceError
+
+logger = logging.getLogger(__name__)
+
+FINAL = ("done", "cancelled")
+URGENCY = ("paused", "blocked", "copy", "compare", "ready")
+"""Of several databases, the report describes the one whose phase comes first."""
+PAUSES = {"copy": 2.0, "compare": 0.5}
+IDLE_PAUSE = 10.0
+RETRY_PAUSES = (1.0, 2.0, 5.0, 10.0, 30.0)
+"""They grow, because clients queue behind each attempt to lock a table."""
+SHOWN = 3
+PREDECESSORS = """
+SELECT pg_terminate_backend(pid) FROM pg_stat_activity
+WHERE application_name = %s AND usename = current_user AND pid <> pg_backend_pid()
+"""
+
+
+class Worker:
+    """``say`` publishes reports. ``prepare`` adds this cluster's own objects to imported databases."""
+
+    def __init__(self, transfer: Transfer, say: Say, prepare: Callable[[], None] = lambda: None) -> None:
+        self._transfer, self._publish, self._prepare = transfer, say, prepare
+        self._moved: dict[str, str] | None = None
+        self._guard = Guard(transfer.request.max_retained_wal)
+        self._followers: list[Follower] = []
+        self._targets: list[Definitions] = []
+        self._evicted: set[str] = set()
+        self._checked: list[str] = []
+        self._refusal = ""
+        self._pause = ""
+
+    def run(self, goes_on: Callable[[Report], bool]) -> None:
+        """Work until the transfer ends or ``goes_on`` returns False."""
+        with contextlib.closing(self):
+            failures = 0
+            while True:
+                self._publish(report := self.round())
+                if report.phase in FINAL or not goes_on(report):
+                    return
+                failures = min(failures + 1, len(RETRY_PAUSES)) if report.phase == "interrupted" else 0
+                time.sleep(RETRY_PAUSES[failures - 1] if failures else PAUSES.get(report.phase, IDLE_PAUSE))
+
+    def close(self) -> None:
+        self._guard.stop()
+        self._disconnect()
+
+    def round(self) -> Report:
+        """Observe both sides and take the next steps."""
+        try:
+            report = self._round()
+        except (psycopg.Error, InstanceError, OSError) as error:
+            logger.warning("%s", first_line(error))
+            self._disconnect()
+            report = Report("interrupted", f"{first_line(error)}; trying again")
+        return report._replace(moved=self._moved)
+
+    def _say(self, report: Report) -> None:
+        self._publish(report._replace(moved=self._moved))
+
+    def _disconnect(self) -> None:
+        for follower in self._followers:
+            follower.link.close()
+
+    def _evict(self, server: Server) -> None:
+        """End the sessions of an earlier worker. Its statements would continue, and could commit a decision."""
+        if str(server) not in self._evicted:
+            while server.rows(PREDECESSORS, server.name):
+                time.sleep(replication.POLL_INTERVAL)
+            self._evicted.add(str(server))
+
+    def _round(self) -> Report:
+        transfer, wanted = self._transfer, self._transfer.request.stage
+        self._evict(transfer.local)
+        if wanted in ("confirm", "end") and (report := self._end_alone()):
+            return report
+        self._evict(transfer.target)
+        links = self._links()
+        if {link.target.get("stage") for link in links} - {""} == {SWITCHED}:
+            self._guard.watch([link.target for link in links])
+            if any(link.target.get("settled") != SWITCHED for link in links):
+                self._moved = _names(links)  # now, because the source may be unreachable
+                switch.settle(links, SWITCHED)
+        self._evict(transfer.source)
+        stage = switch.stage_of(links)
+        if stage or any(link.target.has_state() for link in links):
+            self._moved = _names(links) if stage == SWITCHED else {}
+        if stage == RETURNED:
+            switch.settle([link.back for link in links], RETURNED)
+            return self._end(Report("done", f"returned to {transfer.source} with every row{self._pause}"))
+        if stage == SWITCHED:
+            return self._after_switch(links)
+        for link in links:
+            if link.source.exists():
+                switch.undo(link)
+        if wanted == "end":
+            return self._end(Report("cancelled", f"cancelled; {transfer.source} is as before, and the copy is dropped"))
+        if wanted in ("confirm", "back") and not any(link.target.has_state() for link in links):
+            return self._end(Report("done", "nothing is left to move or to clean up"))
+        return self._before_switch(links)
+
+    def _links(self) -> list[Link]:
+        if not self._followers:
+            begun_only = self._transfer.request.stage == "end"
+            links = [link for link in self._transfer.links() if not begun_only or link.target.has_state()]
+            self._followers = [Follower(self._transfer, link, self._tell) for link in links]
+            self._targets = [Definitions() for _ in links]
+        return [follower.link for follower in self._followers]
+
+    def _tell(self, report: Report) -> None:
+        self._say(Report("refused", self._refusal) if self._refusal else report)
+
+    def _before_switch(self, links: Sequence[Link]) -> Report:
+        self._guard.watch([link.source for link in links])
+        if not links or not all(link.source.exists() for link in links):
+            self._followers = []
+            return self._check() or Report("interrupted", "the databases have changed; trying again")
+        held = [follower.discard_if_outdated() for follower in self._followers]
+        state = [definitions.checksum(follower.definitions.of(follower.link.source)) for follower in self._followers]
+        reports: list[Report] = []
+        for follower, hold in zip(self._followers, held, strict=True):
+            is_new = not hold and not follower.link.target.has_state()
+            if is_new and any(report.phase == "copy" for report in reports):
+                continue  # one database at a time, so that the source stays usable
+            if (is_new or state != self._checked) and (blocked := self._check()):
+                return blocked
+            self._checked = state
+            reports.append(hold or follower.advance())
+        report = min(reports, key=lambda one: URGENCY.index(one.phase))
+        if self._refusal:
+            return Report("refused", self._refusal)
+        if report.phase != "ready":
+            return report
+        if self._transfer.request.stage == "switch":
+            return self._attempt("the switch", self._switch)
+        return Report("ready", f"ready to switch. {'. '.join(dict.fromkeys(one.message for one in reports))}")
+
+    def _check(self) -> Report | None:
+        obstacles = check.run(self._transfer).obstacles
+        more = f" (and {len(obstacles) - SHOWN} more; --check lists all)" if len(obstacles) > SHOWN else ""
+        return Report("blocked", ". ".join(obstacles[:SHOWN]) + more) if obstacles else None
+
+    def _switch(self) -> float:
+        if not self._transfer.request.is_export:
+            self._prepare()
+        began = switch.forward(self._transfer, self._followers)
+        switch.settle(self._links(), SWITCHED)
+        return began
+
+    def _return(self) -> float:
+        began = switch.back(self._links(), self._targets)
+        switch.settle([link.back for link in self._links()], RETURNED)
+        return began
+
+    def _attempt(self, what: str, move: Callable[[], float]) -> Report:
+        """Try once, because each attempt disconnects the clients. The next round observes the outcome."""
+        self._say(Report("switch", f"{what} is in progress"))
+        try:
+            began = move()
+            self._pause = f"; writes paused for at most {time.monotonic() - began:.1f} s"
+        except (psycopg.Error, InstanceError) as error:
+            self._refusal = f"{what} failed, and nothing has changed: {first_line(error)}"
+            logger.warning("%s", self._refusal)
+            self._disconnect()
+            self._evicted.clear()  # a session whose connection broke may still commit the decision
+        else:
+            self._refusal = f"{what} was undone by a failover"  # shown only if the decision is gone
+        return self._round()
+
+    def _after_switch(self, links: Sequence[Link]) -> Report:
+        transfer, wanted = self._transfer, self._transfer.request.stage
+        switch.settle(links, SWITCHED)
+        for link in links:
+            fence.open_(link.target)  # after an attempt to return that ended without a decision
+        if wanted in ("confirm", "end"):
+            return self._end(Report("done", f"complete; the databases of {transfer.source} stay read-only"))
+        if wanted == "back":
+            return Report("refused", self._refusal) if self._refusal else self._attempt("the return", self._return)
+        reasons = [switch.watch_way_back(link, known) for link, known in zip(links, self._targets, strict=True)]
+        way_back = f"there is no way back: {reason}" if (reason := max(reasons)) else f"{transfer.source} follows it"
+        return Report("switched", f"{transfer.target} takes the writes{self._pause}; {way_back}")
+
+    def _end(self, report: Report) -> Report:
+        """Clean up the target last, because its state holds the decision."""
+        transfer = self._transfer
+        self._guard.watch([])
+        self._disconnect()
+        self._followers = []
+        for server in (transfer.target, transfer.source):
+            cleanup.stop_subscriptions(server)
+        for server in (transfer.source, transfer.target):
+            cleanup.clean(server)
+        return report
+
+    def _end_alone(self) -> Report | None:
+        """End without the other server if it is unreachable, and has no slot or copy that matters."""
+        transfer = self._transfer
+        try:
+            transfer.remote.rows("SELECT 1")
+        except psycopg.OperationalError as error:
+            unreachable = f"{transfer.remote} is unreachable ({first_line(error)})"
+        else:
+            return None
+        states = [(one.get("settled"), fence.is_closed(one)) for one in transfer.local.databases()]
+        if not states and transfer.request.stage == "end":
+            return Report("cancelled", f"cancelled; no copy was in progress, and {unreachable}")
+        if set(states) == {(SWITCHED, transfer.request.is_export)}:
+            report = Report("done", "complete")
+            if not transfer.request.is_export:
+                self._moved = {one.get("source"): one.name for one in transfer.local.databases()}
+        elif transfer.request.is_export and set(states) == {("", False)} and transfer.request.stage == "end":
+            report = Report("cancelled", "cancelled")
+        else:
+            return None
+        self._guard.watch([])
+        cleanup.clean(transfer.local)
+        rest = f"drop its subscriptions and replication slots whose names start with {transfer.local.name}"
+        return Report(report.phase, f"{report.message}, but {unreachable}. If it returns, {rest}")
+
+
+def _names(links: Sequence[Link]) -> dict[str, str]:
+    return {link.source.name: link.target.name for link in links}

@@ -1,0 +1,122 @@
+"""Checks before an upgrade. They run while the database is available and leave it unchanged."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+import psycopg
+from patroni.dcs import Cluster
+from psycopg.conninfo import make_conninfo
+
+from pgherd_instance.config.environment import parse
+from pgherd_instance.config.extension_images import declared
+from pgherd_instance.dcs.client import Dcs, is_paused
+from pgherd_instance.generations.journal import Journal
+from pgherd_instance.jobs.upgrade import own_extensions
+from pgherd_instance.jobs.upgrade.new_cluster import make
+from pgherd_instance.postgres import connection, obstacles
+from pgherd_instance.postgres.pg_upgrade import error_message, pg_upgrade
+from pgherd_instance.replication import obstacles as logical_obstacles
+from pgherd_instance.replication import slots
+from pgherd_instance.system import disk_space, tablespaces
+from pgherd_instance.system.errors import InstanceError
+from pgherd_instance.system.volume import VolumeLayout, run
+
+MAX_LAG = 16 * 1024 * 1024
+"""Bytes that a replica may be behind before the primary stops (spec lifecycle 6.4)."""
+NEW_CATALOGS = 64 * 1024 * 1024
+"""Bytes for an empty cluster and its first WAL. The snapshot needs the same amount again."""
+PER_DATABASE = 16 * 1024 * 1024
+DATABASES = "SELECT pg_catalog.sum(pg_catalog.pg_database_size(oid))::bigint FROM pg_catalog.pg_database"
+
+
+class Refused(InstanceError):
+    """The upgrade cannot start. The message lists each obstacle with its fix."""
+
+
+def check(layout: VolumeLayout, store: Dcs, request: Journal, *, only: bool) -> None:
+    """Create the new data directory and run all checks. Raises Refused. ``only``: the current server keeps running."""
+    if not layout.has(request.target):
+        raise Refused(f"PostgreSQL {request.target} is not installed in this pod. To fix: use an image that has it")
+    conninfo = make_conninfo(**connection.local())
+    _require_cluster(store, request, conninfo)
+    for extension in declared(os.environ, parse(os.environ).paths):
+        if problem := extension.problem(request.target):
+            raise Refused(f"{problem}. To fix: set an image with both versions in spec.extensions")
+    share = run(layout, [layout.program(request.target, "pg_config"), "--sharedir"]).stdout.strip()
+    if own_extensions.drop(conninfo, Path(share) / "extension"):
+        (layout.directory / own_extensions.NOTE).touch()
+    problems = [*map(str, obstacles.find(conninfo, request.target, Path(share) / "extension"))]
+    if request.logical:
+        problems += map(str, logical_obstacles.find(conninfo))
+    else:
+        problems += map(str, slots.find(conninfo, request.source, store.permanent_slots()))
+    problems += check_disk_space(layout, conninfo, copies=request.logical)
+    # Continue despite problems, so that pg_upgrade's findings are reported together with ours.
+    make(layout, request.target, conninfo)
+    checked = pg_upgrade(layout, request.source, request.target, check=True)
+    if checked.returncode:
+        problems.append(error_message(checked))
+    if problems:
+        raise Refused("; ".join(dict.fromkeys(problems)))
+    if only:
+        own_extensions.create_again(layout)
+
+
+def require_leader(store: Dcs) -> Cluster:
+    cluster = store.read()
+    leader = cluster.leader.name if cluster.leader else "none"
+    if leader != store.name:
+        raise Refused(f"{store.name} is not the leader (current leader: {leader})")
+    if is_paused(cluster):
+        raise Refused("Patroni is paused. To fix: pgherd resume")
+    return cluster
+
+
+def _require_cluster(store: Dcs, request: Journal, conninfo: str) -> None:
+    cluster = require_leader(store)
+    if len(cluster.members) != request.members:
+        raise Refused(f"expected {request.members} members, found {len(cluster.members)}")
+    with psycopg.connect(conninfo, autocommit=True) as server:
+        lags = server.execute(
+            "SELECT application_name, pg_catalog.pg_wal_lsn_diff(pg_catalog.pg_current_wal_lsn(), replay_lsn)"
+            " FROM pg_catalog.pg_stat_replication WHERE state = 'streaming'"
+        ).fetchall()
+    behind = {str(name): int(str(lag or 0)) for name, lag in lags}
+    for member in cluster.members:
+        if member.name != store.name and behind.get(member.name, MAX_LAG + 1) > MAX_LAG:
+            raise Refused(f"{member.name} is not streaming or lags too far behind")
+
+
+def keeper(layout: VolumeLayout, store: Dcs) -> tuple[str, str]:
+    """Choose the replica that keeps the old data next to a full new copy. Return (name, '') or ('', reason).
+
+    All volumes of a cluster have the same size, so the local free space stands for the replica's.
+    """
+    replicas = [str(member.name) for member in store.read().members if member.name != store.name]
+    with psycopg.connect(make_conninfo(**connection.local()), autocommit=True) as server:
+        row = server.execute(DATABASES).fetchone()
+    needed = int(str(row[0] if row else 0)) + NEW_CATALOGS
+    if not replicas:
+        return "", "there is no replica"
+    if tablespaces.exist(layout.data):
+        return "", "a second copy would need the same tablespace directories"
+    if not disk_space.measure(layout.data.parent).has_space_for(needed):
+        return "", "the volumes have no space for a second copy"
+    return max(replicas, key=lambda name: (len(name), name)), ""
+
+
+def check_disk_space(layout: VolumeLayout, conninfo: str, *, copies: bool) -> list[str]:
+    """Return a message if the volume is too small. With ``copies``, a full second copy of the data must fit."""
+    with psycopg.connect(conninfo, autocommit=True) as server:
+        row = server.execute("SELECT pg_catalog.count(*) FROM pg_catalog.pg_database").fetchone()
+        size = server.execute(DATABASES).fetchone() if copies else None
+    volume = disk_space.measure(layout.data.parent)
+    needed = 2 * (NEW_CATALOGS + PER_DATABASE * int(str(row[0] if row else 1)))
+    if size:
+        needed += int(str(size[0])) + int(2 * volume.reserve)
+    if volume.free >= needed:
+        return []
+    free = f"{volume.free >> 20} MiB are free on the volume"
+    return [f"{free}, but {needed >> 20} are needed. To fix: increase spec.volume.size"]

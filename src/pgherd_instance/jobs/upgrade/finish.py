@@ -1,0 +1,128 @@
+"""Last step of an upgrade: updates extensions and statistics, and removes the old directory.
+
+Runs after the promotion, while clients are already connected. It is safe to repeat after a crash.
+"""
+
+from __future__ import annotations
+
+import logging
+import subprocess
+import sys
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import psycopg
+from psycopg import sql
+from psycopg.conninfo import make_conninfo
+
+from pgherd_instance.generations import journal
+from pgherd_instance.generations.journal import Journal, Phase
+from pgherd_instance.jobs.bootstrap.post_init import UPDATED_HERE
+from pgherd_instance.postgres import connection, passwords, statistics
+from pgherd_instance.postgres.restarts import repeat_after_restart
+from pgherd_instance.system import lock
+from pgherd_instance.system.volume import VolumeLayout, remove
+
+logger = logging.getLogger(__name__)
+
+OUTDATED = """
+SELECT extname FROM pg_catalog.pg_extension JOIN pg_catalog.pg_available_extensions ON name = extname
+WHERE default_version <> extversion
+"""
+
+
+def is_due(layout: VolumeLayout) -> bool:
+    entry = journal.read(layout)
+    return entry is not None and entry.phase is Phase.FINISH
+
+
+def begin() -> None:
+    """Start :func:`main` in a separate session, because Patroni kills a running callback for a newer event."""
+    subprocess.Popen(
+        [sys.executable, "-m", "pgherd_instance", "finish-upgrade"], stdin=subprocess.DEVNULL, start_new_session=True
+    )
+
+
+def main(_: Sequence[str]) -> int:
+    """Finish the upgrade or restore, if one is pending. Return the exit status."""
+    layout = VolumeLayout.configured(connection.patroni())
+    if not is_due(layout):
+        return 0
+    with lock.finishing(layout.directory):
+        return 0 if repeat_after_restart(make_conninfo(**connection.local()), _finish) else 1
+
+
+def _finish() -> bool:
+    """Run the remaining steps, if the journal still needs them. Raises psycopg.Error."""
+    patroni = connection.patroni()
+    layout = VolumeLayout.configured(patroni)
+    entry = journal.read(layout)
+    if entry is None or entry.phase is not Phase.FINISH:
+        return True
+    server = connection.local()
+    if entry.moment:
+        # The restored data may have older passwords than the pods.
+        passwords.keep(make_conninfo(**server), connection.roles())
+        _end(layout, entry, f"restored to {entry.moment}", patroni)
+        return True
+    errors = _update_extensions(make_conninfo(**server))
+    if not entry.logical:  # a logical upgrade collects them before the switch
+        errors += _update_statistics(entry.target)
+    remove(layout.old)
+    since = "again, with all writes since the upgrade" if entry.beside else "after the upgrade"
+    message = "; ".join([f"PostgreSQL {entry.target} is running {since}", *errors])
+    _end(layout, entry, message, patroni)
+    return True
+
+
+def _end(layout: VolumeLayout, entry: Journal, message: str, patroni: Mapping[str, Any]) -> None:
+    """Report completion, and request the full backup with which the new archive begins."""
+    # Imported on demand: the role change callback imports this module, and needs nothing of Patroni.
+    from pgherd_instance.dcs.client import Dcs
+
+    _ask_for_a_backup(layout)
+    journal.write(layout, entry.at(Phase.DONE, message))
+    Dcs(patroni).report(entry.report("done", message))
+
+
+def _update_extensions(conninfo: str) -> list[str]:
+    """Update the extensions that post-init does not, and return the errors. A failed one keeps its old version."""
+    errors = []
+    with psycopg.connect(conninfo, autocommit=True) as server:
+        databases = [str(name) for (name,) in server.execute(statistics.DATABASES).fetchall()]
+    for database in databases:
+        with psycopg.connect(make_conninfo(conninfo, dbname=database), autocommit=True) as server:
+            outdated = {str(extension) for (extension,) in server.execute(OUTDATED).fetchall()}
+            for extension in sorted(outdated - UPDATED_HERE):
+                try:
+                    server.execute(sql.SQL("ALTER EXTENSION {} UPDATE").format(sql.Identifier(extension)))
+                except psycopg.Error as error:
+                    errors.append(
+                        f"extension {extension} of {database}: {error.diag.message_primary or str(error).strip()}"
+                    )
+                    logger.warning("%s", errors[-1])
+    return errors
+
+
+def _ask_for_a_backup(layout: VolumeLayout) -> None:
+    """Create the marker file that the backup timer watches."""
+    archiver = layout.data.with_name("archiver")
+    if archiver.is_dir():
+        (archiver / "backup-wanted").touch()
+
+
+def analyze_options(major: str) -> tuple[tuple[str, ...], ...]:
+    """Return the options for each call of ``vacuumdb``. Each stage covers all tables before the next one refines it.
+
+    From version 18 on, ``pg_upgrade`` preserves statistics. The first stage would make them worse, so it is limited to
+    tables that have none.
+    """
+    if int(major) < 18:
+        return (("--analyze-in-stages",),)
+    return ("--analyze-in-stages", "--missing-stats-only"), ("--analyze-only",)
+
+
+def _update_statistics(major: str) -> list[str]:
+    """Analyze all databases and return the errors."""
+    failed = [options for options in analyze_options(major) if not statistics.analyze(options)]
+    return [f"vacuumdb {' '.join(options)} failed in a database, which the pod's log names" for options in failed]

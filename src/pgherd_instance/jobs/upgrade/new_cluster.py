@@ -1,0 +1,108 @@
+"""Creates the empty cluster of the new version, with the settings that must match the old one."""
+
+from __future__ import annotations
+
+import re
+import shutil
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import psycopg
+
+from pgherd_instance.generations import timelines
+from pgherd_instance.system.errors import InstanceError
+from pgherd_instance.system.volume import VolumeLayout, remove, run
+
+TEMPLATE = "SELECT pg_catalog.row_to_json(d) FROM pg_catalog.pg_database AS d WHERE datname = 'template0'"
+PROVIDERS = {"c": "libc", "i": "icu", "b": "builtin"}
+LIMITS = (
+    "max_connections", "max_locks_per_transaction", "max_prepared_transactions", "max_replication_slots",
+    "max_wal_senders", "max_worker_processes", "wal_level",
+)  # fmt: skip
+NEVER_PRELOADED = frozenset({"bg_mon"})
+"""Libraries that would open their own port, even in the servers that ``pg_upgrade`` starts."""
+Server = psycopg.Connection[tuple[Any, ...]]
+
+
+def make(layout: VolumeLayout, target: str, conninfo: str) -> None:
+    """Create ``layout.new``, compatible with the server at ``conninfo``.
+
+    :raises InstanceError: ``initdb`` failed.
+    """
+    remove(layout.new)
+    with psycopg.connect(conninfo, autocommit=True) as server:
+        options = initdb_options(server, int(target))
+        configuration = settings(server, layout, target)
+    made = run(layout, [layout.program(target, "initdb"), "-D", str(layout.new), *options])
+    if made.returncode:
+        complaint = (made.stderr.strip().splitlines() or ["no message"])[-1]
+        raise InstanceError(f"initdb of PostgreSQL {target}: {complaint}")
+    with (layout.new / "postgresql.conf").open("a") as stream:
+        stream.write(configuration)
+    dynamic = layout.data / "patroni.dynamic.json"
+    if dynamic.exists():
+        shutil.copy2(dynamic, layout.new)
+    # Doing this now adds no downtime. pg_upgrade never lowers the timeline.
+    if timeline := timelines.unused(target):
+        timelines.begin(layout, layout.new, target, timeline)
+
+
+def initdb_options(server: Server, target: int) -> list[str]:
+    """Return the options for major version ``target``. ``server`` is a superuser connection to the old server."""
+    template: dict[str, Any] = _one(server, TEMPLATE)
+    segment = int(_one(server, "SELECT setting FROM pg_catalog.pg_settings WHERE name = 'wal_segment_size'"))
+    options = [
+        f"--username={server.info.user}",
+        "--auth=trust",
+        "--no-sync",
+        f"--encoding={_one(server, 'SHOW server_encoding')}",
+        f"--lc-collate={template['datcollate']}",
+        f"--lc-ctype={template['datctype']}",
+        f"--wal-segsize={segment >> 20}",
+    ]
+    provider = PROVIDERS[template.get("datlocprovider", "c")]
+    if provider != "libc":
+        locale = template.get("datlocale") or template.get("daticulocale")
+        options += [f"--locale-provider={provider}", f"--{provider}-locale={locale}"]
+    if _one(server, "SHOW data_checksums") == "on":
+        options.append("--data-checksums")
+    elif target >= 18:
+        options.append("--no-data-checksums")
+    return options
+
+
+def settings(server: Server, layout: VolumeLayout, target: str) -> str:
+    """Return lines for postgresql.conf; Patroni adds its own when it starts the server."""
+    lines = [f"{name} = '{_one(server, f'SHOW {name}')}'" for name in LIMITS]
+    libraries = loadable(layout, target, _one(server, "SHOW shared_preload_libraries"))
+    return "\n".join(["", *lines, f"shared_preload_libraries = '{libraries}'", ""])
+
+
+def loadable(layout: VolumeLayout, major: str, libraries: str) -> str:
+    """Filter ``shared_preload_libraries`` to those that this version has and that are safe in a second server."""
+    directories = [layout.installed / major / "lib", layout.installed / major / "lib/postgresql"]
+    desired = [name.strip() for name in libraries.split(",") if name.strip()]
+    return ",".join(
+        name
+        for name in desired
+        if name not in NEVER_PRELOADED and any((directory / f"{name}.so").exists() for directory in directories)
+    )
+
+
+def altered(layout: VolumeLayout, target: str) -> Iterator[str]:
+    """Yield the lines of postgresql.auto.conf (``ALTER SYSTEM``) that the new version understands."""
+    file = layout.data / "postgresql.auto.conf"
+    for line in file.read_text().splitlines() if file.exists() else ():
+        setting = re.fullmatch(r"([\w.]+) = '(.*)'", line)
+        if setting is None:
+            continue
+        name, value = setting[1], setting[2].replace("''", "'")
+        asked = [layout.program(target, "postgres"), "-D", str(layout.new), "-C", name, "-c", f"{name}={value}"]
+        if "." in name or not run(layout, asked, Path("/")).returncode:
+            yield line
+
+
+def _one(server: Server, query: str) -> Any:
+    row = server.execute(query).fetchone()
+    return row[0] if row else None

@@ -1,0 +1,80 @@
+"""Drops extensions that the pod created itself and that the new version of PostgreSQL lacks.
+
+Images do not have each extension for each major version. Users never asked for these, so they must not have to drop
+them before an upgrade. An extension stays, and is reported as an obstacle, if other objects depend on it or if it holds
+data.
+"""
+
+from __future__ import annotations
+
+import logging
+import shlex
+from collections.abc import Mapping
+from pathlib import Path
+
+import psycopg
+from psycopg import sql
+from psycopg.conninfo import make_conninfo
+
+from pgherd_instance.jobs.bootstrap import post_init
+from pgherd_instance.postgres import connection
+from pgherd_instance.system.errors import InstanceError
+from pgherd_instance.system.volume import VolumeLayout
+
+logger = logging.getLogger(__name__)
+
+NOTE = "dropped-extensions"
+"""Marker file in the upgrade directory: extensions were dropped from the current version."""
+DATABASES = "SELECT datname FROM pg_catalog.pg_database WHERE datallowconn ORDER BY datname"
+INSTALLED = "SELECT extname FROM pg_catalog.pg_extension WHERE extname = ANY(%s)"
+# Our own function is in the schema of the extension.
+OURS_ON_TOP: Mapping[str, sql.SQL] = {
+    "pg_cron": sql.SQL("DROP FUNCTION IF EXISTS cron.schedule_in_database(text, text, text)")
+}
+HOLDS_DATA: Mapping[str, sql.SQL] = {"pg_cron": sql.SQL("SELECT 1 FROM cron.job LIMIT 1")}
+
+
+def drop(conninfo: str, extension_directory: Path) -> bool:
+    """Drop our extensions that the new version lacks. Return True if any was dropped. Raises psycopg.Error."""
+    missing = [name for name in post_init.CREATED_HERE if not (extension_directory / f"{name}.control").exists()]
+    with psycopg.connect(conninfo, autocommit=True) as server:
+        databases = [str(name) for (name,) in server.execute(DATABASES).fetchall()]
+    dropped = False
+    for database in databases if missing else ():
+        with psycopg.connect(make_conninfo(conninfo, dbname=database), autocommit=True) as server:
+            server.execute(post_init.SETTINGS)
+            for (name,) in server.execute(INSTALLED, (missing,)).fetchall():
+                dropped |= _drop(server, str(name))
+    return dropped
+
+
+def _drop(server: psycopg.Connection[tuple[object, ...]], name: str) -> bool:
+    if name in HOLDS_DATA and server.execute(HOLDS_DATA[name]).fetchone() is not None:
+        return False
+    try:
+        with server.transaction():
+            if name in OURS_ON_TOP:
+                server.execute(OURS_ON_TOP[name])
+            server.execute(sql.SQL("DROP EXTENSION {}").format(sql.Identifier(name)))
+    except psycopg.Error as error:
+        logger.info(
+            "cannot drop the extension %s in database %s: %s", name, server.info.dbname, error.diag.message_primary
+        )
+        return False
+    logger.info("the new version lacks the extension %s; it was dropped in %s", name, server.info.dbname)
+    return True
+
+
+def create_again(layout: VolumeLayout) -> None:
+    """Recreate any dropped extensions, because the current version keeps running."""
+    note = layout.directory / NOTE
+    if not note.exists():
+        return
+    command = shlex.split(connection.patroni()["bootstrap"]["post_init"])
+    try:
+        post_init.run(command[-1], make_conninfo(**connection.local()))
+    except (psycopg.Error, InstanceError) as error:
+        # The next promotion tries it again.
+        logger.warning("extensions that were dropped for the upgrade are missing: %s", str(error).strip())
+        return
+    note.unlink()

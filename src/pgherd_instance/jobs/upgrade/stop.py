@@ -1,0 +1,85 @@
+"""Stops the old server and hands the prepared operation to the pod's main program (:mod:`switch`)."""
+
+from __future__ import annotations
+
+import os
+import signal
+import time
+from dataclasses import replace
+from pathlib import Path
+
+import psycopg
+from psycopg.conninfo import make_conninfo
+
+from pgherd_instance.dcs.client import Dcs
+from pgherd_instance.generations import journal
+from pgherd_instance.generations.journal import Journal, Phase
+from pgherd_instance.jobs.logical_upgrade import handover
+from pgherd_instance.jobs.upgrade.checks import Refused
+from pgherd_instance.postgres import connection
+from pgherd_instance.replication import slots
+from pgherd_instance.system.volume import VolumeLayout, identifier
+
+PAUSED_WITHIN = 60.0
+HELD = "held"
+"""Marker file in the upgrade directory: the poolers have paused their clients."""
+HELD_WITHIN = 20.0
+
+
+def stop_the_server(layout: VolumeLayout, store: Dcs, request: Journal, *, waits: bool = False) -> None:
+    """Pause Patroni and request the stop. The downtime begins when this returns.
+
+    With ``waits``, first wait for the caller to pause the poolers and create :data:`HELD`.
+    """
+    started = replace(
+        request,
+        identifiers=tuple(
+            identifier(layout, directory) for directory in (layout.data, handover.origin(layout, request))
+        ),
+    )
+    journal.write(layout, started)
+    store.report(request.report("run", "stopping the server"))
+    try:
+        with psycopg.connect(make_conninfo(**connection.local()), autocommit=True) as server:
+            server.execute("CHECKPOINT")
+            store.pause(paused=True)
+            _wait_until_all_paused(store)
+            if waits:
+                _wait_for_poolers(layout, store, request)
+            # A second checkpoint shortens the shutdown checkpoint, during which clients wait.
+            server.execute("CHECKPOINT")
+        if not (request.moment or request.logical):
+            slots.skip_empty_transactions(make_conninfo(**connection.local()), request.source)
+        journal.write(layout, started.at(Phase.STOP))
+        os.kill(_main_program(layout), signal.SIGUSR1)
+    except BaseException as error:
+        journal.write(layout, started.at(Phase.FAILED, str(error)))
+        store.pause(paused=False)
+        raise
+
+
+def _wait_for_poolers(layout: VolumeLayout, store: Dcs, request: Journal) -> None:
+    """Wait for :data:`HELD`, with a timeout because the caller may have died."""
+    held = layout.directory / HELD
+    held.unlink(missing_ok=True)
+    store.report(request.report("stop", "ready; the server stops as soon as the poolers have paused their clients"))
+    deadline = time.monotonic() + HELD_WITHIN
+    while not held.exists() and time.monotonic() < deadline:
+        time.sleep(0.02)
+
+
+def _wait_until_all_paused(store: Dcs) -> None:
+    """Wait until every member reports the pause. One that has not seen it would take over."""
+    deadline = time.monotonic() + PAUSED_WITHIN
+    while time.monotonic() < deadline:
+        members = store.read().members
+        if all(member.data.get("pause") for member in members):
+            return
+        time.sleep(0.1)
+    raise Refused(f"not every member has paused within {PAUSED_WITHIN:.0f} s")
+
+
+def _main_program(layout: VolumeLayout) -> int:
+    """Return the supervisor's PID. It is the postmaster's parent, because it adopts Patroni's orphans."""
+    postmaster = int((layout.data / "postmaster.pid").read_text().split("\n", 1)[0])
+    return int(Path(f"/proc/{postmaster}/stat").read_text().rpartition(")")[2].split()[1])

@@ -1,1 +1,0 @@
-"""The container's main process: ``entry`` prepares the pod, then executes the supervisor."""

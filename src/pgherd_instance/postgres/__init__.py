@@ -1,0 +1,1 @@
+"""PostgreSQL: its programs, private servers, and the pod's own server."""

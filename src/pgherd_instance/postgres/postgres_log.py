@@ -1,0 +1,57 @@
+"""``postgres-log LINES``: print the end of the log files that PostgreSQL writes to the volume.
+
+The container's log has only the messages from before the logging collector started. This works without a server.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import csv
+import os
+import sys
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+from pgherd_instance.config.environment import parse
+from pgherd_instance.system.errors import InstanceError
+
+PIECE = 4 << 20
+"""Maximum number of bytes read from the end of each file."""
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Print the lines. Raises InstanceError if there is no log."""
+    count = int(arguments[0]) if arguments else 200
+    paths = parse(os.environ).paths
+    lines = last_lines(paths.real(paths.pglog), count)
+    if not lines:
+        raise InstanceError(f"{paths.pglog} has no PostgreSQL log; with logging_collector off, it is in the pod's log")
+    sys.stdout.write("".join(f"{line}\n" for line in lines))
+    return 0
+
+
+def last_lines(directory: Path, count: int) -> Sequence[str]:
+    """Return the last lines of the newest files, in chronological order."""
+    files = [file for file in directory.glob("*.*") if file.suffix in (".csv", ".log") and file.stat().st_size]
+    found: list[str] = []
+    for file in sorted(files, key=lambda file: file.stat().st_mtime, reverse=True):
+        found = [*_lines(file), *found]
+        if len(found) >= count:
+            break
+    return found[-count:] if count else []
+
+
+def _lines(file: Path) -> Iterator[str]:
+    with file.open("rb") as stream:
+        size = stream.seek(0, os.SEEK_END)
+        stream.seek(max(0, size - PIECE))
+        text = stream.read().decode("utf-8", "replace").replace("\0", "")
+    lines = text.splitlines(keepends=True)[1 if size > PIECE else 0 :]
+    if file.suffix == ".log":
+        yield from (line.rstrip("\n") for line in lines)
+        return
+    with contextlib.suppress(csv.Error):
+        for row in csv.reader(lines):
+            if len(row) > 15:
+                yield f"{row[0]} [{row[3]}] {row[11]}:  {row[13]}"
+                yield from (f"\t{title}:  {row[at]}" for title, at in (("DETAIL", 14), ("HINT", 15)) if row[at])

@@ -1,0 +1,169 @@
+"""A private server that recovers a restored data directory, before Patroni starts or to verify a backup.
+
+If Patroni did the recovery, it would either leave the recovery target in the cluster's configuration or fail to explain
+an unreached target. Here all settings are on the command line, so none persists. The server listens only on a private
+socket, archives nothing, preloads nothing and starts no background workers.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+import os
+import re
+import signal
+import subprocess
+import tempfile
+import threading
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+
+from pgarchive.choose import Choice
+from pgarchive.contents import segment_size_of
+from pgarchive.names import Segment
+from pgarchive.progress import Progress
+from pgherd_instance.postgres import postmaster
+from pgherd_instance.system.errors import InstanceError
+from pgherd_instance.system.signals import bound_to_this
+from pgherd_instance.system.volume import major_of
+
+logger = logging.getLogger(__name__)
+
+PAUSE = 0.05
+PORT = "5432"
+"""Part of the socket's name, regardless of ``PGPORT``."""
+LOCKS = "64"
+"""Patroni's default of ``max_locks_per_transaction``. That of PostgreSQL 19 is higher: Patroni would find it in the
+control file, start with it, and then restart the server to lower it."""
+RECOVERING = re.compile(rb"startup +(?:recovering|waiting for) ([0-9A-F]{24})")
+"""Title of the startup process. It is the only source of the position while the server accepts no connections."""
+NO_WORKERS = {"max_worker_processes": "0", "max_logical_replication_workers": "0"}
+"""Settings that keep subscriptions and the schedulers of all extensions from running. They would act as the source."""
+ORIGINS = "1000"
+"""Number of replication origins. Recovery needs one for each subscription of the source, and fails otherwise."""
+_ISOLATED = {
+    **NO_WORKERS,
+    "listen_addresses": "",
+    "port": PORT,
+    "archive_mode": "off",
+    "logging_collector": "off",
+    "log_destination": "stderr",
+    "shared_preload_libraries": "",
+    "ssl": "off",
+    "huge_pages": "try",
+    # With hot standby off, the server may allow fewer connections and locks than the source.
+    "hot_standby": "off",
+    "max_locks_per_transaction": LOCKS,
+}
+
+
+def replay(data: Path, programs: Path, settings: Mapping[str, str], environment: Mapping[str, str]) -> None:
+    """Start PostgreSQL on ``data``, wait until recovery has finished, and stop it cleanly.
+
+    The arguments and errors are those of :func:`recovered`.
+    """
+    with recovered(data, programs, settings, environment):
+        logger.info("recovery is complete")
+
+
+@contextlib.contextmanager
+def recovered(
+    data: Path, programs: Path, settings: Mapping[str, str], environment: Mapping[str, str], log: int | None = None
+) -> Iterator[str]:
+    """Recover ``data`` and run it as a :func:`private_server`.
+
+    The WAL comes from an archive, or from a server if ``standby.signal`` exists.
+    """
+    if not (data / "standby.signal").exists():
+        (data / "recovery.signal").touch(mode=0o600)
+    with private_server(data, programs, settings, environment, log) as directory:
+        yield directory
+
+
+@contextlib.contextmanager
+def private_server(
+    data: Path, programs: Path, settings: Mapping[str, str], environment: Mapping[str, str], log: int | None = None
+) -> Iterator[str]:
+    """Run PostgreSQL on ``data``, yield its socket directory, and shut it down cleanly.
+
+    ``programs`` is PostgreSQL's ``bin`` directory and ``settings`` are its parameters. ``environment`` is passed to the
+    server and its restore command. They write their messages to the file descriptor ``log``, or to our standard error.
+
+    :raises InstanceError: the server exited before recovery finished. Its messages are in the log.
+    """
+    with tempfile.TemporaryDirectory(prefix="pgr-") as directory:
+        configuration = Path(directory, "postgresql.conf")
+        configuration.write_text(
+            f"data_directory = '{data}'\nhba_file = '{directory}/hba'\nident_file = '{directory}/ident'\n"
+        )
+        Path(directory, "hba").write_text("local all all trust\n")
+        Path(directory, "ident").touch()
+        own = {"config_file": str(configuration), "unix_socket_directories": directory, _origins(data): ORIGINS}
+        own["max_prepared_transactions"] = str(prepared_transactions(data, programs))
+        parameters = {**own, **_ISOLATED, **settings}
+        options = [argument for name, value in parameters.items() for argument in ("-c", f"{name}={value}")]
+        command = [str(programs / "postgres"), "-D", str(data), *options]
+        # The server must exit if this program dies, because nothing else would stop it.
+        server = subprocess.Popen(command, env=environment, stderr=log, preexec_fn=bound_to_this())
+        try:
+            _await_recovery(
+                server, [str(programs / "pg_isready"), "--quiet", "--host", directory, "--port", parameters["port"]]
+            )
+            yield directory
+        finally:
+            if server.poll() is None:
+                # A fast shutdown.
+                server.send_signal(signal.SIGINT)
+                server.wait()
+
+
+def prepared_transactions(data: Path, programs: Path) -> int:
+    """Return the ``max_prepared_transactions`` that ``data`` last ran with. Recovery fails with too few."""
+    command = [str(programs / "pg_controldata"), str(data)]
+    control = subprocess.run(command, env={**os.environ, "LC_ALL": "C"}, capture_output=True, check=False).stdout
+    setting = re.search(rb"max_prepared_xacts setting: +(\d+)", control)
+    return int(setting[1]) if setting else 0
+
+
+def _origins(data: Path) -> str:
+    """Return the parameter that limits replication origins in the version of ``data``."""
+    return "max_active_replication_origins" if int(major_of(data) or 0) >= 18 else "max_replication_slots"
+
+
+def _await_recovery(server: subprocess.Popen[bytes], ready: list[str]) -> None:
+    while subprocess.run(ready, check=False).returncode:
+        try:
+            status = server.wait(PAUSE)
+        except subprocess.TimeoutExpired:
+            continue
+        raise InstanceError(f"PostgreSQL exited with status {status} before its recovery was complete; see above")
+    logger.info("recovery is complete")
+
+
+@contextlib.contextmanager
+def reporting_progress(data: Path, choice: Choice) -> Iterator[None]:
+    """Log how much WAL the server on ``data`` has replayed, until the block ends."""
+    progress, size = Progress("replaying WAL", choice.wal_size), segment_size_of(choice.chain)
+    start, finished = choice.chain[-1].start_lsn // size * size, threading.Event()
+
+    def watch() -> None:
+        while not finished.wait(1.0):
+            if name := _current_segment(data):
+                progress.reach(max(0, Segment.parse(name, size).start - start), choice.wal_size)
+
+    watcher = threading.Thread(target=watch, name="replay progress", daemon=True)
+    watcher.start()
+    try:
+        yield
+    finally:
+        finished.set()
+        watcher.join()
+
+
+def _current_segment(data: Path) -> str | None:
+    server = postmaster.find(data)
+    for pid in postmaster.children(server) if server else ():
+        with contextlib.suppress(OSError):
+            if title := RECOVERING.search(Path(f"/proc/{pid}/cmdline").read_bytes()):
+                return title[1].decode()
+    return None

@@ -1,0 +1,52 @@
+"""Collects the planner's statistics on a new primary. Autovacuum would not: a promotion resets its counters."""
+
+from __future__ import annotations
+
+import logging
+import os
+import subprocess
+from collections.abc import Mapping, Sequence
+
+import psycopg
+from psycopg.conninfo import make_conninfo
+
+from pgherd_instance.postgres import connection
+from pgherd_instance.postgres.restarts import repeat_after_restart
+
+logger = logging.getLogger(__name__)
+
+DATABASES = "SELECT datname FROM pg_catalog.pg_database WHERE datallowconn ORDER BY datname"
+
+
+def main(_: Sequence[str]) -> int:
+    """Analyze all databases. Return the exit status."""
+    return 0 if analyze(["--analyze-only"]) else 1
+
+
+def analyze(options: Sequence[str]) -> bool:
+    """Run ``vacuumdb`` with these options in all databases, and again if a restart interrupts it.
+
+    Return True if it succeeds.
+    """
+    server = connection.local()
+    return repeat_after_restart(make_conninfo(**server), lambda: analyze_databases(server, options))
+
+
+def analyze_databases(server: Mapping[str, str], options: Sequence[str]) -> bool:
+    """``vacuumdb --all`` ends at its first error, so each database then gets its own attempt. Raises psycopg.Error."""
+    # Other processes can read the command line.
+    environment = {**os.environ, "PGPASSWORD": server["password"]}
+    address = make_conninfo(**{key: value for key, value in server.items() if key != "password"})
+
+    def vacuumdb(*target: str) -> bool:
+        command = ["vacuumdb", *options, "--quiet", *target]
+        return subprocess.run(command, env=environment, stdin=subprocess.DEVNULL).returncode == 0
+
+    if vacuumdb("--all", "--maintenance-db", address):
+        return True
+    with psycopg.connect(make_conninfo(**server), autocommit=True) as session:
+        databases = [name for (name,) in session.execute(DATABASES)]
+    failed = [name for name in databases if not vacuumdb("--dbname", make_conninfo(address, dbname=name))]
+    if failed:
+        logger.warning("statistics are incomplete in these databases: %s", ", ".join(failed))
+    return not failed

@@ -1,0 +1,1 @@
+"""Logical replication, as logical upgrades, imports and exports share it."""

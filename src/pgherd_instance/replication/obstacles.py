@@ -1,0 +1,96 @@
+"""Finds objects that logical replication would lose or break, each with a fix.
+
+These checks add to those of every upgrade (:mod:`pgherd_instance.postgres.obstacles`). They skip the objects of the
+last logical upgrade, which are dropped before the next one begins.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from psycopg import sql
+
+from pgherd_instance.postgres.obstacles import Obstacle, in_database
+from pgherd_instance.replication import publisher
+from pgherd_instance.replication.publisher import NAME, Server, connected
+from pgherd_instance.system.lock import SLOTS
+
+IN_PLACE = "upgrade in place: pgherd upgrade without --strategy"
+SETTING = "SELECT name, setting FROM pg_catalog.pg_settings WHERE name = ANY (%s)"
+USED_SLOTS = "SELECT count(*) FROM pg_catalog.pg_replication_slots WHERE NOT pg_catalog.starts_with(slot_name, %s)"
+OTHER_SLOTS = """
+SELECT slot_name FROM pg_catalog.pg_replication_slots
+WHERE slot_type = 'logical' AND NOT temporary AND NOT pg_catalog.starts_with(slot_name, %s) ORDER BY 1
+"""
+SUBSCRIPTIONS = "SELECT subname FROM pg_catalog.pg_subscription WHERE subname <> %s ORDER BY 1"
+SPARE = 2
+"""Number of slots and WAL senders that must stay free."""
+UNLOGGED = """
+SELECT n.nspname, c.relname
+FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON n.oid = c.relnamespace
+WHERE c.relkind = 'r' AND c.relpersistence = 'u' AND n.nspname <> %s ORDER BY 1, 2
+"""
+LARGE_OBJECTS = "SELECT count(*) FROM pg_catalog.pg_largeobject_metadata"
+ALWAYS = """
+SELECT n.nspname, c.relname, t.tgname
+FROM pg_catalog.pg_trigger AS t JOIN pg_catalog.pg_class AS c ON c.oid = t.tgrelid
+JOIN pg_catalog.pg_namespace AS n ON n.oid = c.relnamespace
+WHERE t.tgenabled IN ('A', 'R') AND NOT t.tgisinternal ORDER BY 1, 2, 3
+"""
+# These extensions store data in ways that a publication does not cover.
+FOREIGN_STORES = "SELECT extname FROM pg_catalog.pg_extension WHERE extname IN ('citus', 'timescaledb') ORDER BY 1"
+
+
+def find(conninfo: str) -> Iterator[Obstacle]:
+    """Yield the obstacles. ``conninfo`` connects to the primary as superuser. Raises psycopg.Error."""
+    databases = publisher.databases(conninfo)
+    with connected(conninfo, "postgres") as server:
+        yield from _of_the_server(server, len(databases))
+    for database in databases:
+        with connected(conninfo, database) as server:
+            yield from _of_database(server, database)
+
+
+def _of_the_server(server: Server, databases: int) -> Iterator[Obstacle]:
+    limits = ["max_replication_slots", "max_wal_senders", "wal_level"]
+    settings = {str(name): str(value) for name, value in server.execute(SETTING, (limits,)).fetchall()}
+    if settings["wal_level"] != "logical":
+        yield Obstacle(
+            f"wal_level is {settings['wal_level']}",
+            "spec.postgresql.parameters.wal_level: logical, which restarts each member once",
+        )
+    row = server.execute(USED_SLOTS, (SLOTS,)).fetchone()
+    needed = databases + 1 + SPARE + int(row[0] if row else 0)
+    for name in limits[:2]:
+        if int(settings[name]) < needed:
+            yield Obstacle(
+                f"{name} is {settings[name]}, and {needed} are needed for {databases} databases",
+                f'spec.postgresql.parameters.{name}: "{needed}", which restarts each member once',
+            )
+    for (slot,) in server.execute(OTHER_SLOTS, (SLOTS,)).fetchall():
+        yield Obstacle(f"the logical replication slot {slot} would be lost", f"drop it, or {IN_PLACE}")
+    for (name,) in server.execute(SUBSCRIPTIONS, (NAME,)).fetchall():
+        yield Obstacle(f"the subscription {name} would be lost", f"drop it, or {IN_PLACE}")
+
+
+def _of_database(server: Server, database: str) -> Iterator[Obstacle]:
+    yield from publisher.try_publishing(server, database)
+    for schema, table in server.execute(UNLOGGED, (NAME,)).fetchall():
+        logged = sql.SQL("ALTER TABLE {} SET LOGGED").format(sql.Identifier(str(schema), str(table)))
+        yield Obstacle(
+            f"the unlogged table {schema}.{table} of database {database} would be empty",
+            f"{in_database(database, logged.as_string(server))}, or {IN_PLACE}",
+        )
+    row = server.execute(LARGE_OBJECTS).fetchone()
+    if row is not None and row[0]:
+        yield Obstacle(f"changes to {row[0]} large objects of database {database} would not be replicated", IN_PLACE)
+    for schema, table, trigger in server.execute(ALWAYS).fetchall():
+        change = sql.SQL("ALTER TABLE {} ENABLE TRIGGER {}").format(
+            sql.Identifier(str(schema), str(table)), sql.Identifier(str(trigger))
+        )
+        yield Obstacle(
+            f"the trigger {trigger} of {schema}.{table} in database {database} would fire for replicated rows, too",
+            f"{in_database(database, change.as_string(server))}, or {IN_PLACE}",
+        )
+    for (extension,) in server.execute(FOREIGN_STORES).fetchall():
+        yield Obstacle(f"logical replication does not support the tables of {extension} in {database}", IN_PLACE)

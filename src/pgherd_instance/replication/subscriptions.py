@@ -1,0 +1,87 @@
+"""Disables the subscriptions in copied or restored data, before any server can start their workers.
+
+A subscription names a slot on its publisher, which sends each change only once. A copy that used the slot would take
+changes from the original, and ``DROP SUBSCRIPTION`` in the copy would drop the slot. So a copy also forgets the slot.
+
+The names are recorded in a setting of the database ``postgres``, where the operator reads them for the status. Unlike a
+file, the setting reaches replicas, backups and upgraded data.
+"""
+
+from __future__ import annotations
+
+import json
+import logging
+from collections.abc import Collection
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import psycopg
+from psycopg import sql
+from psycopg.rows import dict_row
+
+from pgherd_instance.postgres.replay import NO_WORKERS, PORT, private_server
+from pgherd_instance.replication.subscriber import limits
+from pgherd_instance.system.errors import InstanceError
+from pgherd_instance.system.volume import VolumeLayout, major_of
+
+logger = logging.getLogger(__name__)
+
+RECORD = "pgherd.disabled_subscriptions"
+"""A JSON list of objects with the keys ``database``, ``name`` and ``slot``."""
+OPTIONS = "-c search_path=pg_catalog -c default_transaction_read_only=off -c statement_timeout=0 -c role=none"
+# ALTER SUBSCRIPTION needs a login to each database, which may refuse it, and would run the user's event triggers.
+DISABLE = """
+UPDATE pg_subscription AS s SET subenabled = false, subslotname = CASE WHEN %(own)s THEN s.subslotname END
+FROM pg_subscription AS earlier JOIN pg_database AS d ON d.oid = earlier.subdbid
+WHERE earlier.oid = s.oid AND s.oid <> ALL (%(spared)s::oid[])
+  AND (s.subenabled OR NOT %(own)s AND s.subslotname IS NOT NULL)
+RETURNING d.datname AS database, s.subname AS name, earlier.subslotname AS slot
+"""
+Server = psycopg.Connection[dict[str, Any]]
+
+
+def disable_in(layout: VolumeLayout, data: Path, *, own_slots: bool = False, libraries: str = "") -> None:
+    """Start the stopped cluster ``data`` privately, and disable its subscriptions.
+
+    ``own_slots`` keeps the slots' names, for data that replaces the original. ``libraries`` are preloaded, because
+    recovery may need them. Raises InstanceError.
+    """
+    programs = Path(layout.program(major_of(data), "postgres")).parent
+    settings = {
+        **limits(replace(layout, data=data)),
+        **NO_WORKERS,
+        "shared_preload_libraries": libraries,
+        "synchronous_standby_names": "",
+    }
+    with private_server(data, programs, settings, layout.environment()) as socket:
+        disable(f"host={socket} port={PORT} dbname=postgres", user=layout.superuser.name, own_slots=own_slots)
+
+
+def disable(conninfo: str, *, own_slots: bool = False, spared: Collection[int] = (), **login: Any) -> None:
+    """Disable and record all subscriptions but those with the OIDs ``spared``. Raises InstanceError.
+
+    ``conninfo`` and ``login`` must name the database ``postgres`` and a superuser.
+    """
+    try:
+        with psycopg.connect(conninfo, options=OPTIONS, row_factory=dict_row, **login) as server:
+            disabled = server.execute(DISABLE, {"own": own_slots, "spared": list(spared)}).fetchall()
+            if disabled:
+                _record(server, disabled)
+    except psycopg.Error as error:
+        raise InstanceError(f"cannot disable the copied subscriptions: {str(error).strip()}") from None
+    for one in disabled:
+        logger.warning("subscription %(name)s of database %(database)s is disabled; it used the slot %(slot)s", one)
+
+
+def _record(server: Server, disabled: list[dict[str, Any]]) -> None:
+    """Add to the record. The data may have one already if it is a copy of a copy."""
+    row = server.execute("SELECT current_setting(%s, true) AS earlier", (RECORD,)).fetchone()
+    try:
+        entries = {(one["database"], one["name"]): one for one in json.loads((row and row["earlier"]) or "[]")}
+    except (ValueError, TypeError, KeyError):
+        logger.warning("the setting %s is unreadable, and is replaced", RECORD)
+        entries = {}
+    entries |= {(one["database"], one["name"]): one for one in disabled}
+    statement = sql.SQL("ALTER DATABASE postgres SET {} = {}")
+    server.execute(statement.format(sql.SQL(RECORD), json.dumps(list(entries.values()))))

@@ -1,1 +1,0 @@
-"""The pod's own PostgreSQL server: connections, its log, and the work after a promotion."""

@@ -1,0 +1,139 @@
+"""The container's main program: reads the environment, writes Patroni's files, and executes the supervisor."""
+
+from __future__ import annotations
+
+import logging
+import os
+import sys
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import NoReturn
+
+import yaml
+
+from pgherd_instance.config import dcs, encoding, machine
+from pgherd_instance.config.configuration import Configured, configure, membership
+from pgherd_instance.config.environment import Environment, parse, with_secret_files
+from pgherd_instance.config.machine import Machine
+from pgherd_instance.config.patroni_environment import patroni_environment
+from pgherd_instance.generations import journal
+from pgherd_instance.generations.journal import UNFINISHED
+from pgherd_instance.jobs.log_shipping import settings as log_settings
+from pgherd_instance.postgres import combine, postmaster
+from pgherd_instance.supervisor import certificates, contract_files, pause
+from pgherd_instance.system import imports, reexec, user, volume_lock
+from pgherd_instance.system.volume import VolumeLayout, kept, remove_new
+
+logger = logging.getLogger(__name__)
+
+
+def prepare() -> tuple[Environment, Machine]:
+    """Parse the environment and inspect the machine. Writes nothing. Raises ConfigurationError."""
+    return inspect(parse(with_secret_files(os.environ)))
+
+
+def inspect(environment: Environment) -> tuple[Environment, Machine]:
+    """Inspect the machine. Raises ConfigurationError if Patroni could not use the environment's DCS."""
+    dcs.require_client(membership(environment))
+    return environment, machine.observe(environment, encoding.candidates(environment))
+
+
+def ask_the_cluster(environment: Environment, observed: Machine) -> Machine | None:
+    """Add the cluster's version if the data directory is empty and several versions are installed.
+
+    Returns None after a stop signal. Switches to Patroni's environment, which the supervisor would get anyway.
+    """
+    if observed.data_version or len(observed.installations) < 2:
+        return observed
+    os.environ.clear()
+    os.environ.update(patroni_environment(environment, bin_dir="/usr/bin"))
+    # Imported on demand: it takes half a second.
+    with imports.fast():
+        from pgherd_instance.supervisor import cluster_version
+
+    version = cluster_version.data_version(membership(environment))
+    return None if version is None else replace(observed, cluster_version=version)
+
+
+def show(_: Sequence[str]) -> int:
+    """Print the configuration without passwords, and change nothing."""
+    configured = configure(*prepare())
+    rest_api = configured.patroni["restapi"].get("authentication")
+    stores = [store for name in ("etcd", "etcd3") if "password" in (store := configured.patroni.get(name, {}))]
+    for role in filter(None, [*configured.patroni["postgresql"]["authentication"].values(), rest_api, *stores]):
+        role["password"] = "<redacted>"
+    yaml.safe_dump(configured.patroni, sys.stdout, sort_keys=False)
+    return 0
+
+
+def main(_: Sequence[str]) -> int:
+    """Prepare the pod and execute the supervisor. Returns only after a stop signal.
+
+    In a container, root first switches to the user ``postgres``.
+    """
+    if os.geteuid() == 0 and (paths := parse(os.environ).paths).root is None:
+        user.drop_root(paths)
+    # PostgreSQL's tools need a user name, including those that resume an upgrade.
+    user.ensure()
+    volume_lock.hold(parse(os.environ).paths.data)
+    combine.provide(os.environ, parse(os.environ).paths)
+    environment, observed = prepare()
+    postmaster.remove_stale_locks(environment.paths.data, environment.paths.sockets(environment.port))
+    if settle(environment):
+        observed = machine.observe(environment, encoding.candidates(environment))
+    asked = ask_the_cluster(environment, observed)
+    if asked is None:
+        return 0
+    return become_supervisor(environment, configure(environment, asked))
+
+
+def settle(environment: Environment) -> bool:
+    """Resume an interrupted upgrade, or follow the leader's. Return True if there was anything to do.
+
+    Exits the process on a stop signal.
+    """
+    layout = VolumeLayout.of(environment)
+    entry = journal.read(layout)
+    interrupted = entry is not None and entry.phase in UNFINISHED
+    if not interrupted:
+        remove_new(layout)
+    moved = os.environ.pop(reexec.MOVED, "")
+    if not (interrupted or moved or kept(layout)):
+        return False
+    os.environ.clear()
+    os.environ.update(patroni_environment(environment, bin_dir="/usr/bin"))
+    with imports.fast():
+        from pgherd_instance.generations.switch import settle_data
+
+    settle_data(layout, membership(environment), entry if interrupted else None)
+    return True
+
+
+def become_supervisor(environment: Environment, configured: Configured) -> NoReturn:
+    """Write Patroni's files and replace this process with the supervisor."""
+    for note in configured.notes:
+        logger.warning("%s", note)
+    os.umask(0o022)
+    contract_files.create_directories(environment)
+    paths = environment.paths
+    if environment.pam_oauth2 and paths.root is None:
+        contract_files.write_pam(environment)
+    if paths.root is not None:
+        contract_files.write_scripts(paths.scripts)
+        contract_files.write_user_programs(environment, configured.bin_dir)
+    certificates.provide(environment)
+    if pause.forget(paths.data):
+        logger.warning("removed pause from Patroni's cached configuration; the setting in the DCS applies")
+    archive = contract_files.write_archives(environment, configured.bin_dir)
+    file = contract_files.write_patroni_yml(environment, configured.patroni)
+    logger.info("starting Patroni for member %s of cluster %s", environment.name, environment.scope)
+    supervisor = [sys.executable, "-m", "pgherd_instance.supervise", str(paths.data), str(file)]
+    watched = map(str, certificates.files(environment))
+    sys.stderr.flush()
+    variables = {
+        **patroni_environment(environment, configured.bin_dir),
+        **reexec.keep(environment.variables),
+        **archive,
+        **log_settings.prepare(environment),
+    }
+    os.execve(sys.executable, [*supervisor, *watched], variables)

@@ -1,0 +1,1 @@
+"""The operating system: paths, the volume, files, locks, signals and processes."""

@@ -1,0 +1,97 @@
+"""The lock that allows one upgrade per member at a time, and the marker files of the upgrade directory."""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import os
+import signal
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from typing import IO
+
+SLOTS = "pgherd_upgrade_"
+"""Prefix of the lock holder's replication slots. They outlive it only while the old version replicates from the new."""
+FOLLOWS = "follows.json"
+"""File that exists during that replication (:mod:`pgherd_instance.jobs.logical_upgrade.rollback`)."""
+CATCHES_UP, FOLLOWING = "catches up", "follows"
+"""States in which a rollback loses nothing; the operator compares them. Any other state explains why it would."""
+COPY = "copy"
+"""File with the name of the directory that holds a replica's copy of the new version."""
+PUBLISHED = "published"
+"""File that exists while an upgrade has slots and objects in the databases."""
+AWAITED = "awaited"
+"""File that the lock holder also locks while it waits for the replication to the old version."""
+FINISHING = "finishing"
+"""File that is locked during the last step of an upgrade."""
+
+TRIES = 5
+"""Attempts to take the lock, because :func:`is_held` holds it briefly."""
+
+
+@contextlib.contextmanager
+def held(directory: Path) -> Iterator[bool]:
+    """Hold the lock of the upgrade directory. Yields False if another program has it."""
+    directory.mkdir(mode=0o700, exist_ok=True)
+    with (directory / "lock").open("a") as file:
+        acquired = any(_take(file, fcntl.LOCK_EX) for _ in range(TRIES))
+        if acquired:
+            file.truncate(0)
+            file.write(str(os.getpid()))
+            file.flush()
+        yield acquired
+
+
+@contextlib.contextmanager
+def awaiting_replication(directory: Path) -> Iterator[None]:
+    """Let the replication to the old version start although the caller holds the lock."""
+    with (directory / AWAITED).open("a") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        yield
+
+
+@contextlib.contextmanager
+def finishing(directory: Path) -> Iterator[None]:
+    """Wait for an earlier run of the last step. That run survives a restart, and each promotion starts another."""
+    with (directory / FINISHING).open("a") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        yield
+
+
+def excludes_replication(directory: Path) -> bool:
+    """Return True while the lock holder may use the old data. A rollback stops the old server to take it over."""
+    return is_held(directory) and not _is_locked(directory / AWAITED)
+
+
+def cancel_holder(directory: Path) -> None:
+    """Ask the lock holder to cancel and clean up."""
+    if is_held(directory):
+        os.kill(int((directory / "lock").read_text()), signal.SIGTERM)
+
+
+def _take(file: IO[str], kind: int) -> bool:
+    try:
+        fcntl.flock(file, kind | fcntl.LOCK_NB)
+    except BlockingIOError:
+        time.sleep(0.01)
+        return False
+    return True
+
+
+def needs_slots(directory: Path) -> bool:
+    """Return True if the upgrade's slots are still needed."""
+    return (directory / FOLLOWS).exists() or is_held(directory)
+
+
+def is_held(directory: Path) -> bool:
+    """Return True if a program is preparing an upgrade."""
+    return _is_locked(directory / "lock")
+
+
+def _is_locked(path: Path) -> bool:
+    try:
+        with path.open() as file:
+            return not _take(file, fcntl.LOCK_SH)
+    except OSError:
+        return False
