@@ -9,7 +9,7 @@ import pytest
 
 PROGRAM = """
 import atexit, os, sys, threading
-from pgherd_instance import program
+from pgherd_instance.system import program
 
 class Witness:
     def __del__(self, write=os.write):

@@ -10,7 +10,7 @@ from pgherd_instance.system import lock
 
 ROLLBACK = """
 import pathlib, sys
-from pgherd_instance.jobs.upgrade import lock
+from pgherd_instance.system import lock
 directory = pathlib.Path(sys.argv[1])
 with lock.held(directory), lock.awaiting_replication(directory):
     print("waiting", flush=True)
