@@ -28,7 +28,7 @@ from pgherd_instance.config.environment import Role
 from pgherd_instance.generations import snapshot
 from pgherd_instance.generations.journal import Journal, Phase
 from pgherd_instance.postgres.pg_upgrade import pg_upgrade
-from pgherd_instance.system.volume import VolumeLayout, run
+from pgherd_instance.postgres.programs import InstanceLayout, run
 
 PR_SET_CHILD_SUBREAPER = 36
 CASES = ((10, 10), (10, 300), (10, 1200), (1000, 300), (5000, 300))
@@ -38,7 +38,7 @@ CASES = ((10, 10), (10, 300), (10, 1200), (1000, 300), (5000, 300))
 def measure(installed: Path, source: str, target: str, tables: int, megabytes: int) -> tuple[float, float, float]:
     """Return the wall and CPU seconds of pg_upgrade, and the seconds of the snapshot."""
     with tempfile.TemporaryDirectory(prefix="upg-") as folder:
-        layout = VolumeLayout(Path(folder) / "data", installed, Role("postgres", ""))
+        layout = InstanceLayout(Path(folder) / "data", installed, Role("postgres", ""))
         for major, data in ((source, layout.data), (target, layout.new)):
             sums = ["--no-data-checksums"] if int(major) >= 18 else []
             options = ["--username=postgres", "--auth=trust", "--no-sync", "--encoding=UTF8", "--locale=C", *sums]

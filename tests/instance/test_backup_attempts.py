@@ -17,7 +17,7 @@ from instance.test_supervise import PATIENCE, supervised, wait_for
 from pgherd_instance.jobs.backup import archive_status
 from pgherd_instance.jobs.backup.backup_attempts import DELAYS, Delayed, attempt
 from pgherd_instance.postgres.connection import PATRONI_YML
-from pgherd_instance.supervisor.backup_timer import ATTEMPT
+from pgherd_instance.system.volume import VolumeLayout
 
 KILLED = """
 import os, pathlib, sys
@@ -61,7 +61,9 @@ def test_each_kill_delays_the_next_backup_more(tmp_path: Path) -> None:
         status = archive_status.read(data)
         assert "the base backup was killed" in status["unsaved"]
         assert status.get("answered") == answered
-    assert delay(data) == json.loads((tmp_path / ATTEMPT).read_text())["retry"], "waiting does not move the time"
+    assert delay(data) == json.loads(VolumeLayout(tmp_path / "data").backup_attempt.read_text())["retry"], (
+        "waiting does not move the time"
+    )
     assert delay(data, "second") == 0, "a user may ask again"
     assert delay(data) == 0
 

@@ -12,7 +12,7 @@ from pgherd_instance.config.environment import Role
 from pgherd_instance.generations import journal
 from pgherd_instance.generations.journal import Journal, Phase
 from pgherd_instance.jobs.bootstrap import post_init
-from pgherd_instance.system.volume import VolumeLayout
+from pgherd_instance.postgres.programs import InstanceLayout
 
 pytestmark = pytest.mark.cluster
 
@@ -37,7 +37,7 @@ def test_the_setup_is_repeated_after_a_restart_has_interrupted_it(pods: Pods) ->
     assert interrupted(pod, (*program, "mend-indexes"), lock="LOCK words") == 0
     assert pod.sql(CURRENT) == "t"
 
-    layout = VolumeLayout(pod.data, pod.root / "usr/lib/postgresql", Role("postgres", ""))
+    layout = InstanceLayout(pod.data, pod.root / "usr/lib/postgresql", Role("postgres", ""))
     pod.run("mkdir", "-p", str(layout.directory))
     journal.write(layout, Journal(Phase.FINISH, "17", "18"))
     assert interrupted(pod, (*program, "finish-upgrade"), lock="LOCK pg_available_extensions") == 0
@@ -54,7 +54,7 @@ def test_statistics_are_collected_again_after_a_restart_has_interrupted_that(pod
     wait("the table is analyzed", lambda: pod.sql(ANALYZED_ROWS) == "10", pod)
 
     pod.sql("INSERT INTO numbers VALUES (11)")
-    layout = VolumeLayout(pod.data, pod.root / "usr/lib/postgresql", Role("postgres", ""))
+    layout = InstanceLayout(pod.data, pod.root / "usr/lib/postgresql", Role("postgres", ""))
     pod.run("mkdir", "-p", str(layout.directory))
     journal.write(layout, Journal(Phase.FINISH, "17", "18"))
     assert interrupted(pod, (pod.sandbox.python, "-m", "pgherd_instance", "finish-upgrade"), lock="LOCK numbers") == 0

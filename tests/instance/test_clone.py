@@ -17,8 +17,8 @@ from pgherd_instance.config.archive_settings import FROM_ARCHIVE
 from pgherd_instance.jobs.copy.clone import from_archive
 from pgherd_instance.jobs.restore import restore_in_place
 from pgherd_instance.postgres.connection import PATRONI_YML
+from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.system.errors import InstanceError
-from pgherd_instance.system.volume import VolumeLayout
 from postgresql_server import binaries
 from scripted_store import NO_BACKEND, RESET, SLOW_DOWN, Fault, scripted_store
 
@@ -87,7 +87,7 @@ def test_a_time_before_a_rollback_is_not_restored_in_place(tmp_path: Path) -> No
     patroni = yaml.safe_load((tmp_path / "patroni.yml").read_text())
     patroni["postgresql"][FROM_ARCHIVE] = {"environment": f"{tmp_path}/env"}
     (tmp_path / "patroni.yml").write_text(yaml.safe_dump(patroni))
-    layout, time = VolumeLayout.configured(patroni), "2026-12-17T07:25:22+00:00"
+    layout, time = InstanceLayout.configured(patroni), "2026-12-17T07:25:22+00:00"
     with pytest.raises(InstanceError, match=r"ran PostgreSQL 17, which was rolled back\. To fix: restore into a new"):
         restore_in_place.check(layout, time)
     (tmp_path / "wal/17").unlink()

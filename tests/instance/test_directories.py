@@ -11,12 +11,12 @@ from pgherd_instance.config.environment import Role
 from pgherd_instance.generations import journal, snapshot
 from pgherd_instance.generations.join import complete_exchange
 from pgherd_instance.generations.journal import Journal, Phase
-from pgherd_instance.system.volume import VolumeLayout
+from pgherd_instance.postgres.programs import InstanceLayout
 
 
 @pytest.fixture
-def layout(tmp_path: Path) -> VolumeLayout:
-    return VolumeLayout(tmp_path / "data", tmp_path / "installed", Role("postgres", ""))
+def layout(tmp_path: Path) -> InstanceLayout:
+    return InstanceLayout(tmp_path / "data", tmp_path / "installed", Role("postgres", ""))
 
 
 def fill(folder: Path) -> Path:
@@ -27,7 +27,7 @@ def fill(folder: Path) -> Path:
     return folder
 
 
-def test_an_interrupted_swap_keeps_the_previous_data(layout: VolumeLayout) -> None:
+def test_an_interrupted_swap_keeps_the_previous_data(layout: InstanceLayout) -> None:
     """The pod then starts as root and creates the missing data folder."""
     aside, origin = fill(layout.kept("7")), fill(layout.new)
     layout.data.mkdir()
@@ -36,7 +36,7 @@ def test_an_interrupted_swap_keeps_the_previous_data(layout: VolumeLayout) -> No
     assert (aside / "name").read_text() == aside.name
 
 
-def test_a_replica_that_died_after_its_exchange_keeps_no_links(layout: VolumeLayout) -> None:
+def test_a_replica_that_died_after_its_exchange_keeps_no_links(layout: InstanceLayout) -> None:
     """They would keep the disk space of each table that is dropped later."""
     origin, previous = fill(layout.new), fill(layout.data)
     entry = Journal(Phase.EXCHANGE, "17", "18").exchange(origin, layout.old)
@@ -47,7 +47,7 @@ def test_a_replica_that_died_after_its_exchange_keeps_no_links(layout: VolumeLay
     assert (layout.data / "name").read_text() == origin.name
 
 
-def test_an_upgraded_primary_serves_though_there_is_no_space_for_its_snapshot(layout: VolumeLayout) -> None:
+def test_an_upgraded_primary_serves_though_there_is_no_space_for_its_snapshot(layout: InstanceLayout) -> None:
     """Replicas copy everything then."""
     fill(layout.data)
     (fill(layout.new) / "catalogue").write_bytes(bytes(1 << 20))

@@ -19,7 +19,7 @@ from pgarchive.archive import open_archive, read_contents
 from pgherd_instance.jobs.backup import archive_status
 from pgherd_instance.jobs.backup.base_backups import SOON
 from pgherd_instance.postgres.connection import PATRONI_YML
-from pgherd_instance.supervisor.backup_timer import ATTEMPT
+from pgherd_instance.system.volume import VolumeLayout
 
 pytestmark = pytest.mark.cluster
 
@@ -57,12 +57,12 @@ def test_a_pending_backup_waits_for_the_server_and_is_taken_once_even_if_nothing
                 assert (int((tmp_path / "next").read_text()) <= time.time() + SOON.total_seconds()) == is_early
         with pod.archiver(), database.running(**pod.settings):
             # The previous attempt was killed.
-            (database.folder / ATTEMPT).write_text('{"kills": 2}')
+            VolumeLayout(database.folder / "data").backup_attempt.write_text('{"kills": 2}')
             subprocess.run(command, env=environment, check=False)
             assert "killed 2 times in a row" in archive_status.read(database.data)["unsaved"]
             assert int((tmp_path / "next").read_text()) > time.time() + SOON.total_seconds()
             assert not read_contents(open_archive(variables)).backups
-            (database.folder / ATTEMPT).write_text('{"kills": 2, "retry": 1}')
+            VolumeLayout(database.folder / "data").backup_attempt.write_text('{"kills": 2, "retry": 1}')
             for _ in range(2):
                 desired.touch()
                 subprocess.run(command, env=environment, check=True)

@@ -36,8 +36,8 @@ from pgherd_instance.config.environment import Role
 from pgherd_instance.generations.join import takes_copy
 from pgherd_instance.jobs.upgrade.stop import HELD
 from pgherd_instance.postgres import postmaster
+from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.system.lock import COPY
-from pgherd_instance.system.volume import VolumeLayout
 from postgresql_server import binaries
 
 pytestmark = [pytest.mark.cluster, pytest.mark.usefixtures("with_sampler")]
@@ -122,7 +122,7 @@ def follow_and_take_over(pods: Pods, made: list[Pod]) -> None:
 
 def test_data_stays_while_the_dcs_has_no_identifier(tmp_path: Path) -> None:
     """An incomplete copy has no identifier either, and must not replace the data."""
-    layout = VolumeLayout(tmp_path / "data", tmp_path, Role("postgres", ""))
+    layout = InstanceLayout(tmp_path / "data", tmp_path, Role("postgres", ""))
     for folder in (layout.data, layout.kept("18"), layout.directory):
         folder.mkdir()
     (layout.data / "rows").touch()

@@ -15,7 +15,6 @@ Differences from Spilo:
 
 from __future__ import annotations
 
-import os
 import re
 from collections.abc import Mapping
 from pathlib import Path
@@ -24,6 +23,7 @@ from pgarchive.location import ENDPOINTS
 from pgarchive.numbers import DEFAULT_SCHEDULE, NUMBERS
 from pgarchive.ownership import guard, record
 from pgherd_instance.config.environment import Environment, is_on
+from pgherd_instance.system import whole_files
 
 OWN, CLONE, STANDBY = "", "CLONE_", "STANDBY_"
 
@@ -230,8 +230,5 @@ def write(place: Path, found: Mapping[str, str]) -> None:
         if file.name not in found:
             file.unlink()
     for name, value in found.items():
-        aside = place / f".{name}"
-        with os.fdopen(os.open(aside, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w") as stream:
-            # A value must be one line. WAL-G and pgarchive both accept PGP keys with escaped line breaks.
-            stream.write(value.strip().replace("\n", "\\n"))
-        aside.rename(place / name)
+        # A value must be one line. WAL-G and pgarchive both accept PGP keys with escaped line breaks.
+        whole_files.write(place / name, value.strip().replace("\n", "\\n"), 0o600)

@@ -34,20 +34,12 @@ from pgherd_instance.dcs.client import Dcs, wait
 from pgherd_instance.generations import journal, lineage, returns, snapshot, superseded
 from pgherd_instance.generations.journal import Journal, Phase
 from pgherd_instance.generations.replaced import FILE, Replaced
-from pgherd_instance.system import disk_space
+from pgherd_instance.postgres.data_directory import CONTROL, control, delete_data, identifier, major_of
+from pgherd_instance.postgres.programs import InstanceLayout, run
+from pgherd_instance.system import disk_space, whole_files
 from pgherd_instance.system.errors import ConfigurationError
 from pgherd_instance.system.lock import CATCHES_UP, COPY, FOLLOWS
-from pgherd_instance.system.volume import (
-    CONTROL,
-    VolumeLayout,
-    control,
-    identifier,
-    is_spare,
-    kept,
-    major_of,
-    remove,
-    run,
-)
+from pgherd_instance.system.volume import is_spare, kept
 
 logger = logging.getLogger(__name__)
 
@@ -82,7 +74,7 @@ class Leader:
         return b"".join(iter(_Remote(self, name).piece, b""))
 
 
-def follow(layout: VolumeLayout, store: Dcs) -> None:
+def follow(layout: InstanceLayout, store: Dcs) -> None:
     """Return once the local data matches the DCS, or is gone so that Patroni copies the leader.
 
     :raises ConfigurationError: the data belongs to another cluster.
@@ -118,7 +110,7 @@ def follow(layout: VolumeLayout, store: Dcs) -> None:
         wait()
 
 
-def takes_copy(layout: VolumeLayout, desired: str, own: str) -> bool:
+def takes_copy(layout: InstanceLayout, desired: str, own: str) -> bool:
     """Swap in the copy from :mod:`pgherd_instance.jobs.logical_upgrade.replica_copies` if it matches, and return True.
 
     A copy that does not match is removed. While the DCS has no identifier, both directories are kept.
@@ -126,19 +118,19 @@ def takes_copy(layout: VolumeLayout, desired: str, own: str) -> bool:
     note = layout.directory / COPY
     if not note.exists() or not desired.isdigit():
         return False
-    copy = layout.data.with_name(note.read_text())
+    copy = layout.beside(note.read_text())
     fits = own != desired and identifier(layout, copy) == desired
     if fits:
         logger.info("switching to the local copy of PostgreSQL %s", major_of(copy))
         lineage.write(copy, (*lineage.read(layout.data), own, desired))
         _exchange(layout, Journal(Phase.EXCHANGE, major_of(layout.data), major_of(copy)), copy, layout.old)
     else:
-        remove(copy)
+        delete_data(copy)
     note.unlink()
     return fits
 
 
-def report_kept_data(layout: VolumeLayout, store: Dcs, state: str = "") -> None:
+def report_kept_data(layout: InstanceLayout, store: Dcs, state: str = "") -> None:
     """Annotate the pod with the previous data that it keeps. A new pod on the same volume must repeat this.
 
     ``state`` is the state of replication to the previous version.
@@ -155,7 +147,7 @@ def report_kept_data(layout: VolumeLayout, store: Dcs, state: str = "") -> None:
     )
 
 
-def _swap_in_kept(layout: VolumeLayout, store: Dcs, directory: Path) -> None:
+def _swap_in_kept(layout: InstanceLayout, store: Dcs, directory: Path) -> None:
     """Swap in the kept data, and clear the DCS state that would keep this member from becoming the leader."""
     current, previous = major_of(layout.data), major_of(directory)
     logger.warning("switching to the kept data of PostgreSQL %s", previous)
@@ -170,7 +162,7 @@ def _swap_in_kept(layout: VolumeLayout, store: Dcs, directory: Path) -> None:
     report_kept_data(layout, store)
 
 
-def _leader(layout: VolumeLayout, cluster: Cluster, desired: str) -> Leader | None:
+def _leader(layout: InstanceLayout, cluster: Cluster, desired: str) -> Leader | None:
     """Connect to the leader. Return None unless it accepts writes and has the expected system identifier."""
     member = cluster.leader.member if cluster.leader else None
     if member is None or not member.conn_url:
@@ -191,7 +183,7 @@ def _leader(layout: VolumeLayout, cluster: Cluster, desired: str) -> Leader | No
     return Leader(server, str(row[0]), str(row[1]), int(row[2])) if row else None
 
 
-def _join(layout: VolumeLayout, store: Dcs, own: str, leader: Leader) -> None:
+def _join(layout: InstanceLayout, store: Dcs, own: str, leader: Leader) -> None:
     if own not in leader.read(lineage.FILE).decode().split():
         raise ConfigurationError(
             str(layout.data),
@@ -209,13 +201,13 @@ def _join(layout: VolumeLayout, store: Dcs, own: str, leader: Leader) -> None:
     fits = bool(description) and description["identifiers"][0] == own
     is_rollback = int(current) > int(leader.major)
     keeps = is_rollback or (fits and description["keeper"] == store.name)
-    if keeps and disk_space.measure(layout.data.parent).has_space_for(leader.size + WAL):
+    if keeps and disk_space.measure(layout.root).has_space_for(leader.size + WAL):
         logger.warning("keeping the data of PostgreSQL %s; copying the leader", current)
         for directory in kept(layout):
-            remove(directory)
+            delete_data(directory)
         is_superseded = not is_rollback and _is_replica_up_to(layout, description["checkpoint"])
         layout.data.rename(layout.kept(current))
-        journal.sync(layout.data.parent)
+        whole_files.sync(layout.root)
         if is_superseded:
             superseded.record(layout.kept(current))
         return
@@ -230,15 +222,15 @@ def _join(layout: VolumeLayout, store: Dcs, own: str, leader: Leader) -> None:
         return
     logger.warning("cannot reuse the data of PostgreSQL %s; copying the leader", current)
     # Its hard links would keep the old files' space allocated.
-    remove(layout.new)
-    remove(layout.old)
+    delete_data(layout.new)
+    delete_data(layout.old)
     layout.data.rename(layout.old)
-    remove(layout.old)
+    delete_data(layout.old)
 
 
-def _keep_replaced(layout: VolumeLayout, own: str, leader: Leader) -> None:
+def _keep_replaced(layout: InstanceLayout, own: str, leader: Leader) -> None:
     """Keep the local data as a spare. It may have rows that no other member has, so it is never deleted here."""
-    if not disk_space.measure(layout.data.parent).has_space_for(leader.size + WAL):
+    if not disk_space.measure(layout.root).has_space_for(leader.size + WAL):
         raise ConfigurationError(
             str(layout.data),
             "was replaced by a restore, and the volume has no space for the restored data next to it",
@@ -246,22 +238,22 @@ def _keep_replaced(layout: VolumeLayout, own: str, leader: Leader) -> None:
         )
     logger.warning("keeping the replaced data; copying the leader")
     layout.data.rename(layout.spare(own))
-    journal.sync(layout.data.parent)
+    whole_files.sync(layout.root)
 
 
-def _exchange(layout: VolumeLayout, entry: Journal, origin: Path, aside: Path) -> None:
+def _exchange(layout: InstanceLayout, entry: Journal, origin: Path, aside: Path) -> None:
     complete_exchange(layout, journal.write(layout, entry.exchange(origin, aside)))
 
 
-def complete_exchange(layout: VolumeLayout, entry: Journal) -> None:
+def complete_exchange(layout: InstanceLayout, entry: Journal) -> None:
     """Complete a follower's directory swap, which may have begun before a pod restart."""
     journal.exchange(layout, entry)
     if layout.old.name in entry.folders:
-        remove(layout.old)
+        delete_data(layout.old)
     journal.write(layout, entry.at(Phase.DONE))
 
 
-def _stopped_at(layout: VolumeLayout, checkpoint: str) -> bool:
+def _stopped_at(layout: InstanceLayout, checkpoint: str) -> bool:
     """Return True if the last local restartpoint is the old primary's shutdown checkpoint, so no write is missing."""
     state = control(layout, layout.data)
     at_rest = state.get("Database cluster state") == "shut down in recovery"
@@ -271,7 +263,7 @@ def _stopped_at(layout: VolumeLayout, checkpoint: str) -> bool:
     return False
 
 
-def _is_replica_up_to(layout: VolumeLayout, checkpoint: str) -> bool:
+def _is_replica_up_to(layout: InstanceLayout, checkpoint: str) -> bool:
     """Return True if the local data is a replica's that has nothing after the old primary's shutdown checkpoint."""
     state = control(layout, layout.data)
     is_replica = state.get("Database cluster state") in ("shut down in recovery", "in archive recovery")
@@ -281,7 +273,7 @@ def _is_replica_up_to(layout: VolumeLayout, checkpoint: str) -> bool:
     return int(state["Min recovery ending loc's timeline"]) <= int(state["Latest checkpoint's TimeLineID"])
 
 
-def _build(layout: VolumeLayout, leader: Leader, description: Mapping[str, Any]) -> bool:
+def _build(layout: InstanceLayout, leader: Leader, description: Mapping[str, Any]) -> bool:
     """Build the new data directory. Return False if a file is missing or the volume is full."""
     try:
         return _link(layout, leader, description)
@@ -290,8 +282,8 @@ def _build(layout: VolumeLayout, leader: Leader, description: Mapping[str, Any])
         return False
 
 
-def _link(layout: VolumeLayout, leader: Leader, description: Mapping[str, Any]) -> bool:
-    remove(layout.new)
+def _link(layout: InstanceLayout, leader: Leader, description: Mapping[str, Any]) -> bool:
+    delete_data(layout.new)
     layout.new.mkdir(mode=0o700)
     with tarfile.open(fileobj=_Remote(leader, f"../{layout.directory.name}/{snapshot.FILES}"), mode="r|") as archive:
         # Trusted, because our own leader wrote it. Python before 3.11.4 has no filters.
@@ -309,7 +301,7 @@ def _link(layout: VolumeLayout, leader: Leader, description: Mapping[str, Any]) 
     return synced.returncode == 0
 
 
-def _own(layout: VolumeLayout, links: Sequence[tuple[str, str, int]]) -> Iterator[tuple[str, str]]:
+def _own(layout: InstanceLayout, links: Sequence[tuple[str, str, int]]) -> Iterator[tuple[str, str]]:
     """Yield the links, except for files that replicas lack: unlogged tables, and maps that are created on demand."""
     for name, origin, size in links:
         base, _, fork = Path(name).name.partition("_")

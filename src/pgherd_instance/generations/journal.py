@@ -6,7 +6,6 @@ Before :attr:`Phase.LINKED` is recorded, recovery returns to the old version. Af
 from __future__ import annotations
 
 import json
-import os
 import time
 from dataclasses import asdict, dataclass, replace
 from datetime import UTC, datetime
@@ -14,7 +13,9 @@ from enum import StrEnum
 from pathlib import Path
 
 from pgherd_instance.generations import superseded
-from pgherd_instance.system.volume import VolumeLayout, remove
+from pgherd_instance.postgres.data_directory import delete_data
+from pgherd_instance.system.volume import VolumeLayout
+from pgherd_instance.system.whole_files import sync, write_durably
 
 
 class Phase(StrEnum):
@@ -117,37 +118,16 @@ def write(layout: VolumeLayout, journal: Journal) -> Journal:
 
 def exchange(layout: VolumeLayout, entry: Journal) -> None:
     """Swap the directories in the journal. Safe to repeat after a crash."""
-    origin, aside = (layout.data.with_name(name) for name in entry.folders)
+    origin, aside = (layout.beside(name) for name in entry.folders)
     if origin.exists():
         (origin / superseded.FILE).unlink(missing_ok=True)
         sync(origin)
         # A pod that starts as root between the two renames creates an empty data directory.
         if layout.data.exists() and any(layout.data.iterdir()):
-            remove(aside)
+            delete_data(aside)
             layout.data.rename(aside)
         origin.rename(layout.data)
-        sync(layout.data.parent)
-
-
-def write_durably(file: Path, text: str) -> None:
-    """Replace the file atomically and durably."""
-    file.parent.mkdir(mode=0o700, exist_ok=True)
-    aside = file.with_name(f"{file.name}.new")
-    with aside.open("w") as stream:
-        stream.write(text)
-        stream.flush()
-        os.fsync(stream.fileno())
-    aside.replace(file)
-    sync(file.parent)
-
-
-def sync(directory: Path) -> None:
-    """Make renames in this directory durable."""
-    descriptor = os.open(directory, os.O_RDONLY)
-    try:
-        os.fsync(descriptor)
-    finally:
-        os.close(descriptor)
+        sync(layout.root)
 
 
 def _file(layout: VolumeLayout) -> Path:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from pathlib import Path
 
-from pgherd_instance.generations import journal
+from pgherd_instance.system import whole_files
 
 FILE = "pgherd.identifiers"
 
@@ -23,4 +23,4 @@ def read(data: Path) -> tuple[str, ...]:
 
 
 def write(data: Path, identifiers: Iterable[str]) -> None:
-    journal.write_durably(data / FILE, "\n".join(dict.fromkeys(identifiers)) + "\n")
+    whole_files.write_durably(data / FILE, "\n".join(dict.fromkeys(identifiers)) + "\n")

@@ -13,8 +13,9 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from pgarchive.names import Segment, parse_lsn
-from pgherd_instance.generations import journal
-from pgherd_instance.system.volume import VolumeLayout, control, major_of, run
+from pgherd_instance.postgres.data_directory import control, major_of
+from pgherd_instance.postgres.programs import InstanceLayout, run
+from pgherd_instance.system import whole_files
 
 FILE = "pgherd.replaced"
 _END = re.compile(r"statistics between \S+ and ([0-9A-F]+/[0-9A-F]+)")
@@ -41,10 +42,10 @@ class Replaced:
 
     def write(self, data: Path) -> None:
         """Write the record to the restored data directory."""
-        journal.write_durably(data / FILE, json.dumps(asdict(self)))
+        whole_files.write_durably(data / FILE, json.dumps(asdict(self)))
 
 
-def end_of_wal(layout: VolumeLayout) -> tuple[int, int]:
+def end_of_wal(layout: InstanceLayout) -> tuple[int, int]:
     """Return (timeline, byte position) of the end of the local WAL. No server may be running."""
     known = control(layout, layout.data)
     timeline = max(int(known["Latest checkpoint's TimeLineID"]), int(known["Min recovery ending loc's timeline"]))

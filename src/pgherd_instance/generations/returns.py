@@ -12,18 +12,19 @@ from pgarchive import absence
 from pgarchive.absence import Absence
 from pgarchive.archive import Archive, record_absence
 from pgarchive.names import is_segment
-from pgherd_instance.generations import journal
+from pgherd_instance.postgres.data_directory import control
+from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.supervisor.backup_timer import RETURNED
-from pgherd_instance.system.volume import VolumeLayout, control
+from pgherd_instance.system import whole_files
 
 
-def note(layout: VolumeLayout, data: Path) -> None:
+def note(layout: InstanceLayout, data: Path) -> None:
     """Note that the stopped cluster ``data`` has been absent from its last write to the WAL until now."""
     timeline = int(control(layout, data)["Latest checkpoint's TimeLineID"])
     now = datetime.now(UTC)
     writes = (file.stat().st_mtime for file in (data / "pg_wal").iterdir() if is_segment(file.name))
     absent = Absence(timeline, datetime.fromtimestamp(max(writes, default=now.timestamp()), UTC), now)
-    journal.write_durably(data / RETURNED, "".join(f"{one}\n" for one in (*_unrecorded(data), absent)))
+    whole_files.write_durably(data / RETURNED, "".join(f"{one}\n" for one in (*_unrecorded(data), absent)))
 
 
 def record(archive: Archive, data: Path) -> None:

@@ -15,10 +15,10 @@ import tarfile
 from collections.abc import Iterator
 from pathlib import Path
 
-from pgherd_instance.generations import journal
 from pgherd_instance.generations.journal import Journal
-from pgherd_instance.system import tablespaces
-from pgherd_instance.system.volume import CONTROL, VolumeLayout
+from pgherd_instance.postgres.data_directory import CONTROL
+from pgherd_instance.system import tablespaces, whole_files
+from pgherd_instance.system.volume import VolumeLayout
 
 logger = logging.getLogger(__name__)
 
@@ -61,7 +61,7 @@ def _write(layout: VolumeLayout, entry: Journal) -> None:
         "keeper": entry.keeper,
         "links": links,
     }
-    journal.write_durably(layout.directory / LINKS, json.dumps(description))
+    whole_files.write_durably(layout.directory / LINKS, json.dumps(description))
 
 
 def forget(layout: VolumeLayout) -> None:

@@ -20,16 +20,17 @@ from pgherd_instance.generations.journal import Journal, Phase
 from pgherd_instance.jobs.logical_upgrade import handover, rollback
 from pgherd_instance.jobs.restore import restore_in_place
 from pgherd_instance.jobs.upgrade.new_cluster import altered
+from pgherd_instance.postgres.data_directory import CONTROL, control, delete_data
 from pgherd_instance.postgres.pg_upgrade import error_message, pg_upgrade
+from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.system import tablespaces
-from pgherd_instance.system.volume import CONTROL, VolumeLayout, control, remove
 
 logger = logging.getLogger(__name__)
 
 RESUMED_MEANWHILE = "the cluster was resumed in the meantime and continues with its previous data"
 
 
-def resume(layout: VolumeLayout, store: Dcs, entry: Journal) -> None:
+def resume(layout: InstanceLayout, store: Dcs, entry: Journal) -> None:
     """Continue from the journal's phase until the data directory holds complete old or new data."""
     if entry.phase in (Phase.PAUSE, Phase.LINK):
         _abort(layout, store, entry, "the pod stopped before the new data was complete")
@@ -76,7 +77,7 @@ def resume(layout: VolumeLayout, store: Dcs, entry: Journal) -> None:
         _abort(layout, store, entry, entry.message)
 
 
-def _objection(layout: VolumeLayout, store: Dcs, entry: Journal) -> str:
+def _objection(layout: InstanceLayout, store: Dcs, entry: Journal) -> str:
     """Return why the switch must not continue: an unclean shutdown, or another possible leader. Else return ''."""
     state = control(layout, layout.data).get("Database cluster state")
     if state != "shut down":
@@ -84,7 +85,7 @@ def _objection(layout: VolumeLayout, store: Dcs, entry: Journal) -> str:
     return "" if store.waits_for_this_member(store.read(), entry.identifiers[0]) else RESUMED_MEANWHILE
 
 
-def _complete(layout: VolumeLayout, entry: Journal) -> tuple[Journal, str]:
+def _complete(layout: InstanceLayout, entry: Journal) -> tuple[Journal, str]:
     """Complete the new data. Return (journal entry, error message or '')."""
     if entry.logical:
         entry = journal.write(layout, entry.at(Phase.LINK))
@@ -93,7 +94,7 @@ def _complete(layout: VolumeLayout, entry: Journal) -> tuple[Journal, str]:
     return _begin_timeline(layout, entry) if entry.moment else _link(layout, entry)
 
 
-def _link(layout: VolumeLayout, entry: Journal) -> tuple[Journal, str]:
+def _link(layout: InstanceLayout, entry: Journal) -> tuple[Journal, str]:
     """Run ``pg_upgrade``. Return (journal entry, error message or '')."""
     checkpoint = control(layout, layout.data)["Latest checkpoint location"]
     entry = journal.write(layout, entry.stopped_at(checkpoint))
@@ -106,7 +107,7 @@ def _link(layout: VolumeLayout, entry: Journal) -> tuple[Journal, str]:
     return journal.write(layout, entry.at(Phase.LINKED)), ""
 
 
-def _begin_timeline(layout: VolumeLayout, entry: Journal) -> tuple[Journal, str]:
+def _begin_timeline(layout: InstanceLayout, entry: Journal) -> tuple[Journal, str]:
     """Start the timeline of restored data. Return (journal entry, error message or '')."""
     entry = journal.write(layout, entry.at(Phase.LINK))
     if reason := restore_in_place.begin_timeline(layout, entry):
@@ -114,7 +115,7 @@ def _begin_timeline(layout: VolumeLayout, entry: Journal) -> tuple[Journal, str]
     return journal.write(layout, entry.at(Phase.LINKED)), ""
 
 
-def _abort(layout: VolumeLayout, store: Dcs, entry: Journal, reason: str) -> None:
+def _abort(layout: InstanceLayout, store: Dcs, entry: Journal, reason: str) -> None:
     """Return to the old data.
 
     No client has written through the new version, so it is enough to undo ``pg_upgrade``'s renaming of the control file
@@ -124,7 +125,7 @@ def _abort(layout: VolumeLayout, store: Dcs, entry: Journal, reason: str) -> Non
     marked = layout.data / f"{CONTROL}.old"
     if marked.exists():
         marked.replace(layout.data / CONTROL)
-    remove(layout.new)
+    delete_data(layout.new)
     if entry.logical and not entry.beside:
         rollback.forget(layout)
     if entry.target != entry.source:
@@ -134,7 +135,7 @@ def _abort(layout: VolumeLayout, store: Dcs, entry: Journal, reason: str) -> Non
     store.report(entry.report("failed", reason))
 
 
-def settle_data(layout: VolumeLayout, configuration: Mapping[str, Any], interrupted: Journal | None) -> None:
+def settle_data(layout: InstanceLayout, configuration: Mapping[str, Any], interrupted: Journal | None) -> None:
     """Resume an interrupted operation, then follow the DCS. See :class:`Dcs` for ``configuration``."""
     store = Dcs(configuration, reports=True)
     if interrupted is not None:

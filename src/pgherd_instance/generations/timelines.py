@@ -29,11 +29,12 @@ from pgherd_instance.config import wal_environment
 from pgherd_instance.config.archive_settings import FROM_ARCHIVE
 from pgherd_instance.config.environment import parse, with_secret_files
 from pgherd_instance.config.wal_environment import OWN
-from pgherd_instance.generations import journal
 from pgherd_instance.postgres import connection
+from pgherd_instance.postgres.data_directory import control
+from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.postgres.replay import LOCKS
+from pgherd_instance.system import whole_files
 from pgherd_instance.system.errors import InstanceError
-from pgherd_instance.system.volume import VolumeLayout, control, run
 
 logger = logging.getLogger(__name__)
 
@@ -102,7 +103,7 @@ def later(timeline: int, current: int) -> int:
     return timeline if timeline > current else after(current)
 
 
-def begin(layout: VolumeLayout, data: Path, major: str, timeline: int, first: int = 0) -> None:
+def begin(layout: InstanceLayout, data: Path, major: str, timeline: int, first: int = 0) -> None:
     """Move the stopped cluster ``data`` to a timeline without ancestors, starting no earlier than segment ``first``.
 
     A server must run on it once before a standby can use it: :func:`start_once` or ``pg_upgrade``.
@@ -125,18 +126,18 @@ def begin(layout: VolumeLayout, data: Path, major: str, timeline: int, first: in
 
 def _write_history(data: Path, timeline: int, text: str) -> None:
     wal = data / "pg_wal"
-    journal.write_durably(wal / history_file(timeline), text)
+    whole_files.write_durably(wal / history_file(timeline), text)
     (wal / "archive_status" / f"{history_file(timeline)}.ready").touch()
 
 
-def start_once(layout: VolumeLayout, data: Path, major: str) -> None:
+def start_once(layout: InstanceLayout, data: Path, major: str) -> None:
     """Start the server once, without connections, as at the end of ``pg_upgrade``. Raises InstanceError."""
     started = run(layout, [layout.program(major, "postgres"), "--single", "-D", str(data), *ISOLATED, "template1"])
     if started.returncode:
         raise InstanceError(f"the data does not start on its new timeline: {started.stderr.strip()}")
 
 
-def separate(layout: VolumeLayout, data: Path, major: str, timeline: int) -> None:
+def separate(layout: InstanceLayout, data: Path, major: str, timeline: int) -> None:
     """Move a new, stopped cluster to this timeline, and request its first base backup. Raises InstanceError."""
     timeline = later(timeline, int(control(layout, data)["Latest checkpoint's TimeLineID"]))
     logger.warning("the archive may contain unrelated WAL; the new data starts on timeline %s", timeline)
@@ -149,7 +150,7 @@ def separate(layout: VolumeLayout, data: Path, major: str, timeline: int) -> Non
     request_backup(layout.data, "the archive has no backup of the new data")
 
 
-def resume(layout: VolumeLayout, data: Path, major: str, restored_from: Mapping[str, str]) -> None:
+def resume(layout: InstanceLayout, data: Path, major: str, restored_from: Mapping[str, str]) -> None:
     """If the stopped cluster ``data`` was recovered from its own archive, let it continue that archive's history.
 
     The server that began the timeline did not archive. Without the history file, no restore would find the new WAL.
@@ -172,7 +173,7 @@ def _location(variables: Mapping[str, str]) -> str:
 
 def main(arguments: Sequence[str]) -> int:
     """``DIRECTORY``: choose the timeline of data that ``initdb`` has just created. Return the exit status."""
-    layout, major = VolumeLayout.configured(connection.patroni()), connection.major()
+    layout, major = InstanceLayout.configured(connection.patroni()), connection.major()
     if timeline := unused(major):
         separate(layout, Path(arguments[0]), major, timeline)
     return 0

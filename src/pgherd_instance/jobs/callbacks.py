@@ -20,9 +20,9 @@ from psycopg.conninfo import make_conninfo
 from pgherd_instance.jobs.bootstrap import post_init
 from pgherd_instance.jobs.upgrade import finish
 from pgherd_instance.postgres import connection, passwords
+from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.restarts import repeat_after_restart
 from pgherd_instance.system.errors import InstanceError
-from pgherd_instance.system.volume import VolumeLayout
 
 logger = logging.getLogger(__name__)
 
@@ -42,7 +42,7 @@ def on_role_change(arguments: Sequence[str]) -> int:
     # Patroni before 4.0 says master.
     if action not in {"on_start", "on_role_change"} or role not in {"primary", "master"}:
         return status
-    upgraded = finish.is_due(VolumeLayout.configured(connection.patroni()))
+    upgraded = finish.is_due(InstanceLayout.configured(connection.patroni()))
     if action == "on_start":
         if upgraded:
             finish.begin()

@@ -33,6 +33,7 @@ from pgherd_instance.supervisor import contract_files, entry
 from pgherd_instance.system import termination_log, user
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.paths import Paths
+from pgherd_instance.system.volume import VolumeLayout
 
 logger = logging.getLogger(__name__)
 
@@ -109,7 +110,11 @@ def _try(connect: Callable[..., Server], extension: Extension, major: str) -> No
 @contextmanager
 def _server(paths: Paths, major: str, libraries: str) -> Iterator[Callable[..., Server]]:
     """Run an empty server, and yield a function that connects to one of its databases."""
-    programs, data, sockets = paths.bin_dir(major), paths.data.with_name(f"check_{major}"), paths.sockets(5432)
+    programs, data, sockets = (
+        paths.bin_dir(major),
+        VolumeLayout(paths.data).beside(f"check_{major}"),
+        paths.sockets(5432),
+    )
     data.parent.mkdir(parents=True, exist_ok=True)
     try:
         _run(programs / "initdb", "-D", data, "-U", "postgres", "--no-sync", "--no-locale", "-E", "UTF8", "-A", "trust")

@@ -24,12 +24,12 @@ from patroni.ha import Ha
 from patroni.postgresql.rewind import Rewind
 
 from patroni import global_config
-from pgherd_instance.generations.journal import sync, write_durably
-from pgherd_instance.system.volume import CONTROL
+from pgherd_instance.postgres.data_directory import CONTROL
+from pgherd_instance.system.volume import VolumeLayout
+from pgherd_instance.system.whole_files import sync, write_durably
 
 logger = logging.getLogger(__name__)
 
-FINGERPRINT = "before_rewind"
 """File beside the data directory. Inside it, ``pg_rewind`` would remove the file."""
 DISABLED_CONTROL = f"{CONTROL}.partly_rewound"
 
@@ -58,12 +58,12 @@ def install() -> None:
 
 def store_fingerprint(data: Path) -> None:
     """Record the state of the data before ``pg_rewind`` runs."""
-    write_durably(data.with_name(FINGERPRINT), f"{_control_digest(data)} {_files_digest(data)}")
+    write_durably(VolumeLayout(data).rewind_fingerprint, f"{_control_digest(data)} {_files_digest(data)}")
 
 
 def disable_if_damaged(data: Path) -> bool:
     """Rename the control file and return True if the last ``pg_rewind`` changed the data without finishing."""
-    fingerprint = data.with_name(FINGERPRINT)
+    fingerprint = VolumeLayout(data).rewind_fingerprint
     if not os.path.exists(fingerprint):  # unlike Path.exists, it leaves a failed volume to Patroni
         return False
     control, _, files = fingerprint.read_text().partition(" ")

@@ -17,6 +17,7 @@ from patroni.postgresql.slots import SlotsHandler
 from pgherd_instance.jobs.transfer.request import PREFIX
 from pgherd_instance.system import lock
 from pgherd_instance.system.reexec import OTHER_DATA
+from pgherd_instance.system.volume import VolumeLayout
 
 
 def install() -> None:
@@ -50,7 +51,7 @@ def _keep_upgrade_slots() -> None:
     ignores = SlotsHandler.ignore_replication_slot
 
     def ignores_ours(self: Any, cluster: Any, name: str) -> bool:
-        directory = Path(self._postgresql.data_dir).with_name("upgrade")
+        directory = VolumeLayout(Path(self._postgresql.data_dir)).directory
         # The subscriber of an export also has a slot for each table that it is copying.
         is_transfer = any(slot.startswith(PREFIX) for slot in self._replication_slots)
         if is_transfer and self._postgresql.role == "primary" and (name.startswith(PREFIX) or "_sync_" in name):

@@ -9,8 +9,8 @@ import subprocess
 import tempfile
 from pathlib import Path
 
+from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.postgres.replay import NO_WORKERS
-from pgherd_instance.system.volume import VolumeLayout, run
 
 # Options for the servers that pg_upgrade starts: no archiving, no subscriptions or jobs, and a readable log.
 SETTINGS = {"archive_mode": "off", "logging_collector": "off", "log_destination": "stderr", "ssl": "off", **NO_WORKERS}
@@ -20,7 +20,7 @@ SHOWN = 20
 
 
 def pg_upgrade(
-    layout: VolumeLayout, source: str, target: str, *, check: bool = False
+    layout: InstanceLayout, source: str, target: str, *, check: bool = False
 ) -> subprocess.CompletedProcess[str]:
     """Run ``pg_upgrade --link``. With ``check``, the old server may be running and nothing changes."""
     directory = layout.directory / "work"

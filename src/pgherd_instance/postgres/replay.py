@@ -23,9 +23,9 @@ from pgarchive.contents import segment_size_of
 from pgarchive.names import Segment
 from pgarchive.progress import Progress
 from pgherd_instance.postgres import postmaster
+from pgherd_instance.postgres.data_directory import major_of
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.signals import bound_to_this
-from pgherd_instance.system.volume import major_of
 
 logger = logging.getLogger(__name__)
 

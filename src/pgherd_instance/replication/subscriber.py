@@ -11,10 +11,11 @@ from collections.abc import Mapping
 from psycopg import sql
 from psycopg.conninfo import make_conninfo
 
+from pgherd_instance.postgres.data_directory import control
+from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.replication import publisher
 from pgherd_instance.replication.publisher import NAME, connected
 from pgherd_instance.system.errors import InstanceError
-from pgherd_instance.system.volume import VolumeLayout, control
 
 PORT = "5433"
 """Differs from the primary's port, because replicas reach both servers at the same address."""
@@ -58,13 +59,13 @@ KEPT = {
 use the cluster's values."""
 
 
-def limits(layout: VolumeLayout) -> Mapping[str, str]:
+def limits(layout: InstanceLayout) -> Mapping[str, str]:
     """Read those parameters from the control file."""
     state = control(layout, layout.data)
     return {name: state[noted] for name, noted in KEPT.items()}
 
 
-def settings(layout: VolumeLayout, databases: int, version: str) -> Mapping[str, str]:
+def settings(layout: InstanceLayout, databases: int, version: str) -> Mapping[str, str]:
     """Return the parameters that a server of major ``version`` needs to subscribe to this many databases."""
     cluster = limits(layout)
     origins = {"max_active_replication_origins": str(databases + 10)} if int(version) >= 18 else {}

@@ -20,10 +20,11 @@ import psycopg
 from psycopg import sql
 from psycopg.rows import dict_row
 
+from pgherd_instance.postgres.data_directory import major_of
+from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.replay import NO_WORKERS, PORT, private_server
 from pgherd_instance.replication.subscriber import limits
 from pgherd_instance.system.errors import InstanceError
-from pgherd_instance.system.volume import VolumeLayout, major_of
 
 logger = logging.getLogger(__name__)
 
@@ -41,7 +42,7 @@ RETURNING d.datname AS database, s.subname AS name, earlier.subslotname AS slot
 Server = psycopg.Connection[dict[str, Any]]
 
 
-def disable_in(layout: VolumeLayout, data: Path, *, own_slots: bool = False, libraries: str = "") -> None:
+def disable_in(layout: InstanceLayout, data: Path, *, own_slots: bool = False, libraries: str = "") -> None:
     """Start the stopped cluster ``data`` privately, and disable its subscriptions.
 
     ``own_slots`` keeps the slots' names, for data that replaces the original. ``libraries`` are preloaded, because

@@ -12,8 +12,8 @@ from pathlib import Path
 import msgspec
 
 from pgdiagnosis.rules.memory import MATCHES_FOR, MemoryUse
-from pgherd_instance.sampler import files
 from pgherd_instance.sampler.host import ControlGroup, helpers, private_memory
+from pgherd_instance.system import whole_files
 
 FILE = "memory.json"
 KEPT = 3
@@ -47,4 +47,4 @@ class Crowding:
         own = sum(map(private_memory, helpers()))
         use = MemoryUse(now, helpers=own, sessions=max(0, usage.used - usage.shared - own), shared=usage.shared)
         with contextlib.suppress(OSError):
-            files.replace(self._directory / FILE, msgspec.json.encode([*self._earlier, use]))
+            whole_files.write(self._directory / FILE, msgspec.json.encode([*self._earlier, use]))

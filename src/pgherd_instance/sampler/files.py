@@ -12,6 +12,9 @@ import time
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from pgherd_instance.system import whole_files
+from pgherd_instance.system.volume import VolumeLayout
+
 TAG = "slow"
 TAG_FILE, CLUSTER_FILE = "tag.json", "cluster.json"
 STALE = 120.0
@@ -32,20 +35,12 @@ def is_enabled(feature: str) -> bool:
 
 def lasting_directory(data: Path) -> Path:
     """Return the directory on the volume. Base backups, pg_rewind and upgrades touch only the data directory."""
-    return data.with_name("insight")
+    return VolumeLayout(data).samples
 
 
 def recent_directory(patroni_yml: Path) -> Path:
     """Return the directory in ``/run``, which is writable even if the volume is full."""
     return patroni_yml.with_name("insight")
-
-
-def replace(file: Path, content: bytes) -> None:
-    """Write a file so that readers see its old or its new content."""
-    file.parent.mkdir(mode=0o700, exist_ok=True)
-    unfinished = file.with_name(f".{file.name}.new")
-    unfinished.write_bytes(content)
-    unfinished.replace(file)
 
 
 def read_tag(directory: Path, *, since: float) -> dict[str, Any]:
@@ -64,7 +59,7 @@ def write_cluster(directory: Path, cluster: Cluster) -> None:
     """Tell the sampler about the cluster, if that has changed. Never raises."""
     with contextlib.suppress(OSError):
         if cluster != read_cluster(directory):
-            replace(directory / CLUSTER_FILE, json.dumps(cluster).encode())
+            whole_files.write(directory / CLUSTER_FILE, json.dumps(cluster).encode())
 
 
 def read_cluster(directory: Path) -> Cluster:

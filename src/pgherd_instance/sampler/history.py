@@ -16,6 +16,7 @@ from pgdiagnosis.report import LEAD_TIME
 from pgdiagnosis.usual import usual
 from pgherd_instance.sampler import files
 from pgherd_instance.sampler.store import HOUR, Store
+from pgherd_instance.system import whole_files
 
 logger = logging.getLogger(__name__)
 
@@ -71,7 +72,7 @@ class History:
     def _write(self, frame: Frame) -> None:
         finished = self._finish_minutes(frame)
         incident = self._incident if self._incident and self._incident.ongoing else None
-        files.replace(self._store.recent / files.TAG_FILE, json.dumps(tag(incident)).encode())
+        whole_files.write(self._store.recent / files.TAG_FILE, json.dumps(tag(incident)).encode())
         self._store.write_recent(frame)
         self._store.write_incident(incident)
         for minute in finished:

@@ -11,7 +11,7 @@ import io
 import re
 from pathlib import Path
 
-from pgherd_instance.sampler import files
+from pgherd_instance.system import whole_files
 
 PIECE = 1 << 20
 """Bytes read at once. This bounds the sampler's CPU time while the log is flooded."""
@@ -64,7 +64,7 @@ class LogFile:
         if self._saved != (self._name, self._offset):
             self._saved = self._name, self._offset
             with contextlib.suppress(OSError):
-                files.replace(self._position, f"{self._offset} {self._name}".encode())
+                whole_files.write(self._position, f"{self._offset} {self._name}".encode())
 
     def _piece(self) -> bytes:
         file = self._directory / self._name

@@ -34,7 +34,7 @@ from pgdiagnosis.frames import Frame, merged, trimmed
 from pgdiagnosis.incidents import Incident
 from pgdiagnosis.usual import DAYS
 from pgherd_instance.sampler import files
-from pgherd_instance.system import disk_space
+from pgherd_instance.system import disk_space, whole_files
 
 T = TypeVar("T")
 HOUR, DAY = 3600, 86400
@@ -91,15 +91,15 @@ class Store:
         file = self.recent / "recent.jsonl"
         if frame.start // 300 != frame.end // 300 or not file.exists():
             kept = (old for old in _decoded(_content(file).splitlines(), Frame) if old.end > frame.end - RECENT)
-            files.replace(file, _lines(kept))
+            whole_files.write(file, _lines(kept))
         with file.open("ab") as stream:
             stream.write(_lines([frame]))
 
     def write_incident(self, incident: Incident | None) -> None:
         """Publish the current incident, and add it to the history."""
-        files.replace(self.recent / "incident.json", msgspec.json.encode(incident))
+        whole_files.write(self.recent / "incident.json", msgspec.json.encode(incident))
         if incident and self._has_space():
-            files.replace(self.lasting / "incidents.json", _lines(self.incidents()[-MOST_INCIDENTS:]))
+            whole_files.write(self.lasting / "incidents.json", _lines(self.incidents()[-MOST_INCIDENTS:]))
 
     def write_lasting(self, frame: Frame) -> None:
         """Append a frame to its hour. Each line is a gzip member of its own, so ``zcat`` always works."""
@@ -111,7 +111,7 @@ class Store:
     def write_inherited(self, name: str, content: bytes) -> None:
         """Keep a summary of the primary."""
         if self._has_space():
-            files.replace(self.lasting / name.replace(SUMMARY, INHERITED), content)
+            whole_files.write(self.lasting / name.replace(SUMMARY, INHERITED), content)
 
     def tidy(self, now: float) -> None:
         """Delete the oldest files, compress and summarize finished hours, and repair the current one."""
@@ -121,9 +121,9 @@ class Store:
             if summary.exists():
                 continue
             frames = _read(file)
-            files.replace(file, gzip.compress(_lines(frames)))
+            whole_files.write(file, gzip.compress(_lines(frames)))
             if frames and file != self._file(now, FRAMES):
-                files.replace(summary, gzip.compress(_lines([trimmed(merged(frames), 50)])))
+                whole_files.write(summary, gzip.compress(_lines([trimmed(merged(frames), 50)])))
 
     def _prune(self, now: float) -> None:
         share = CLUSTER_BYTES // max(2, files.read_cluster(self.recent).members)

@@ -14,14 +14,11 @@ from collections.abc import Callable
 from pathlib import Path
 
 from pgherd_instance.system import children
+from pgherd_instance.system.volume import VolumeLayout
 
 VARIABLE = "PGHERD_WAL_ENVIRONMENT"
 """Variable that points to the directory with the archive's variables. Unset without an archive."""
 
-PENDING = "archiver/backup-wanted"
-REQUESTED = "archiver/backup-requested"
-ATTEMPT = "archiver/backup-attempt"
-"""File of :mod:`pgherd_instance.jobs.backup.backup_attempts`."""
 RETURNED = "pgherd.returned"
 """File in the data directory with the notes of :mod:`pgherd_instance.generations.returns`."""
 
@@ -35,7 +32,7 @@ def wake() -> None:
 def forget_attempt(data: Path) -> None:
     """Record that a shutdown ended the running backup, if any. The next one then starts without a delay."""
     with contextlib.suppress(OSError):
-        (data.parent / ATTEMPT).unlink()
+        VolumeLayout(data).backup_attempt.unlink()
 
 
 def _note(directory: Path) -> Path:
@@ -52,7 +49,8 @@ class BackupTimer:
     def __init__(self, data: Path, begin: Callable[[], None]) -> None:
         directory = os.environ.get(VARIABLE, "")
         self._directory = Path(directory) if directory else None
-        self._markers = (data.parent / PENDING, data.parent / REQUESTED, data / RETURNED)
+        layout = VolumeLayout(data)
+        self._markers = (layout.backup_needed, layout.backup_request, data / RETURNED)
         self._begin = begin
         self._program: children.Child | None = None
 

@@ -111,11 +111,7 @@ def make_log_files(log: Path, *, hourly: bool) -> None:
 def write_patroni_yml(environment: Environment, patroni: Mapping[str, object]) -> Path:
     """Write patroni.yml atomically, with mode 0600 because of its passwords. Links let ``patronictl`` find it."""
     file = environment.paths.patroni_yml
-    aside = file.with_suffix(".yml.new")
-    aside.unlink(missing_ok=True)
-    with os.fdopen(os.open(aside, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w") as stream:
-        yaml.safe_dump(dict(patroni), stream, sort_keys=False, default_flow_style=False)
-    aside.replace(file)
+    whole_files.write(file, yaml.safe_dump(dict(patroni), sort_keys=False, default_flow_style=False), 0o600)
     home = environment.paths.real(environment.paths.home)
     for link in (home / "postgres.yml", home / ".config" / "patroni" / "patronictl.yaml"):
         _link(link, file)
@@ -233,10 +229,7 @@ def _write(file: Path, text: str) -> None:
     if file.is_file() and file.read_text() == text:
         return
     file.parent.mkdir(parents=True, exist_ok=True)
-    aside = file.with_name(f".{file.name}.new")
-    aside.write_text(text)
-    aside.chmod(0o755)
-    aside.replace(file)
+    whole_files.write(file, text, 0o755)
 
 
 def write_pam(environment: Environment) -> None:

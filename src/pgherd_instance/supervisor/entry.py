@@ -20,9 +20,11 @@ from pgherd_instance.generations import journal
 from pgherd_instance.generations.journal import UNFINISHED
 from pgherd_instance.jobs.log_shipping import settings as log_settings
 from pgherd_instance.postgres import combine, postmaster
+from pgherd_instance.postgres.data_directory import delete_new_data
+from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.supervisor import certificates, contract_files, pause
 from pgherd_instance.system import imports, reexec, user, volume_lock
-from pgherd_instance.system.volume import VolumeLayout, kept, remove_new
+from pgherd_instance.system.volume import kept
 
 logger = logging.getLogger(__name__)
 
@@ -92,11 +94,11 @@ def settle(environment: Environment) -> bool:
 
     Exits the process on a stop signal.
     """
-    layout = VolumeLayout.of(environment)
+    layout = InstanceLayout.of(environment)
     entry = journal.read(layout)
     interrupted = entry is not None and entry.phase in UNFINISHED
     if not interrupted:
-        remove_new(layout)
+        delete_new_data(layout)
     moved = os.environ.pop(reexec.MOVED, "")
     if not (interrupted or moved or kept(layout)):
         return False

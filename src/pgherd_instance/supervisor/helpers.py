@@ -17,6 +17,7 @@ from pathlib import Path
 from pgherd_instance.sampler.files import is_enabled
 from pgherd_instance.supervisor.backup_timer import VARIABLE
 from pgherd_instance.system import children, lock
+from pgherd_instance.system.volume import VolumeLayout
 
 logger = logging.getLogger(__name__)
 
@@ -68,7 +69,7 @@ class UpgradeHelper:
     """
 
     def __init__(self, data: Path, begin: Callable[[], None]) -> None:
-        self._directory = data.with_name("upgrade")
+        self._directory = VolumeLayout(data).directory
         self._begin = begin
         self._program: subprocess.Popen[bytes] | None = None
         self._started = -UPGRADE_RESTART_INTERVAL

@@ -9,8 +9,9 @@ that is really paused has the setting in its DCS.
 from __future__ import annotations
 
 import json
-import os
 from pathlib import Path
+
+from pgherd_instance.system import whole_files
 
 COPY = "patroni.dynamic.json"
 
@@ -24,9 +25,5 @@ def forget(data: Path) -> bool:
         return False
     if not isinstance(copy, dict) or copy.pop("pause", None) is None:
         return False
-    aside = file.with_name(f"{COPY}.new")
-    aside.unlink(missing_ok=True)
-    with os.fdopen(os.open(aside, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w") as stream:
-        json.dump(copy, stream)
-    aside.replace(file)
+    whole_files.write(file, json.dumps(copy), 0o600)
     return True

@@ -1,47 +1,34 @@
-"""The directories of an upgrade, and the PostgreSQL binaries of each major version.
+"""Every path on the data volume.
 
-All directories are siblings of the data directory, because hard links and renames require one file system.
+All are siblings of the data directory: hard links and renames require one file system, and base backups, pg_rewind and
+upgrades touch only the data directory. Released volumes use these names.
+
+The supervisor imports this module, so it imports little.
 """
 
 from __future__ import annotations
 
-import os
-import shutil
-import signal
-import subprocess
-from collections.abc import Mapping
-from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any
 
-from pgherd_instance.config.environment import Environment, Role
-from pgherd_instance.system import tablespaces
 from pgherd_instance.system.errors import InstanceError
-from pgherd_instance.system.signals import WATCHED
 
-CONTROL = "global/pg_control"
 SPARE = "spare"
 
 
-@dataclass(frozen=True)
 class VolumeLayout:
-    """``data`` is the data directory. ``installed`` has one subdirectory per major version."""
+    """``data`` is the data directory."""
 
-    data: Path
-    installed: Path
-    superuser: Role = field(repr=False)
+    def __init__(self, data: Path) -> None:
+        self.data = data
 
-    @classmethod
-    def of(cls, environment: Environment) -> VolumeLayout:
-        return cls(environment.paths.data, environment.paths.installed, environment.superuser)
+    @property
+    def root(self) -> Path:
+        """The directory that contains all others."""
+        return self.data.parent
 
-    @classmethod
-    def configured(cls, patroni: Mapping[str, Any]) -> VolumeLayout:
-        """Build it from the content of patroni.yml."""
-        postgresql = patroni["postgresql"]
-        superuser = postgresql["authentication"]["superuser"]
-        installed = Path(postgresql["bin_dir"]).parent.parent
-        return cls(Path(postgresql["data_dir"]), installed, Role(superuser["username"], superuser["password"]))
+    def beside(self, name: str) -> Path:
+        """Return the directory whose name was recorded, for example in the journal."""
+        return self.data.with_name(name)
 
     @property
     def new(self) -> Path:
@@ -66,66 +53,75 @@ class VolumeLayout:
         """The upgrade directory, with the journal, the snapshot and the work files of ``pg_upgrade``."""
         return self.data.with_name("upgrade")
 
-    def program(self, major: str, name: str) -> str:
-        return str(self.installed / major / "bin" / name)
+    @property
+    def staging(self) -> Path:
+        """The directory in which the first data is created or copied."""
+        return self.beside(f"{self.data.name}_copy")
 
-    def has(self, major: str) -> bool:
-        return (self.installed / major / "bin" / "pg_upgrade").exists()
+    @property
+    def bootstrap_marker(self) -> Path:
+        """The file that exists while this member bootstraps the cluster."""
+        return self.beside("makes-cluster")
 
-    def environment(self) -> dict[str, str]:
-        """Return the environment for PostgreSQL's tools: English messages, and no libpq setting but the password."""
-        kept = {name: value for name, value in os.environ.items() if not name.startswith("PG")}
-        return {**kept, "PGPASSWORD": self.superuser.password, "LC_ALL": "C"}
+    @property
+    def copy_progress(self) -> Path:
+        """The file with the progress of a copy."""
+        return self.beside("copying")
 
+    @property
+    def rewind_fingerprint(self) -> Path:
+        """The file that describes the data before ``pg_rewind``."""
+        return self.beside("before_rewind")
 
-def run(layout: VolumeLayout, command: list[str], directory: Path | None = None) -> subprocess.CompletedProcess[str]:
-    """Run a PostgreSQL tool to completion. A failure is returned, not raised."""
-    return subprocess.run(
-        command,
-        capture_output=True,
-        text=True,
-        errors="replace",
-        env=layout.environment(),
-        cwd=directory or layout.data.parent,
-        stdin=subprocess.DEVNULL,
-        preexec_fn=_unblock,
-        check=False,
-    )
+    @property
+    def volume_lock(self) -> Path:
+        """The file that the running pod locks."""
+        return self.beside("in-use")
 
+    @property
+    def archiver(self) -> Path:
+        """The directory with the state of archiving and backups, shared with ``pgarchive``."""
+        return self.beside("archiver")
 
-def _unblock() -> None:
-    """Unblock the signals that the main program blocks, because PostgreSQL needs them."""
-    signal.pthread_sigmask(signal.SIG_UNBLOCK, WATCHED)
+    @property
+    def backup_needed(self) -> Path:
+        """The file that exists while the archive lacks a usable base backup."""
+        return self.archiver / "backup-wanted"
 
+    @property
+    def backup_request(self) -> Path:
+        """The file with the name of a user's pending backup request."""
+        return self.archiver / "backup-requested"
 
-def major_of(data: Path) -> str:
-    """Return the major version of the data, or '' if there is none."""
-    try:
-        return (data / "PG_VERSION").read_text().strip()
-    except OSError:
-        return ""
+    @property
+    def backup_attempt(self) -> Path:
+        """The file that exists while a base backup runs, and after it was killed."""
+        return self.archiver / "backup-attempt"
 
+    @property
+    def proof(self) -> Path:
+        """The directory into which a backup is restored to test it."""
+        return self.beside("proof")
 
-def control(layout: VolumeLayout, data: Path) -> Mapping[str, str]:
-    """Return the output of ``pg_controldata``; empty if the directory has no startable data."""
-    major = major_of(data)
-    if not major or not (data / CONTROL).exists() or not layout.has(major):
-        return {}
-    answer = run(layout, [layout.program(major, "pg_controldata"), str(data)])
-    if answer.returncode:
-        return {}
-    lines = (line.partition(":") for line in answer.stdout.splitlines())
-    return {name: value.strip() for name, _, value in lines}
+    @property
+    def proof_tablespaces(self) -> Path:
+        """The directory for the tablespaces of that backup."""
+        return self.beside("tablespaces")
 
+    @property
+    def log_spool(self) -> Path:
+        """The directory with the logs that wait for their upload."""
+        return self.beside("log-shipping")
 
-def identifier(layout: VolumeLayout, data: Path) -> str:
-    """Return the system identifier of the data, or '' if there is none."""
-    return control(layout, data).get("Database system identifier", "")
+    @property
+    def samples(self) -> Path:
+        """The directory with the sampler's history."""
+        return self.beside("insight")
 
 
 def kept(layout: VolumeLayout) -> list[Path]:
     """Return all directories with kept data, including spares."""
-    directories = layout.data.parent.glob(f"{layout.data.name}_*")
+    directories = layout.root.glob(f"{layout.data.name}_*")
     return [directory for directory in directories if directory.name.rpartition("_")[2].isdigit()]
 
 
@@ -140,24 +136,3 @@ def require_none_kept(layout: VolumeLayout) -> None:
         raise InstanceError(
             "this member still keeps previous data. To fix: confirm or undo the last upgrade or restore"
         )
-
-
-def remove_new(layout: VolumeLayout) -> None:
-    """Remove unfinished new data, which may be as large as the database.
-
-    A copy that was being upgraded occupies two directories, with hard links to the same files.
-    """
-    for directory in (layout.new, replace(layout, data=layout.new).new):
-        remove(directory)
-
-
-def remove(directory: Path) -> None:
-    """Remove a data directory and its tablespaces. The control file goes early, so leftovers never look valid."""
-    if major := major_of(directory):
-        tablespaces.remove(directory, major)
-    for name in (CONTROL, f"{CONTROL}.old"):
-        (directory / name).unlink(missing_ok=True)
-    if directory.is_symlink():
-        raise InstanceError(f"{directory} is a link; remove it by hand")
-    if directory.exists():
-        shutil.rmtree(directory)

@@ -15,6 +15,7 @@ import os
 from pathlib import Path
 
 from pgherd_instance.system import signals
+from pgherd_instance.system.volume import VolumeLayout
 
 logger = logging.getLogger(__name__)
 
@@ -25,7 +26,7 @@ def hold(data: Path) -> None:
     """Lock the volume until this process exits or execs. Waits for other pods, and exits on a stop signal."""
     try:
         data.parent.mkdir(parents=True, exist_ok=True)
-        file = os.open(data.with_name("in-use"), os.O_RDWR | os.O_CREAT, 0o600)
+        file = os.open(VolumeLayout(data).volume_lock, os.O_RDWR | os.O_CREAT, 0o600)
         if not _is_taken(file):
             return
         logger.warning("waiting for another pod to release this volume")

@@ -1,4 +1,4 @@
-"""Replaces the files that a server reads at its start or at a reload, which can happen at any time."""
+"""Atomic writes: a reader gets all of the old content of a file, or all of the new one."""
 
 from __future__ import annotations
 
@@ -12,24 +12,50 @@ ASIDE = "pgsql_tmp."
 _WRITING = threading.Lock()
 
 
+def write(file: Path, content: str | bytes, mode: int | None = None, *, durably: bool = False) -> None:
+    """Replace a file, and create a missing directory as a private one. Without ``mode``, the umask applies."""
+    file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+    aside = file.with_name(f"{ASIDE}{file.name}.new")
+    try:
+        aside.unlink(missing_ok=True)
+        with open(os.open(aside, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600 if mode else 0o666), "wb") as stream:
+            stream.write(os.fsencode(content))
+            stream.flush()
+            if mode:
+                os.fchmod(stream.fileno(), mode)
+            if durably:
+                os.fsync(stream.fileno())
+        aside.replace(file)
+    finally:
+        aside.unlink(missing_ok=True)
+    if durably:
+        sync(file.parent)
+
+
+def write_durably(file: Path, content: str | bytes) -> None:
+    """Replace a file so that the new content survives a crash of the machine."""
+    write(file, content, durably=True)
+
+
+def sync(directory: Path) -> None:
+    """Make renames in this directory durable."""
+    descriptor = os.open(directory, os.O_RDONLY)
+    try:
+        os.fsync(descriptor)
+    finally:
+        os.close(descriptor)
+
+
 def replace(file: Path, text: str, mode: int = 0o600) -> None:
-    """Write a file so that a reader gets all of its old content, or all of the new one.
+    """Write a file that a server reads at its start or at a reload, which can happen at any time.
 
     An existing file keeps its mode, and a link stays a link. The same content needs no space on a full volume.
     """
-    file, content = file.resolve(), os.fsencode(text)
-    aside = file.with_name(ASIDE + file.name)
+    file = file.resolve()
     with _WRITING:
         with contextlib.suppress(FileNotFoundError):
             mode = file.stat().st_mode
-            if file.read_bytes() == content:
+            if file.read_bytes() == os.fsencode(text):
                 os.utime(file)
                 return
-        try:
-            aside.unlink(missing_ok=True)
-            with open(os.open(aside, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as stream:
-                stream.write(content)
-            aside.chmod(mode)
-            aside.replace(file)
-        finally:
-            aside.unlink(missing_ok=True)
+        write(file, text, mode)

@@ -40,17 +40,16 @@ from pathlib import Path
 from typing import Any
 
 from pgarchive.archiver import trouble
-from pgarchive.archiver.disk import BACKUP_REQUEST, STATE
 from pgarchive.choose import all_windows
 from pgarchive.contents import Contents
 from pgarchive.ownership.notes import read_verdict
 from pgarchive.progress import listening
 from pgherd_instance.postgres import connection
+from pgherd_instance.system import whole_files
+from pgherd_instance.system.volume import VolumeLayout
 
 TAG = "archive"
 BACKUPS = "backups.json"
-REQUESTED = "backup-requested"
-"""File that contains the name of the pending backup request."""
 PROGRESS = "backup-progress"
 UNNAMED = "a user"
 """Name of a request that was made without one."""
@@ -67,8 +66,14 @@ def read(data: Path) -> dict[str, Any]:
     noted = trouble.read(data)
     renamed = {"problem": noted.get("problem"), "failing": noted.get("since"), "full": noted.get("full")}
     request = requested(data)
-    pending = bool(request) or (data.parent / STATE / BACKUP_REQUEST).exists()
-    facts = {**renamed, "progress": _text(data, PROGRESS), "wanted": pending, "requested": request, "off": switched_off}
+    pending = bool(request) or VolumeLayout(data).backup_needed.exists()
+    facts = {
+        **renamed,
+        "progress": _text(VolumeLayout(data).archiver / PROGRESS),
+        "wanted": pending,
+        "requested": request,
+        "off": switched_off,
+    }
     return {**_backups(data), **read_verdict(data), **{key: value for key, value in facts.items() if value}}
 
 
@@ -80,7 +85,7 @@ def awaits_first_attempt(data: Path) -> bool:
 
 def _backups(data: Path) -> dict[str, Any]:
     try:
-        facts = json.loads((data.parent / STATE / BACKUPS).read_text())
+        facts = json.loads((VolumeLayout(data).archiver / BACKUPS).read_text())
     except (OSError, ValueError):
         return {}
     return facts if isinstance(facts, dict) else {}
@@ -116,18 +121,18 @@ def _answered(data: Path, request: str) -> dict[str, Any]:
 def _forget(data: Path, request: str) -> None:
     """Remove the request. Write the answer first: if the operator sees neither, it repeats the request."""
     if request and requested(data) == request:
-        (data.parent / STATE / REQUESTED).unlink(missing_ok=True)
+        VolumeLayout(data).backup_request.unlink(missing_ok=True)
 
 
 def requested(data: Path) -> str:
     """Return the name of the pending request for a full backup, or ''."""
-    return _text(data, REQUESTED)
+    return _text(VolumeLayout(data).backup_request)
 
 
-def _text(data: Path, name: str) -> str:
+def _text(file: Path) -> str:
     """Return the content of a state file, or '' if it is missing."""
     try:
-        return (data.parent / STATE / name).read_text().strip()
+        return file.read_text().strip()
     except OSError:
         return ""
 
@@ -135,14 +140,11 @@ def _text(data: Path, name: str) -> str:
 @contextmanager
 def reporting_progress(data: Path) -> Iterator[None]:
     """Publish the progress of the backup that runs in this block."""
-    file = data.parent / STATE / PROGRESS
+    file = VolumeLayout(data).archiver / PROGRESS
 
     def note(line: str) -> None:
         with suppress(OSError):
-            file.parent.mkdir(parents=True, exist_ok=True)
-            unfinished = file.with_name(f"{PROGRESS}.new")
-            unfinished.write_text(line)
-            unfinished.rename(file)
+            whole_files.write(file, line)
 
     # A killed backup may have left the file.
     file.unlink(missing_ok=True)
@@ -161,17 +163,9 @@ def request_backup(arguments: Sequence[str]) -> int:
     data, name = connection.data(), arguments[0] if arguments else UNNAMED
     if name in (requested(data), _backups(data).get("answered")) and name != UNNAMED:
         return 0
-    state = data.parent / STATE
-    state.mkdir(parents=True, exist_ok=True)
-    unfinished = state / f"{REQUESTED}.new"
-    unfinished.write_text(name)
-    unfinished.rename(state / REQUESTED)
+    whole_files.write(VolumeLayout(data).backup_request, name)
     return 0
 
 
 def _write(data: Path, facts: dict[str, Any]) -> None:
-    file = data.parent / STATE / BACKUPS
-    file.parent.mkdir(parents=True, exist_ok=True)
-    unfinished = file.with_suffix(".new")
-    unfinished.write_text(json.dumps(facts))
-    unfinished.rename(file)
+    whole_files.write(VolumeLayout(data).archiver / BACKUPS, json.dumps(facts))

@@ -17,7 +17,7 @@ from pathlib import Path
 
 from pgarchive.errors import ArchiveError
 from pgherd_instance.jobs.backup import archive_status
-from pgherd_instance.supervisor.backup_timer import ATTEMPT
+from pgherd_instance.system.volume import VolumeLayout
 
 DELAYS = (60, 15 * 60, 3600, 4 * 3600, 12 * 3600)
 """Seconds until the next attempt after the first, second and later kills in a row."""
@@ -50,7 +50,7 @@ def attempt(data: Path, request: str, *, now: bool) -> Iterator[None]:
 
     A request survives one kill, which may have been that of its pod. After the second it is answered with the failure.
     """
-    file = data.parent / ATTEMPT
+    file = VolumeLayout(data).backup_attempt
     last = _read(file)
     if last.kills and not now and request in ("", last.request):
         if not last.retry:

@@ -43,7 +43,7 @@ from pgherd_instance.generations import returns
 from pgherd_instance.jobs.backup import archive_status, continuity
 from pgherd_instance.jobs.backup.backup_attempts import Delayed, attempt
 from pgherd_instance.postgres import connection
-from pgherd_instance.supervisor.backup_timer import PENDING
+from pgherd_instance.system.volume import VolumeLayout
 
 logger = logging.getLogger(__name__)
 
@@ -124,7 +124,7 @@ def main(arguments: Sequence[str]) -> int:
             if is_interrupted or isinstance(error, NotOwner):
                 next_check = datetime.now(UTC) + SOON
             archive_status.record_failure(data, error, request)
-        if archive_status.requested(data) not in waiting or (status == 0 and (data.parent / PENDING).exists()):
+        if archive_status.requested(data) not in waiting or (status == 0 and VolumeLayout(data).backup_needed.exists()):
             # A request that arrived during this backup needs another one.
             next_check = datetime.now(UTC)
         if options.next:
@@ -152,7 +152,7 @@ def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> dateti
         connection.member_name(), members, variables.get("WALG_BACKUP_FROM_REPLICA"), first=not contents.backups
     )
     plan = decide(contents, _last_write(archive), settings.schedule, duty, datetime.now(UTC))
-    marker = connection.data().parent / PENDING
+    marker = VolumeLayout(connection.data()).backup_needed
     if contents.backups and unarchived and not marker.exists() and continuity.has_gap(contents, unarchived):
         request_backup(connection.data(), "the archive lacks WAL between its backups and the current data")
     at_once, began = now or bool(request) or marker.exists(), time.time()

@@ -40,6 +40,7 @@ from pgherd_instance.postgres.headroom import Headroom, NoHeadroom
 from pgherd_instance.postgres.replay import prepared_transactions, recovered
 from pgherd_instance.system import user
 from pgherd_instance.system.errors import InstanceError
+from pgherd_instance.system.volume import VolumeLayout
 
 logger = logging.getLogger(__name__)
 
@@ -121,7 +122,7 @@ def prove(environment: Environment, source: Source) -> Proof:
     """Restore the newest backup with all later WAL, check the result, and delete it. Raises NotTested."""
     began, problem, count = time.monotonic(), "", Count(0, 0)
     # Not the data directory: a user may run this in a member's pod.
-    directory = environment.paths.data.with_name("proof")
+    directory = VolumeLayout(environment.paths.data).proof
     shutil.rmtree(directory, ignore_errors=True)
     try:
         count = _examine(environment, source, directory / "data")
@@ -148,7 +149,7 @@ def _examine(environment: Environment, source: Source, data: Path) -> Count:
     headroom = Headroom(data, has_member=bool(machine.data_version(environment.paths.data)))
     # If the size is not certain, the restore itself finds out.
     headroom.require_disk(data_size.of_chain(choice.chain).known)
-    places = {space.oid: data.with_name("tablespaces") / space.oid for space in choice.chain[-1].tablespaces}
+    places = {space.oid: VolumeLayout(data).proof_tablespaces / space.oid for space in choice.chain[-1].tablespaces}
     restore.restore(source.archive, choice.chain, data, replace(headroom.restore_options(), places=places, sync=False))
     compare_files(data, environment.paths.bin_dir(source.major))
     return _recover_and_read(environment, source, headroom, recovery.settings(choice, limit, RESTORE_COMMAND))

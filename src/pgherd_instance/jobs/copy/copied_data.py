@@ -22,11 +22,12 @@ from pgherd_instance.generations.journal import Journal, Phase
 from pgherd_instance.jobs.copy import new_data
 from pgherd_instance.jobs.upgrade import new_cluster, own_extensions
 from pgherd_instance.postgres import obstacles
+from pgherd_instance.postgres.data_directory import delete_data, major_of
 from pgherd_instance.postgres.pg_upgrade import error_message, pg_upgrade
+from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.postgres.replay import recovered, replay
 from pgherd_instance.replication import subscriptions
 from pgherd_instance.system.errors import ConfigurationError, InstanceError
-from pgherd_instance.system.volume import VolumeLayout, major_of, remove, run
 
 logger = logging.getLogger(__name__)
 
@@ -40,7 +41,7 @@ class Copy:
     ``target`` is this pod's major version. ``libraries`` is its ``shared_preload_libraries``.
     """
 
-    layout: VolumeLayout
+    layout: InstanceLayout
     data: Path
     target: str
     libraries: str
@@ -48,8 +49,8 @@ class Copy:
     @classmethod
     def beginning(cls, patroni: Mapping[str, Any], data: Path) -> Copy:
         """Start a copy. ``patroni`` is the content of patroni.yml. Files of an earlier attempt may still exist."""
-        layout = replace(VolumeLayout.configured(patroni), data=new_data.staging(data))
-        remove(layout.new)
+        layout = replace(InstanceLayout.configured(patroni), data=new_data.staging(data))
+        delete_data(layout.new)
         postgresql = patroni["postgresql"]
         target = Path(postgresql["bin_dir"]).parent.name
         return cls(layout, data, target, postgresql.get("parameters", {}).get(PRELOADED, ""))
@@ -90,7 +91,7 @@ class Copy:
         if upgraded.returncode:
             raise InstanceError(f"{error_message(upgraded)}. {_workaround(source)}")
         logger.info("upgraded the data from PostgreSQL %s to %s", source, self.target)
-        remove(self.layout.data)
+        delete_data(self.layout.data)
         self.layout.new.rename(self.layout.data)
 
     def complete(self) -> None:

@@ -11,6 +11,8 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from pgarchive.progress import listening, say
+from pgherd_instance.system import whole_files
+from pgherd_instance.system.volume import VolumeLayout
 
 TAG = "copying"
 _LOADED = time.time()
@@ -20,14 +22,12 @@ _LOADED = time.time()
 @contextmanager
 def reporting(data: Path, begin: str) -> Iterator[None]:
     """Publish ``begin`` and then each progress line until the block ends."""
-    file = _file(data)
+    file = VolumeLayout(data).copy_progress
 
     def note(line: str) -> None:
         # If the volume is full, the copy reports that itself.
         with suppress(OSError):
-            unfinished = file.with_name(f"{file.name}.new")
-            unfinished.write_text(line)
-            unfinished.rename(file)
+            whole_files.write(file, line)
 
     with listening(note):
         say(begin)
@@ -39,12 +39,8 @@ def reporting(data: Path, begin: str) -> Iterator[None]:
 
 def read(data: Path) -> str:
     """Return the latest progress line, or '' if no copy is running."""
-    file = _file(data)
+    file = VolumeLayout(data).copy_progress
     try:
         return file.read_text() if file.stat().st_mtime >= _LOADED else ""
     except OSError:
         return ""
-
-
-def _file(data: Path) -> Path:
-    return data.with_name("copying")

@@ -14,13 +14,13 @@ import shutil
 from pathlib import Path
 
 from pgarchive.ownership import notes
-from pgherd_instance.generations import journal
-from pgherd_instance.system import tablespaces
+from pgherd_instance.system import tablespaces, whole_files
+from pgherd_instance.system.volume import VolumeLayout
 
 
 def staging(data: Path) -> Path:
     """Return the staging directory."""
-    return data.with_name(f"{data.name}_copy")
+    return VolumeLayout(data).staging
 
 
 def complete(data: Path) -> None:
@@ -28,13 +28,13 @@ def complete(data: Path) -> None:
     if bootstrap_marker(data).exists():
         notes.note_new_data(staging(data))
     staging(data).rename(data)
-    journal.sync(data.parent)
+    whole_files.sync(data.parent)
     bootstrap_marker(data).unlink(missing_ok=True)
 
 
 def bootstrap_marker(data: Path) -> Path:
     """Return the marker file that exists while this member bootstraps the cluster."""
-    return data.with_name("makes-cluster")
+    return VolumeLayout(data).bootstrap_marker
 
 
 def empty(directory: Path) -> None:

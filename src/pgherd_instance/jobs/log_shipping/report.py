@@ -9,6 +9,8 @@ import json
 from pathlib import Path
 from typing import Any
 
+from pgherd_instance.system import whole_files
+
 TAG = "logs"
 LONGEST = 600
 """Characters of a problem. The tag is part of the member's DCS entry."""
@@ -21,9 +23,7 @@ def running_file(directory: Path) -> Path:
 
 def write(directory: Path, problem: str = "", newest: str = "") -> None:
     """Report a run. ``newest`` is the last day or hour that was shipped. Raises OSError."""
-    unfinished = directory.with_suffix(".report-new")
-    unfinished.write_text(json.dumps({"problem": problem[:LONGEST], "newest": newest}))
-    unfinished.replace(directory.with_suffix(".report"))
+    whole_files.write(directory.with_suffix(".report"), json.dumps({"problem": problem[:LONGEST], "newest": newest}))
     running_file(directory).unlink(missing_ok=True)
 
 

@@ -15,6 +15,7 @@ from pgarchive.location import ENDPOINTS
 from pgherd_instance.config import wal_environment
 from pgherd_instance.config.environment import Environment
 from pgherd_instance.supervisor.helpers import LOG_ENVIRONMENT
+from pgherd_instance.system.volume import VolumeLayout
 
 SCHEDULE, LOGS, SPOOL, MEMBER = "LOG_SHIP_SCHEDULE", "PGLOG", "LOG_SPOOL", "LOG_MEMBER"
 HOURLY, BY_DATE, TAGS, PROBLEM = "LOG_SHIP_HOURLY", "LOG_GROUP_BY_DATE", "LOG_S3_TAGS", "LOG_PROBLEM"
@@ -41,7 +42,7 @@ def variables(environment: Environment) -> dict[str, str]:
         HOURLY: "true" if hourly else "",
         BY_DATE: given.get(BY_DATE, ""),
         LOGS: str(paths.log),
-        SPOOL: str(paths.data.with_name("log-shipping")),
+        SPOOL: str(VolumeLayout(paths.data).log_spool),
         MEMBER: environment.name,
     }
 

@@ -23,6 +23,7 @@ from typing import BinaryIO
 import msgspec
 
 from pgarchive.store import CHUNK
+from pgherd_instance.system import whole_files
 from pgherd_instance.system.errors import InstanceError
 
 HEAD = 128
@@ -160,26 +161,13 @@ class Spool:
                     if space.free < min(LEAST_FREE, space.total // 20):
                         raise InstanceError("the volume is too full to compress a log. To fix: raise spec.volume.size")
                     packed.write(piece)
-            _sync(file)
+            file.flush()
+            os.fsync(file.fileno())
 
     def _save(self) -> None:
-        unfinished = self._file.with_suffix(".new")
-        with unfinished.open("wb") as file:
-            file.write(msgspec.json.encode(self.ledger))
-            _sync(file)
-        unfinished.replace(self._file)
-        directory = os.open(self.directory, os.O_RDONLY)
-        try:
-            os.fsync(directory)
-        finally:
-            os.close(directory)
+        whole_files.write_durably(self._file, msgspec.json.encode(self.ledger))
 
 
 def _pieces(source: BinaryIO, start: int, end: int) -> Iterator[bytes]:
     for offset in range(start, end, CHUNK):
         yield os.pread(source.fileno(), min(CHUNK, end - offset), offset)
-
-
-def _sync(file: BinaryIO) -> None:
-    file.flush()
-    os.fsync(file.fileno())

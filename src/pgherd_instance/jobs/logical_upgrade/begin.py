@@ -15,21 +15,23 @@ from pgherd_instance.jobs.reporter import Reporter
 from pgherd_instance.jobs.upgrade import checks
 from pgherd_instance.jobs.upgrade.stop import stop_the_server
 from pgherd_instance.postgres import postmaster
+from pgherd_instance.postgres.data_directory import delete_data
+from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.replication import publisher
 from pgherd_instance.system import lock, tablespaces
-from pgherd_instance.system.volume import VolumeLayout, remove, require_none_kept
+from pgherd_instance.system.volume import require_none_kept
 
 CATCH_UP_TIMEOUT = 120.0
 GO = "go"
 """Marker file in the upgrade directory: the new version may take over."""
 
 
-def approve(layout: VolumeLayout) -> None:
+def approve(layout: InstanceLayout) -> None:
     """Allow a waiting upgrade to continue."""
     (layout.directory / GO).touch()
 
 
-def upgrade(layout: VolumeLayout, store: Dcs, request: Journal, options: argparse.Namespace) -> None:
+def upgrade(layout: InstanceLayout, store: Dcs, request: Journal, options: argparse.Namespace) -> None:
     """Replicate to the new version and switch to it. With ``options.wait``, wait for ``--go`` before switching."""
     if tablespaces.exist(layout.data):
         # The copy would share the tablespace directories, and removing it would remove the primary's files.
@@ -38,7 +40,7 @@ def upgrade(layout: VolumeLayout, store: Dcs, request: Journal, options: argpars
         # The operator deletes the data from before the last upgrade once the check has passed.
         require_none_kept(layout)
     checks.check(layout, store, request, only=True)
-    remove(layout.new)
+    delete_data(layout.new)
     if options.check:
         store.report(request.report("done", "all checks passed; the previous version will replicate from the new one"))
         return
@@ -60,7 +62,7 @@ def upgrade(layout: VolumeLayout, store: Dcs, request: Journal, options: argpars
         raise
 
 
-def roll_back(layout: VolumeLayout, store: Dcs, request: Journal, options: argparse.Namespace) -> None:
+def roll_back(layout: InstanceLayout, store: Dcs, request: Journal, options: argparse.Namespace) -> None:
     """Let the previous version apply the last changes and take over."""
     checks.require_leader(store)
     store.report(
@@ -82,5 +84,5 @@ def roll_back(layout: VolumeLayout, store: Dcs, request: Journal, options: argpa
         preparation.catch_up(layout, source, limited)
     # The handover checks this again, but by then the clients are disconnected.
     publisher.require_complete(source.conninfo)
-    postmaster.stop(layout.data.with_name(request.beside), gently=True)
+    postmaster.stop(layout.beside(request.beside), gently=True)
     stop_the_server(layout, store, request, waits=options.wait)

@@ -14,12 +14,12 @@ import psycopg
 from pgherd_instance.generations.journal import Journal
 from pgherd_instance.jobs.logical_upgrade import rollback
 from pgherd_instance.jobs.logical_upgrade.preparation import private_conninfo, subscriber_server
+from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.replay import private_server
 from pgherd_instance.replication import publisher, subscriber
 from pgherd_instance.replication.subscriber import PORT
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.lock import SLOTS
-from pgherd_instance.system.volume import VolumeLayout
 
 TIMEOUT = 30.0
 """Seconds allowed for the last changes. The lag was small, and clients are waiting."""
@@ -40,7 +40,7 @@ PUBLISHER_SETTINGS = {
 }
 
 
-def complete(layout: VolumeLayout, entry: Journal) -> str:
+def complete(layout: InstanceLayout, entry: Journal) -> str:
     """Run the handover. Return the reason if it failed, else ''."""
     previous = Path(layout.program(entry.source, "postgres")).parent
     try:
@@ -66,9 +66,9 @@ def complete(layout: VolumeLayout, entry: Journal) -> str:
     return ""
 
 
-def origin(layout: VolumeLayout, entry: Journal) -> Path:
+def origin(layout: InstanceLayout, entry: Journal) -> Path:
     """Return the directory of the data that takes over."""
-    return layout.data.with_name(entry.beside) if entry.beside else layout.new
+    return layout.beside(entry.beside) if entry.beside else layout.new
 
 
 def _await_last_change(source: str, databases: int) -> None:

@@ -22,6 +22,8 @@ from pgarchive.progress import listening
 from pgherd_instance.jobs.copy import basebackup
 from pgherd_instance.jobs.copy.copied_data import Copy
 from pgherd_instance.postgres import connection, postmaster
+from pgherd_instance.postgres.data_directory import delete_new_data, major_of
+from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.postgres.replay import private_server
 from pgherd_instance.replication import publisher, subscriber
 from pgherd_instance.replication.publisher import COPY_SLOT, connected
@@ -29,7 +31,6 @@ from pgherd_instance.replication.subscriber import PORT
 from pgherd_instance.system import disk_space, lock
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.lock import FOLLOWS, PUBLISHED
-from pgherd_instance.system.volume import VolumeLayout, major_of, remove_new, run
 
 logger = logging.getLogger(__name__)
 
@@ -58,7 +59,7 @@ class Source:
         return cls(make_conninfo(**connection.local()), version)
 
 
-def prepare(layout: VolumeLayout, source: Source, target: str, say: Say, may_end: Callable[[], bool]) -> None:
+def prepare(layout: InstanceLayout, source: Source, target: str, say: Say, may_end: Callable[[], bool]) -> None:
     """Build version ``target`` in ``layout.new`` and replicate to it until ``may_end`` returns True.
 
     The new server is then shut down, and the primary's slots retain later changes. ``say`` receives progress messages.
@@ -77,7 +78,7 @@ def prepare(layout: VolumeLayout, source: Source, target: str, say: Say, may_end
 
 
 @contextmanager
-def disk_space_guard(layout: VolumeLayout) -> Iterator[None]:
+def disk_space_guard(layout: InstanceLayout) -> Iterator[None]:
     """Interrupt the block with InstanceError as soon as the volume is almost full.
 
     The copy and the WAL that it retains must not stop the running server.
@@ -88,7 +89,7 @@ def disk_space_guard(layout: VolumeLayout) -> Iterator[None]:
 
     def watch() -> None:
         while not ended.wait(PAUSE):
-            if not disk_space.measure(layout.data.parent).has_space_for(0):
+            if not disk_space.measure(layout.root).has_space_for(0):
                 os.kill(os.getpid(), signal.SIGUSR2)
                 return
 
@@ -105,7 +106,7 @@ def disk_space_guard(layout: VolumeLayout) -> Iterator[None]:
         signal.signal(signal.SIGUSR2, previous)
 
 
-def _prepare(layout: VolumeLayout, source: Source, target: str, say: Say, may_end: Callable[[], bool]) -> None:
+def _prepare(layout: InstanceLayout, source: Source, target: str, say: Say, may_end: Callable[[], bool]) -> None:
     say("copying the data; the database is available")
     with listening(say):
         position = _copy(layout, source, target)
@@ -128,16 +129,16 @@ def _prepare(layout: VolumeLayout, source: Source, target: str, say: Say, may_en
             server.execute("CHECKPOINT")
 
 
-def forget(layout: VolumeLayout, source: Source) -> None:
+def forget(layout: InstanceLayout, source: Source) -> None:
     """Remove all traces of a preparation, from the volume and from the primary."""
     publisher.withdraw(source.conninfo)
-    remove_new(layout)
+    delete_new_data(layout)
     (layout.directory / PUBLISHED).unlink(missing_ok=True)
 
 
 @contextmanager
 def subscriber_server(
-    layout: VolumeLayout, data: Path, publisher_at: Mapping[str, str], settings: Mapping[str, str]
+    layout: InstanceLayout, data: Path, publisher_at: Mapping[str, str], settings: Mapping[str, str]
 ) -> Iterator[str]:
     """Run a private server on ``data`` and yield its socket directory.
 
@@ -149,12 +150,12 @@ def subscriber_server(
         yield socket
 
 
-def private_conninfo(layout: VolumeLayout, socket: str) -> str:
+def private_conninfo(layout: InstanceLayout, socket: str) -> str:
     """Return the connection string of a private server."""
     return make_conninfo(host=socket, port=PORT, user=layout.superuser.name)
 
 
-def _open_to_replicas(layout: VolumeLayout) -> Mapping[str, str]:
+def _open_to_replicas(layout: InstanceLayout) -> Mapping[str, str]:
     """Return the settings that let other pods copy the new server (:mod:`replica_copies`)."""
     postgresql = connection.patroni()["postgresql"]
     rules = layout.directory / "pg_hba.conf"
@@ -170,14 +171,14 @@ def _open_to_replicas(layout: VolumeLayout) -> Mapping[str, str]:
     }
 
 
-def as_superuser(layout: VolumeLayout) -> dict[str, str]:
+def as_superuser(layout: InstanceLayout) -> dict[str, str]:
     """Return the libpq variables with which a private server connects to the primary."""
     server = connection.local()
     variables = {"PGHOST": server["host"], "PGPORT": server["port"], "PGUSER": server["user"]}
     return {**layout.environment(), **variables, "PGPASSWORD": server["password"]}
 
 
-def _copy(layout: VolumeLayout, source: Source, target: str) -> str:
+def _copy(layout: InstanceLayout, source: Source, target: str) -> str:
     """Copy the primary, recover the copy to the start of the slots, upgrade it, and return that position."""
     # The upgraded cluster is created next to the copy, as for a clone of an older version.
     copy = Copy(replace(layout, data=layout.new), layout.new, target, _preloaded(source))
@@ -211,7 +212,7 @@ def _preloaded(source: Source) -> str:
     return str(row[0]) if row else ""
 
 
-def _analyze(layout: VolumeLayout, target: str, socket: str) -> None:
+def _analyze(layout: InstanceLayout, target: str, socket: str) -> None:
     """Collect statistics. Without them, the new version would be slow for its first minutes."""
     command = [layout.program(target, "vacuumdb"), "--all", "--analyze-only", "--quiet"]
     analyzed = run(layout, [*command, "--maintenance-db", private_conninfo(layout, socket)])
@@ -219,7 +220,7 @@ def _analyze(layout: VolumeLayout, target: str, socket: str) -> None:
         logger.warning("vacuumdb --analyze-only: %s", analyzed.stderr.strip()[-300:])
 
 
-def catch_up(layout: VolumeLayout, source: Source, say: Say, monitor: subscriber.Monitor | None = None) -> None:
+def catch_up(layout: InstanceLayout, source: Source, say: Say, monitor: subscriber.Monitor | None = None) -> None:
     """Wait until the subscriber's lag is small. With a ``monitor``, also check it for errors."""
     while True:
         if monitor:
@@ -227,7 +228,7 @@ def catch_up(layout: VolumeLayout, source: Source, say: Say, monitor: subscriber
         behind, connected_all = publisher.behind(source.conninfo)
         if connected_all and behind <= MAX_LAG and not (monitor and monitor.is_retrying):
             return
-        if not disk_space.measure(layout.data.parent).has_space_for(0):
+        if not disk_space.measure(layout.root).has_space_for(0):
             raise InstanceError(f"{FULL}, and the subscriber is {behind >> 20} MiB behind")
         say(f"the new version is catching up: {behind >> 20} MiB left; the database is available")
         time.sleep(PAUSE)
@@ -235,14 +236,14 @@ def catch_up(layout: VolumeLayout, source: Source, say: Say, monitor: subscriber
 
 def clean_up(_: Sequence[str]) -> int:
     """Remove the publications, slots and copy of an abandoned upgrade. Return the exit status."""
-    layout = VolumeLayout.configured(connection.patroni())
+    layout = InstanceLayout.configured(connection.patroni())
     with lock.held(layout.directory) as acquired:
         if acquired:
             forget_abandoned(layout)
     return 0
 
 
-def forget_abandoned(layout: VolumeLayout) -> None:
+def forget_abandoned(layout: InstanceLayout) -> None:
     """Remove what a logical upgrade has left, unless the previous version still replicates. Needs the lock."""
     if (layout.directory / PUBLISHED).exists() and not (layout.directory / FOLLOWS).exists():
         postmaster.stop(layout.new)

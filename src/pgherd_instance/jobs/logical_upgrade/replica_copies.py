@@ -14,19 +14,21 @@ from urllib.parse import urlsplit
 from psycopg.conninfo import make_conninfo
 
 from pgherd_instance.dcs.client import Dcs
-from pgherd_instance.generations import journal
 from pgherd_instance.generations.journal import Journal
 from pgherd_instance.jobs.copy import basebackup
 from pgherd_instance.jobs.logical_upgrade.preparation import disk_space_guard, private_conninfo
 from pgherd_instance.jobs.reporter import Reporter
 from pgherd_instance.jobs.upgrade import checks
 from pgherd_instance.postgres import connection
+from pgherd_instance.postgres.data_directory import delete_data
+from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.replay import private_server
 from pgherd_instance.replication import publisher, subscriber
 from pgherd_instance.replication.subscriber import PORT
+from pgherd_instance.system import whole_files
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.lock import COPY
-from pgherd_instance.system.volume import VolumeLayout, remove, require_none_kept
+from pgherd_instance.system.volume import require_none_kept
 
 PAUSE = 1.0
 DISCONNECT_TIMEOUT = 600.0
@@ -34,16 +36,16 @@ DISCONNECT_TIMEOUT = 600.0
 RECEIVES = "SELECT count(*) FROM pg_catalog.pg_stat_wal_receiver WHERE status = 'streaming'"
 
 
-def follow_copy(layout: VolumeLayout, store: Dcs, request: Journal, _: argparse.Namespace) -> None:
+def follow_copy(layout: InstanceLayout, store: Dcs, request: Journal, _: argparse.Namespace) -> None:
     """Run the standby until the switch or until cancelled. Raises InstanceError if the copy fails."""
     reporter, directory, note = Reporter(store, request), layout.kept(request.target), layout.directory / COPY
     if note.exists():  # left by a crashed run
-        remove(directory)
+        delete_data(directory)
     require_none_kept(layout)
     local = make_conninfo(**connection.local())
     if lacking := checks.check_disk_space(layout, local, copies=True):
         raise checks.Refused(*lacking)
-    journal.write_durably(note, directory.name)
+    whole_files.write_durably(note, directory.name)
     reporter.say("check", f"copying PostgreSQL {request.target} next to the current data")
     replication = connection.roles()[-1]
     environment = {**layout.environment(), "PGPASSWORD": replication.password}
@@ -61,7 +63,7 @@ def follow_copy(layout: VolumeLayout, store: Dcs, request: Journal, _: argparse.
             with private_server(directory, programs, settings, environment) as socket:
                 _stay(private_conninfo(layout, socket), reporter, request.target)
     finally:
-        remove(directory)
+        delete_data(directory)
         note.unlink(missing_ok=True)
 
 
@@ -73,7 +75,7 @@ def _leader(store: Dcs) -> str:
     return str(host)
 
 
-def _copy(layout: VolumeLayout, version: str, directory: Path, source: str, environment: dict[str, str]) -> None:
+def _copy(layout: InstanceLayout, version: str, directory: Path, source: str, environment: dict[str, str]) -> None:
     command = [layout.program(version, "pg_basebackup"), "--pgdata", str(directory), "--dbname", source]
     basebackup.run(command, environment)
 

@@ -24,14 +24,14 @@ import psycopg
 from psycopg.conninfo import make_conninfo
 
 from pgherd_instance.dcs.client import Dcs
-from pgherd_instance.generations import journal
 from pgherd_instance.generations.join import report_kept_data
 from pgherd_instance.jobs.logical_upgrade.preparation import as_superuser, private_conninfo, subscriber_server
 from pgherd_instance.postgres import connection, postmaster
+from pgherd_instance.postgres.data_directory import major_of
+from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.replication import publisher, subscriber
-from pgherd_instance.system import disk_space, lock
+from pgherd_instance.system import disk_space, lock, whole_files
 from pgherd_instance.system.errors import InstanceError
-from pgherd_instance.system.volume import VolumeLayout, major_of
 
 logger = logging.getLogger(__name__)
 
@@ -48,11 +48,11 @@ class Note:
     position: str
 
 
-def write(layout: VolumeLayout, note: Note) -> None:
-    journal.write_durably(_file(layout), json.dumps(asdict(note)))
+def write(layout: InstanceLayout, note: Note) -> None:
+    whole_files.write_durably(_file(layout), json.dumps(asdict(note)))
 
 
-def read(layout: VolumeLayout) -> Note | None:
+def read(layout: InstanceLayout) -> Note | None:
     """Return the note, or None if no old version replicates."""
     try:
         return Note(**json.loads(_file(layout).read_text()))
@@ -60,19 +60,19 @@ def read(layout: VolumeLayout) -> Note | None:
         return None
 
 
-def forget(layout: VolumeLayout) -> None:
+def forget(layout: InstanceLayout) -> None:
     """Remove the note."""
     _file(layout).unlink(missing_ok=True)
 
 
-def _file(layout: VolumeLayout) -> Path:
+def _file(layout: InstanceLayout) -> Path:
     return layout.directory / lock.FOLLOWS
 
 
 def main(_: Sequence[str]) -> int:
     """Replicate until that becomes impossible or the pod stops. Return the exit status."""
     patroni = connection.patroni()
-    layout, store = VolumeLayout.configured(patroni), Dcs(patroni)
+    layout, store = InstanceLayout.configured(patroni), Dcs(patroni)
     note = read(layout)
     if note is None or lock.excludes_replication(layout.directory):
         return 0
@@ -96,9 +96,9 @@ def main(_: Sequence[str]) -> int:
     return 0
 
 
-def _follow(layout: VolumeLayout, store: Dcs, note: Note) -> str:
+def _follow(layout: InstanceLayout, store: Dcs, note: Note) -> str:
     """Replicate for as long as possible, and return the reason for stopping."""
-    primary, data = make_conninfo(**connection.local()), layout.data.with_name(note.folder)
+    primary, data = make_conninfo(**connection.local()), layout.beside(note.folder)
     if other := _other_leader(store):
         return other
     if not _accepts_writes(primary):
@@ -123,12 +123,12 @@ def _follow(layout: VolumeLayout, store: Dcs, note: Note) -> str:
             time.sleep(RETRY_PAUSE if monitor.is_retrying else PAUSE)
 
 
-def _take_last_sequences(layout: VolumeLayout, note: Note) -> None:
+def _take_last_sequences(layout: InstanceLayout, note: Note) -> None:
     """Start the old server without its subscriptions, and copy the sequences of this pod's server.
 
     That server may be a replica by now. Raises OperationalError while it accepts no connections.
     """
-    current, data = make_conninfo(**connection.local()), layout.data.with_name(note.folder)
+    current, data = make_conninfo(**connection.local()), layout.beside(note.folder)
     settings = subscriber.settings(layout, len(publisher.databases(current)), major_of(data))
     try:
         with subscriber_server(layout, data, as_superuser(layout), {**settings, **NO_WORKERS}) as socket:
@@ -159,9 +159,9 @@ def _accepts_writes(conninfo: str) -> bool:
         return server.execute(IS_REPLICA).fetchone() == (False,)
 
 
-def give_up(layout: VolumeLayout) -> None:
+def give_up(layout: InstanceLayout) -> None:
     """Stop replicating to the old version. The supervisor drops the slots."""
     note = read(layout)
     forget(layout)
     if note is not None:
-        postmaster.stop(layout.data.with_name(note.folder), gently=True)
+        postmaster.stop(layout.beside(note.folder), gently=True)

@@ -31,12 +31,14 @@ from pgherd_instance.generations import timelines, versions
 from pgherd_instance.generations.journal import Journal
 from pgherd_instance.jobs.copy.clone import RESTORE_COMMAND
 from pgherd_instance.postgres import connection
+from pgherd_instance.postgres.data_directory import CONTROL, control, delete_data
 from pgherd_instance.postgres.headroom import Headroom, NoHeadroom
+from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.replay import replay, reporting_progress
 from pgherd_instance.replication import subscriptions
 from pgherd_instance.system import disk_space, tablespaces
 from pgherd_instance.system.errors import InstanceError
-from pgherd_instance.system.volume import CONTROL, VolumeLayout, control, remove, require_none_kept
+from pgherd_instance.system.volume import require_none_kept
 
 logger = logging.getLogger(__name__)
 
@@ -46,19 +48,19 @@ SMALLEST, LARGEST = 200, 600
 """Range of offsets that contains the control file's checksum in every version."""
 
 
-def check(layout: VolumeLayout, target_time: str) -> str:
+def check(layout: InstanceLayout, target_time: str) -> str:
     """Describe what would be restored. Raises InstanceError if the restore is impossible."""
     _, _, (choice, _) = _find(layout, target_time)
     return f"{choice.chain[-1].name} and the WAL after it reach that time, and the volume has enough space"
 
 
-def make(layout: VolumeLayout, target_time: str) -> int:
+def make(layout: InstanceLayout, target_time: str) -> int:
     """Restore into ``layout.new``, shut it down cleanly, and return the timeline on which it can continue.
 
     Raises InstanceError, in which case the current data is unchanged.
     """
     variables, archive, (choice, limit) = _find(layout, target_time)
-    remove(layout.new)
+    delete_data(layout.new)
     try:
         _restore(layout, archive, (choice, limit), variables)
     except NoHeadroom as error:
@@ -75,15 +77,17 @@ def make(layout: VolumeLayout, target_time: str) -> int:
     return timelines.after(max(current, timelines.newest(archive)))
 
 
-def _restore(layout: VolumeLayout, archive: Archive, answer: tuple[Choice, Target], variables: dict[str, str]) -> None:
-    headroom, (choice, limit) = Headroom(layout.data.parent), answer
+def _restore(
+    layout: InstanceLayout, archive: Archive, answer: tuple[Choice, Target], variables: dict[str, str]
+) -> None:
+    headroom, (choice, limit) = Headroom(layout.root), answer
     restore.restore(archive, choice.chain, layout.new, headroom.restore_options())
     settings = {**headroom.server_settings(), **recovery.settings(choice, limit, RESTORE_COMMAND)}
     with headroom.watching(layout.new), reporting_progress(layout.new, choice):
         replay(layout.new, connection.programs(), settings, {**os.environ, **variables})
 
 
-def begin_timeline(layout: VolumeLayout, entry: Journal) -> str:
+def begin_timeline(layout: InstanceLayout, entry: Journal) -> str:
     """Start the new timeline after the old server has stopped. Return the reason if that fails, else ''."""
     current = control(layout, layout.data)
     first = parse_lsn(current["Latest checkpoint's REDO location"]) // int(current["Bytes per WAL segment"]) + 2
@@ -95,7 +99,7 @@ def begin_timeline(layout: VolumeLayout, entry: Journal) -> str:
     return ""
 
 
-def _find(layout: VolumeLayout, target_time: str) -> tuple[dict[str, str], Archive, tuple[Choice, Target]]:
+def _find(layout: InstanceLayout, target_time: str) -> tuple[dict[str, str], Archive, tuple[Choice, Target]]:
     """Return (the archive's variables, the archive, the backups and recovery target)."""
     section = connection.patroni()["postgresql"].get(FROM_ARCHIVE)
     if section is None:
@@ -118,7 +122,7 @@ def _find(layout: VolumeLayout, target_time: str) -> tuple[dict[str, str], Archi
     newest = answer[0].chain[-1]
     if newest.tablespaces or tablespaces.exist(layout.data):
         raise InstanceError("an in-place restore does not support tablespaces. To fix: restore into a new cluster")
-    headroom, volume = Headroom(layout.data.parent), disk_space.measure(layout.data.parent)
+    headroom, volume = Headroom(layout.root), disk_space.measure(layout.root)
     headroom.require_disk(int(data_size.of_chain(answer[0].chain).likely(volume.size - volume.free) * SPACE_FACTOR))
     headroom.server_settings()
     return variables, archive, answer

@@ -15,16 +15,18 @@ from pathlib import Path
 from pgarchive.archiver.disk import request_backup
 from pgarchive.progress import listening
 from pgherd_instance.dcs.client import Dcs
-from pgherd_instance.generations import journal
 from pgherd_instance.generations.join import report_kept_data
 from pgherd_instance.generations.journal import Journal
 from pgherd_instance.generations.replaced import Replaced, end_of_wal
 from pgherd_instance.jobs.restore import restore_in_place
 from pgherd_instance.jobs.upgrade.checks import Refused
-from pgherd_instance.system.volume import VolumeLayout, identifier, kept
+from pgherd_instance.postgres.data_directory import identifier
+from pgherd_instance.postgres.programs import InstanceLayout
+from pgherd_instance.system import whole_files
+from pgherd_instance.system.volume import kept
 
 
-def prepare(layout: VolumeLayout, store: Dcs, request: Journal, *, only_check: bool) -> None:
+def prepare(layout: InstanceLayout, store: Dcs, request: Journal, *, only_check: bool) -> None:
     """Restore next to the current data. Raises InstanceError, in which case nothing has changed."""
     _require_no_primary(store)
     current = identifier(layout, layout.data)
@@ -50,7 +52,7 @@ def prepare(layout: VolumeLayout, store: Dcs, request: Journal, *, only_check: b
     Replaced(current, request.moment).write(layout.new)
     prepared = layout.kept(identifier(layout, layout.new))
     layout.new.rename(prepared)
-    journal.sync(prepared.parent)
+    whole_files.sync(prepared.parent)
     _report_ready(layout, store, request)
 
 
@@ -59,7 +61,7 @@ def _is_prepared(directory: Path, current: str, target_time: str) -> bool:
     return replaced is not None and (replaced.identifier, replaced.moment) == (current, target_time)
 
 
-def _report_ready(layout: VolumeLayout, store: Dcs, request: Journal) -> None:
+def _report_ready(layout: InstanceLayout, store: Dcs, request: Journal) -> None:
     request_backup(layout.data, f"the cluster is being restored to {request.moment}")
     report_kept_data(layout, store)
     store.report(request.report("ready", f"the data of {request.moment} is ready"))

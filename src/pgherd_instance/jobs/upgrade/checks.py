@@ -17,11 +17,11 @@ from pgherd_instance.jobs.upgrade import own_extensions
 from pgherd_instance.jobs.upgrade.new_cluster import make
 from pgherd_instance.postgres import connection, obstacles
 from pgherd_instance.postgres.pg_upgrade import error_message, pg_upgrade
+from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.replication import obstacles as logical_obstacles
 from pgherd_instance.replication import slots
 from pgherd_instance.system import disk_space, tablespaces
 from pgherd_instance.system.errors import InstanceError
-from pgherd_instance.system.volume import VolumeLayout, run
 
 MAX_LAG = 16 * 1024 * 1024
 """Bytes that a replica may be behind before the primary stops (spec lifecycle 6.4)."""
@@ -35,7 +35,7 @@ class Refused(InstanceError):
     """The upgrade cannot start. The message lists each obstacle with its fix."""
 
 
-def check(layout: VolumeLayout, store: Dcs, request: Journal, *, only: bool) -> None:
+def check(layout: InstanceLayout, store: Dcs, request: Journal, *, only: bool) -> None:
     """Create the new data directory and run all checks. Raises Refused. ``only``: the current server keeps running."""
     if not layout.has(request.target):
         raise Refused(f"PostgreSQL {request.target} is not installed in this pod. To fix: use an image that has it")
@@ -89,7 +89,7 @@ def _require_cluster(store: Dcs, request: Journal, conninfo: str) -> None:
             raise Refused(f"{member.name} is not streaming or lags too far behind")
 
 
-def keeper(layout: VolumeLayout, store: Dcs) -> tuple[str, str]:
+def keeper(layout: InstanceLayout, store: Dcs) -> tuple[str, str]:
     """Choose the replica that keeps the old data next to a full new copy. Return (name, '') or ('', reason).
 
     All volumes of a cluster have the same size, so the local free space stands for the replica's.
@@ -102,17 +102,17 @@ def keeper(layout: VolumeLayout, store: Dcs) -> tuple[str, str]:
         return "", "there is no replica"
     if tablespaces.exist(layout.data):
         return "", "a second copy would need the same tablespace directories"
-    if not disk_space.measure(layout.data.parent).has_space_for(needed):
+    if not disk_space.measure(layout.root).has_space_for(needed):
         return "", "the volumes have no space for a second copy"
     return max(replicas, key=lambda name: (len(name), name)), ""
 
 
-def check_disk_space(layout: VolumeLayout, conninfo: str, *, copies: bool) -> list[str]:
+def check_disk_space(layout: InstanceLayout, conninfo: str, *, copies: bool) -> list[str]:
     """Return a message if the volume is too small. With ``copies``, a full second copy of the data must fit."""
     with psycopg.connect(conninfo, autocommit=True) as server:
         row = server.execute("SELECT pg_catalog.count(*) FROM pg_catalog.pg_database").fetchone()
         size = server.execute(DATABASES).fetchone() if copies else None
-    volume = disk_space.measure(layout.data.parent)
+    volume = disk_space.measure(layout.root)
     needed = 2 * (NEW_CATALOGS + PER_DATABASE * int(str(row[0] if row else 1)))
     if size:
         needed += int(str(size[0])) + int(2 * volume.reserve)

@@ -19,9 +19,10 @@ from pgherd_instance.generations import journal
 from pgherd_instance.generations.journal import Journal, Phase
 from pgherd_instance.jobs.bootstrap.post_init import UPDATED_HERE
 from pgherd_instance.postgres import connection, passwords, statistics
+from pgherd_instance.postgres.data_directory import delete_data
+from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.restarts import repeat_after_restart
 from pgherd_instance.system import lock
-from pgherd_instance.system.volume import VolumeLayout, remove
 
 logger = logging.getLogger(__name__)
 
@@ -31,7 +32,7 @@ WHERE default_version <> extversion
 """
 
 
-def is_due(layout: VolumeLayout) -> bool:
+def is_due(layout: InstanceLayout) -> bool:
     entry = journal.read(layout)
     return entry is not None and entry.phase is Phase.FINISH
 
@@ -45,7 +46,7 @@ def begin() -> None:
 
 def main(_: Sequence[str]) -> int:
     """Finish the upgrade or restore, if one is pending. Return the exit status."""
-    layout = VolumeLayout.configured(connection.patroni())
+    layout = InstanceLayout.configured(connection.patroni())
     if not is_due(layout):
         return 0
     with lock.finishing(layout.directory):
@@ -55,7 +56,7 @@ def main(_: Sequence[str]) -> int:
 def _finish() -> bool:
     """Run the remaining steps, if the journal still needs them. Raises psycopg.Error."""
     patroni = connection.patroni()
-    layout = VolumeLayout.configured(patroni)
+    layout = InstanceLayout.configured(patroni)
     entry = journal.read(layout)
     if entry is None or entry.phase is not Phase.FINISH:
         return True
@@ -68,14 +69,14 @@ def _finish() -> bool:
     errors = _update_extensions(make_conninfo(**server))
     if not entry.logical:  # a logical upgrade collects them before the switch
         errors += _update_statistics(entry.target)
-    remove(layout.old)
+    delete_data(layout.old)
     since = "again, with all writes since the upgrade" if entry.beside else "after the upgrade"
     message = "; ".join([f"PostgreSQL {entry.target} is running {since}", *errors])
     _end(layout, entry, message, patroni)
     return True
 
 
-def _end(layout: VolumeLayout, entry: Journal, message: str, patroni: Mapping[str, Any]) -> None:
+def _end(layout: InstanceLayout, entry: Journal, message: str, patroni: Mapping[str, Any]) -> None:
     """Report completion, and request the full backup with which the new archive begins."""
     # Imported on demand: the role change callback imports this module, and needs nothing of Patroni.
     from pgherd_instance.dcs.client import Dcs
@@ -104,9 +105,9 @@ def _update_extensions(conninfo: str) -> list[str]:
     return errors
 
 
-def _ask_for_a_backup(layout: VolumeLayout) -> None:
+def _ask_for_a_backup(layout: InstanceLayout) -> None:
     """Create the marker file that the backup timer watches."""
-    archiver = layout.data.with_name("archiver")
+    archiver = layout.archiver
     if archiver.is_dir():
         (archiver / "backup-wanted").touch()
 

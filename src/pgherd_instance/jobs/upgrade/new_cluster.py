@@ -11,8 +11,9 @@ from typing import Any
 import psycopg
 
 from pgherd_instance.generations import timelines
+from pgherd_instance.postgres.data_directory import delete_data
+from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.system.errors import InstanceError
-from pgherd_instance.system.volume import VolumeLayout, remove, run
 
 TEMPLATE = "SELECT pg_catalog.row_to_json(d) FROM pg_catalog.pg_database AS d WHERE datname = 'template0'"
 PROVIDERS = {"c": "libc", "i": "icu", "b": "builtin"}
@@ -25,12 +26,12 @@ NEVER_PRELOADED = frozenset({"bg_mon"})
 Server = psycopg.Connection[tuple[Any, ...]]
 
 
-def make(layout: VolumeLayout, target: str, conninfo: str) -> None:
+def make(layout: InstanceLayout, target: str, conninfo: str) -> None:
     """Create ``layout.new``, compatible with the server at ``conninfo``.
 
     :raises InstanceError: ``initdb`` failed.
     """
-    remove(layout.new)
+    delete_data(layout.new)
     with psycopg.connect(conninfo, autocommit=True) as server:
         options = initdb_options(server, int(target))
         configuration = settings(server, layout, target)
@@ -72,14 +73,14 @@ def initdb_options(server: Server, target: int) -> list[str]:
     return options
 
 
-def settings(server: Server, layout: VolumeLayout, target: str) -> str:
+def settings(server: Server, layout: InstanceLayout, target: str) -> str:
     """Return lines for postgresql.conf; Patroni adds its own when it starts the server."""
     lines = [f"{name} = '{_one(server, f'SHOW {name}')}'" for name in LIMITS]
     libraries = loadable(layout, target, _one(server, "SHOW shared_preload_libraries"))
     return "\n".join(["", *lines, f"shared_preload_libraries = '{libraries}'", ""])
 
 
-def loadable(layout: VolumeLayout, major: str, libraries: str) -> str:
+def loadable(layout: InstanceLayout, major: str, libraries: str) -> str:
     """Filter ``shared_preload_libraries`` to those that this version has and that are safe in a second server."""
     directories = [layout.installed / major / "lib", layout.installed / major / "lib/postgresql"]
     desired = [name.strip() for name in libraries.split(",") if name.strip()]
@@ -90,7 +91,7 @@ def loadable(layout: VolumeLayout, major: str, libraries: str) -> str:
     )
 
 
-def altered(layout: VolumeLayout, target: str) -> Iterator[str]:
+def altered(layout: InstanceLayout, target: str) -> Iterator[str]:
     """Yield the lines of postgresql.auto.conf (``ALTER SYSTEM``) that the new version understands."""
     file = layout.data / "postgresql.auto.conf"
     for line in file.read_text().splitlines() if file.exists() else ():

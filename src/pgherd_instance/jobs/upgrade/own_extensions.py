@@ -18,8 +18,8 @@ from psycopg.conninfo import make_conninfo
 
 from pgherd_instance.jobs.bootstrap import post_init
 from pgherd_instance.postgres import connection
+from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.system.errors import InstanceError
-from pgherd_instance.system.volume import VolumeLayout
 
 logger = logging.getLogger(__name__)
 
@@ -65,7 +65,7 @@ def _drop(server: psycopg.Connection[tuple[object, ...]], name: str) -> bool:
     return True
 
 
-def create_again(layout: VolumeLayout) -> None:
+def create_again(layout: InstanceLayout) -> None:
     """Recreate any dropped extensions, because the current version keeps running."""
     note = layout.directory / NOTE
     if not note.exists():

@@ -28,9 +28,11 @@ from pgherd_instance.jobs.restore import restore_in_place, without_server
 from pgherd_instance.jobs.upgrade import checks, own_extensions
 from pgherd_instance.jobs.upgrade.stop import stop_the_server
 from pgherd_instance.postgres import connection
+from pgherd_instance.postgres.data_directory import delete_data, major_of
+from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.system import lock
 from pgherd_instance.system.errors import InstanceError
-from pgherd_instance.system.volume import VolumeLayout, kept, major_of, remove, require_none_kept
+from pgherd_instance.system.volume import kept, require_none_kept
 
 logger = logging.getLogger(__name__)
 
@@ -38,7 +40,7 @@ STOPS_WITHIN = 90.0
 """Seconds after the stop request within which the main program takes over, if it ever does."""
 OPERATION = "PGHERD_OPERATION"
 """Variable whose value is repeated in the reports."""
-Strategy = Callable[[VolumeLayout, Dcs, Journal, argparse.Namespace], None]
+Strategy = Callable[[InstanceLayout, Dcs, Journal, argparse.Namespace], None]
 """A function that prepares one kind of operation. If it raises InstanceError, the current data keeps serving."""
 
 
@@ -47,7 +49,7 @@ def main(arguments: Sequence[str]) -> int:
     2."""
     options = _options(arguments)
     patroni = connection.patroni()
-    layout, store = VolumeLayout.configured(patroni), Dcs(patroni)
+    layout, store = InstanceLayout.configured(patroni), Dcs(patroni)
     if options.confirm:
         return _confirm(layout, store)
     if options.give_up:
@@ -70,7 +72,7 @@ def main(arguments: Sequence[str]) -> int:
             _forget_interrupted(layout, store)
             strategy(layout, store, request, options)
         except (InstanceError, psycopg.Error, OSError) as error:
-            remove(layout.new)
+            delete_data(layout.new)
             own_extensions.create_again(layout)
             store.report(request.report("failed", str(error).strip()))
             logger.error("%s", error)
@@ -99,7 +101,7 @@ def _options(arguments: Sequence[str]) -> argparse.Namespace:
     return parser.parse_args(arguments)
 
 
-def _request(layout: VolumeLayout, options: argparse.Namespace) -> tuple[Journal, Strategy | None]:
+def _request(layout: InstanceLayout, options: argparse.Namespace) -> tuple[Journal, Strategy | None]:
     """Return the requested operation and the function that prepares it, or None if there is nothing to do."""
     source, target = major_of(layout.data), os.environ.get("PGVERSION", "").partition(".")[0]
     if not target.isdecimal():
@@ -111,7 +113,7 @@ def _request(layout: VolumeLayout, options: argparse.Namespace) -> tuple[Journal
         note = rollback.read(layout)
         if note is None:
             return replace(request, target=source), None
-        previous = major_of(layout.data.with_name(note.folder))
+        previous = major_of(layout.beside(note.folder))
         return replace(request, target=previous, logical=True, beside=note.folder), begin.roll_back
     if int(target) <= int(source):
         return request, None
@@ -120,7 +122,7 @@ def _request(layout: VolumeLayout, options: argparse.Namespace) -> tuple[Journal
     return (replace(request, logical=True), begin.upgrade) if options.logical else (request, _in_place)
 
 
-def _in_place(layout: VolumeLayout, store: Dcs, request: Journal, options: argparse.Namespace) -> None:
+def _in_place(layout: InstanceLayout, store: Dcs, request: Journal, options: argparse.Namespace) -> None:
     # pg_upgrade would find the slots of the last logical upgrade unconsumed, but only after the server has stopped.
     if not options.check and rollback.read(layout) is not None:
         require_none_kept(layout)
@@ -128,7 +130,7 @@ def _in_place(layout: VolumeLayout, store: Dcs, request: Journal, options: argpa
     checks.check(layout, store, request, only=options.check)
     keeper, reason = ("", "rollback is disabled") if options.no_way_back else checks.keeper(layout, store)
     if options.check:
-        remove(layout.new)
+        delete_data(layout.new)
         reason = f": {reason}" if reason else ""
         kept_by = f"{keeper or 'no member'} will keep the previous data{reason}"
         store.report(request.report("done", f"all checks passed; {kept_by}"))
@@ -136,7 +138,7 @@ def _in_place(layout: VolumeLayout, store: Dcs, request: Journal, options: argpa
     stop_the_server(layout, store, replace(request, keeper=keeper), waits=options.wait)
 
 
-def _restore(layout: VolumeLayout, store: Dcs, request: Journal, options: argparse.Namespace) -> None:
+def _restore(layout: InstanceLayout, store: Dcs, request: Journal, options: argparse.Namespace) -> None:
     if options.no_server:
         without_server.prepare(layout, store, request, only_check=options.check)
         return
@@ -153,22 +155,22 @@ def _restore(layout: VolumeLayout, store: Dcs, request: Journal, options: argpar
     stop_the_server(layout, store, replace(request, timeline=timeline), waits=options.wait)
 
 
-def _confirm(layout: VolumeLayout, store: Dcs) -> int:
+def _confirm(layout: InstanceLayout, store: Dcs) -> int:
     rollback.give_up(layout)
     for directory in kept(layout):
-        remove(directory)
+        delete_data(directory)
     report_kept_data(layout, store)
     return 0
 
 
-def _is_in_progress(layout: VolumeLayout, request: Journal) -> bool:
+def _is_in_progress(layout: InstanceLayout, request: Journal) -> bool:
     """Return True if an earlier call for this operation has just stopped the server. Callers may retry."""
     entry = journal.read(layout)
     same = entry is not None and entry.operation == request.operation != "" and entry.phase is Phase.STOP
     return same and journal.age(layout) < STOPS_WITHIN
 
 
-def _forget_interrupted(layout: VolumeLayout, store: Dcs) -> None:
+def _forget_interrupted(layout: InstanceLayout, store: Dcs) -> None:
     """Resume Patroni if an earlier run was killed after pausing it. Otherwise failover would stay disabled."""
     entry = journal.read(layout)
     if entry is not None and entry.phase in (Phase.PAUSE, Phase.STOP):

@@ -17,8 +17,9 @@ from pgherd_instance.generations.journal import Journal, Phase
 from pgherd_instance.jobs.logical_upgrade import handover
 from pgherd_instance.jobs.upgrade.checks import Refused
 from pgherd_instance.postgres import connection
+from pgherd_instance.postgres.data_directory import identifier
+from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.replication import slots
-from pgherd_instance.system.volume import VolumeLayout, identifier
 
 PAUSED_WITHIN = 60.0
 HELD = "held"
@@ -26,7 +27,7 @@ HELD = "held"
 HELD_WITHIN = 20.0
 
 
-def stop_the_server(layout: VolumeLayout, store: Dcs, request: Journal, *, waits: bool = False) -> None:
+def stop_the_server(layout: InstanceLayout, store: Dcs, request: Journal, *, waits: bool = False) -> None:
     """Pause Patroni and request the stop. The downtime begins when this returns.
 
     With ``waits``, first wait for the caller to pause the poolers and create :data:`HELD`.
@@ -58,7 +59,7 @@ def stop_the_server(layout: VolumeLayout, store: Dcs, request: Journal, *, waits
         raise
 
 
-def _wait_for_poolers(layout: VolumeLayout, store: Dcs, request: Journal) -> None:
+def _wait_for_poolers(layout: InstanceLayout, store: Dcs, request: Journal) -> None:
     """Wait for :data:`HELD`, with a timeout because the caller may have died."""
     held = layout.directory / HELD
     held.unlink(missing_ok=True)
@@ -79,7 +80,7 @@ def _wait_until_all_paused(store: Dcs) -> None:
     raise Refused(f"not every member has paused within {PAUSED_WITHIN:.0f} s")
 
 
-def _main_program(layout: VolumeLayout) -> int:
+def _main_program(layout: InstanceLayout) -> int:
     """Return the supervisor's PID. It is the postmaster's parent, because it adopts Patroni's orphans."""
     postmaster = int((layout.data / "postmaster.pid").read_text().split("\n", 1)[0])
     return int(Path(f"/proc/{postmaster}/stat").read_text().rpartition(")")[2].split()[1])

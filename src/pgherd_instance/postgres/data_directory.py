@@ -1,0 +1,60 @@
+"""Reads the version and the control file of a data directory, and deletes one."""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Mapping
+from pathlib import Path
+
+from pgherd_instance.postgres.programs import InstanceLayout, run
+from pgherd_instance.system import tablespaces
+from pgherd_instance.system.errors import InstanceError
+from pgherd_instance.system.volume import VolumeLayout
+
+CONTROL = "global/pg_control"
+
+
+def major_of(data: Path) -> str:
+    """Return the major version of the data, or '' if there is none."""
+    try:
+        return (data / "PG_VERSION").read_text().strip()
+    except OSError:
+        return ""
+
+
+def control(layout: InstanceLayout, data: Path) -> Mapping[str, str]:
+    """Return the output of ``pg_controldata``; empty if the directory has no startable data."""
+    major = major_of(data)
+    if not major or not (data / CONTROL).exists() or not layout.has(major):
+        return {}
+    answer = run(layout, [layout.program(major, "pg_controldata"), str(data)])
+    if answer.returncode:
+        return {}
+    lines = (line.partition(":") for line in answer.stdout.splitlines())
+    return {name: value.strip() for name, _, value in lines}
+
+
+def identifier(layout: InstanceLayout, data: Path) -> str:
+    """Return the system identifier of the data, or '' if there is none."""
+    return control(layout, data).get("Database system identifier", "")
+
+
+def delete_new_data(layout: VolumeLayout) -> None:
+    """Delete unfinished new data, which may be as large as the database.
+
+    A copy that was being upgraded occupies two directories, with hard links to the same files.
+    """
+    for directory in (layout.new, VolumeLayout(layout.new).new):
+        delete_data(directory)
+
+
+def delete_data(directory: Path) -> None:
+    """Delete a data directory and its tablespaces. The control file goes early, so leftovers never look valid."""
+    if major := major_of(directory):
+        tablespaces.remove(directory, major)
+    for name in (CONTROL, f"{CONTROL}.old"):
+        (directory / name).unlink(missing_ok=True)
+    if directory.is_symlink():
+        raise InstanceError(f"{directory} is a link; remove it by hand")
+    if directory.exists():
+        shutil.rmtree(directory)
