@@ -27,8 +27,7 @@ from pgherd.plan.operations.members import rebuild, reload, restart
 from pgherd.plan.operations.move import move
 from pgherd.plan.operations.pod_job import only_checks
 from pgherd.plan.operations.progress import RECHECK, Progress, failed, pending
-from pgherd.plan.operations.restore import restore
-from pgherd.plan.operations.rollback import confirm, revert
+from pgherd.plan.operations.restore import confirm, restore, roll_back
 from pgherd.plan.operations.rotate import rotate
 from pgherd.plan.operations.steps import ForOperation, NoteProgress
 from pgherd.plan.operations.upgrade import upgrade
@@ -46,7 +45,7 @@ ACTIONS: Mapping[str, Callable[[Cluster, PostgresOperation], Progress]] = {
     "Pause": pause,
     "Resume": resume,
     "Upgrade": upgrade,
-    "Revert": revert,
+    "Revert": roll_back,
     "Confirm": confirm,
     "Rotate": rotate,
     "Backup": back_up,

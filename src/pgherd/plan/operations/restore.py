@@ -1,41 +1,62 @@
-"""``Restore``: point-in-time recovery in place.
+"""``Restore``, ``Revert`` and ``Confirm``: point-in-time recovery in place, its rollback, and the end of that option.
 
-Invariant: the cluster runs on its current data until the restored copy is complete on the primary's volume. The primary
-keeps the replaced data until the user confirms. As in an upgrade, the pod does the work and reports its progress
-(``pgherd_instance.jobs.upgrade``), so an operator crash has no effect. If no server is running, see
-:mod:`restore_without_server`.
+Invariant: the cluster runs on its current data until the restored copy is complete. The data that it replaces stays on
+the volume, as previous data, until the user confirms. The pod does the work and reports its progress
+(``pgherd_instance.jobs.restore``), so an operator crash has no effect.
+
+The system identifier in Patroni's store determines which data the members use. The member with that data becomes the
+leader, and the others copy it.
+
+1. With a primary, that member restores next to its data and switches to the result.
+2. If no server is running, the member with the newest WAL restores, and reports the result as previous data. The
+   operator writes its identifier. Every member keeps its old data, because any of them may have the latest rows.
+3. A rollback is a single write of the previous identifier. Later writes are lost; ``--back`` warns about this.
+
+An upgrade also leaves previous data, so ``Revert`` and ``Confirm`` serve it too. After a logical upgrade, the previous
+version can replicate from the new one. The rollback is then a reverse cutover and loses nothing (:mod:`.cutover`).
 """
 
 from __future__ import annotations
 
-from datetime import datetime
+from datetime import datetime, timedelta
 
 from pgherd.api.operation import Phase
+from pgherd.facts.instances import Instance
 from pgherd.facts.operations import OperationStep, PostgresOperation
+from pgherd.facts.upgrades import PreviousData, previous_data, upgrade_report
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.diagnosis import causes_of_all
-from pgherd.plan.operations import restore_without_server
-from pgherd.plan.operations.cutover import exchange_data
+from pgherd.plan.operations.cutover import exchange, exchange_data
 from pgherd.plan.operations.pod_job import (
+    ACKNOWLEDGED_WITHIN,
     ASKED_AGAIN_AFTER,
+    FIRST,
     asked_again,
     end_pause,
     is_lost,
     lost_the_lead,
     report_on,
     said,
+    silence,
     start,
 )
-from pgherd.plan.operations.previous_data import kept_already
+from pgherd.plan.operations.previous_data import EXPIRED, forget, kept_already
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
+from pgherd.plan.operations.steps import NameData, StartUpgrade
+from pgherd.plan.operations.version import FAILED_AT
+from pgherd.plan.steps import PatchObject, Step
 
 PREPARE, EXCHANGE = "restore beside the present data", "exchange the data"
+FIND_MEMBER = "find the member with the last rows"
+PREPARE_WITHOUT_SERVER, SWITCH_WITHOUT_SERVER = "restore while no server runs", "the restored data lead"
+ROLL_BACK = "the former data lead"
+ANSWERS_WITHIN = timedelta(minutes=3)
 
 
 def restore(cluster: Cluster, operation: PostgresOperation) -> Progress:
     """Advance the restore. With the argument ``check``, run only the preflight checks."""
-    if (without_server := operation.step(restore_without_server.FIND)) is not None:
-        return restore_without_server.carry_on(cluster, operation, without_server)
+    if (without_server := operation.step(FIND_MEMBER)) is not None:
+        return _continue_without_server(cluster, operation, without_server)
     begun, report = operation.step(PREPARE), report_on(cluster, operation)
     if begun is None:
         return _begin(cluster, operation)
@@ -64,7 +85,7 @@ def _begin(cluster: Cluster, operation: PostgresOperation) -> Progress:
         return failed(kept)
     if leader is None or not leader.is_healthy:
         if causes := causes_of_all(cluster.observed):
-            return restore_without_server.begin(cluster, operation, causes)
+            return _begin_without_server(cluster, operation, causes)
         return pending("there is no healthy primary")
     step = OperationStep(name=PREPARE, before={"member": leader.name})
     return running("searching the archive for the recovery target", step, start(cluster, operation, leader))
@@ -94,3 +115,225 @@ def _follow(cluster: Cluster, operation: PostgresOperation, phase: str, message:
     name = cluster.observed.key.name
     back = f"pgherd restore {name} --back rolls back to the previous data, --confirm deletes it"
     return succeeded(f"{message}; {back}")
+
+
+def _begin_without_server(cluster: Cluster, operation: PostgresOperation, causes: str) -> Progress:
+    """Ask each reachable member for its WAL position. ``causes`` explains why no server is running."""
+    asked = _reachable(cluster)
+    if not asked:
+        return failed(f"{causes}. {_suggest_clone(cluster, operation, 'no container of a member runs')}")
+    act = (_start_without_server(cluster, operation, member, only_check=True) for member in asked)
+    return running("finding the member with the newest WAL", OperationStep(name=FIND_MEMBER), *act)
+
+
+def _continue_without_server(cluster: Cluster, operation: PostgresOperation, finding: OperationStep) -> Progress:
+    """Advance the restore. ``finding`` is its recorded step :data:`FIND_MEMBER`."""
+    if (taking := operation.step(SWITCH_WITHOUT_SERVER)) is not None:
+        return _switch_without_server(cluster, operation, taking)
+    if (begun := operation.step(PREPARE_WITHOUT_SERVER)) is not None:
+        return _prepare_without_server(cluster, operation, begun)
+    asked = {one.name: upgrade_report(one, f"{operation.metadata.name}{FIRST}") for one in _reachable(cluster)}
+    told = {name: report for name, report in asked.items() if report and report.phase in ("done", "failed")}
+    if not told or len(told) < len(asked):
+        if finding.age(cluster.now) > ANSWERS_WITHIN:
+            # A member with an older image does not understand the request, and would not keep its data either.
+            silent = ", ".join(name for name in asked if name not in told) or "no member"
+            return failed(_suggest_clone(cluster, operation, f"{silent} does not answer"))
+        act = [
+            _start_without_server(cluster, operation, member, only_check=True)
+            for member in _reachable(cluster)
+            if asked[member.name] is None and finding.age(cluster.now) > ACKNOWLEDGED_WITHIN
+        ]
+        return running("finding the member with the newest WAL", None, *act)
+    name, best = max(told.items(), key=lambda entry: entry[1].wal)
+    if best.phase == "failed":
+        return failed(best.message)
+    if operation.spec.arguments.get("check") == "true":
+        return succeeded(best.message)
+    member = next(one for one in cluster.observed.instances if one.name == name)
+    step = OperationStep(name=PREPARE_WITHOUT_SERVER, before={"member": name})
+    message = f"{name} has the newest WAL and is restoring into a second directory"
+    return running(message, step, _start_without_server(cluster, operation, member, only_check=False))
+
+
+def _prepare_without_server(cluster: Cluster, operation: PostgresOperation, begun: OperationStep) -> Progress:
+    name, report = begun.before["member"], report_on(cluster, operation)
+    member = next((one for one in _reachable(cluster) if one.name == name), None)
+    if report is None or report.phase == "check":
+        if report is None and begun.age(cluster.now) > ANSWERS_WITHIN:
+            return failed(_suggest_clone(cluster, operation, f"{name} does not answer"))
+        patience = ACKNOWLEDGED_WITHIN if report is None else ASKED_AGAIN_AFTER
+        again = member is not None and silence(cluster, begun, report) > patience
+        act = (
+            (_start_without_server(cluster, operation, member, only_check=False),)
+            if member is not None and again
+            else ()
+        )
+        return running(said(report) or f"{name} is searching the archive for the recovery target", None, *act)
+    if report.phase == "failed":
+        return failed(report.message)
+    if (leader := cluster.observed.leader) is not None and leader.is_healthy:
+        fix = f"pgherd restore {cluster.observed.key.name} --confirm removes what was restored; then repeat the command"
+        return failed(f"{leader.name} accepts writes again, so its data was not replaced. To fix: {fix}")
+    previous = previous_data(member) if member is not None else None
+    if previous is None:
+        return running(report.message)
+    before = {**begun.before, "version": previous.version, "identifier": previous.identifier}
+    step = OperationStep(name=SWITCH_WITHOUT_SERVER, before=before)
+    return running(report.message, step, _switch_to(cluster, operation, previous.version, previous.identifier))
+
+
+def _switch_without_server(cluster: Cluster, operation: PostgresOperation, taking: OperationStep) -> Progress:
+    """Switch to the restored data. The member reports it as its previous data until the swap is done."""
+    member, identifier, leader = taking.before["member"], taking.before["identifier"], cluster.observed.leader
+    previous = next((previous_data(one) for one in cluster.observed.instances if one.name == member), None)
+    if previous is not None and previous.identifier == identifier:
+        again = _switch_to(cluster, operation, taking.before["version"], identifier)
+        return running(f"{member} is switching to the restored data", None, again)
+    if leader is None or not leader.is_healthy:
+        return running(f"{member} starts with the restored data")
+    target_time, name = operation.spec.arguments["at"], cluster.observed.key.name
+    if others := [instance.name for instance in cluster.observed.instances if not instance.is_healthy]:
+        return running(f"restored to {target_time}; {', '.join(others)} is copying the data")
+    back = f"pgherd restore {name} --back rolls back to the previous data, --confirm deletes it"
+    return succeeded(f"restored to {target_time}; {back}")
+
+
+def _reachable(cluster: Cluster) -> list[Instance]:
+    """Return the members in whose containers a command can run."""
+    return [instance for instance in cluster.observed.instances if instance.running and not instance.lost]
+
+
+def _suggest_clone(cluster: Cluster, operation: PostgresOperation, reason: str) -> str:
+    name, target_time = cluster.observed.key.name, operation.spec.arguments["at"]
+    return f"{reason}. To fix: pgherd restore {name} --at {target_time} restores into a new cluster"
+
+
+def _start_without_server(
+    cluster: Cluster, operation: PostgresOperation, member: Instance, *, only_check: bool
+) -> StartUpgrade:
+    return StartUpgrade(
+        reason=f"requested by PostgresOperation {operation.metadata.name}",
+        namespace=cluster.observed.key.namespace,
+        member=member.name,
+        uid=member.uid,
+        target=cluster.postgresql.spec.postgresql.version,
+        target_time=operation.spec.arguments["at"],
+        members=len(cluster.observed.instances),
+        operation=f"{operation.metadata.name}{FIRST if only_check else ''}",
+        only_check=only_check,
+        no_server=True,
+    )
+
+
+def roll_back(cluster: Cluster, operation: PostgresOperation) -> Progress:
+    """Roll the cluster back to the data that a member kept."""
+    begun = operation.step(ROLL_BACK)
+    if begun is None:
+        kept = _member_with_previous_data(cluster)
+        if kept is None or kept[1].spare == "true":
+            return failed("no member keeps previous data; restore from the archive instead")
+        instance, previous = kept
+        # Without a leader, the member may be unhealthy only because it waits for data that was lost.
+        if not instance.is_healthy and cluster.observed.leader is not None:
+            return pending(f"{instance.name}, which keeps the previous data, is not healthy")
+        if previous.catch_up:
+            return pending(f"the previous data in {instance.name} is catching up with recent writes")
+        if previous.follow and cluster.observed.leader not in (None, instance):
+            return pending(f"{instance.name} is no longer the primary, and is completing its previous data")
+        before = {"member": instance.name, "version": previous.version, "identifier": previous.identifier}
+        if previous.follow and instance.is_leader:
+            before["follow"] = "true"
+        step = OperationStep(name=ROLL_BACK, before=before)
+        return running(
+            f"{instance.name} is rolling back to its previous data, PostgreSQL {previous.version}",
+            step,
+            *_rollback_steps(cluster, operation, instance, step),
+        )
+    member, version = begun.before["member"], begun.before["version"]
+    leader = cluster.observed.leader
+    waits = _member_with_previous_data(cluster)  # the member reports the data until it has switched to it
+    if waits is not None and (waits[1].identifier != begun.before["identifier"] or waits[1].spare == "true"):
+        waits = None
+    if waits is not None or leader is None or leader.server_version != version or not leader.is_healthy:
+        report = report_on(cluster, operation)
+        if report is not None and report.phase == "failed":
+            return failed(f"{report.message}; the cluster still runs on the current data")
+        pod = next((instance for instance in cluster.observed.instances if instance.name == member), None)
+        again = _rollback_steps(cluster, operation, pod, begun) if report is None else ()
+        return running(f"{member} is rolling back to its previous data, PostgreSQL {version}", None, *again)
+    others = [
+        instance.name
+        for instance in cluster.observed.instances
+        if not (instance.is_healthy and instance.server_version == version)
+    ]
+    if others:
+        return running(f"rolled back; {', '.join(others)} is copying the data")
+    if cluster.postgresql.spec.postgresql.version == version:
+        return succeeded("rolled back to the previous data")
+    return succeeded(f"rolled back to PostgreSQL {version}; set spec.postgresql.version to {version}")
+
+
+def confirm(cluster: Cluster, operation: PostgresOperation) -> Progress:
+    """Delete the previous data."""
+    kept = _member_with_previous_data(cluster)
+    if kept is None:
+        return succeeded("no previous data remains")
+    if operation.spec.arguments.get(EXPIRED) and (unique := kept_already(cluster, "upgrade", unique_only=True)):
+        return failed(unique)
+    steps = tuple(forget(cluster, operation))
+    if not steps:
+        return pending(f"{kept[0].name} keeps the previous data but is not running")
+    return Progress(Phase.RUNNING, f"{steps[0].member} is deleting the previous data", act=steps)
+
+
+def _member_with_previous_data(cluster: Cluster) -> tuple[Instance, PreviousData] | None:
+    pairs = ((instance, previous_data(instance)) for instance in cluster.observed.instances)
+    kept = [(instance, previous) for instance, previous in pairs if previous is not None]
+    return min(kept, key=lambda pair: pair[1].spare == "true", default=None)
+
+
+def _rollback_steps(
+    cluster: Cluster, operation: PostgresOperation, instance: Instance | None, begun: OperationStep
+) -> tuple[Step, ...]:
+    """Return the rollback steps. If the manifest has the new version, first block another automatic upgrade."""
+    version = begun.before["version"]
+    change: Step = _switch_to(cluster, operation, version, begun.before["identifier"])
+    if begun.before.get("follow"):
+        if instance is None or not instance.is_healthy:
+            return ()
+        change = exchange(cluster, operation, instance, version, returns=True)
+    resource = cluster.observed.resource
+    is_marked = operation.step(ROLL_BACK) and resource is not None and FAILED_AT in resource.metadata.annotations
+    if is_marked or cluster.postgresql.spec.postgresql.version == version:
+        return (change,)
+    return _block_upgrade(cluster, operation), change
+
+
+def _block_upgrade(cluster: Cluster, operation: PostgresOperation) -> PatchObject:
+    key, now = cluster.observed.key, cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ")
+    return PatchObject(
+        reason=f"requested by PostgresOperation {operation.metadata.name}",
+        kind="postgresql",
+        namespace=key.namespace,
+        name=key.name,
+        patch={"metadata": {"annotations": {FAILED_AT: now}}},
+        what=f"note {FAILED_AT}",
+    )
+
+
+def _switch_to(cluster: Cluster, operation: PostgresOperation, version: str, identifier: str) -> NameData:
+    """Return the step that switches all members to the data with this system identifier."""
+    key = cluster.observed.key
+    members = sorted(cluster.observed.instances, key=lambda instance: not instance.is_leader)
+    return NameData(
+        reason=f"requested by PostgresOperation {operation.metadata.name}",
+        kind=cluster.context.store.objects,
+        namespace=key.namespace,
+        name=f"{key.name}-config",
+        patch={"metadata": {"annotations": {"initialize": identifier}}},
+        what="",
+        version=version,
+        writers=tuple(one.name for one in members if one.running) if cluster.context.store.is_etcd else None,
+        addresses=tuple(instance.address for instance in members if instance.running),
+    )
