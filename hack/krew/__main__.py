@@ -80,7 +80,7 @@ def _program(build: Path) -> Path:
     run(UV, "pip", "install", "-q", PYINSTALLER)
     command = [python, "-m", "PyInstaller", "--noconfirm", "--log-level", "ERROR", "--name", PROGRAM]
     command += ["--distpath", build, "--workpath", place / "work", "--specpath", place]
-    for package in ("pgherd", "pgarchive", "pgdiagnosis"):
+    for package in ("pgherd", "pgarchive", "pgdiagnosis", "pgjobs"):
         command += ["--collect-submodules", package]
     command += ["--collect-data", "pgherd", "--copy-metadata", "pgherd", "--collect-submodules", "uvicorn"]
     command += ["--exclude-module", "localkube"]

@@ -16,6 +16,8 @@
     ├── Unreachable                 no answer at all: connection refused, reset, timed out, no route
     ├── PatroniError                Patroni answered, and the answer was a refusal
     ├── DatabaseError               PostgreSQL refused a statement or a login
+    ├── JobError                    a database pod refused a request
+    │   └── UnknownJob              its image does not know the request
     ├── CloudError                  a cloud provider's API refused, or cannot be asked
     ├── Fenced                      leadership is no longer certain; nothing may be written
     └── LocalError                  the embedded default: port taken, library missing, disk full
@@ -125,6 +127,14 @@ class DatabaseError(PgherdError):
     def __init__(self, message: str, *, sqlstate: str = "") -> None:
         super().__init__(message)
         self.sqlstate = sqlstate
+
+
+class JobError(PgherdError):
+    """A database pod refused a request, or failed to answer it."""
+
+
+class UnknownJob(JobError):
+    """The pod's image does not know this kind of request."""
 
 
 class CloudError(PgherdError):

@@ -17,6 +17,7 @@ COMMANDS = {
     "run": "pgherd_instance.supervisor.entry:main",
     "configure": "pgherd_instance.supervisor.entry:show",
     "scripts": "pgherd_instance.supervisor.contract_files:main",
+    "job": "pgherd_instance.jobs.main:main",
     "post-init": "pgherd_instance.jobs.bootstrap.post_init:main",
     "on-role-change": "pgherd_instance.jobs.callbacks:on_role_change",
     "checkpoint": "pgherd_instance.postgres.checkpoint:main",

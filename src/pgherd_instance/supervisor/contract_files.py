@@ -39,6 +39,7 @@ SCRIPTS: Mapping[str, str] = {
     "wale_restore.sh": "from-archive",
     "walg_restore.sh": "from-archive",
     "postgres_backup.sh": "base-backup",
+    "job.sh": "job",
     "transfer.sh": "transfer",
     "name_data.sh": "name-data",
 }

@@ -34,7 +34,7 @@ SHARED = (
 
 ``benchmarks/memory.py`` shows the effect of a change. None of them may start a thread.
 """
-OWN = ("pgherd_instance", "pgarchive", "pgdiagnosis")
+OWN = ("pgherd_instance", "pgarchive", "pgdiagnosis", "pgjobs")
 """Packages that each child imports again. A pod of ``pgherd up`` outlives updates, and must not mix two versions."""
 
 

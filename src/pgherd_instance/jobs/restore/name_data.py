@@ -16,8 +16,13 @@ from pgherd_instance.config.patroni_environment import patroni_environment
 from pgherd_instance.dcs.connect import connect, in_background
 from pgherd_instance.dcs.writes import Writes, writes_of
 from pgherd_instance.system.errors import InstanceError
+from pgjobs import Request
 
 PATIENCE = 12.0
+
+
+def answer(request: Request) -> None:
+    main([str(request.arguments.get("identifier", ""))])
 
 
 def main(arguments: Sequence[str]) -> int:

@@ -1,0 +1,64 @@
+"""``/scripts/job.sh``: reads a request from standard input, and prints the answer (:mod:`pgjobs`)."""
+
+from __future__ import annotations
+
+import importlib
+import os
+import sys
+from collections.abc import Sequence
+from typing import Any
+
+import msgspec
+
+from pgherd_instance.postgres import connection
+from pgherd_instance.system import imports
+from pgherd_instance.system.errors import InstanceError
+from pgjobs import NAME_DATA, Answer, Request
+
+QUERIES = {
+    NAME_DATA: "jobs.restore.name_data:answer",
+}
+"""Kind → function that takes the request and returns what JSON can hold. It raises InstanceError for the caller."""
+
+
+def main(_: Sequence[str]) -> int:
+    """Return 1 if the answer is an error. It reads one line, because older API servers cannot close the input."""
+    answer = _answer(sys.stdin.readline())
+    sys.stdout.write(f"{msgspec.json.encode(answer).decode()}\n")
+    return 1 if answer.error else 0
+
+
+def _answer(line: str) -> Answer:
+    try:
+        request = msgspec.json.decode(line, type=Request)
+    except msgspec.MsgspecError:
+        return Answer(error="standard input must be one line of JSON with the keys kind, id, goal and arguments")
+    if request.kind not in QUERIES:
+        return Answer(error=f"the image does not know the request {request.kind}", is_unknown=True)
+    try:
+        return Answer(result=handle(request))
+    except InstanceError as error:
+        return Answer(error=str(error))
+
+
+def handle(request: Request) -> object:
+    """Return the result of a request. Raises InstanceError."""
+    become_owner()
+    return _load(QUERIES[request.kind])(request)
+
+
+def _load(name: str) -> Any:
+    """Import on demand, because some requests arrive while clients wait."""
+    module, _, attribute = name.partition(":")
+    with imports.fast():
+        return getattr(importlib.import_module(f"pgherd_instance.{module}"), attribute)
+
+
+def become_owner() -> None:
+    """Leave root, as which ``kubectl exec`` may run. PostgreSQL refuses root, and must be able to read our files."""
+    file = connection.patroni_file()
+    if os.geteuid() == 0 and file.exists() and (owner := file.stat()).st_uid != 0:
+        os.setgroups(sorted({*os.getgroups()} - {0}))
+        os.setgid(owner.st_gid)
+        os.setuid(owner.st_uid)
+        os.environ["HOME"] = str(file.parent)

@@ -1,0 +1,116 @@
+"""The protocol between the operator and a database pod. Both import it, and it does no I/O.
+
+The caller runs ``/scripts/job.sh`` in the pod, writes a :class:`Request` as one line of JSON, and reads an
+:class:`Answer`. A *query* does its work before it answers. A *job* answers at once and continues in the background. It
+publishes each :class:`Report` in an annotation of the pod.
+
+Submitting is idempotent. Requests can hold passwords, so the pod never stores them: if a job falls silent, the caller
+submits it again.
+"""
+
+from __future__ import annotations
+
+from enum import StrEnum
+from typing import Any
+
+import msgspec
+
+SCRIPT = "job.sh"
+UPGRADE, RESTORE, ROLLBACK, COPY, TRANSFER = "upgrade", "restore", "rollback", "copy", "transfer"
+"""Kinds of jobs. ``copy`` gives a replica the new version during a logical upgrade."""
+DELETE_PREVIOUS_DATA, NAME_DATA = "delete-previous-data", "name-data"
+CHECK_TRANSFER, COMPARE_TRANSFER, ABANDON_TRANSFER = "check-transfer", "compare-transfer", "abandon-transfer"
+"""Kinds of queries."""
+HEARTBEAT = 15.0
+"""Seconds after which a working job repeats its report."""
+
+
+class Goal(StrEnum):
+    """How far a job goes. Of the first four, each includes the earlier ones."""
+
+    CHECK = "check"
+    """Run the checks, and change nothing."""
+    PREPARE = "prepare"
+    """Do all that clients cannot notice, then wait in :attr:`Phase.READY`."""
+    PAUSE = "pause"
+    """Pause Patroni, then wait briefly in :attr:`Phase.STOP`, so that the caller can pause the clients."""
+    SWITCH = "switch"
+    CANCEL = "cancel"
+
+
+class Phase(StrEnum):
+    """The state of a job."""
+
+    CHECK = "check"
+    """The job checks or prepares. Clients are not affected."""
+    READY = "ready"
+    """The job waits for a higher goal."""
+    STOP = "stop"
+    """The server stops as soon as the goal is :attr:`Goal.SWITCH`, or after a timeout."""
+    RUN = "run"
+    """The data is being switched."""
+    DONE = "done"
+    FAILED = "failed"
+    CANCELLED = "cancelled"
+    UNSTARTED = "unstarted"
+    """The operator could not submit the request, and tries again."""
+
+    # Imports and exports only. ``pgherd_instance.jobs.transfer.worker`` describes them.
+    START = "start"
+    BLOCKED = "blocked"
+    COPY = "copy"
+    COMPARE = "compare"
+    PAUSED = "paused"
+    SWITCH = "switch"
+    REFUSED = "refused"
+    SWITCHED = "switched"
+    INTERRUPTED = "interrupted"
+
+    @property
+    def is_final(self) -> bool:
+        return self in (Phase.DONE, Phase.FAILED, Phase.CANCELLED)
+
+
+class Request(msgspec.Struct, frozen=True, kw_only=True):
+    """A query or a job. ``id`` is repeated in the reports, and must never be reused for other work.
+
+    A request for a job starts it only if it has ``arguments``. Without them, it changes the goal of the running job.
+    """
+
+    kind: str
+    id: str = ""
+    goal: Goal = Goal.CHECK
+    arguments: dict[str, Any] = {}
+
+    def __repr__(self) -> str:
+        """Omit the arguments, which can hold passwords."""
+        return f"Request({self.kind}, {self.id!r}, {self.goal})"
+
+
+class Report(msgspec.Struct, frozen=True, kw_only=True):
+    """The progress of a job at the time ``at`` (UTC). ``goal`` is None if the pod does not speak this protocol."""
+
+    id: str
+    phase: Phase
+    goal: Goal | None = None
+    message: str = ""
+    result: dict[str, Any] = {}
+    at: str = ""
+
+
+class Answer(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """The ``result`` of a request, or its ``error``. ``is_unknown`` means that the image lacks this kind of request."""
+
+    result: Any = None
+    error: str = ""
+    is_unknown: bool = False
+
+
+def group_of(kind: str) -> str:
+    """Return the name of a job's lock and report. The kinds that replace the data share them, so only one can run."""
+    return UPGRADE if kind in (RESTORE, ROLLBACK, COPY) else kind
+
+
+def annotation_of(kind: str) -> str:
+    """Return the pod annotation with the last report of this kind of job."""
+    return f"pgherd.io/{group_of(kind)}"
