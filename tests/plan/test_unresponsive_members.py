@@ -8,6 +8,8 @@ from typing import Any
 from pgherd.facts.instances import Instance
 from pgherd.facts.key import Key
 from pgherd.observe.members import Silences
+from pgherd.patroni.answers import member_status
+from pgherd.plan.leadership.handover import unfit
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.status import StatusFacts, derive_status
 from plan.worlds import LEADER, NOW, REPLICA, One, make_cluster, status_of
@@ -37,6 +39,16 @@ def test_a_member_knows_its_state_before_the_others() -> None:
     degraded, service = conditions(LEADER, REPLICA, status=own)
     assert degraded == "True acid-demo-1 is not healthy (restarting)"
     assert service.startswith("False Service acid-demo-repl leads to no pod that serves")
+
+
+def test_a_replica_in_failsafe_mode_gets_no_switchover() -> None:
+    """It would leave the released lock alone for up to ``ttl``, and nobody could write."""
+    observed = make_cluster([LEADER, REPLICA]).observed
+    leader, replica = observed.instances
+    answer = {"state": "running", "role": "replica", "replication_state": "streaming"}
+    assert unfit(replace(observed, instances=(leader, replace(replica, status=member_status(answer))))) == {}
+    own = member_status(answer | {"failsafe_mode_is_active": True})
+    assert "failsafe" in unfit(replace(observed, instances=(leader, replace(replica, status=own))))[replica.name]
 
 
 def test_only_a_lasting_silence_is_reported() -> None:

@@ -136,6 +136,8 @@ class MemberStatus:
     """True if the replica is receiving WAL from the primary."""
     patroni_version: str = ""
     """Patroni's version, for example 4.1.0."""
+    failsafe: bool = False
+    """True until ``ttl`` after the primary's last failsafe message. A replica takes no lock in that time."""
 
     @property
     def is_changing(self) -> bool:

@@ -91,6 +91,7 @@ def member_status(answer: Mapping[str, Any]) -> MemberStatus:
         position=next((wal[key] for key in ("location", "replayed_location") if isinstance(wal.get(key), int)), None),
         streams=answer.get("replication_state") == "streaming",
         patroni_version=_text(patroni.get("version")),
+        failsafe=answer.get("failsafe_mode_is_active") is True,
     )
 
 

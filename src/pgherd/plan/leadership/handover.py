@@ -49,6 +49,8 @@ def unfit(observed: Observed) -> dict[str, str]:
             unfit_members[instance.name] = instance.trouble or "its container is not running"
         elif not instance.is_leader and _runs_without_streaming(instance):
             unfit_members[instance.name] = "it runs, but does not stream from the leader"
+        elif instance.status is not None and instance.status.failsafe:
+            unfit_members[instance.name] = "it is still in failsafe mode after an outage of Patroni's store"
     return unfit_members
 
 
