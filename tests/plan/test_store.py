@@ -185,6 +185,17 @@ def test_the_way_to_the_same_etcd_can_change(options: dict[str, Any]) -> None:
     assert effects(plan_cluster(checked(cluster)), "pods") == ["apply StatefulSet/acid-demo"]
 
 
+@pytest.mark.parametrize(("hosts", "warns"), [("two:2379", True), ("one:2379,two:2379", False)])
+def test_the_forecast_warns_if_all_hosts_change(hosts: str, warns: bool) -> None:
+    before, after = (
+        make_cluster([LEADER, REPLICA], options=options, had=ETCD, extra=[COPY]).context
+        for options in (ETCD, {"etcd_host": hosts})
+    )
+    found = consequence(before, after)
+    assert found.undergoes is Disruption.ROLLING_UPDATE
+    assert any("stops at the first replica" in note for note in found.notes) is warns
+
+
 def test_a_new_prefix_applies_only_to_new_clusters() -> None:
     cluster = make_cluster([LEADER, REPLICA], options={**ETCD, "etcd_key_prefix": "/other"}, had=ETCD)
     assert effects(plan_cluster(cluster), "services", "template check", "pods") == []

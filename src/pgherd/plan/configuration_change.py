@@ -19,6 +19,7 @@ from pgherd.desired.patroni.spilo_configuration import bootstrap_dcs
 from pgherd.desired.replicas import replica_count
 from pgherd.desired.store import SEVERAL_MEMBERS, Situation, choose_store
 from pgherd.errors import Fault, ManifestError
+from pgherd.facts.store import Store
 from pgherd.fields.paths import path_of
 from pgherd.plan.comparison.amounts import with_amounts_of
 from pgherd.plan.comparison.template import images, template_digest
@@ -27,6 +28,10 @@ from pgherd.plan.members.discovery import moves
 RENAMED = (
     "Credential Secrets get new names and keep their passwords. The Secrets with the old names stay, and pgherd "
     "copies each new password to them. Delete them when no application reads them"
+)
+ALL_HOSTS = (
+    "All hosts of etcd change. If they belong to another etcd, the rolling update stops at the first replica, which "
+    "then neither streams nor can take over. To move to another etcd, scale the cluster to one member first"
 )
 
 
@@ -70,9 +75,17 @@ def consequence(before: Context, after: Context) -> Consequence:
         after = replace(after, store_choice=choice)
     found = _consequence(before, after)
     refusal = after.store_choice.refusal if after.store_choice is not None else None
+    if _changes_all_hosts(before.store, after.store):
+        found = replace(found, notes=(*found.notes, ALL_HOSTS))
     if refusal is None or (before.store_choice is not None and before.store_choice.refusal == refusal):
         return found
     return replace(found, undergoes=Disruption.REFUSED, faults=(*found.faults, str(refusal)))
+
+
+def _changes_all_hosts(before: Store, after: Store) -> bool:
+    """True if the cluster expects its keys at other addresses. One that moves gets new keys."""
+    keeps_keys = before.is_etcd and after.is_etcd and before.identity == after.identity
+    return keeps_keys and set(before.hosts).isdisjoint(after.hosts)
 
 
 def _consequence(before: Context, after: Context) -> Consequence:
