@@ -13,6 +13,7 @@ from pgherd.cli.promote import exchange
 from pgherd.cli.set_fields import ChangeOptions, change, sleep
 from pgherd.client.manifests.apply import change as send
 from pgherd.errors import Conflict, PgherdError
+from pgherd.kube.call import Call
 from pgherd.kube.resources import POSTGRESQLS
 
 NAME = "acid-minimal-cluster"
@@ -35,6 +36,19 @@ async def test_only_the_named_field_changes(server: Server, capsys: pytest.Captu
     assert f"create StatefulSet/{NAME}" in capsys.readouterr().out
     await change(server.invocation, NAME, request, YES)
     assert (await server.kube.get(CLUSTER))["spec"] == {**before, "volume": {"size": "2Gi"}}
+
+
+async def test_a_field_that_helm_applies_gets_a_warning(server: Server, capsys: pytest.CaptureFixture[str]) -> None:
+    chart = {"apiVersion": "acid.zalan.do/v1", "kind": "postgresql", "metadata": {"name": NAME}}
+    chart |= {"spec": {"volume": {"size": "2Gi"}}}
+    helm = {"fieldManager": "helm", "force": "true"}
+    await server.kube.connection.fetch(
+        Call("PATCH", CLUSTER.path, "apply", helm, chart, "application/apply-patch+yaml")
+    )
+    await change(server.invocation, NAME, {"spec": {"volume": {"storageClass": "fast"}}}, ChangeOptions(dry_run=True))
+    assert "Helm" not in capsys.readouterr().err
+    await change(server.invocation, NAME, {"spec": {"volume": {"size": "3Gi"}}}, YES)
+    assert "Helm (helm) will undo this change" in capsys.readouterr().err
 
 
 async def test_an_unusable_value_is_not_sent(server: Server) -> None:

@@ -13,7 +13,9 @@ from typing import Any
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.plan import PlanOptions, show_one
+from pgherd.client.manifests.apply import MANAGER
 from pgherd.client.manifests.apply import change as send
+from pgherd.client.manifests.field_owners import Owners, patched
 from pgherd.client.manifests.findings import findings
 from pgherd.client.manifests.line_numbers import Document
 from pgherd.client.objects import controller_id
@@ -59,6 +61,8 @@ async def change_one(session: Session, name: str, patch: Mapping[str, Any], opti
     asks = await _preview(session, name, patch, dry_run=options.dry_run)
     if desired["spec"].get("numberOfInstances") != resource["spec"].get("numberOfInstances"):
         await _warn_of_lost_rollback(session, name, desired["spec"]["numberOfInstances"])
+    if programs := Owners.of(resource, MANAGER).synchronizers(patched(patch)):
+        output.note(f"{programs} will undo this change or report a conflict; make it there too", style="yellow")
     if options.dry_run:
         return
     if asks:

@@ -158,6 +158,12 @@ def paths(entry: Entry) -> frozenset[Path]:
     return frozenset(found)
 
 
+def patched(patch: Mapping[str, Any], above: Path = ()) -> frozenset[Path]:
+    """The fields that a merge patch sets or removes."""
+    inner = (((*above, f"f:{key}"), value) for key, value in patch.items())
+    return frozenset[Path]().union(*(patched(one, path) if isinstance(one, Mapping) else {path} for path, one in inner))
+
+
 def dotted(path: Path) -> str:
     """The path as in YAML, up to the first list."""
     names = takewhile(lambda element: element[0] == "f", path)
