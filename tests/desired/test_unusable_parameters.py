@@ -73,13 +73,20 @@ def test_segments_of_another_size_and_huge_pages_count() -> None:
 
 @pytest.mark.parametrize(
     "parameters",
-    [{"max_wal_size": "24MB"}, {"shared_buffers": "900GB"}, {"ssl": "off"}],
-    ids=lambda one: next(iter(one)),
+    [
+        {"max_wal_size": "24MB"},
+        {"shared_buffers": "900GB"},
+        {"ssl": "off"},
+        {"shared_buffers": "200M"},
+        {"lock_timeout": "banana"},
+    ],
+    ids=str,
 )
 def test_a_running_cluster_keeps_its_value_and_applies_the_other_changes(parameters: dict[str, str]) -> None:
-    was, members = spec({"shared_buffers": "100MB", "work_mem": "4MB"}), [LEADER, REPLICA]
-    assert lines(plan(members, spec=spec({"shared_buffers": "100MB", "work_mem": "4MB"} | parameters), was=was)) == []
-    desired = spec({"shared_buffers": "100MB", "work_mem": "8MB"} | parameters)
+    usable = {"shared_buffers": "100MB", "work_mem": "4MB", "lock_timeout": "5s"}
+    was, members = spec(usable), [LEADER, REPLICA]
+    assert lines(plan(members, spec=spec(usable | parameters), was=was)) == []
+    desired = spec(usable | {"work_mem": "8MB"} | parameters)
     assert lines(plan(members, spec=desired, was=was), "configuration")[0].startswith(
         "patch dynamic configuration (postgresql.parameters.work_mem)"
     )
@@ -95,7 +102,7 @@ def test_values_in_the_pods_are_held_back_while_patroni_does_not_answer() -> Non
 
 
 def test_a_cluster_that_runs_with_such_a_value_is_left_as_it_is() -> None:
-    running = spec({"shared_buffers": "600MB", "ssl": "off"})
+    running = spec({"shared_buffers": "600MB", "ssl": "off", "work_mem": "64M"})
     cluster = make_cluster([LEADER, REPLICA], spec=running, was=running)
     assert cluster.context.held_parameters == ()
     assert lines(plan([LEADER, REPLICA], spec=running, was=running)) == []

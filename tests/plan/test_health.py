@@ -10,13 +10,14 @@ import msgspec
 import pytest
 
 from argo_cd import assess
+from pgherd.desired.advice.parameters import parameters
 from pgherd.errors import Fault, ManifestError
 from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.plan.plan import Blocked, Plan, Section
 from pgherd.plan.status import StatusFacts, derive_status
 from plan.statuses import CHANGE, NOW, account, told
-from plan.worlds import CRASHING, KEY, LEADER, PREVIOUS, REPLICA, STARTING, One, decoded
+from plan.worlds import CRASHING, KEY, LEADER, PREVIOUS, REPLICA, STARTING, One, decoded, make_cluster
 
 PULL = CRASHING.but(message="Back-off pulling image")
 COPYING = REPLICA.but(state="creating replica")
@@ -118,6 +119,35 @@ def test_a_member_without_an_error_gets_ten_minutes_and_a_copy_has_no_limit(life
     assert life.see(LEADER, COPYING) == life.see(LEADER, COPYING, after=7200) == recovering
     assert life.see(LEADER, STARTING) == life.see(LEADER, STARTING, after=599) == recovering
     assert life.see(LEADER, STARTING, after=1) == "SyncFailed Stalled Degraded"
+
+
+@pytest.mark.parametrize("silence", [{"lost": True}, {"silent_for": 45.0}], ids=str)
+def test_a_silent_node_gets_ten_minutes_to_reboot(life: Life, silence: dict[str, Any]) -> None:
+    def see(after: int) -> str:
+        facts = life.facts(LEADER, REPLICA.but(answers=False))
+        leader, replica = facts.observed.instances
+        observed = replace(facts.observed, instances=(leader, replace(replica, **silence)))
+        return life.write(replace(facts, observed=observed), after)
+
+    assert see(0) == see(599) == "Running Reconciling Progressing"
+    assert see(1) == "SyncFailed Stalled Degraded"
+
+
+def test_a_parameter_that_is_held_back_fails_the_change(life: Life) -> None:
+    def see(after: int) -> str:
+        around = {
+            name: {"postgresql": {"version": "18", "parameters": {"work_mem": value}}}
+            for name, value in (("was", "16MB"), ("spec", "banana"))
+        }
+        advice = tuple(parameters(make_cluster([LEADER, REPLICA], **around).context))
+        return life.write(replace(life.facts(LEADER, REPLICA, **around), advice=advice), after)
+
+    assert see(0) == see(3600) == HEALTHY, "an earlier operator has reported this generation as rolled out"
+    life.generation = 2
+    assert see(0) == "Running Reconciling Progressing"
+    assert see(60) == "Running Stalled Degraded"
+    assert "spec.postgresql.parameters.work_mem" in assess(life.resource)[1]
+    assert life.status["rolledOutGeneration"] == 1
 
 
 def test_a_cluster_that_takes_no_writes_is_not_running(life: Life) -> None:

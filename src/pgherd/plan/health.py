@@ -13,6 +13,7 @@ from datetime import datetime, timedelta
 
 from pgherd.api.conditions import ConditionType, Reason
 from pgherd.api.operation import Phase
+from pgherd.desired.advice.parameters import HELD_BACK
 from pgherd.facts.instances import Instance
 from pgherd.facts.operations import REPLACES_DATA
 from pgherd.plan.plan import Blocked, DerivedCondition, describe_blocked
@@ -44,8 +45,11 @@ class _Problem:
 
 def awaited(facts: StatusFacts) -> tuple[Blocked, ...]:
     """Return the blocked changes that keep the manifest from being rolled out."""
-    sections = facts.plan.sections if facts.pending else ()
-    return tuple(item for section in sections if section.concern not in _NOT_AWAITED for item in section.blocked)
+    if not facts.pending:
+        return ()
+    planned = (item for one in facts.plan.sections if one.concern not in _NOT_AWAITED for item in one.blocked)
+    values = (Blocked("a parameter", notice.message) for notice in facts.advice if notice.reason == HELD_BACK)
+    return (*planned, *values)
 
 
 def stalled(facts: StatusFacts, conditions: Conditions, now: str) -> DerivedCondition | None:
@@ -119,15 +123,14 @@ def _symptoms(facts: StatusFacts, conditions: Conditions) -> str:
 
 
 def _errors(facts: StatusFacts, conditions: Conditions) -> Iterator[str]:
-    """Yield the known errors. Waiting for a node or a volume is none."""
+    """Yield the known errors. Waiting for a volume or a node is none, and a silent node may be rebooting."""
     yield from facts.failures
     ready = conditions[ConditionType.READY]
     if ready.reason in (Reason.READ_ONLY, Reason.OBJECT_MISSING):
         yield ready.message
     for instance in facts.observed.instances:
-        if instance.lost or instance.is_unresponsive:
-            yield f"{instance.name} does not answer"
-        elif not instance.is_healthy and not instance.terminating and (error := _error_of(instance)):
+        is_away = instance.lost or instance.is_unresponsive or instance.terminating
+        if not is_away and not instance.is_healthy and (error := _error_of(instance)):
             yield f"{instance.name}: {error}"
     for pooler in facts.observed.poolers:
         if pooler.problem and (_is_error(pooler.trouble) or (pooler.rolling and pooler.late)):

@@ -49,6 +49,7 @@ LEAST: Mapping[str, tuple[int, str]] = {
     "wal_keep_segments": (1, "8"),
 }
 """Name → the smallest value that Patroni accepts, and what it takes instead of a smaller one."""
+HELD_BACK = "ParameterHeldBack"
 FAILSAFE_SINCE = 3
 LEAST_TTL, LEAST_LOOP_WAIT, LEAST_RETRY_TIMEOUT = 20, 1, 3
 SHORT_TTL = 10
@@ -65,7 +66,7 @@ def parameters(ctx: Context) -> Iterator[Notice]:
         elif ctx.statefulset_exists and (fault := costly_logins(name, value)):
             yield Notice("ParameterDangerous", fault)
     for fault in ctx.held_parameters:
-        yield Notice("ParameterHeldBack", fault)
+        yield Notice(HELD_BACK, fault)
 
 
 def _replaced(path: str, name: str, value: str) -> Fault | None:

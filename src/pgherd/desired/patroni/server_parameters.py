@@ -148,12 +148,17 @@ def parameter_fault(path: str, name: str, value: str) -> Fault | None:
         return None
     if name.lower() in OF_RECOVERY:
         return Fault(path, "has no effect: Patroni decides what a server recovers from", "remove it")
-    kind = KINDS.get(name.lower())
-    if kind is None:
+    if name.lower() not in KINDS:
         near = nearest(name.lower(), KINDS)
         fix = f"did you mean {near}?" if near else "remove it"
         return Fault(path, "is not a PostgreSQL parameter and is ignored", fix)
-    if _can_be_read(kind, value):
+    return value_fault(path, name, value)
+
+
+def value_fault(path: str, name: str, value: str) -> Fault | None:
+    """Report a value that does not have the type of its parameter."""
+    kind = KINDS.get(name.lower())
+    if kind is None or "$(" in value or _can_be_read(kind, value):
         return None
     meant = _meant(kind, value)
     return Fault(path, f"is not {kind} and is ignored", f"write {meant}" if meant else _FIXES[kind], shown(value))

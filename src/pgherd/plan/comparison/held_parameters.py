@@ -1,4 +1,4 @@
-"""Holds back parameter values with which the servers of an existing cluster would not start.
+"""Holds back parameter values with which the servers of an existing cluster would not start, or that they ignore.
 
 Invariant: the rest of the manifest still applies. A held parameter keeps its current value or stays unset, so it
 changes neither the pods nor Patroni's configuration. A cluster that already runs with such a value keeps it.
@@ -6,12 +6,14 @@ changes neither the pods nor Patroni's configuration. A cluster that already run
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from dataclasses import replace
 
 from pgherd.desired.context import Context
 from pgherd.desired.patroni.current_parameters import current_parameters
-from pgherd.desired.patroni.unusable_parameters import PARAMETERS, unusable_parameters
+from pgherd.desired.patroni.server_parameters import value_fault
+from pgherd.desired.patroni.unusable_parameters import PARAMETERS, Unusable, unusable_parameters
 from pgherd.errors import Fault, ManifestError
 from pgherd.facts.observed import Observed
 from pgherd.fields.paths import shown
@@ -48,11 +50,16 @@ def _faults(observed: Observed, ctx: Context) -> Mapping[str, Fault]:
         for name, reason in observed.refused_parameters.items()
         if name in written
     }
-    try:
-        unusable = unusable_parameters(ctx)
-    except ManifestError:
-        return faults
-    for one in unusable:
+    for one in _unusable(ctx):
         fault = Fault(one.fault.path, one.fault.problem, f"{KEPT}; {one.fault.fix}", one.fault.value)
         faults |= dict.fromkeys(one.names, fault)
     return faults
+
+
+def _unusable(ctx: Context) -> Iterator[Unusable]:
+    """Patroni would drop a malformed value, and so reset the parameter to its default."""
+    for name, value in (ctx.postgresql.spec.postgresql.parameters or {}).items():
+        if fault := value_fault(f"{PARAMETERS}.{name}", name, value):
+            yield Unusable(frozenset({name}), fault)
+    with suppress(ManifestError):
+        yield from unusable_parameters(ctx)
