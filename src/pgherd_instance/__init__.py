@@ -3,7 +3,7 @@
 The pod reads the environment variables of the Spilo image (the "Spilo contract", spec instance 1), writes Patroni's
 configuration, and supervises Patroni. Nothing here imports ``pgherd``. Each folder imports only the folders below it:
 
-* ``supervisor`` prepares the pod, and is the parent of its processes.
+* ``supervisor`` prepares the pod, and is the parent of its processes. It also tries this in a new image.
 * ``patroni`` runs Patroni with our patches.
 * ``jobs`` do one task and exit, such as a backup, a restore, an upgrade or an import.
 * ``sampler`` records the server's load, forwards its log and serves its metrics.

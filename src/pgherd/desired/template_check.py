@@ -62,7 +62,7 @@ done)
 [ -z "$missing" ] || end 1 "$missing"'the image lacks these files'
 end 0 "the image has no check program, so only the names of its files were compared with the data"
 """
-"""Runs the image's check (``pgherd_instance.jobs.image_check``). Spilo and earlier releases lack it, so there the
+"""Runs the image's check (``pgherd_instance.supervisor.image_check``). Spilo and earlier releases lack it, so there the
 script looks for the files instead. Exit status 1 is a refusal. The termination message has the reason or a warning."""
 
 
