@@ -19,10 +19,11 @@ from object_stores import BUCKET, S3_KEYS
 from pgarchive import environment
 from pgarchive.store import open_store
 from pgherd_instance.config.environment import parse
-from pgherd_instance.jobs.log_shipping import report, settings, timer
+from pgherd_instance.jobs.log_shipping import report, settings
 from pgherd_instance.jobs.log_shipping.main import next_run, ship
 from pgherd_instance.jobs.log_shipping.spool import Spool
 from pgherd_instance.jobs.log_shipping.upload import Uploader
+from pgherd_instance.system import supervision
 from scripted_store import LOST_ANSWER, SLOW_DOWN, ScriptedStore, method
 
 MONDAY = datetime(2026, 3, 2, 12, 30, tzinfo=UTC)
@@ -185,7 +186,7 @@ def test_the_program_reports_losses_and_invalid_variables(tmp_path: Path, s3: Sc
     assert "LOG_SHIP_SCHEDULE is 'nightly'" in problem
     assert "LOG_S3_TAGS is invalid" in problem
     assert member.stored() == {f"acid-demo-0/{now - WEEK:%F}.csv.gz": text}
-    assert now.timestamp() < int(timer.next_run_file(member.directory).read_text())
+    assert now.timestamp() < int(supervision.next_run_file(member.directory).read_text())
 
 
 def test_a_pod_without_a_bucket_loads_nothing_of_this() -> None:

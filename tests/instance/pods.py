@@ -23,8 +23,8 @@ from instance.api_server import ApiServer
 from localkube.node import processes
 from localkube.node.sandbox import Sandbox, probe
 from pauses import pauses
+from pgherd_instance.config.configuration import rest_api_login
 from pgherd_instance.config.wal_environment import BUCKETS_DIRECTORY, ON_THIS_MACHINE
-from pgherd_instance.patroni import access
 from postgresql_server import binaries
 from scratch import scratch_folder
 from system_processes import command_lines
@@ -169,7 +169,7 @@ class Pod:
 
     @property
     def api_password(self) -> str:
-        return access.login(self.variables["PGPASSWORD_SUPERUSER"])["password"]
+        return rest_api_login(self.variables["PGPASSWORD_SUPERUSER"])["password"]
 
     def steer(self, method: str, path: str, body: Mapping[str, Any], source: str = "", password: str = "") -> int:
         """Return Patroni's response to a client at that address."""

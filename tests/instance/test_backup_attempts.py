@@ -16,7 +16,7 @@ from archive.test_memory import container
 from instance.test_supervise import PATIENCE, supervised, wait_for
 from pgherd_instance.jobs.backup import archive_status
 from pgherd_instance.jobs.backup.backup_attempts import DELAYS, Delayed, attempt
-from pgherd_instance.postgres.connection import PATRONI_YML
+from pgherd_instance.system.supervision import PATRONI_YML
 from pgherd_instance.system.volume import VolumeLayout
 
 KILLED = """

@@ -27,7 +27,7 @@ from pgherd_instance.jobs.backup.base_backups import (
 )
 from pgherd_instance.jobs.backup.continuity import UnarchivedWal, has_gap
 from pgherd_instance.jobs.copy.from_archive import Leader, too_far
-from pgherd_instance.postgres import connection
+from pgherd_instance.system import supervision
 
 LAST = datetime(2026, 1, 5, 1, tzinfo=UTC)
 NEXT = LAST + timedelta(days=1)
@@ -128,7 +128,7 @@ def test_a_repeated_request_makes_no_second_backup(tmp_path: Path, monkeypatch: 
     """The operator repeats it until the member names it, which takes longer than a small backup."""
     data, file = tmp_path / "data", tmp_path / "patroni.yml"
     file.write_text(json.dumps({"postgresql": {"data_dir": str(data)}}))
-    monkeypatch.setenv(connection.PATRONI_YML, str(file))
+    monkeypatch.setenv(supervision.PATRONI_YML, str(file))
     archive_status.request_backup(["first"])
     assert archive_status.read(data) == {"wanted": True, "requested": "first"}
     archive_status.record_backups(data, SINCE, "first")

@@ -16,9 +16,9 @@ from pgarchive.store import open_store
 from pgherd_instance.config.archive_settings import FROM_ARCHIVE
 from pgherd_instance.jobs.copy.clone import from_archive
 from pgherd_instance.jobs.restore import restore_in_place
-from pgherd_instance.postgres.connection import PATRONI_YML
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.system.errors import InstanceError
+from pgherd_instance.system.supervision import PATRONI_YML
 from postgresql_server import binaries
 from scripted_store import NO_BACKEND, RESET, SLOW_DOWN, Fault, scripted_store
 

@@ -18,7 +18,7 @@ from google_storage import Faults, google_storage
 from pgarchive.archive import open_archive, read_contents
 from pgherd_instance.jobs.backup import archive_status
 from pgherd_instance.jobs.backup.base_backups import SOON
-from pgherd_instance.postgres.connection import PATRONI_YML
+from pgherd_instance.system.supervision import PATRONI_YML
 from pgherd_instance.system.volume import VolumeLayout
 
 pytestmark = pytest.mark.cluster

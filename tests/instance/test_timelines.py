@@ -16,7 +16,7 @@ from pgarchive.archive import backups, open_archive, read_contents
 from pgherd_instance.config.archive_settings import FROM_ARCHIVE
 from pgherd_instance.generations import timelines
 from pgherd_instance.jobs.copy import clone
-from pgherd_instance.postgres.connection import PATRONI_YML
+from pgherd_instance.system.supervision import PATRONI_YML
 
 
 def test_the_next_timeline_is_far_above_those_in_the_archive(tmp_path: Path) -> None:

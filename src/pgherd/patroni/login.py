@@ -2,7 +2,7 @@
 
 pgherd's image accepts these at ``localhost``, or with a password derived from the superuser's. Both sides already
 know that one, so nothing new is stored, and the derived password cannot log in to the database. The server side is
-``src/pgherd_instance/patroni/access.py``. Other images ignore the password by default.
+``src/pgherd_instance/config/configuration.py``. Other images ignore the password by default.
 """
 
 from __future__ import annotations

@@ -14,6 +14,8 @@ All functions are pure. The values are Spilo's, except where those would stop a 
 
 from __future__ import annotations
 
+import hashlib
+import hmac
 import shlex
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -24,7 +26,6 @@ from pgherd_instance.config.environment import Environment, host_port, is_on
 from pgherd_instance.config.extension_images import declared
 from pgherd_instance.config.machine import Installation, Machine
 from pgherd_instance.config.merge import merged
-from pgherd_instance.patroni import access
 from pgherd_instance.system.errors import ConfigurationError
 
 # Seconds between the watchdog stopping a primary and the earliest promotion of another member. PostgreSQL must exit
@@ -198,7 +199,7 @@ def _restapi(environment: Environment) -> dict[str, Any]:
     return {
         "listen": host_port(environment.listen, environment.api_port),
         "connect_address": environment.rest_address,
-        **({"authentication": access.login(environment.superuser.password)} if closed else {}),
+        **({"authentication": rest_api_login(environment.superuser.password)} if closed else {}),
         **{key: str(real(path)) for key, path in files.items() if path},
     }
 
@@ -287,3 +288,9 @@ def unsupported_features(variables: Mapping[str, str]) -> list[str]:
         if asked:
             found.append(f"{', '.join(asked)}: {feature} is not supported by this version; {instead}")
     return found
+
+
+def rest_api_login(superuser_password: str) -> dict[str, str]:
+    """Return the section ``restapi.authentication``. The operator derives the same password."""
+    digest = hmac.new(superuser_password.encode(), b"Patroni's REST API", hashlib.sha256).hexdigest()
+    return {"username": "pgherd", "password": digest}

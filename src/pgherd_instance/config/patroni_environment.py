@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from pgherd_instance.config.environment import Environment
 from pgherd_instance.config.machine import has_locale
-from pgherd_instance.postgres.connection import PATRONI_YML
+from pgherd_instance.system.supervision import PATRONI_YML
 
 PREFIXES = ("KUBERNETES_SERVICE", "KUBERNETES_PORT", "KUBERNETES_ROLE", "PGHERD_")
 NAMES = (

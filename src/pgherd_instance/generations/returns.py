@@ -14,8 +14,8 @@ from pgarchive.archive import Archive, record_absence
 from pgarchive.names import is_segment
 from pgherd_instance.postgres.data_directory import control
 from pgherd_instance.postgres.programs import InstanceLayout
-from pgherd_instance.supervisor.backup_timer import RETURNED
 from pgherd_instance.system import whole_files
+from pgherd_instance.system.supervision import RETURNED
 
 
 def note(layout: InstanceLayout, data: Path) -> None:

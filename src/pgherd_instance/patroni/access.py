@@ -7,19 +7,9 @@ proves nothing, because the proxy of a service mesh delivers every client's requ
 
 from __future__ import annotations
 
-import hashlib
-import hmac
 from typing import Any
 
-USER = "pgherd"
-PURPOSE = b"Patroni's REST API"
 LOCALHOST = frozenset({"127.0.0.1", "::1", "::ffff:127.0.0.1"})
-
-
-def login(superuser_password: str) -> dict[str, str]:
-    """Return the section ``restapi.authentication`` of Patroni's configuration."""
-    digest = hmac.new(superuser_password.encode(), PURPOSE, hashlib.sha256).hexdigest()
-    return {"username": USER, "password": digest}
 
 
 def install() -> None:

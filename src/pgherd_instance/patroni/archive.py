@@ -20,8 +20,7 @@ from patroni.postgresql.config import ConfigHandler
 
 from pgherd_instance.jobs.backup import archive_status
 from pgherd_instance.jobs.copy import copy_progress
-from pgherd_instance.supervisor.backup_timer import VARIABLE
-from pgherd_instance.supervisor.helpers import LOG_ENVIRONMENT
+from pgherd_instance.system.supervision import LOG_ENVIRONMENT, WAL_ENVIRONMENT
 
 
 def install() -> None:
@@ -35,8 +34,8 @@ def _archive_on_standbys() -> None:
 
     def with_ours(self: Any, config: dict[str, Any]) -> Any:
         parameters = server_parameters(self, config)
-        archive_status.switched_off = bool(os.environ.get(VARIABLE)) and parameters.get("archive_mode") == "off"
-        if os.environ.get(VARIABLE) and parameters.get("archive_mode") == "on":
+        archive_status.switched_off = bool(os.environ.get(WAL_ENVIRONMENT)) and parameters.get("archive_mode") == "off"
+        if os.environ.get(WAL_ENVIRONMENT) and parameters.get("archive_mode") == "on":
             parameters["archive_mode"] = "always"
         return parameters
 
@@ -48,7 +47,7 @@ def _add_tags() -> None:
 
     def with_archive(self: Any) -> dict[str, Any]:
         data = Path(self.state_handler.data_dir)
-        facts = archive_status.read(data) if os.environ.get(VARIABLE) else {}
+        facts = archive_status.read(data) if os.environ.get(WAL_ENVIRONMENT) else {}
         own = {archive_status.TAG: facts, copy_progress.TAG: copy_progress.read(data)}
         if logs := os.environ.get(LOG_ENVIRONMENT):
             # Imported on demand, because most pods ship no logs.

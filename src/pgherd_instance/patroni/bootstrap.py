@@ -37,7 +37,7 @@ from patroni.postgresql.bootstrap import Bootstrap
 
 from pgherd_instance.dcs.writes import INITIALIZE, OWNER, writes_of
 from pgherd_instance.jobs.copy import new_data
-from pgherd_instance.supervisor import backup_timer
+from pgherd_instance.system import supervision
 
 _create_role = Bootstrap.create_or_update_role
 _write_config = Kubernetes.patch_or_create_config
@@ -122,7 +122,7 @@ def initdb(self: Any, *options: str, **others: Any) -> bool:
     if subprocess.call(command, **others):
         return False
     # A separate process keeps the archive libraries out of Patroni's memory.
-    if backup_timer.VARIABLE in os.environ and subprocess.call(
+    if supervision.WAL_ENVIRONMENT in os.environ and subprocess.call(
         [sys.executable, "-m", "pgherd_instance", "begin-timeline", str(directory)]
     ):
         return False

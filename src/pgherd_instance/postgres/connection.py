@@ -10,8 +10,8 @@ from typing import Any
 import yaml
 
 from pgherd_instance.config.environment import Role
+from pgherd_instance.system.supervision import PATRONI_YML
 
-PATRONI_YML = "PGHERD_PATRONI_YML"
 KINDS = ("superuser", "replication")
 
 

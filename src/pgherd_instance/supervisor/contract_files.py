@@ -23,9 +23,7 @@ from pgherd_instance.config.environment import Environment
 from pgherd_instance.config.wal_environment import CLONE, OWN, STANDBY
 from pgherd_instance.jobs import bootstrap
 from pgherd_instance.jobs.backup import own_archive
-from pgherd_instance.postgres import connection
-from pgherd_instance.supervisor import backup_timer, helpers
-from pgherd_instance.system import whole_files
+from pgherd_instance.system import supervision, whole_files
 from pgherd_instance.system.errors import ConfigurationError
 
 # Name in /scripts → subcommand of this package.
@@ -136,13 +134,13 @@ def write_archives(environment: Environment, bin_dir: str) -> dict[str, str]:
         _write_clone_pgpass(environment)
     if not own:
         return {}
-    known = {backup_timer.VARIABLE: str(wal_environment.directory(environment, OWN))}
+    known = {supervision.WAL_ENVIRONMENT: str(wal_environment.directory(environment, OWN))}
     if archive_settings.problem(environment, major):
         # The base backup program reports the problem in the cluster's status.
         return known
     # The volume may be a copy whose WAL went to another archive.
     shutil.rmtree(environment.paths.data / "pg_wal" / MARKS, ignore_errors=True)
-    return {**known, helpers.SOCKET: str(archive_settings.socket(environment))}
+    return {**known, supervision.ARCHIVER_SOCKET: str(archive_settings.socket(environment))}
 
 
 def _write_clone_pgpass(environment: Environment) -> None:
@@ -204,7 +202,7 @@ def write_user_programs(environment: Environment, bin_dir: str) -> None:
     _program(paths.user_programs / "pgarchive", f'exec {archive} --environment {own} "$@"')
     _program(paths.user_programs / "wal-g", f'exec {archive} wal-g "$@"')
     request = shlex.join([sys.executable, "-m", "pgherd_instance", "request-backup"])
-    settings = {connection.PATRONI_YML: str(paths.patroni_yml)}
+    settings = {supervision.PATRONI_YML: str(paths.patroni_yml)}
     _program(paths.user_programs / "request-backup", f'exec {request} "$@"', settings)
     slow = shlex.join([sys.executable, "-m", "pgherd_instance", "slow"])
     _program(paths.user_programs / "pgherd-slow", f'exec {slow} "$@"', settings)

@@ -28,16 +28,16 @@ import os
 import signal
 import sys
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from pathlib import Path
-from typing import Protocol
 
 from pgherd_instance import LOG_FORMAT
 from pgherd_instance.postgres import postmaster
-from pgherd_instance.supervisor.backup_timer import BackupTimer, forget_attempt
-from pgherd_instance.supervisor.helpers import LOG_ENVIRONMENT, Archiver, Checkpoint, Sampler, UpgradeHelper
+from pgherd_instance.supervisor import helper_processes
+from pgherd_instance.supervisor.helper_processes import Checkpoint, Helper
 from pgherd_instance.system import children, reexec, signals, termination_log, volume_lock, watchdog
 from pgherd_instance.system.signals import STOP, bound_to_this
+from pgherd_instance.system.volume import VolumeLayout
 
 logger = logging.getLogger("pgherd_instance.supervise")
 
@@ -49,13 +49,6 @@ DEADLINE_INTERVAL = 1.0
 KILL_TIMEOUT = 10.0
 HUNG = -1
 """Stands for the exit status of a Patroni that the watchdog killed."""
-
-
-class Helper(Protocol):
-    """A program that runs next to Patroni."""
-
-    def tick(self) -> None:
-        """Start the program if it is due."""
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -78,16 +71,17 @@ def run(command: Sequence[str], data: Path, certificates: Sequence[Path]) -> int
     libc.prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
     if postmaster.stop(data):
         logger.warning("stopped a PostgreSQL server left by an earlier run")
-    child = bound_to_this()
+    layout = VolumeLayout(data)
     deadline = watchdog.Deadline.create()
     versions = _versions(certificates)
-    patroni = children.start(command, child, {watchdog.VARIABLE: str(deadline.file)}, deadline.file)
-    helpers = (Archiver(data, child), BackupTimer(data, child), UpgradeHelper(data, child), Sampler(child))
-    status, gently = _wait(patroni.pid, certificates, versions, deadline, (*helpers, *_optional(child)))
+    patroni = children.start(command, bound_to_this(), {watchdog.VARIABLE: str(deadline.file)}, deadline.file)
+    status, gently = _wait(patroni.pid, certificates, versions, deadline, helper_processes.of_this_pod(layout))
     patroni.returncode = status
     _stop_remaining(data, gently=gently or status == reexec.OTHER_DATA)
     if gently or status == reexec.OTHER_DATA:
-        forget_attempt(data)
+        # The shutdown ended the running backup, if any. The next one starts without a delay.
+        with contextlib.suppress(OSError):
+            layout.backup_attempt.unlink()
     if status == HUNG:
         if given and watchdog.restart_may_be_delayed():
             logger.warning("starting Patroni again in this container, because Kubernetes could delay a new container")
@@ -96,15 +90,6 @@ def run(command: Sequence[str], data: Path, certificates: Sequence[Path]) -> int
     if given and status in (reexec.OTHER_DATA, reexec.REQUESTED):
         reexec.start(given, other_data=status == reexec.OTHER_DATA)
     return 0 if gently and status in (0, 128 + signal.SIGTERM) else status or 1
-
-
-def _optional(begin: Callable[[], None]) -> list[Helper]:
-    """Return the helpers that most pods do not use, and need not keep in memory."""
-    if not (directory := os.environ.get(LOG_ENVIRONMENT)):
-        return []
-    from pgherd_instance.jobs.log_shipping.timer import LogTimer
-
-    return [LogTimer(Path(directory), begin)]
 
 
 def _wait(
@@ -144,7 +129,7 @@ def _wait(
             if not asked:
                 logger.info("stopping: Patroni stops PostgreSQL and releases the leader lease")
             is_primary = deadline.get() != watchdog.NEVER
-            checkpoint = Checkpoint(bound_to_this()) if is_primary and not asked else None
+            checkpoint = Checkpoint() if is_primary and not asked else None
             asked, restarting = True, False
             if checkpoint is None:
                 os.kill(patroni, signal.SIGTERM)

@@ -22,7 +22,7 @@ from psycopg.conninfo import make_conninfo
 
 from pgherd_instance.jobs.bootstrap import missing_files
 from pgherd_instance.replication import publisher, subscriber
-from pgherd_instance.supervisor import backup_timer
+from pgherd_instance.system import supervision
 from pgherd_instance.system.errors import InstanceError
 
 logger = logging.getLogger(__name__)
@@ -80,7 +80,7 @@ def main(arguments: Sequence[str]) -> int:
         raise InstanceError(f"post-init: {_message(error)}") from None
     finally:
         # The new primary may need a backup, whether or not these objects exist.
-        backup_timer.wake()
+        supervision.schedule_backup_check()
     return 0
 
 

@@ -14,9 +14,10 @@ from cronsim import CronSim, CronSimError
 
 from pgarchive import environment
 from pgarchive.errors import ArchiveError
-from pgherd_instance.jobs.log_shipping import report, settings, timer
+from pgherd_instance.jobs.log_shipping import report, settings
 from pgherd_instance.jobs.log_shipping.spool import Spool
 from pgherd_instance.jobs.log_shipping.upload import Uploader
+from pgherd_instance.system import supervision
 from pgherd_instance.system.errors import InstanceError
 
 logger = logging.getLogger(__name__)
@@ -46,8 +47,8 @@ def main(arguments: Sequence[str]) -> int:
     problem = "; ".join(filter(None, (*failures, loss, invalid, variables.get(settings.PROBLEM))))
     if problem and problem[: report.LONGEST] != report.read(directory).get("problem"):
         logger.error("log shipping: %s", problem)
-    timer.next_run_file(directory).write_text(
-        str(int(time.time() + timer.RETRY if failures else following.timestamp()))
+    supervision.next_run_file(directory).write_text(
+        str(int(time.time() + supervision.RETRY if failures else following.timestamp()))
     )
     report.write(directory, problem, newest)
     return 1 if problem else 0

@@ -21,6 +21,13 @@ def running_file(directory: Path) -> Path:
     return directory.with_suffix(".running")
 
 
+def begin_run(directory: Path) -> None:
+    """Record that a run begins, and report an earlier one that has died. Raises OSError."""
+    if running_file(directory).exists():
+        write(directory, "the program that ships logs ended unexpectedly; see the pod's log")
+    running_file(directory).touch()
+
+
 def write(directory: Path, problem: str = "", newest: str = "") -> None:
     """Report a run. ``newest`` is the last day or hour that was shipped. Raises OSError."""
     whole_files.write(directory.with_suffix(".report"), json.dumps({"problem": problem[:LONGEST], "newest": newest}))

@@ -14,7 +14,7 @@ import yaml
 from pgarchive.location import ENDPOINTS
 from pgherd_instance.config import wal_environment
 from pgherd_instance.config.environment import Environment
-from pgherd_instance.supervisor.helpers import LOG_ENVIRONMENT
+from pgherd_instance.system.supervision import LOG_ENVIRONMENT
 from pgherd_instance.system.volume import VolumeLayout
 
 SCHEDULE, LOGS, SPOOL, MEMBER = "LOG_SHIP_SCHEDULE", "PGLOG", "LOG_SPOOL", "LOG_MEMBER"

@@ -1,0 +1,34 @@
+"""What the supervisor shares with the programs that it starts: variables, and the time of a program's next run.
+
+A scheduled program writes that time to a file. This keeps cron parsing out of the supervisor, which stays in memory for
+the life of the pod. A supervisor of ``pgherd up`` outlives updates, so these names and formats must stay.
+"""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+PATRONI_YML = "PGHERD_PATRONI_YML"
+"""Variable with the path of patroni.yml."""
+WAL_ENVIRONMENT = "PGHERD_WAL_ENVIRONMENT"
+"""Variable that points to the directory with the archive's variables. Unset without an archive."""
+ARCHIVER_SOCKET = "PGHERD_ARCHIVER_SOCKET"
+"""Variable with the archiver's socket. Unset without an archive."""
+LOG_ENVIRONMENT = "PGHERD_LOG_ENVIRONMENT"
+"""Variable that points to the directory with the variables of log shipping. Unset without a bucket for logs."""
+RETURNED = "pgherd.returned"
+"""File in the data directory with the notes of :mod:`pgherd_instance.generations.returns`. It starts a backup check."""
+RETRY = 60
+"""Seconds until a scheduled program runs again after a failure."""
+
+
+def next_run_file(directory: Path) -> Path:
+    """Return the file with the Unix time of the next run. ``directory`` has the variables of the program."""
+    return directory.with_suffix(".next")
+
+
+def schedule_backup_check() -> None:
+    """Make the supervisor start the backup program soon."""
+    if directory := os.environ.get(WAL_ENVIRONMENT):
+        next_run_file(Path(directory)).unlink(missing_ok=True)
