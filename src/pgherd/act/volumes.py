@@ -14,16 +14,16 @@ from typing import Protocol
 from pgherd.act.ebs import EbsVolume, NotYet
 from pgherd.errors import CloudError, Forbidden
 from pgherd.facts.config_and_storage import PersistentVolume
+from pgherd.facts.volume_layout import VolumeLayout
 from pgherd.kube.client import Kube
 from pgherd.kube.execute import Command, execute
 from pgherd.kube.resources import CLAIMS, PERSISTENT_VOLUMES, PODS
 from pgherd.plan.volumes.growth import ADJUSTED
 from pgherd.plan.volumes.provider import ASKED, LATER, AdjustVolume, VolumeSpec
 
-DATA = "/home/postgres/pgdata"
 GROW = f"""
 set -e
-set -- $(df -T {DATA} | tail -n 1)
+set -- $(df -T {VolumeLayout.MOUNT} | tail -n 1)
 case $2 in
 ext2 | ext3 | ext4) resize2fs "$1" ;;
 *) echo "a file system of the kind $2 is not grown by resize2fs" >&2; exit 1 ;;

@@ -14,11 +14,12 @@ from pgherd.desired.names import proof_job_name
 from pgherd.desired.owners import child_metadata
 from pgherd.desired.pods.affinity import node_affinity, tolerations
 from pgherd.desired.pods.extensions import extension_containers
-from pgherd.desired.pods.postgres_environment import DATA_PATH, postgres_environment
+from pgherd.desired.pods.postgres_environment import postgres_environment
 from pgherd.desired.pods.resources import RequestedResources, container_resources, postgres_defaults
 from pgherd.desired.pods.security import container_security, pod_security
 from pgherd.desired.pods.statefulset import claim_spec
 from pgherd.desired.pods.volumes import POSTGRES, Placement, pod_volumes
+from pgherd.facts.volume_layout import VolumeLayout
 
 #: Seconds for which a finished pod keeps its log, and its volume.
 _TTL = 3600
@@ -62,7 +63,8 @@ def desired_proof_job(ctx: Context) -> Manifest | None:
 def _pod_template(ctx: Context) -> Manifest:
     placements = [placement for placement in pod_volumes(ctx).placements if _is_shared(placement)]
     # No labels, because the operator uses them to find the members' claims.
-    volumes = {"pgdata": {"name": "pgdata", "ephemeral": {"volumeClaimTemplate": {"spec": claim_spec(ctx)}}}}
+    data = {"name": VolumeLayout.VOLUME, "ephemeral": {"volumeClaimTemplate": {"spec": claim_spec(ctx)}}}
+    volumes = {VolumeLayout.VOLUME: data}
     volumes |= {placement.volume["name"]: placement.volume for placement in placements}
     metadata = {"namespace": ctx.namespace, "labels": proof_labels(ctx), "annotations": pod_annotations(ctx)}
     pod = present(
@@ -97,7 +99,7 @@ def _container(ctx: Context, mounts: list[Manifest]) -> Manifest:
             "env": [entry for entry in postgres_environment(ctx) if entry["name"] not in _SERVER_VARIABLES],
             "envFrom": without_nulls(spec.env_from or []),
             "resources": container_resources(ctx, RequestedResources({}, {}, ""), postgres_defaults(ctx)),
-            "volumeMounts": [{"name": "pgdata", "mountPath": DATA_PATH}, *mounts],
+            "volumeMounts": [{"name": VolumeLayout.VOLUME, "mountPath": VolumeLayout.MOUNT}, *mounts],
             "securityContext": container_security(ctx, database=True),
         }
     )

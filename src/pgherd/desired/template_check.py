@@ -20,19 +20,20 @@ from pgherd.desired.pods.affinity import node_affinity, tolerations
 from pgherd.desired.pods.bootstrap_environment import jobs_environment
 from pgherd.desired.pods.environment import Environment, appended, escaped, user_variable, variable
 from pgherd.desired.pods.extensions import extension_containers, extension_volumes, extensions_value
-from pgherd.desired.pods.postgres_environment import DATA_PATH, postgres_environment
+from pgherd.desired.pods.postgres_environment import postgres_environment
 from pgherd.desired.pods.security import container_security, pod_security
 from pgherd.desired.pods.store import FILE_VARIABLES
 from pgherd.desired.version import desired_version, may_upgrade, upgrade_target
 from pgherd.facts.extensions import VARIABLE
 from pgherd.facts.needs import Needs
 from pgherd.facts.template_check import UNCHECKED
+from pgherd.facts.volume_layout import VolumeLayout
 
 CONTAINER = "check"
 NAME_SUFFIX = r"-(check|extensions)-[0-9a-f]{8}(-mount|-copy)?"
 """Also matches the pods of earlier releases, so that they are deleted."""
 _RESOURCES = {"requests": {"cpu": "100m", "memory": "100Mi"}, "limits": {"cpu": "1", "memory": "1Gi"}}
-_SCRATCH = {"scratch": DATA_PATH, "writable-run": "/run", "writable-tmp": "/tmp"}
+_SCRATCH = {"scratch": VolumeLayout.MOUNT, "writable-run": "/run", "writable-tmp": "/tmp"}
 _NOT_PASSED = ("CLONE_", "STANDBY_", "SSL_", "PGDATA", "PGHOME", "PGLOG", "RW_DIR", "TMPDIR", "PGVERSION")
 """Beginnings of variables that hold credentials, matter only to a bootstrap, or name volumes that this pod lacks."""
 _FILES = {"extension": "{}.control", "library": "{}.so"}

@@ -21,6 +21,7 @@ from pgherd.errors import Fenced, PgherdError
 from pgherd.facts.instances import Instance
 from pgherd.facts.key import Key
 from pgherd.facts.observed import Observed
+from pgherd.facts.volume_layout import VolumeLayout
 from pgherd.kube.client import Kube
 from pgherd.kube.execute import Command, Executed, execute
 from pgherd.kube.resources import PODS
@@ -42,10 +43,10 @@ TRIED = frozenset(_TRIED.split())
 CONNECTIONS = ("superuser_reserved_connections", "reserved_connections", "max_connections")
 LIBRARIES = ("shared_preload_libraries", "session_preload_libraries")
 # The first word of postmaster.opts is the program that runs. Before version 15, -C ends before it compares parameters.
-SCRIPT = """
-data="$PGHERD_POD_ROOT${PGROOT:-/home/postgres/pgdata/pgroot}/data"
+SCRIPT = f"""
+data="{VolumeLayout.DATA_IN_SHELL}"
 read -r program _ <"$data/postmaster.opts" || exit 99
-trial=$(mktemp -d "${data%/data}/trial.XXXXXX") || exit 99
+trial=$(mktemp -d "{VolumeLayout.ROOT_IN_SHELL}/trial.XXXXXX") || exit 99
 trap 'rm -rf "$trial"' EXIT
 mkdir "$trial/global" && cp "$data/PG_VERSION" "$trial" && cp "$data/global/pg_control" "$trial/global" || exit 99
 : >"$trial/postgresql.conf"

@@ -26,6 +26,7 @@ from pgherd.facts.members import PatroniCluster
 from pgherd.facts.services import Service
 from pgherd.facts.source import SourceCluster, SourceServer
 from pgherd.facts.unknown import Unknown
+from pgherd.facts.volume_layout import VolumeLayout
 from pgherd.kube.caches import Caches
 from pgherd.kube.resources import SECRETS, SERVICES
 from pgherd.postgres.connection import Address, connect, fetch
@@ -36,10 +37,10 @@ SELECT pg_is_in_recovery(), system_identifier,
              ELSE pg_current_wal_flush_lsn() END - '0/0')::bigint
 FROM pg_control_system()
 """
-TIMELINE = """
-SELECT timeline, coalesce(pg_read_file('pg_wal/' || timeline || '.history', 0, 1048576, true), '')
+TIMELINE = f"""
+SELECT timeline, coalesce(pg_read_file('{VolumeLayout.WAL}/' || timeline || '.history', 0, 1048576, true), '')
 FROM left(pg_walfile_name(pg_current_wal_flush_lsn()), 8) AS timeline
-"""
+"""  # noqa: S608
 
 
 class Timeline(NamedTuple):

@@ -27,9 +27,7 @@ from pgherd.desired.pods.store import store_environment
 from pgherd.desired.pods.tls import certificates
 from pgherd.desired.version import desired_version
 from pgherd.facts.extensions import VARIABLE as EXTENSIONS
-
-#: Mount path of the data volume, a constant of the image.
-DATA_PATH = "/home/postgres/pgdata"
+from pgherd.facts.volume_layout import VolumeLayout
 
 
 def postgres_environment(ctx: Context) -> Environment:
@@ -52,7 +50,7 @@ def _operator_environment(ctx: Context) -> Environment:
     kubernetes, users, teams = config.kubernetes, config.users, config.teams_api
     environment = [
         variable("SCOPE", ctx.name),
-        variable("PGROOT", f"{DATA_PATH}/pgroot"),
+        variable("PGROOT", VolumeLayout.ROOT),
         field_variable("POD_IP", "status.podIP"),
         field_variable("POD_NAMESPACE", "metadata.namespace"),
         variable("PGUSER_SUPERUSER", users.super_username),

@@ -23,6 +23,7 @@ from pgherd.desired.pods.volumes import POSTGRES, PodVolumes, data_mount, pod_vo
 from pgherd.desired.poolers.container import pooler_sidecars, sidecar_label, user_list_volumes
 from pgherd.desired.replicas import replica_count
 from pgherd.facts.temporary_clone import CREATED_FOR
+from pgherd.facts.volume_layout import VolumeLayout
 
 _POD_MANAGEMENT = {"ordered_ready": "OrderedReady", "parallel": "Parallel"}
 
@@ -124,7 +125,7 @@ def _init_containers(ctx: Context) -> list[Manifest]:
 
 def _claim_template(ctx: Context) -> Manifest:
     annotations = inherited_annotations(ctx) | ({CREATED_FOR: ctx.uid} if ctx.is_temporary_clone else {})
-    metadata = {"name": "pgdata", "labels": full_labels(ctx), "annotations": annotations}
+    metadata = {"name": VolumeLayout.VOLUME, "labels": full_labels(ctx), "annotations": annotations}
     return {"metadata": present(metadata), "spec": claim_spec(ctx)}
 
 

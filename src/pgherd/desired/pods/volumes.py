@@ -13,11 +13,11 @@ from dataclasses import dataclass
 from pgherd.desired.context import Context
 from pgherd.desired.manifest import Manifest, present, without_nulls
 from pgherd.desired.pods.extensions import extension_volumes
-from pgherd.desired.pods.postgres_environment import DATA_PATH
 from pgherd.desired.pods.security import is_restricted
 from pgherd.desired.pods.store import store_volumes
 from pgherd.desired.pods.tls import certificates
 from pgherd.errors import Fault
+from pgherd.facts.volume_layout import VolumeLayout
 
 POSTGRES = "postgres"
 
@@ -55,7 +55,13 @@ class PodVolumes:
 def data_mount(ctx: Context) -> Manifest:
     """Mount of the claim, in the database container and in every sidecar."""
     volume = ctx.postgresql.spec.volume
-    return present({"name": "pgdata", "mountPath": DATA_PATH, **_sub_path(volume.sub_path, volume.is_sub_path_expr)})
+    return present(
+        {
+            "name": VolumeLayout.VOLUME,
+            "mountPath": VolumeLayout.MOUNT,
+            **_sub_path(volume.sub_path, volume.is_sub_path_expr),
+        }
+    )
 
 
 def pod_volumes(ctx: Context) -> PodVolumes:
@@ -67,7 +73,7 @@ def pod_volumes(ctx: Context) -> PodVolumes:
     store = [Placement(volume, mount) for volume, mount in store_volumes(ctx.store)]
     placements = [*_memory_volumes(ctx), *_configured_secret(ctx), *extensions, *store]
     skipped: list[Fault] = []
-    paths = {DATA_PATH: "the data volume"} | {one.mount["mountPath"]: "spec.extensions" for one in extensions}
+    paths = {VolumeLayout.MOUNT: "the data volume"} | {one.mount["mountPath"]: "spec.extensions" for one in extensions}
     paths |= {one.mount["mountPath"]: "the certificates for etcd" for one in store}
     additional = [
         (f"spec.additionalVolumes[{index}].mountPath", placement)
@@ -173,7 +179,7 @@ def _sub_path(path: str | None, is_expression: bool | None) -> Manifest:
 
 
 def _refuse_ambiguous_names(ctx: Context, placements: Sequence[Placement]) -> None:
-    by_name: dict[str, Manifest] = {"pgdata": {}}
+    by_name: dict[str, Manifest] = {VolumeLayout.VOLUME: {}}
     for placement in placements:
         name = placement.volume["name"]
         if by_name.setdefault(name, placement.volume) != placement.volume:
