@@ -29,37 +29,37 @@ test-long: check ## run the slow variants that `make test` omits
 	$(BIN)/pytest -n auto --dist loadgroup -m long $(PYTEST_ARGS)
 
 test-crash: check ## interrupt the operator at every call (8 minutes; `make test` runs a sample)
-	PGHERD_CRASH=all $(BIN)/pytest -n 2 tests/crash $(PYTEST_ARGS)
+	PGHERD_CRASH=all $(BIN)/pytest -n 2 tests/system/crash $(PYTEST_ARGS)
 
 test-archive: check ## test the archive on each store, at every target time and kill point (Azure needs npm)
-	PGHERD_ARCHIVE=all PGHERD_TEST_STORES="s3 azure" $(BIN)/pytest -n 2 --dist loadgroup tests/archive tests/instance/test_archives.py $(PYTEST_ARGS)
+	PGHERD_ARCHIVE=all PGHERD_TEST_STORES="s3 azure" $(BIN)/pytest -n 2 --dist loadgroup tests/pgarchive tests/pgherd_instance/jobs/backup/test_archives.py $(PYTEST_ARGS)
 
 test-attacks: check ## run every attack of a database owner on the operator (2 minutes; `make test` runs every third)
-	PGHERD_ATTACKS=all $(BIN)/pytest -n 2 tests/postgres/test_attacks.py $(PYTEST_ARGS)
+	PGHERD_ATTACKS=all $(BIN)/pytest -n 2 tests/pgherd/postgres/test_attacks.py $(PYTEST_ARGS)
 
 test-upgrade: check ## upgrade between all pairs of versions, and kill each phase (about 20 minutes)
-	PGHERD_UPGRADE=all $(BIN)/pytest -n 2 tests/instance/test_upgrade.py $(PYTEST_ARGS)
+	PGHERD_UPGRADE=all $(BIN)/pytest -n 2 tests/pgherd_instance/jobs/upgrade/test_upgrade.py $(PYTEST_ARGS)
 
 test-console: check ## test the console in a real browser (8 minutes; needs Chromium)
-	PGHERD_BROWSER=1 $(BIN)/pytest -n 2 --dist loadgroup tests/ui tests/chart/test_console.py tests/e2e/test_console.py \
-	tests/e2e/test_console_changes.py $(PYTEST_ARGS)
+	PGHERD_BROWSER=1 $(BIN)/pytest -n 2 --dist loadgroup tests/pgherd/ui tests/system/chart/test_console.py tests/system/e2e/test_console.py \
+	tests/system/e2e/test_console_changes.py $(PYTEST_ARGS)
 
 test-forecast: check ## compare the forecasts of over thirty changes with what happens (`make test` runs a sample)
-	PGHERD_FORECAST=all $(BIN)/pytest --log-cli-level=INFO tests/e2e/test_forecast.py tests/forecast $(PYTEST_ARGS)
+	PGHERD_FORECAST=all $(BIN)/pytest --log-cli-level=INFO tests/system/e2e/test_forecast.py tests/pgherd/forecast $(PYTEST_ARGS)
 
 soak: ## run the random user and random faults until interrupted, or SEEDS=N of the user; adds to docs/develop/soak.md
 	@hack/environment.sh development
 ifdef SEEDS
-	nice $(BIN)/python tests/random_user/soak.py --count $(SEEDS)
+	nice $(BIN)/python tests/system/random_user/soak.py --count $(SEEDS)
 else
 	@$(MAKE) --no-print-directory -j 2 soak-user soak-faults
 endif
 
 soak-user:
-	nice $(BIN)/python tests/random_user/soak.py
+	nice $(BIN)/python tests/system/random_user/soak.py
 
 soak-faults:
-	nice $(BIN)/python tests/faults/soak.py
+	nice $(BIN)/python tests/system/e2e/faults/soak.py
 
 check: ## check format, lint, wording, types and import contracts
 	@hack/environment.sh development
@@ -98,16 +98,16 @@ manifests: ## regenerate the CRDs, the chart's schema and dashboards, and manife
 test-kubernetes: ## run the end-to-end tests on KUBECONFIG, else on `make kubernetes images`
 	@hack/environment.sh development
 	@if [ -z "$$KUBECONFIG" ]; then python3 hack/kubernetes up && images/build.sh; fi
-	@$(BIN)/python tests/object_stores.py
-	@$(BIN)/python tests/driver_clients.py
+	@$(BIN)/python -m tests.support.stores.object_stores
+	@$(BIN)/python -m tests.support.clients.driver_clients
 	@# Harmless tests run in parallel, then disruptive ones in sequence. After a whole run, the used permissions are
 	@# checked. Exit code 5 means that PYTEST_ARGS selected no test.
 	@[ -n "$$KUBECONFIG" ] || enter="python3 hack/kubernetes enter"; export PGHERD_TEST_KUBERNETES=1; failed=0; \
 	PGHERD_RECORD_RIGHTS=$$(mktemp -d); export PGHERD_RECORD_RIGHTS; \
-	$$enter $(BIN)/pytest tests/hack tests/e2e -m "not disruptive" -n 3 --dist loadgroup $(PYTEST_ARGS) || [ $$? = 5 ] || failed=1; \
-	$$enter $(BIN)/pytest tests/hack tests/e2e -m disruptive $(PYTEST_ARGS) || [ $$? = 5 ] || failed=1; \
+	$$enter $(BIN)/pytest tests/hack tests/system/e2e -m "not disruptive" -n 3 --dist loadgroup $(PYTEST_ARGS) || [ $$? = 5 ] || failed=1; \
+	$$enter $(BIN)/pytest tests/hack tests/system/e2e -m disruptive $(PYTEST_ARGS) || [ $$? = 5 ] || failed=1; \
 	[ -n "$(PYTEST_ARGS)" ] || PGHERD_RECORDED_RIGHTS=$$PGHERD_RECORD_RIGHTS \
-	$$enter $(BIN)/pytest tests/e2e/test_rights.py || failed=1; \
+	$$enter $(BIN)/pytest tests/system/e2e/test_rights.py || failed=1; \
 	rm -r $$PGHERD_RECORD_RIGHTS; exit $$failed
 
 krew: ## build the kubectl plugin for this platform and its krew manifest in build/krew

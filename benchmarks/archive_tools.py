@@ -21,14 +21,13 @@ from types import MappingProxyType
 from urllib.parse import urlsplit
 
 ROOT = Path(__file__).parents[1]
-# Import the test helpers, not benchmarks with the same name as a test folder.
-sys.path[0] = str(ROOT / "tests")
+sys.path.insert(0, str(ROOT))
 
-from archive.databases import Database  # noqa: E402
 from pgarchive.archive import open_archive  # noqa: E402
 from pgarchive.archiver.sender import THREADS  # noqa: E402
 from pgarchive.archiver.settings import archive_command  # noqa: E402
 from pgarchive.full import Options  # noqa: E402
+from tests.pgarchive.databases import Database  # noqa: E402
 
 PROCESSES = Options().threads
 """Processes for backups and restores. WAL is sent ``THREADS`` files at a time."""

@@ -29,10 +29,10 @@ from pathlib import Path
 from archive_tools import OURS, PROCESSES, Place, Start, Tool, run, tools
 from psycopg import sql
 
-from archive.databases import Database, place
-from object_stores import Servers
 from pgarchive.archive import open_archive
 from pgarchive.archiver.service import patient
+from tests.pgarchive.databases import Database, place
+from tests.support.stores.object_stores import Servers
 
 MAJOR = 18
 MEGABYTES_OF_A_SCALE = 15

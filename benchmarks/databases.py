@@ -21,8 +21,7 @@ from typing import Any
 TRIPS_OF_A_LOGIN = 5
 """TLS request, startup message, two SCRAM messages and termination."""
 ROOT = Path(__file__).parent.parent
-# Import the test helpers, not the benchmark with the same name as a test folder.
-sys.path[0] = str(ROOT / "tests")
+sys.path.insert(0, str(ROOT))
 
 from pgherd.act.sql import run_sql_steps  # noqa: E402
 from pgherd.desired.databases.secrets import role_secrets  # noqa: E402
@@ -32,8 +31,8 @@ from pgherd.plan.cluster import Cluster  # noqa: E402
 from pgherd.plan.databases.sql_steps import SqlStep  # noqa: E402
 from pgherd.plan.planner import plan_cluster  # noqa: E402
 from pgherd.postgres.connection import connect  # noqa: E402
-from plan.worlds import LEADER, make_cluster  # noqa: E402
-from postgresql_server import Server, running_server  # noqa: E402
+from tests.pgherd.plan.worlds import LEADER, make_cluster  # noqa: E402
+from tests.support.servers.postgresql_server import Server, running_server  # noqa: E402
 
 
 @dataclass

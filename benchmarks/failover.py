@@ -1,6 +1,6 @@
 """Write outage after all processes of the primary's pod die at once and are not restarted.
 
-    PYTHONPATH=tests python benchmarks/failover.py [TIMES]
+    PYTHONPATH=. python benchmarks/failover.py [TIMES]
 
 Two clusters of two members run on localkube with the same ``ttl``. In the synchronous cluster, the operator releases
 the dead primary's lock. The asynchronous cluster waits until the lock expires.
@@ -15,8 +15,8 @@ import time
 
 import psycopg
 
-from clusters import SYNCHRONOUS, Cluster
-from platforms import Platform, eventually, platform
+from tests.support.platform.clusters import SYNCHRONOUS, Cluster
+from tests.support.platform.platforms import Platform, eventually, platform
 
 TTL = {"ttl": 30, "loop_wait": 10, "retry_timeout": 10}
 

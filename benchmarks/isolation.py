@@ -1,6 +1,6 @@
 """The Lease and the failover of one cluster, while other clusters keep an operator with 100m of CPU busy.
 
-    sudo PYTHONPATH=tests python benchmarks/isolation.py [--seconds 1800] [--source OTHER_CHECKOUT/src]
+    sudo PYTHONPATH=. python benchmarks/isolation.py [--seconds 1800] [--source OTHER_CHECKOUT/src]
 
 The other clusters: one gains 5,000 roles and 500 databases at once, one has 600,000 SCRAM iterations and gains a user
 in each round, and ten have pods that accept connections and never answer. In each round, the primary of a synchronous
@@ -27,8 +27,8 @@ from pathlib import Path
 
 from psycopg import sql
 
-from clusters import SYNCHRONOUS, Cluster
-from platforms import Platform, eventually, platform
+from tests.support.platform.clusters import SYNCHRONOUS, Cluster
+from tests.support.platform.platforms import Platform, eventually, platform
 
 CGROUPS = Path("/sys/fs/cgroup/cpu")
 SILENT = f"127.1.{os.getpid() >> 8 & 255}.{os.getpid() & 255 or 1}"

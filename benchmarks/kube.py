@@ -38,8 +38,8 @@ from pgherd.kube.informer import Informer
 from pgherd.kube.queue import Queue
 from pgherd.kube.resources import CHILDREN, CONFIG_MAPS, PODS, POSTGRESQLS, Resource, resource_of
 
-sys.path.insert(0, str(Path(__file__).parent.parent / "tests/kube"))
-import manifests
+sys.path.insert(0, str(Path(__file__).parents[1]))
+from tests.pgherd.kube import manifests
 
 PAGE = 500
 NAMESPACE = "default"

@@ -19,13 +19,13 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from api_client import eventually
-from clusters import Cluster
-from object_stores import BUCKET, S3_KEYS, Servers
-from platforms import Platform, platform
-from postgresql_server import binaries
+from tests.support.kube.api_client import eventually
+from tests.support.platform.clusters import Cluster
+from tests.support.platform.platforms import Platform, platform
+from tests.support.servers.postgresql_server import binaries
+from tests.support.stores.object_stores import BUCKET, S3_KEYS, Servers
 
 NAME, POD = "small", "small-0"
 PROGRAMS = {

@@ -1,6 +1,6 @@
 """What clients of the pooler see when the primary goes away, on pgherd and on plain Patroni with plain PgBouncer.
 
-    PYTHONPATH=tests python benchmarks/outages.py [--deaths 50] [--clients 200] [--only pgherd] [--events NAME ...]
+    PYTHONPATH=. python benchmarks/outages.py [--deaths 50] [--clients 200] [--only pgherd] [--events NAME ...]
 
 Both clusters have three members in synchronous mode, two pooler pods and Patroni's default timings, on localkube. They
 run one after the other. The plain one has no patches and no operator, and PgBouncer has the Zalando operator's
@@ -25,12 +25,12 @@ from dataclasses import dataclass, field
 import psycopg
 import urllib3
 
-from clusters import SYNCHRONOUS, Cluster
-from operation_objects import ask
 from pgherd.cli.local import home
 from pgherd.facts.secret import Secret
 from pgherd.patroni.login import api_password
-from platforms import Platform, eventually, platform, signal_all
+from tests.support.kube.operation_objects import ask
+from tests.support.platform.clusters import SYNCHRONOUS, Cluster
+from tests.support.platform.platforms import Platform, eventually, platform, signal_all
 
 TIMINGS = {"ttl": 30, "loop_wait": 10, "retry_timeout": 10}
 INTERVAL, RECONNECT = 1.0, 0.1

@@ -1,6 +1,6 @@
 """CPU overhead of pgherd on a busy cluster, relative to PostgreSQL's CPU.
 
-    PYTHONPATH=tests python benchmarks/overhead.py [SECONDS]
+    PYTHONPATH=. python benchmarks/overhead.py [SECONDS]
 
 pgbench writes to a cluster of two members on localkube, which archives to a folder. The operator and all processes in
 the members' pods are counted, including exited children. The ratios also hold on a busy machine.
@@ -15,9 +15,9 @@ import sys
 from collections import Counter
 from pathlib import Path
 
-from clusters import Cluster
-from platforms import Platform, eventually, platform
-from postgresql_server import binaries
+from tests.support.platform.clusters import Cluster
+from tests.support.platform.platforms import Platform, eventually, platform
+from tests.support.servers.postgresql_server import binaries
 
 POSTGRESQL = "PostgreSQL"
 KINDS = {"postgres:": POSTGRESQL, "bin/postgres ": POSTGRESQL, "instance.patroni": "Patroni", "pgarchive": "archiver"}

@@ -1,6 +1,6 @@
 """Throughput through PgBouncer with pgherd's settings, relative to direct connections.
 
-    PYTHONPATH=tests python benchmarks/pooler.py [ROUNDS]
+    PYTHONPATH=. python benchmarks/pooler.py [ROUNDS]
 
 32 pgbench clients read single rows (``-S``). PostgreSQL has little to do, so this is the worst case for a pooler.
 Clients of a pooler's Service always use TLS. The case without TLS shows the cost of PgBouncer itself. Each round runs
@@ -23,9 +23,16 @@ from pathlib import Path
 
 import psycopg
 
-from pgbouncer_server import program
 from pgherd_pooler.configuration import Files, configuration
-from postgresql_server import SUPERUSER_PASSWORD, Server, binaries, free_port, running_server, unprivileged
+from tests.support.servers.pgbouncer_server import program
+from tests.support.servers.postgresql_server import (
+    SUPERUSER_PASSWORD,
+    Server,
+    binaries,
+    free_port,
+    running_server,
+    unprivileged,
+)
 
 SECONDS = 4
 TWO = {"CONNECTION_POOLER_PROCESSES": "2"}

@@ -22,13 +22,13 @@ import msgspec
 import psutil
 import yaml
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from pgdiagnosis.frames import merged, trimmed
 from pgherd_instance.sampler.server import APPLICATION
 from pgherd_instance.sampler.store import DAY, RETENTION, Store
-from sampler.plants import LOOKUP, RENAME, SCHEMA
-from sampler.shops import Shop, running_shop, wait
+from tests.pgherd_instance.sampler.plants import LOOKUP, RENAME, SCHEMA
+from tests.pgherd_instance.sampler.shops import Shop, running_shop, wait
 
 BUSY_STATEMENTS = 40
 SESSION = f"SELECT max(pid) FROM pg_stat_activity WHERE application_name = '{APPLICATION}' AND datname = 'postgres'"

@@ -1,7 +1,7 @@
 """The cost of changing each field and option on a running cluster, computed by the planner's own comparison.
 
-The values come from ``tests/desired/variations.py``, which has one for each field and option that changes an object.
-Each path of a variation is compared separately: the cluster without it, and the cluster with it.
+The values come from ``tests/pgherd/desired/variations.py``, which has one for each field and option that changes an
+object. Each path of a variation is compared separately: the cluster without it, and the cluster with it.
 """
 
 from __future__ import annotations
@@ -12,10 +12,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).parents[1] / "tests"))
+sys.path.insert(0, str(Path(__file__).parents[1]))
 
-from desired.contexts import context, manifest
-from desired.variations import VARIATIONS, Variation
 from pgherd.api.configuration.options import all_options
 from pgherd.api.reference.docs import is_embedded
 from pgherd.api.reference.fields import schemas
@@ -23,6 +21,8 @@ from pgherd.desired.context import Context
 from pgherd.errors import ManifestError
 from pgherd.fields.costs import Cost
 from pgherd.plan.configuration_change import Disruption, consequence
+from tests.pgherd.desired.contexts import context, manifest
+from tests.pgherd.desired.variations import VARIATIONS, Variation
 
 Tree = dict[str, Any]
 COSTS = {

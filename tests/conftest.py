@@ -7,12 +7,13 @@ import gc
 import os
 import signal
 import sys
+from pathlib import Path
 from typing import Any
 
 import pytest
 from hypothesis import HealthCheck, settings
 
-import janitor
+from tests.support.host import janitor
 
 # The machine may be slow or shared, so examples have no deadline. The examples are the same in every run.
 # `PGHERD_RANDOM=1 make test` draws new ones, and twice as many.
@@ -29,6 +30,9 @@ settings.load_profile("unhurried")
 for number in (signal.SIGINT, signal.SIGHUP, signal.SIGQUIT):
     if signal.getsignal(number) == signal.SIG_IGN:
         signal.signal(number, signal.default_int_handler if number == signal.SIGINT else signal.SIG_DFL)
+
+TESTS = Path(__file__).parent
+END_TO_END = TESTS / "system/e2e"
 
 UMASK = 0o022
 """Set after the collection, because importing Patroni restricts it. Servers under other users must read our files."""
@@ -55,7 +59,7 @@ def pytest_configure(config: pytest.Config) -> None:
     config.option.loadscopereorder = False
     gc.set_threshold(20_000)
     config.addinivalue_line(
-        "markers", "needs(*capabilities): runs only on platforms that offer these (tests/platforms.py)"
+        "markers", "needs(*capabilities): runs only on platforms that offer these (tests/support/platform/platforms.py)"
     )
     config.addinivalue_line("markers", "long: is slow and not essential; `make test-long` runs it")
     config.addinivalue_line("markers", "disruptive: on a real cluster it stops shared nodes or the API server")
@@ -71,7 +75,7 @@ def pytest_itemcollected(item: pytest.Item) -> None:
     """Run a file's tests on one worker, so that its servers and caches are set up once. Cluster tests take too long."""
     is_placed = item.get_closest_marker("xdist_group") or item.get_closest_marker("cluster")
     if item.config.pluginmanager.hasplugin("xdist") and not is_placed:
-        item.add_marker(pytest.mark.xdist_group(f"{item.path.parent.name}-{item.path.stem}"))
+        item.add_marker(pytest.mark.xdist_group("-".join(item.path.relative_to(TESTS).with_suffix("").parts)))
 
 
 @pytest.hookimpl(trylast=True)
@@ -79,8 +83,8 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Keep groups on one worker, and run the longest tests first."""
     for item in items:
         _keep_group(item)
-    # The platforms of tests/e2e stop when a worker leaves that package. Short tests fill the end.
-    items.sort(key=lambda item: (item.path.parent.name != "e2e", item.get_closest_marker("cluster") is None))
+    # The platforms of tests/system/e2e stop when a worker leaves that package. Short tests fill the end.
+    items.sort(key=lambda item: (END_TO_END not in item.path.parents, item.get_closest_marker("cluster") is None))
 
 
 def _keep_group(item: pytest.Item) -> None:

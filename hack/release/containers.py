@@ -137,7 +137,8 @@ def test(*arguments: str) -> None:
     images = {image.name + image.variant: image.local for image in selected()}
     variables = {f"PGHERD_TEST_IMAGE_{name.upper().replace('-', '_')}": local for name, local in images.items()}
     variables |= {f"PGHERD_TEST_{name}": settings()[name] for name in ("MAJORS", "PREVIEWS")}
-    run(sys.executable, "-m", "pytest", "tests/images", *arguments, PGHERD_TEST_IMAGES=" ".join(images), **variables)
+    command = [sys.executable, "-m", "pytest", "tests/system/images", *arguments]
+    run(*command, PGHERD_TEST_IMAGES=" ".join(images), **variables)
 
 
 def push(*names: str) -> None:

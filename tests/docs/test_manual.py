@@ -11,10 +11,10 @@ import yaml
 from typer.main import get_command
 from typer.testing import CliRunner
 
-from desired.schemas import KUBERNETES_VERSIONS, schema_errors
-from docs.pages import GENERATED, ROOT, SPECIFICATION, examples, pages, tokens
 from pgherd.cli.application import app
-from postgresql_server import SUPERUSER_PASSWORD, running_server
+from tests.docs.pages import GENERATED, ROOT, SPECIFICATION, examples, pages, tokens
+from tests.pgherd.desired.schemas import KUBERNETES_VERSIONS, schema_errors
+from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, running_server
 
 MAX_WORDS = 26_000
 

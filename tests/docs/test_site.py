@@ -9,8 +9,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from api.scripts import script
 from pgherd.api.conditions import NEEDS_ACTION
+from tests.pgherd.api.scripts import script
 
 ROOT = Path(__file__).resolve().parents[2]
 DOCS = ROOT / "docs"

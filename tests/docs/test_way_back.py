@@ -6,7 +6,6 @@ import re
 
 import yaml
 
-from api.scripts import ROOT
 from pgherd.desired.databases.previous_secrets import REPLACED_BY
 from pgherd.desired.pods.security import TAKEN_OVER
 from pgherd.facts.fingerprint import APPLIED
@@ -15,6 +14,7 @@ from pgherd.plan.children.pooler_annotations import RECORD
 from pgherd.plan.comparison.declared import DECLARED
 from pgherd.plan.comparison.managed_keys import MANAGED
 from pgherd.plan.comparison.template import CHANGE
+from tests.pgherd.api.scripts import ROOT
 
 
 def test_the_zalando_operator_is_configured_to_ignore_all_annotations() -> None:

@@ -11,16 +11,16 @@ from pathlib import Path
 
 import pytest
 
-from janitor import RUN
-from kubeservers import eventually
 from localkube.node.processes import is_running
-from platforms import ON_KUBERNETES
+from tests.support.host.janitor import RUN
+from tests.support.kube.kubeservers import eventually
+from tests.support.platform.platforms import ON_KUBERNETES
 
 pytestmark = pytest.mark.skipif(ON_KUBERNETES, reason="needs localkube")
 
 A_RUN_WITH_A_POD = """
 import asyncio, json
-from local_machine import all_of, local_machine
+from tests.support.kube.local_machine import all_of, local_machine
 
 async def main():
     async with local_machine() as machine:
@@ -35,8 +35,8 @@ asyncio.run(main())
 
 def test_pods_and_folders_end_with_a_run_that_is_killed():
     environment = {name: value for name, value in os.environ.items() if name not in (RUN, "PGHERD_KEEP")}
-    command, tests = [sys.executable, "-c", A_RUN_WITH_A_POD], Path(__file__).parents[1]
-    with subprocess.Popen(command, cwd=tests, env=environment, stdout=subprocess.PIPE, start_new_session=True) as run:
+    command, root = [sys.executable, "-c", A_RUN_WITH_A_POD], Path(__file__).parents[2]
+    with subprocess.Popen(command, cwd=root, env=environment, stdout=subprocess.PIPE, start_new_session=True) as run:
         home, pids = json.loads(run.stdout.readline())
         assert pids
         assert all(map(is_running, pids))

@@ -13,8 +13,8 @@ from typing import Any
 
 import pytest
 
-from api_client import Api, eventually
-from kubernetes_platform import hack, kubeconfig, owned
+from tests.support.kube.api_client import Api, eventually
+from tests.support.platform.kubernetes_platform import hack, kubeconfig, owned
 
 NODE, OTHER = "node-1", "node-2"
 POD = "/api/v1/namespaces/default/pods/fault-witness"

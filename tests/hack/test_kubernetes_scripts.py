@@ -12,7 +12,7 @@ from types import ModuleType
 import pytest
 import yaml
 
-from api.scripts import program
+from tests.pgherd.api.scripts import program
 
 ROOT = Path(__file__).resolve().parents[2]
 

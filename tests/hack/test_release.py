@@ -15,10 +15,10 @@ from types import ModuleType
 import pytest
 import yaml
 
-from api.scripts import ROOT, program
-from desired.schemas import KUBERNETES_VERSIONS, schema_errors
 from pgherd import __version__
 from pgherd.api.types import END_OF_LIFE_VERSIONS
+from tests.pgherd.api.scripts import ROOT, program
+from tests.pgherd.desired.schemas import KUBERNETES_VERSIONS, schema_errors
 
 Step = Callable[[str], ModuleType]
 CHANGELOG = "# Changelog\n\nIntroduction.\n\n## Unreleased\n\n* [New](docs/a.md#b), [c](https://example.org).\n\n"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from api.scripts import script
+from tests.pgherd.api.scripts import script
 
 
 @pytest.mark.parametrize(

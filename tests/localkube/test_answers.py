@@ -17,8 +17,8 @@ from typing import Any
 
 import pytest
 
-from kube_scenarios import SCENARIOS, Step
-from kubeservers import Answer, KubeServer
+from tests.localkube.kube_scenarios import SCENARIOS, Step
+from tests.support.kube.kubeservers import Answer, KubeServer
 
 ANSWERS = Path(__file__).parent / "answers"
 LEFT_OUT = {"qosClass", "tolerations", "preemptionPolicy"}

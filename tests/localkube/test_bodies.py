@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from kubeservers import KubeServer
+from tests.support.kube.kubeservers import KubeServer
 
 APPLY, MERGE = "application/apply-patch+yaml", "application/merge-patch+json"
 YAML = """

@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 import yaml
 
-from kube_scenarios import POD_SPEC
-from kubeservers import KubeServer
+from tests.localkube.kube_scenarios import POD_SPEC
+from tests.support.kube.kubeservers import KubeServer
 
 Kubectl = Callable[..., str]
 STATEFUL_SET: dict[str, Any] = {

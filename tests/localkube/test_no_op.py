@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from kube_scenarios import APPLY, MERGE, STATEFUL, STRATEGIC
-from kubeservers import KubeServer
+from tests.localkube.kube_scenarios import APPLY, MERGE, STATEFUL, STRATEGIC
+from tests.support.kube.kubeservers import KubeServer
 
 PATH = "/apis/apps/v1/namespaces/{}/statefulsets/web"
 

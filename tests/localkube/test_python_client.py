@@ -10,7 +10,7 @@ from kubernetes import client, config, watch
 from kubernetes.client.exceptions import ApiException
 from kubernetes.dynamic import DynamicClient
 
-from kubeservers import KubeServer
+from tests.support.kube.kubeservers import KubeServer
 
 
 @pytest.fixture

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from kubeservers import KubeServer, end, start_localkube
 from localkube.api import Object, Status
 from localkube.store import WINDOW, Store
+from tests.support.kube.kubeservers import KubeServer, end, start_localkube
 
 PODS = "pods"
 

@@ -9,12 +9,12 @@ from typing import Any
 
 import pytest
 
-from kubeservers import KubeServer
 from localkube import watch_stream
 from localkube.faults import Faults
 from localkube.registry import Registry
 from localkube.request import Target
 from localkube.store import Store
+from tests.support.kube.kubeservers import KubeServer
 
 Event = dict[str, Any]
 

@@ -20,10 +20,10 @@ from pathlib import Path
 from typing import Any
 
 import patroni.postgresql  # noqa: F401 - it and patroni.ha import each other, and only this order works
+from patroni import global_config
 from patroni.ha import Ha
 from patroni.postgresql.rewind import Rewind
 
-from patroni import global_config
 from pgherd_instance.postgres.data_directory import CONTROL
 from pgherd_instance.system.volume import VolumeLayout
 from pgherd_instance.system.whole_files import sync, write_durably

@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from local_machine import LocalMachine, local_machine
 from localkube.api import Object
+from tests.support.kube.local_machine import LocalMachine, local_machine
 
 SLICES = "endpointslices.discovery.k8s.io"
 SERVER = """

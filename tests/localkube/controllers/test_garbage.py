@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from local_machine import LocalMachine, local_machine
+from tests.support.kube.local_machine import LocalMachine, local_machine
 
 CLAIMS = "persistentvolumeclaims"
 

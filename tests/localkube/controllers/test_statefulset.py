@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from local_machine import LocalMachine, local_machine
 from localkube.api import Object
+from tests.support.kube.local_machine import LocalMachine, local_machine
 
 SETS = "statefulsets.apps"
 CLAIM = {

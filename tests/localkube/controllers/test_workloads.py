@@ -16,9 +16,9 @@ from typing import Any
 import pytest
 import urllib3
 
-from kubeservers import KubeServer, eventually, own_kubernetes, start_kube_controller_manager
 from localkube.cluster import Cluster
 from localkube.controllers import cronjob, deployment, garbage, job
+from tests.support.kube.kubeservers import KubeServer, eventually, own_kubernetes, start_kube_controller_manager
 
 pytestmark = pytest.mark.xdist_group("workloads")
 MERGE = {"Content_Type": "application/merge-patch+json"}

@@ -11,7 +11,7 @@ import pytest
 
 from localkube.node import conda, packages, wheels
 from localkube.node.installation import PackageError
-from postgresql_server import binaries
+from tests.support.servers.postgresql_server import binaries
 
 PUBLIC = "https://conda.anaconda.org/conda-forge"
 

@@ -21,7 +21,7 @@ def test_pods_of_an_ordinary_user() -> None:
         Path(folder).chmod(0o777)
         sandbox = probe(Path(folder), user="nobody")
         tests = Path(__file__).parent
-        path = os.pathsep.join([*sandbox.pythonpath.split(os.pathsep), str(tests.parents[1])])
+        path = os.pathsep.join([*sandbox.pythonpath.split(os.pathsep), str(tests.parents[2])])
         plugins = ["-p", "no:cacheprovider", "-p", "no:xdist", "-q", "-k", SELECTION]
         files = [str(tests / name) for name in ("test_pods.py", "test_restarts.py")]
         environment = {"PATH": os.environ["PATH"], "PYTHONPATH": path, "TMPDIR": folder, "HOME": folder}

@@ -16,7 +16,7 @@ from localkube.node.images import ImageConfigError, Images
 from localkube.node.inside import memory_limit
 from localkube.node.installation import PackageError, run
 from localkube.node.pgbouncer import ensure_pgbouncer
-from postgresql_server import binaries
+from tests.support.servers.postgresql_server import binaries
 
 
 @pytest.mark.parametrize(

@@ -9,11 +9,11 @@ from pathlib import Path
 import pytest
 import yaml
 
-from local_machine import LocalMachine, local_machine
 from localkube.api import Object
 from localkube.node import processes
+from tests.support.kube.local_machine import LocalMachine, local_machine
 
-# tests/e2e covers both guarantees: test_failover.py and test_crashes.py.
+# tests/system/e2e covers both guarantees: test_failover.py and test_crashes.py.
 pytestmark = [pytest.mark.cluster, pytest.mark.long]
 LABELS = {"application": "patroni", "cluster-name": "demo"}
 

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-import orphans
-from local_machine import EVERY_WAY, LocalMachine, all_of, local_machine
 from localkube.api import LogOptions, Status
 from localkube.node import processes
+from tests.support.host import orphans
+from tests.support.kube.local_machine import EVERY_WAY, LocalMachine, all_of, local_machine
 
 
 def state(machine: LocalMachine, pod: str) -> str:

@@ -18,12 +18,12 @@ from typing import Any, TypeVar
 import pytest
 import yaml
 
-from api.scripts import program
-from local_machine import IMAGES
 from localkube.node import processes
 from localkube.supervisor import Service, start, status, stop
-from postgresql_server import free_port
-from scratch import disk_folder
+from tests.pgherd.api.scripts import program
+from tests.support.host.scratch import disk_folder
+from tests.support.kube.local_machine import IMAGES
+from tests.support.servers.postgresql_server import free_port
 
 T = TypeVar("T")
 POD = {

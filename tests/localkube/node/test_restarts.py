@@ -8,8 +8,8 @@ import socket
 
 import pytest
 
-from local_machine import EVERY_WAY, all_of, local_machine
 from localkube.node import processes
+from tests.support.kube.local_machine import EVERY_WAY, all_of, local_machine
 
 
 @EVERY_WAY

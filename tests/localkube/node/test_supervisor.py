@@ -12,10 +12,10 @@ from pathlib import Path
 
 import pytest
 
-from kubeservers import eventually
 from localkube import supervisor
 from localkube.node import processes
 from localkube.supervisor import Service, start, status, stop
+from tests.support.kube.kubeservers import eventually
 
 SLEEPER = Service("sleeper", ["sleep", "1000"])
 WRITER = Service(

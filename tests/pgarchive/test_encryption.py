@@ -1,0 +1,155 @@
+"""Client-side encryption round trips. Debian's gpg reads our output and writes our input."""
+
+from __future__ import annotations
+
+import base64
+import shutil
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from pgarchive import backup, tar
+from pgarchive.archive import open_archive, read_contents
+from pgarchive.codec import codec_of
+from pgarchive.encryption import MESSAGE, Libsodium
+from pgarchive.errors import ConfigurationError, Damaged, ForeignContent
+from pgarchive.store import open_store
+from tests.pgarchive.databases import source
+from tests.pgarchive.timelines import full_backup
+
+SODIUM = {"WALG_LIBSODIUM_KEY": "a password that is long enough, and more"}
+OTHER = {"WALG_LIBSODIUM_KEY": "another password of many letters"}
+CONTENT = [b"The quick brown fox. " * 999, b"", b"jumps", bytes(100_000)]
+
+
+def gpg(home: Path, *arguments: str, content: bytes = b"") -> bytes:
+    command = ["gpg", "--homedir", str(home), "--batch", "--pinentry-mode", "loopback", "--passphrase", "pass phrase"]
+    return subprocess.run([*command, *arguments], input=content, check=True, capture_output=True).stdout
+
+
+@pytest.fixture(scope="module")
+def home(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
+    """A keyring with one key, which has a pass phrase."""
+    home = tmp_path_factory.mktemp("gpg")
+    # Without this, the agent spends seconds calibrating its passphrase hashing.
+    (home / "gpg-agent.conf").write_text("s2k-count 65536\n")
+    gpg(home, "--quick-generate-key", "backup@example.org", "future-default", "default", "never")
+    yield home
+    subprocess.run(["gpgconf", "--homedir", home, "--kill", "all"], check=True)
+
+
+@pytest.fixture(params=["libsodium", "pgp"])
+def keys(request: pytest.FixtureRequest) -> dict[str, str]:
+    if request.param == "libsodium":
+        return SODIUM
+    key = gpg(request.getfixturevalue("home"), "--armor", "--export-secret-keys").decode()
+    return {"WALG_PGP_KEY": key, "WALG_PGP_KEY_PASSPHRASE": "pass phrase"}
+
+
+def test_encrypted_data_can_be_read_only_with_the_key(keys: dict[str, str]) -> None:
+    codec = codec_of(keys)
+    stored = b"".join(codec.encode(CONTENT))
+    assert b"".join(codec.decode("part.lz4", [stored[:10], stored[10:]])) == b"".join(CONTENT)
+    with pytest.raises(Damaged):
+        list(codec_of({}).decode("part.lz4", [stored]))
+    with pytest.raises(Damaged, match="part"):
+        list(codec_of(OTHER).decode("part.lz4", [stored]))
+
+
+def test_a_truncated_or_changed_stream_is_an_error(keys: dict[str, str]) -> None:
+    codec = codec_of({**keys, "WALG_COMPRESSION_METHOD": "none"})
+    stored = b"".join(codec.encode(CONTENT))
+    # The ciphertext is random, so a fixed replacement would equal the original byte in one of 256 runs.
+    changed = stored[:500] + bytes([stored[500] ^ 1]) + stored[501:]
+    for damaged in (b"", stored[:5], stored[: len(stored) // 2], stored[:-1], changed):
+        with pytest.raises(Damaged, match="part"):
+            list(codec.decode("part", [damaged]))
+
+
+def test_an_error_in_the_source_stream_reaches_the_caller(keys: dict[str, str]) -> None:
+    with pytest.raises(ZeroDivisionError):
+        list(codec_of(keys).encode(bytes(1 // (3 - number)) for number in range(4)))
+
+
+def test_gpg_and_pgarchive_read_each_others_output(home: Path) -> None:
+    key = gpg(home, "--armor", "--export-secret-keys").decode()
+    codec = codec_of({"WALG_PGP_KEY": key, "WALG_PGP_KEY_PASSPHRASE": "pass phrase", "WALG_COMPRESSION_METHOD": "none"})
+    assert gpg(home, "--decrypt", content=b"".join(codec.encode(CONTENT))) == b"".join(CONTENT)
+    written = gpg(home, "--trust-model", "always", "-r", "backup@example.org", "--encrypt", content=b"by gpg")
+    assert b"".join(codec.decode("part", [written])) == b"by gpg"
+
+
+@pytest.mark.parametrize("length", [0, 1, MESSAGE - 1, MESSAGE, MESSAGE + 1, 3 * MESSAGE])
+def test_only_the_last_message_of_libsodium_is_short_and_final(length: int) -> None:
+    """The header has 24 bytes, and each message adds 17. Even empty content has one message."""
+    stored = b"".join(Libsodium(bytes(32)).encrypt([bytes(length)]))
+    assert len(stored) == 24 + length + 17 * max(1, -(-length // MESSAGE))
+    assert b"".join(Libsodium(bytes(32)).decrypt([stored])) == bytes(length)
+
+
+def test_libsodium_keys_are_truncated_padded_or_decoded() -> None:
+    raw = bytes(range(32))
+    stored = b"".join(codec_of({"WALG_LIBSODIUM_KEY": raw.hex(), "WALG_LIBSODIUM_KEY_TRANSFORM": "hex"}).encode([b"1"]))
+    in_base64 = {"WALG_LIBSODIUM_KEY": base64.b64encode(raw).decode(), "WALG_LIBSODIUM_KEY_TRANSFORM": "base64"}
+    assert b"".join(codec_of(in_base64).decode("part.lz4", [stored])) == b"1"
+    text = "just as many as are needed"
+    assert b"".join(
+        Libsodium(text.encode().ljust(32, b"\0")).decrypt(codec_of({"WALG_LIBSODIUM_KEY": text}).encode([]))
+    )
+
+
+def test_a_key_that_cannot_be_used_is_named_and_not_shown() -> None:
+    for variables in (
+        {"WALG_LIBSODIUM_KEY": "short"},
+        {"WALG_LIBSODIUM_KEY": "zz", "WALG_LIBSODIUM_KEY_TRANSFORM": "hex"},
+    ):
+        with pytest.raises(ConfigurationError, match="WALG_LIBSODIUM_KEY is") as raised:
+            codec_of(variables)
+        assert variables["WALG_LIBSODIUM_KEY"] not in str(raised.value).split()
+    with pytest.raises(ConfigurationError, match="WALG_PGP_KEY cannot be read by gpg"):
+        codec_of({"WALG_PGP_KEY": "no key"})
+
+
+def test_encryption_is_switched_on_in_an_archive_that_is_in_use(tmp_path: Path) -> None:
+    """Existing objects are readable only without the key. New backups and WAL are still archived."""
+    shutil.copytree(Path(__file__).parent / "walg" / "lz4-chain-pg17", tmp_path / "archive")
+    clear = {"WALG_FILE_PREFIX": str(tmp_path / "archive")}
+    archive = open_archive({**clear, **SODIUM})
+    assert read_contents(archive).newest_timeline.ancestors
+    open_store(clear).write("wal_005/00000003.history.lz4", codec_of(OTHER).encode([b"2\t0/9000000\tx"]))
+    assert read_contents(archive).newest_timeline.number == 2
+    segment = tmp_path / "000000010000000000000005"
+    open_archive(clear).wal.fetch(segment.name, segment)
+    archive.wal.push(segment)
+    segment.write_bytes(bytes(16 << 20))
+    with pytest.raises(ForeignContent):
+        archive.wal.push(segment)
+
+
+def test_an_increment_needs_a_parent_with_the_same_key(tmp_path: Path, home: Path) -> None:
+    """Otherwise no setting could restore the chain."""
+    public = {"WALG_PGP_KEY": gpg(home, "--armor", "--export").decode()}
+    parent = full_backup(1)
+    for keys, fitting in (({}, [{}]), (SODIUM, [SODIUM]), (OTHER, [OTHER]), (public, [public])):
+        archive = open_archive({"WALG_FILE_PREFIX": str(tmp_path), **keys})
+        content = archive.codec.encode([tar.small_file("/backup_label", b"?"), tar.END])
+        archive.store.write(f"basebackups_005/{parent.name}/tar_partitions/backup_label.tar.lz4", content)
+        for others in ({}, SODIUM, OTHER, public):
+            later = open_archive({"WALG_FILE_PREFIX": str(tmp_path), **others})
+            # With a public key alone the earlier key cannot be identified.
+            if others != public or keys in ({}, public):
+                assert backup.has_one_key(later, parent) == (others in fitting), (keys, others)
+
+
+@pytest.mark.cluster
+def test_no_chain_is_partly_encrypted() -> None:
+    with source(18) as original:
+        database = original.database
+        with database.running(**original.archiving, summarize_wal="on"):
+            parents = []
+            for keys in ({}, SODIUM, SODIUM):
+                archive = open_archive({"WALG_FILE_PREFIX": str(original.root), **keys})
+                parents.append(backup.back_up(archive, database.data, database.conninfo, backup.Policy()).parent)
+    assert [parent is not None for parent in parents] == [False, False, True]

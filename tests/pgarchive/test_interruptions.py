@@ -1,0 +1,174 @@
+"""Backup and restore, killed before and after each call to the store. ``PGHERD_ARCHIVE=all`` tries every single
+call."""
+
+from __future__ import annotations
+
+import os
+import signal
+import socket
+import threading
+from collections.abc import Callable, Iterable, Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from pgarchive import full, restore, tar
+from pgarchive.archive import Archive, open_archive, read_contents
+from pgarchive.codec import codec_of
+from pgarchive.data_directory import CONTROL
+from pgarchive.draft import Draft
+from pgarchive.errors import AlreadyStored, Unavailable
+from pgarchive.names import SENTINEL_SUFFIX, BackupName
+from pgarchive.store import Store
+from pgarchive.verify import problems
+from tests.pgarchive.databases import Database, Source, place, source
+from tests.pgarchive.extent import ALL
+
+pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("archive-interruptions")]
+
+OPTIONS = full.Options(threads=2, part_size=8 << 20)
+RESTORE = restore.Options(threads=2, sync=False)
+
+
+class KillingStore:
+    """Forwards all calls, and kills its process before or after one of them."""
+
+    def __init__(self, store: Any, call: int, *, after: bool) -> None:
+        self._store, self._left, self._after = store, call, after
+        self._lock = threading.Lock()
+
+    def __getattr__(self, name: str) -> Any:
+        method = getattr(self._store, name)
+
+        def call(*arguments: Any) -> Any:
+            with self._lock:
+                self._left -= 1
+                is_last = self._left == 0
+            if is_last and not self._after:
+                os.kill(os.getpid(), signal.SIGKILL)
+            result = method(*arguments)
+            if is_last:
+                os.kill(os.getpid(), signal.SIGKILL)
+            return result
+
+        return call
+
+
+def killed(archive: Archive, call: int, after: bool, work: Callable[[Archive], object]) -> bool:
+    """Run the work in a separate process. Return False if it finished before that call."""
+    child = os.fork()
+    if not child:
+        status = 1
+        try:
+            work(Archive(KillingStore(archive.store, call, after=after), archive.codec))  # type: ignore[arg-type]
+            status = 0
+        finally:
+            os._exit(status)
+    _, status = os.waitpid(child, 0)
+    assert os.WIFSIGNALED(status) or os.waitstatus_to_exitcode(status) == 0
+    return os.WIFSIGNALED(status)
+
+
+def calls() -> Iterator[int]:
+    """Return the numbers of the calls to interrupt: all, or every twelfth."""
+    return iter(range(1, 1000) if ALL else range(1, 1000, 12))
+
+
+@pytest.fixture(scope="module")
+def running() -> Iterator[Source]:
+    with source(17) as original, original.database.running(**original.archiving) as connection:
+        connection.execute("CREATE TABLE event AS SELECT n FROM generate_series(1, 1000) n")
+        yield original
+
+
+def back_up(archive: Archive, database: Database) -> object:
+    return full.back_up(archive, database.data, database.conninfo, OPTIONS)
+
+
+@pytest.mark.parametrize("after", [False, True], ids=["before", "after"])
+def test_a_killed_backup_is_absent_or_complete(running: Source, after: bool) -> None:
+    database, archive = running.database, running.archive
+    for call in calls():
+        known = set(read_contents(archive).by_name)
+        if not killed(archive, call, after, lambda store: back_up(store, database)):
+            break
+        contents = read_contents(archive)
+        for name in contents.by_name.keys() - known:
+            # Its last WAL file may not be archived yet.
+            found = [
+                problem
+                for problem in problems(archive, contents, contents.by_name[name], 2)
+                if "WAL file" not in problem
+            ]
+            assert found == []
+    assert call > 10
+    assert len(read_contents(archive).by_name) > len(known)
+
+
+@pytest.mark.parametrize("after", [False, True], ids=["before", "after"])
+def test_a_killed_restore_cannot_start_and_is_repeated_in_place(running: Source, after: bool) -> None:
+    archive = running.archive
+    back_up(archive, running.database)
+    newest = read_contents(archive).backups[-1]
+    with place(17) as copy:
+
+        def unpack(store: Archive, data: Path = copy.data) -> object:
+            return restore.restore(store, [newest], data, RESTORE)
+
+        for call in calls():
+            if not killed(archive, call, after, unpack):
+                break
+            assert not (copy.data / CONTROL).exists()
+            assert (copy.data / restore.MARK).exists()
+        # One for the list, and one for each tar.
+        assert call > 5
+        assert not (copy.data / restore.MARK).exists()
+        proof = copy.program("pg_verifybackup", "--no-parse-wal", copy.data)
+        assert proof.returncode == 0, proof.stderr
+
+
+class Speechless:
+    """Forwards all calls, and loses the response to ``create``."""
+
+    def __init__(self, store: Any) -> None:
+        self._store = store
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._store, name)
+
+    def create(self, name: str, content: Iterable[bytes]) -> None:
+        self._store.create(name, content)
+        if name.endswith(SENTINEL_SUFFIX):
+            raise Unavailable(f"{name}: no answer")
+
+
+def test_a_backup_is_complete_although_its_last_response_is_lost(running: Source) -> None:
+    archive = running.archive
+    known = set(read_contents(archive).by_name)
+    with pytest.raises(Unavailable):
+        back_up(Archive(Speechless(archive.store), archive.codec), running.database)  # type: ignore[arg-type]
+    contents = read_contents(archive)
+    (name,) = contents.by_name.keys() - known
+    assert [found for found in problems(archive, contents, contents.by_name[name], 2) if "WAL file" not in found] == []
+
+
+def test_only_one_member_creates_a_backup_with_a_given_name(store: Store) -> None:
+    """Two replicas start at the same checkpoint."""
+    archive, name = Archive(store, codec_of({})), BackupName("000000010000000000000002")
+    with Draft(archive, name) as first:
+        first.part(lambda _: iter([tar.END]))
+        names = [stored.name for stored in store.tree(name.directory)]
+        with pytest.raises(AlreadyStored, match=f"{socket.gethostname()} is writing {name}"), Draft(archive, name):
+            pass
+        assert [stored.name for stored in store.tree(name.directory)] == names
+    assert list(store.tree(name.directory)) == []
+
+
+def test_an_abandoned_backup_is_taken_again(tmp_path: Path) -> None:
+    archive, name = open_archive({"WALG_FILE_PREFIX": str(tmp_path)}), BackupName("000000010000000000000002")
+    for left in ("maker", "tar_partitions/part_007.tar.lz4"):
+        archive.store.write(f"{name.directory}/{left}", [b"."])
+        os.utime(tmp_path / name.directory / left, (0, 0))
+    with Draft(archive, name):
+        assert [stored.name for stored in archive.store.tree(name.directory)] == [f"{name.directory}/maker"]

@@ -1,0 +1,30 @@
+"""The scripts of ``hack/`` as modules, and the programs that they find."""
+
+from __future__ import annotations
+
+import importlib.util
+from pathlib import Path
+from types import ModuleType
+
+import pytest
+
+ROOT = Path(__file__).parents[3]
+
+
+def script(name: str) -> ModuleType:
+    spec = importlib.util.spec_from_file_location(name, ROOT / "hack" / f"{name}.py")
+    assert spec is not None
+    assert spec.loader is not None
+    module = importlib.util.module_from_spec(spec)
+    spec.loader.exec_module(module)
+    return module
+
+
+def program(name: str) -> Path:
+    """Return a program of ``hack/programs.json``. Skip the test if it is neither installed nor downloadable."""
+    module = script("programs")
+    try:
+        there: Path = module.find(name)
+    except module.Missing as reason:
+        pytest.skip(str(reason))
+    return there

@@ -1,0 +1,185 @@
+"""Checks the compatibility page against the code: supported settings are read, and the others are reported."""
+
+from __future__ import annotations
+
+import ast
+import copy
+import re
+import typing
+from collections import Counter
+from collections.abc import Iterator
+from functools import cache
+from pathlib import Path
+from typing import Any
+
+import pytest
+from pydantic import BaseModel
+
+from pgherd import api
+from pgherd.api import parse_configmap, parse_operator_configuration, parse_postgresql
+from pgherd.api.configuration.compat import notices, unhandled_options
+from pgherd.api.configuration.options import all_options
+from pgherd.api.manifest.postgresql import Postgresql
+from pgherd.api.reference import support
+from pgherd.api.reference.docs import compatibility_page
+from pgherd.api.reference.support import GAPS, WITHOUT_EFFECT, Support, verdict_of_field, verdict_of_option
+from pgherd.desired.unhandled import unhandled_fields
+from tests.pgherd.api.manifests import full, minimal
+
+SOURCES = Path(api.__file__).parents[1]
+DECLARATIONS = {"configuration", "reference", "inherited.py", "faults.py", "warnings.py"}
+WORDS = re.compile(r"^\| `([^`]+)` \| \[?(supported|differs|no effect|not yet)\b", re.MULTILINE)
+ROWS = WORDS.findall(compatibility_page())
+
+
+@cache
+def read() -> tuple[frozenset[str], frozenset[str], tuple[re.Pattern[str], ...]]:
+    """Return the attributes and strings in the operator's code, including composed ones (``f"enable_{role}_port"``)."""
+    attributes: set[str] = set()
+    texts: set[str] = set()
+    composed: set[str] = set()
+    for file in SOURCES.rglob("*.py"):
+        parts = file.relative_to(SOURCES).parts
+        is_client = parts[0] in ("cli", "client") or parts[:2] in (("zalando", "plugin"), ("zalando", "chart"))
+        if is_client or (parts[0] == "api" and DECLARATIONS & {*parts}):
+            continue
+        for node in ast.walk(ast.parse(file.read_text())):
+            if isinstance(node, ast.Attribute):
+                attributes.add(node.attr)
+            elif isinstance(node, ast.Constant) and isinstance(node.value, str):
+                texts.add(node.value)
+            elif isinstance(node, ast.Call) and getattr(node.func, "id", "") == "getattr":
+                composed |= {_pattern(part) for part in node.args if isinstance(part, ast.JoinedStr)}
+    return frozenset(attributes), frozenset(texts), tuple(re.compile(one) for one in composed)
+
+
+def _pattern(text: ast.JoinedStr) -> str:
+    return "".join(re.escape(str(p.value)) if isinstance(p, ast.Constant) else "[a-z_]+" for p in text.values)
+
+
+def is_read(name: str) -> bool:
+    attributes, _, composed = read()
+    return name in attributes or any(one.fullmatch(name) for one in composed)
+
+
+def test_every_field_and_option_has_one_verdict() -> None:
+    assert [path for path, times in Counter(path for path, _ in ROWS).items() if times > 1] == []
+    rows = dict(ROWS)
+    assert set(all_options()) <= set(rows)
+    for path, word in rows.items():
+        expected = verdict_of_field(path) if path.startswith("spec") else verdict_of_option(path)
+        assert word == str(expected.support), path
+    assert {path for path in rows if not path.startswith("spec")} == set(all_options())
+
+
+@pytest.mark.parametrize("path", all_options())
+def test_an_option_is_read_exactly_if_it_is_listed_as_supported(path: str) -> None:
+    verdict, key = verdict_of_option(path), all_options()[path].key
+    gap = support.gap_of_option(path)
+    if verdict.support in (Support.SUPPORTED, Support.DIFFERS):
+        assert is_read(key), "nothing reads it: it belongs to a gap, or has no effect"
+    elif gap is None or not gap.partly:
+        assert not is_read(key), "something reads it by now: take it off the list of what is missing"
+
+
+def model_fields(model: type[BaseModel], path: str) -> Iterator[tuple[str, str]]:
+    """Yield the YAML path and attribute of every field under a model."""
+    for name, info in model.model_fields.items():
+        here = f"{path}.{info.alias or name}"
+        yield here, name
+        for inner in _models(info.annotation):
+            yield from model_fields(inner, here)
+
+
+def _models(annotation: Any) -> Iterator[type[BaseModel]]:
+    if isinstance(annotation, type) and issubclass(annotation, BaseModel):
+        yield annotation
+    for one in typing.get_args(annotation):
+        yield from _models(one)
+
+
+def test_a_supported_field_is_read() -> None:
+    spec = Postgresql.model_fields["spec"].annotation
+    assert isinstance(spec, type)
+    found = dict(model_fields(spec, "spec"))
+    assert len(found) > 150
+    _, texts, _ = read()
+    # Patroni's settings, the amounts of resources and removed spellings are walked by name.
+    unread = {
+        path
+        for path, name in found.items()
+        if not is_read(name) and name not in texts and path.rpartition(".")[2] not in texts
+    }
+    assert {path for path in unread if verdict_of_field(path).support in (Support.SUPPORTED, Support.DIFFERS)} == set()
+
+
+def test_paths_of_gaps_exist_and_are_unique() -> None:
+    rows = dict(ROWS)
+    listed = [path for gap in GAPS for path in (*gap.fields, *gap.options)] + list(WITHOUT_EFFECT)
+    assert sorted(set(listed)) == sorted(listed)
+    assert set(listed) <= set(rows)
+    assert all(gap.fields or gap.options for gap in GAPS)
+
+
+def value_at(path: str) -> Any:
+    found: Any = {"spec": full()["spec"] | {"standby": {"s3_wal_path": "s3://a/b", "gs_wal_path": "gs://a/b"}}}
+    for word in path.split("."):
+        found = found[word]
+    return found
+
+
+@pytest.mark.parametrize("path", [path for gap in GAPS for path in gap.fields])
+def test_page_and_condition_agree(path: str) -> None:
+    """A manifest with this field gets a notice with the text of the page. One without it gets none."""
+    manifest = copy.deepcopy(minimal())
+    manifest["spec"].pop("preparedDatabases", None)
+    assert unhandled_fields(parse_postgresql(manifest)) == ()
+    *above, last = path.split(".")[1:]
+    place = manifest["spec"]
+    for word in above:
+        place = place.setdefault(word, {})
+    place[last] = value_at(path)
+    (told,) = unhandled_fields(parse_postgresql(manifest))
+    assert told.path == path
+    assert f"| `{path}` | [not yet](#missing) | {told.missing} |" in compatibility_page()
+
+
+def test_the_page_lists_only_known_gaps() -> None:
+    told = {one.path for one in unhandled_fields(parse_postgresql(full()))}
+    said = {path for path, word in ROWS if path.startswith("spec") and word == "not yet"}
+    assert told == {path for path in said if path.rpartition(".")[0] not in said}
+
+
+def test_options_without_effect_are_reported_when_set() -> None:
+    given = {
+        "aws_or_gcp": {"log_s3_bucket": "logs"},
+        "timeouts": {"pod_label_wait_timeout": "3m"},
+    }
+    config = parse_operator_configuration({"configuration": given})
+    assert unhandled_options(config) == []
+    told = {fault.path: fault.problem for fault in notices(config)}
+    assert set(told) == {"timeouts.pod_label_wait_timeout"}
+    assert told["timeouts.pod_label_wait_timeout"].startswith("has no effect here: ")
+
+
+def test_nothing_is_missing() -> None:
+    assert GAPS == ()
+    assert "Missing" not in compatibility_page()
+
+
+def test_etcd_is_supported() -> None:
+    assert not unhandled_options(parse_operator_configuration({"configuration": {"etcd_host": "etcd:2379"}}))
+
+
+@pytest.mark.parametrize(
+    "data",
+    [
+        {},
+        {"enable_teams_api": "false", "teams_api_url": "https://teams.example.org"},
+        {"enable_password_rotation": "false", "password_rotation_interval": "30"},
+        {"major_version_upgrade_mode": "off"},
+    ],
+)
+def test_settings_that_request_nothing_are_not_reported(data: dict[str, str]) -> None:
+    """A disabled feature is not reported, regardless of its other options."""
+    assert notices(parse_configmap(data)) == []

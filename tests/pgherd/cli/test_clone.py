@@ -1,0 +1,49 @@
+"""``pgherd clone`` and ``pgherd recover``, also under their released names ``observe`` and ``bring-back``."""
+
+from __future__ import annotations
+
+import re
+from datetime import UTC, datetime, timedelta
+
+import pytest
+import yaml
+from typer.testing import CliRunner
+
+from pgherd.cli.application import app
+from pgherd.client.recovery.temporary_clone import clone_manifest
+from pgherd.kube.resources import POSTGRESQLS
+from tests.pgherd.cli.servers import ROOT, Server
+
+NAME = "acid-minimal-cluster"
+
+
+async def create_cluster(server: Server) -> None:
+    """Create the example cluster, and a clone that expires in one minute."""
+    manifest = yaml.safe_load((ROOT / "examples/minimal.yaml").read_text())
+    manifest["metadata"]["namespace"] = "default"
+    source, now = await server.kube.create(POSTGRESQLS.whole(), manifest), datetime.now(UTC)
+    await server.kube.create(POSTGRESQLS, clone_manifest(source, now, f"{NAME}-look", now + timedelta(minutes=1)))
+
+
+def test_help_lists_only_the_new_names() -> None:
+    listed = set(re.findall(r"^\W{1,2}([a-z-]+)  ", CliRunner().invoke(app, ["--help"]).output, re.MULTILINE))
+    assert listed & {"clone", "recover", "look", "bring-back"} == {"clone", "recover"}
+    assert re.findall(r"--for\b", CliRunner().invoke(app, ["clone", "--help"]).output) == []
+
+
+@pytest.mark.parametrize(("words", "hours"), [("clone --ttl 8h", 8), ("clone", 2), ("look --for 4h --no-wait -y", 4)])
+async def test_the_ttl_sets_the_expiry_of_an_existing_clone(server: Server, words: str, hours: int) -> None:
+    await create_cluster(server)
+    before = datetime.now(UTC).replace(microsecond=0)
+    ended = await server.pgherd(*words.split(), NAME)
+    assert ended.code == 0, ended.err
+    (expiry,) = (await server.kube.get(POSTGRESQLS.at("default", f"{NAME}-look"))).metadata.annotations.values()
+    assert before <= datetime.fromisoformat(expiry) - timedelta(hours=hours) <= datetime.now(UTC)
+
+
+@pytest.mark.parametrize("command", ["recover", "bring-back"])
+async def test_recover_copies_only_from_a_temporary_clone(server: Server, command: str) -> None:
+    await create_cluster(server)
+    ended = await server.pgherd(command, NAME, "-t", "orders", "-d", "shop", "--from", NAME, "--dry-run", "-y")
+    assert ended.code == 1
+    assert f"{NAME} is not a temporary clone" in ended.err

@@ -1,0 +1,46 @@
+"""``--dry-run`` changes nothing with any other options, including ``--yes``."""
+
+from __future__ import annotations
+
+import asyncio
+
+import pytest
+import yaml
+
+from pgherd.kube.resources import CRON_JOBS, POSTGRES_OPERATIONS, POSTGRESQLS
+from tests.pgherd.cli.servers import ROOT, Server
+
+NAME = "acid-minimal-cluster"
+BACKUPS = {
+    "metadata": {
+        "name": "logical-backup",
+        "namespace": "default",
+        "labels": {"application": "spilo-logical-backup"},
+    },
+    "spec": {
+        "schedule": "0 0 * * *",
+        "jobTemplate": {
+            "spec": {
+                "template": {
+                    "spec": {
+                        "restartPolicy": "Never",
+                        "containers": [{"name": "a", "image": "a", "env": [{"name": "SCOPE", "value": NAME}]}],
+                    }
+                }
+            }
+        },
+    },
+}
+
+
+@pytest.mark.parametrize("words", ["--confirm", "--from-dump latest"])
+async def test_a_restore_is_only_previewed(server: Server, words: str) -> None:
+    manifest = yaml.safe_load((ROOT / "examples/minimal.yaml").read_text())
+    manifest["metadata"]["namespace"] = "default"
+    await server.kube.create(POSTGRESQLS, manifest)
+    await server.kube.create(CRON_JOBS, BACKUPS)
+    async with asyncio.timeout(60):
+        ended = await server.pgherd("restore", NAME, *words.split(), "--dry-run", "--yes")
+    assert ended.code == 0, ended.err
+    assert [cluster.metadata.name for cluster in await server.kube.list(POSTGRESQLS)] == [NAME]
+    assert await server.kube.list(POSTGRES_OPERATIONS) == []

@@ -1,0 +1,32 @@
+"""``pgherd up`` on a machine that lacks a library which only an extension needs."""
+
+from __future__ import annotations
+
+import os
+import secrets
+import shutil
+from pathlib import Path
+
+from localkube.node.wheels import DEBIAN_PACKAGES
+from tests.pgherd.cli.servers import pgherd
+from tests.support.host.scratch import scratch_folder
+
+
+async def test_up_names_the_package(tmp_path: Path) -> None:
+    """The cache is no folder, so the command ends after its checks and starts nothing."""
+    listed = "".join(f"\t{name} => /lib/{name}\n" for name in DEBIAN_PACKAGES if "ossp" not in name)
+    (tmp_path / "ldconfig").write_text(f"#!/bin/sh\ncat <<END\n{listed}END\n")
+    (tmp_path / "ldconfig").chmod(0o755)
+    home = scratch_folder("up-")
+    home.chmod(0o755)
+    variables = {
+        "PATH": f"{tmp_path}:{os.environ['PATH']}",
+        "PGHERD_HOME": str(home),
+        "PGHERD_CACHE": str(tmp_path / "ldconfig"),
+        "PGHERD_ADDRESS_RANGE": f"127.{2 + secrets.randbelow(60)}.{secrets.randbelow(256)}.0/24",
+    }
+    ended = await pgherd("up", environment={**os.environ, **variables})
+    shutil.rmtree(home)
+    assert ended.code == 1
+    assert "uuid-ossp cannot be used" in ended.err
+    assert "To fix: sudo apt-get install libossp-uuid16" in ended.err

@@ -1,0 +1,46 @@
+"""How long steps take, and how long they pause writes."""
+
+from __future__ import annotations
+
+from datetime import datetime
+from typing import Any
+
+from pgherd.forecast.durations import NOTHING_MEASURED, Durations
+from pgherd.forecast.forecast import Forecast, forecast
+from pgherd.history.durations import measured, pauses
+from pgherd.history.ledger import Entry, RecordedStep
+from tests.pgherd.forecast.test_forecast import LARGE, SMALL, version
+from tests.pgherd.plan.worlds import LEADER, NOW, REPLICA, make_cluster
+from tests.support.kube.operation_objects import operation
+
+FINISHED = operation("Reload", status={"phase": "Succeeded", "completionTime": "2026-03-01T00:00:00Z"})
+LARGER = {"was": SMALL, "spec": LARGE}
+
+
+def ahead(durations: Durations = NOTHING_MEASURED, **around: Any) -> Forecast:
+    cluster = make_cluster([LEADER, REPLICA], **around)
+    return forecast(cluster.observed, cluster.config, NOW, durations)
+
+
+def test_an_upgrade_announces_its_pause() -> None:
+    older = {"postgresql": {"version": "17"}}
+    upgrade = ahead(spec=version(), was=older, extra=[FINISHED])
+    assert upgrade.write_pause == 15
+    assert upgrade.seconds > 60
+
+
+def test_writes_pause_for_a_part_of_a_step() -> None:
+    """Its end is recorded later, when the operator sees the cluster healthy again."""
+    began = datetime.fromisoformat("2026-03-01T12:00:00+00:00")
+    step = RecordedStep("a", "b", "Switchover", began, "switchover", ended=True, seconds=12.0, paused=1.9)
+    failed = RecordedStep("a", "b", "Switchover", began, "switchover", ended=True, seconds=90.0, paused=80, failed="x")
+    entries = [Entry(1, began, steps=(step, failed))]
+    known = Durations(measured(entries), pauses(entries))
+    assert known == Durations({"Switchover": 12.0}, {"Switchover": 1.9})
+    assert ahead(known, **LARGER).write_pause == 1.9
+    assert ahead(**LARGER).write_pause == 2
+
+
+def test_the_time_of_a_scale_down_is_not_charged_to_other_applied_objects() -> None:
+    annotated = {"spec": {"serviceAnnotations": {"stage": "test"}}, "was": {}}
+    assert 0 < ahead(Durations({"Apply": 19.0}), **annotated).seconds == ahead(**annotated).seconds

@@ -1,0 +1,67 @@
+"""A forecast stays correct if passes observe changes late and in any order.
+
+The forecast lets everything settle between two passes. Here pods, members and their configuration change only between
+some passes, in any order. Clients must notice the same effects in the same order: a pass with incomplete observations
+waits instead of doing something else.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable
+from dataclasses import replace
+from typing import Any
+
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from pgherd.forecast.effects import take_effect
+from pgherd.forecast.forecast import until_settled
+from pgherd.forecast.simulation import TRANSITIONS
+from pgherd.forecast.world import PASS, World
+from pgherd.plan.planner import plan_cluster
+from pgherd.plan.steps import Impact, Step
+from tests.pgherd.desired.variations import VARIATIONS
+from tests.pgherd.forecast.test_changes import POSSIBLE, changed, running
+
+GENERATED = 1000 if os.environ.get("PGHERD_FORECAST") == "all" else 30
+PASSES = 400
+BETWEEN = st.lists(st.lists(st.sampled_from(TRANSITIONS), max_size=8), max_size=12)
+"""The transitions between the first passes, in this order."""
+
+
+def noticed(steps: list[Step]) -> list[str]:
+    return [step.describe() for step in steps if step.impact not in (Impact.NONE, Impact.RELOAD)]
+
+
+def late(world: World, between: list[list[Callable[[World], None]]]) -> list[Step]:
+    """Return all steps. Only these events happen between the first passes, and all events between the later ones."""
+    steps: list[Step] = []
+    for number in range(PASSES):
+        plan = plan_cluster(world.cluster)
+        steps += plan.effects
+        for step in plan.effects:
+            take_effect(world, step)
+        before = world.observed
+        for transition in between[number] if number < len(between) else TRANSITIONS:
+            transition(world)
+        world.now += PASS
+        if number >= len(between) and world.observed is before and not list(plan.steps):
+            return steps
+    raise AssertionError(f"no end in sight: {[step.describe() for step in steps[-5:]]}")
+
+
+@settings(deadline=None, max_examples=GENERATED)
+@given(st.lists(st.sampled_from(POSSIBLE), min_size=2, max_size=4), st.integers(1, 4), BETWEEN)
+def test_client_impact_does_not_depend_on_observation_delays(
+    names: list[str], members: int, between: list[list[Callable[[World], None]]]
+) -> None:
+    spec: dict[str, Any] = dict(VARIATIONS[names[0]].base)
+    options: dict[str, Any] = {}
+    for name in names:
+        spec |= {**VARIATIONS[name].base, **VARIATIONS[name].spec}
+        options |= VARIATIONS[name].options
+    start = changed(running(names[0]), {**spec, "numberOfInstances": members}, options)
+    ahead = until_settled(replace(start))
+    assert not ahead.unforeseen
+    assert noticed(late(start, between)) == noticed([item.step for item in ahead.steps])

@@ -1,0 +1,81 @@
+"""Desired databases, and the steps that they need in the catalogs."""
+
+from __future__ import annotations
+
+import pytest
+
+from pgherd.desired.databases.databases import DesiredDatabase, DesiredDatabases, desired_databases
+from pgherd.desired.databases.roles import DesiredRole, DesiredRoles, desired_roles
+from pgherd.desired.databases.secrets import RoleOrigin
+from pgherd.facts.catalogs import Catalogs, DatabaseFacts, RoleFacts
+from pgherd.facts.secret import Secret
+from pgherd.plan.databases.databases import database_changes
+from pgherd.plan.databases.sql_steps import AlterDatabaseOwner, CreateDatabase
+from pgherd.plan.plan import Blocked
+from tests.pgherd.plan.demo_context import context
+
+OWNER = DesiredRole(name="zalando", origin=RoleOrigin.MANIFEST, flags=frozenset({"LOGIN"}), password=Secret("x"))
+ROLES = DesiredRoles(roles={"zalando": OWNER})
+FOO = DesiredDatabases((DesiredDatabase("foo", "zalando", "spec.databases.foo"),))
+
+
+def catalogs(*databases: DatabaseFacts, roles: tuple[str, ...] = ()) -> Catalogs:
+    return Catalogs(
+        server_version=170000,
+        roles={name: RoleFacts(name, frozenset()) for name in roles},
+        databases={database.name: database for database in databases},
+    )
+
+
+def test_databases_of_the_manifest() -> None:
+    ctx = context({"databases": {"foo": "zalando", "Bar_1": "postgres"}})
+    found = desired_databases(ctx, desired_roles(ctx))
+    assert found.faults == ()
+    assert [(database.name, database.owner) for database in found.databases] == [
+        ("foo", "zalando"),
+        ("Bar_1", "postgres"),
+    ]
+
+
+@pytest.mark.parametrize("name", ["1a", "a-b", "", "a b", 'a"; DROP', "x" * 64, "ä"])
+def test_a_bad_name_skips_only_its_database(name: str) -> None:
+    ctx = context({"databases": {name: "zalando", "foo": "zalando"}})
+    found = desired_databases(ctx, desired_roles(ctx))
+    assert [database.name for database in found.databases] == ["foo"]
+    assert [fault.path for fault in found.faults] == [f"spec.databases.{name}"]
+
+
+def test_an_unknown_owner_leaves_its_database_out() -> None:
+    ctx = context({"databases": {"foo": "ghost"}})
+    found = desired_databases(ctx, desired_roles(ctx))
+    assert found.databases == ()
+    assert "add ghost to spec.users" in str(found.faults[0])
+
+
+def test_missing_database_is_created() -> None:
+    assert list(database_changes(FOO, ROLES, catalogs())) == [
+        CreateDatabase(reason="it does not exist, and spec.databases.foo names it", database="foo", owner="zalando")
+    ]
+
+
+def test_the_owner_of_a_database_is_changed() -> None:
+    assert list(database_changes(FOO, ROLES, catalogs(DatabaseFacts("foo", "other")))) == [
+        AlterDatabaseOwner(
+            reason="it belongs to other, and spec.databases.foo says zalando", database="foo", owner="zalando"
+        )
+    ]
+
+
+def test_nothing_to_do() -> None:
+    mine, foreign = DatabaseFacts("foo", "zalando"), DatabaseFacts("foreign", "other")
+    assert list(database_changes(FOO, ROLES, catalogs(mine, foreign))) == []
+
+
+def test_owner_that_cannot_be_created_yet() -> None:
+    waiting = DesiredRoles(
+        roles={"zalando": DesiredRole(name="zalando", origin=RoleOrigin.MANIFEST, flags=frozenset({"LOGIN"}))}
+    )
+    assert list(database_changes(FOO, waiting, catalogs())) == [
+        Blocked("spec.databases.foo", "its owner zalando does not exist yet", read_again=True)
+    ]
+    assert len(list(database_changes(FOO, waiting, catalogs(roles=("zalando",))))) == 1

@@ -1,0 +1,101 @@
+"""Hibernation: the member that wakes first has every row, and all other objects return unchanged."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import msgspec
+import pytest
+
+from pgherd.facts.config_and_storage import ASLEEP as MARK
+from pgherd.plan.steps import Apply
+from tests.pgherd.plan.life import Life
+from tests.pgherd.plan.test_claims import claim
+from tests.pgherd.plan.worlds import CRASHING, KEY, LEADER, REPLICA, SYNC, One, lines, plan
+
+ASLEEP = {"hibernated": True}
+
+
+def pods(*members: One, **around: Any) -> list[str]:
+    """The steps for the pods, with the number of members that is written."""
+    made = plan(members, spec=ASLEEP, was={"numberOfInstances": len(members)}, **around)
+    numbers = [
+        step.manifest["spec"]["replicas"]
+        for step in made.steps
+        if isinstance(step, Apply) and step.manifest["kind"] == "StatefulSet"
+    ]
+    told = [line for line in lines(made, "pods") if "StatefulSet/acid-demo (" not in line]
+    return [*(f"{number} members" for number in numbers), *told]
+
+
+def test_members_are_removed_from_the_top_after_member_0_leads() -> None:
+    assert pods(LEADER, REPLICA, REPLICA) == ["2 members", "wait (removing one member)"]
+    assert pods(REPLICA, LEADER) == [
+        "switch over from acid-demo-1 to acid-demo-0 (acid-demo-1 is the leader and is about to be removed)",
+        "wait (switching over to a member that stays)",
+    ]
+    assert pods(LEADER) == ["0 members"]
+
+
+def test_hibernation_waits_until_the_leader_is_known() -> None:
+    assert pods(CRASHING, CRASHING) == [
+        "wait (the leader is not known)",
+        "scale from 2 to 1 is held back: Patroni reports no leader",
+    ]
+    assert "acid-demo-0: it lags by more than" in pods(REPLICA.but(lag=99999999), LEADER)[-1]
+
+
+def test_a_strictly_synchronous_cluster_may_hibernate() -> None:
+    strict = {"synchronous_mode": True, "synchronous_mode_strict": True}
+    assert pods(LEADER, SYNC, dynamic=strict) == ["1 members", "wait (removing one member)"]
+
+
+def specs(life: Life) -> dict[tuple[str, str], Any]:
+    """The desired state of every object but the pods."""
+    return {
+        (kind, name): msgspec.json.decode(msgspec.json.encode(getattr(view, "spec", None)))
+        for kind, views in life.world.observed.children.items()
+        for name, view in views.items()
+        if kind != "Pod"
+    }
+
+
+@pytest.mark.parametrize("parallel", [False, True])
+def test_waking_restores_the_same_objects(parallel: bool) -> None:
+    """The same objects, with the same content, and switching over to member 0 first."""
+    policy = {"pod_management_policy": "parallel" if parallel else "ordered_ready"}
+    life = Life.begin(policy, numberOfInstances=3, enableConnectionPooler=True, enableLogicalBackup=True)
+    life.settle()
+    before = specs(life)
+    life.change(hibernated=True)
+    life.settle()
+    asleep = specs(life)
+    assert not life.world.observed.instances
+    assert asleep.keys() == before.keys(), "Secrets, services and claims stay"
+    assert asleep["Deployment", f"{KEY.name}-pooler"]["replicas"] == 0
+    assert asleep["CronJob", f"logical-backup-{KEY.name}"]["suspend"] is True
+    ready = next(one for one in life.status["conditions"] if one["type"] == "Ready")
+    assert (ready["status"], ready["reason"]) == ("False", "Hibernated")
+    life.change(hibernated=None)
+    life.settle()
+    assert [instance.ordinal for instance in life.world.observed.instances] == [0, 1, 2]
+    assert specs(life) == before
+    assert not any(MARK in claim.metadata.annotations for claim in life.world.observed.claims.values())
+
+
+def test_members_that_run_already_stay_without_a_leader() -> None:
+    """The hibernation mark is removed, and the operator has not seen that yet."""
+    asleep = claim("pgdata-acid-demo-0", "5Gi")
+    asleep["metadata"] = {**asleep["metadata"], "annotations": {MARK: "true"}}
+    assert plan([LEADER.but(state="starting"), REPLICA, REPLICA], extra=[asleep]).effects == ()
+
+
+def test_the_mark_outlives_the_statefulset() -> None:
+    life = Life.begin({"pod_management_policy": "parallel"}, numberOfInstances=2)
+    life.settle()
+    life.change(hibernated=True)
+    life.settle()
+    life.world.remove("StatefulSet", "", KEY.name)
+    life.change(hibernated=False)
+    life.settle()
+    assert [instance.ordinal for instance in life.world.observed.instances] == [0, 1]

@@ -1,0 +1,77 @@
+"""Upgrades by logical replication. It is noon (``NOW``)."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+import pytest
+
+from tests.pgherd.plan.upgrades import CHECKING, NAME, ONE, SPEC, WAS, ZERO, begun, says, write
+from tests.pgherd.plan.worlds import LEADER, REPLICA, One, lines, plan
+from tests.support.kube.operation_objects import operation
+
+
+def logical(members: list[One], status: Mapping[str, Any] | None = None, **around: Any) -> list[str]:
+    request = operation("Upgrade", NAME, status=status, strategy="logical", to="18")
+    made = lines(plan(members, **{"spec": SPEC, "was": WAS, "extra": [request], **around}), "operations")
+    return [line for line in made if not line.startswith("wait")]
+
+
+def test_a_logical_upgrade_does_not_wait_for_a_version_that_runs_already() -> None:
+    assert logical([LEADER, REPLICA], was=SPEC) == [write("Succeeded", "PostgreSQL 18 is already running")]
+
+
+def test_a_logical_upgrade_switches_when_replicas_are_ready_and_the_window_is_open() -> None:
+    why = f"(requested by PostgresOperation {NAME})"
+    window = {"spec": {**SPEC, "maintenanceWindows": ["13:00-14:00"]}}
+    assert logical([LEADER, REPLICA], spec=WAS) == [
+        write("Pending", "waits until spec.postgresql.version is 18"),
+    ]
+    assert logical([LEADER, REPLICA], **window) == [
+        write("Running", CHECKING),
+        f"replicate to PostgreSQL 18 in {ZERO}, once every check has passed {why}",
+    ]
+    ready = says(LEADER, "ready", "PostgreSQL 18 follows closely")
+    assert logical([ready, REPLICA], begun("check"), **window) == [
+        write("Running", f"{ONE} is copying PostgreSQL 18; clients are not affected"),
+        f"copy PostgreSQL 18 to {ONE}, next to its data {why}",
+    ]
+    copied = says(REPLICA, "ready", "a standby of PostgreSQL 18 follows", asked=f"{NAME}:copy")
+    (waits,) = logical([ready, copied], begun("check"), **window)
+    assert "PostgreSQL 18 follows closely; the next maintenance window opens" in waits
+    assert logical([ready, copied], begun("check")) == [
+        write("Running", "PostgreSQL 18 takes over"),
+        f"PostgreSQL 18 takes over in {ZERO}, with every row {why}",
+    ]
+
+
+def test_a_logical_upgrade_is_abandoned_if_its_version_is_no_longer_requested() -> None:
+    reason = "spec.postgresql.version no longer requests this version"
+    ready = says(LEADER, "ready", "PostgreSQL 18 follows closely")
+    assert logical([ready, REPLICA], begun("check"), spec=WAS) == [
+        f"cancel the upgrade preparations in {ZERO} ({reason})",
+        f"cancel the upgrade preparations in {ONE} ({reason})",
+        write("Failed", reason),
+    ]
+
+
+@pytest.mark.parametrize(
+    ("members", "reason"),
+    [
+        (
+            [says(LEADER, "ready", "it follows"), says(REPLICA, "failed", "no room", asked=f"{NAME}:copy")],
+            "a replica cannot get the new version: no room",
+        ),
+        ([says(REPLICA, "ready", "it follows"), LEADER], f"{ZERO} is no longer the leader; nothing has changed"),
+        ([REPLICA, LEADER], f"{ZERO} is no longer the leader; nothing has changed"),
+    ],
+)
+def test_no_upgrade_in_place_replaces_a_logical_upgrade(members: list[One], reason: str) -> None:
+    """Its pause grows with the tables, and the user chose to have none."""
+    assert logical(members, begun("check", since="11:59:00")) == [
+        f"note last-major-upgrade-failure on postgresql/acid-demo ({reason})",
+        f"cancel the upgrade preparations in {ZERO} ({reason})",
+        f"cancel the upgrade preparations in {ONE} ({reason})",
+        write("Failed", reason),
+    ]

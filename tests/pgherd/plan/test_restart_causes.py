@@ -1,0 +1,30 @@
+"""The list of restart causes is complete. ``tests/pgherd/api/test_documents.py`` checks that its page is current."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pgherd.plan
+from pgherd.plan.disturbance import DISTURBING
+from pgherd.plan.members.causes import OPERATIONS
+from pgherd.plan.operations.operations import ACTIONS
+
+
+def test_every_operation_is_listed_or_restarts_nothing() -> None:
+    quiet = {"Backup", "Confirm", "Export", "Import", "Pause", "Promote", "Reload", "Resume"}
+    assert ACTIONS.keys() ^ OPERATIONS.keys() == quiet
+    assert set(DISTURBING) - OPERATIONS.keys() == {"Promote"}
+
+
+def test_only_listed_causes_plan_restarts() -> None:
+    root = Path(pgherd.plan.__file__).parent
+    restart = re.compile(r"(?<!class )\b(RecreatePod|RestartMember|RebuildMember)\(|ROLLING_UPDATE_FLAG:")
+    assert {str(path.relative_to(root)) for path in root.rglob("*.py") if restart.search(path.read_text())} == {
+        "members/rolling_update.py",
+        "members/maintenance.py",
+        "operations/members.py",
+        "operations/move.py",
+        "databases/passwords.py",
+        "takeover.py",
+    }, "describe the new cause in plan/members/causes.py"

@@ -1,0 +1,150 @@
+"""Conditions about the archive, base backups and dumps."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import replace
+from typing import Any
+
+from pgherd.facts.decoding import decode
+from pgherd.facts.workloads import CronJob
+from pgherd.plan.status import derive_status
+from tests.pgherd.plan.statuses import NOW, THEN, account, conditions, told
+from tests.pgherd.plan.worlds import (
+    LEADER,
+    REPLICA,
+    One,
+)
+
+BACKUPS = {"backup": "2026-03-02T01:00:09Z", "since": "2026-02-25T01:00:07Z"}
+DEAD = {"problem": "the store does not answer", "failing": "2026-03-02T11:58:00Z", "full": "2026-03-02T16:00:00Z"}
+
+
+def archive_conditions(*members: One, **facts: Any) -> dict[str, str]:
+    return {kind: text for kind, text in conditions(*members, **facts).items() if kind in ("Archiving", "BackedUp")}
+
+
+def test_a_cluster_without_an_archive_has_no_archive_condition() -> None:
+    assert archive_conditions(LEADER, REPLICA) == {}
+
+
+def test_the_newest_base_backup_may_be_a_replicas() -> None:
+    of_yesterday = LEADER.but(tags={"archive": {"backup": "2026-03-01T01:00:09Z", "since": "2026-02-24T01:00:07Z"}})
+    assert archive_conditions(of_yesterday, REPLICA.but(tags={"archive": BACKUPS})) == {
+        "Archiving": "True Archived",
+        "BackedUp": "True Restorable: any point in time since 2026-02-25T01:00:07Z can be restored; "
+        "the newest base backup is from 2026-03-02T01:00:09Z",
+    }
+
+
+def test_a_dead_archive_is_named_with_the_time_at_which_the_volume_is_full() -> None:
+    leader = LEADER.but(tags={"archive": {**BACKUPS, **DEAD}})
+    assert archive_conditions(leader, REPLICA)["Archiving"] == (
+        "False NotArchived: nothing has been archived since 2026-03-02T11:58:00Z: the store does not answer; "
+        "the primary's volume will be full at about 2026-03-02T16:00:00Z"
+    )
+    # A replica's archive command does not matter.
+    assert archive_conditions(LEADER, REPLICA.but(tags={"archive": DEAD}))["Archiving"] == "True Archived"
+
+
+def test_base_backups_that_fail() -> None:
+    first = LEADER.but(tags={"archive": {"unsaved": "no room"}})
+    assert archive_conditions(first)["BackedUp"] == "False BackupFailed: no room"
+    assert archive_conditions(LEADER.but(tags={"archive": DEAD}))["BackedUp"] == (
+        "False NoBackup: the first base backup is not finished"
+    )
+
+
+def test_a_member_that_saw_a_backup_without_its_wal_does_not_hide_it() -> None:
+    early, later = LEADER.but(tags={"archive": {"backup": BACKUPS["backup"]}}), REPLICA.but(tags={"archive": BACKUPS})
+    assert archive_conditions(early, later)["BackedUp"].startswith("True Restorable")
+
+
+def test_a_gap_and_an_archive_that_is_switched_off() -> None:
+    """A restore in place leaves a gap until the next base backup, and everything before it can still be restored."""
+    facts = {**BACKUPS, "gaps": [["2026-03-01T10:00:00Z", "2026-03-01T10:01:00Z"]]}
+    assert archive_conditions(LEADER.but(tags={"archive": facts}))["BackedUp"].startswith(
+        "True Restorable: any point in time since 2026-02-25T01:00:07Z can be restored, "
+        "except from 2026-03-01T10:00:00Z to 2026-03-01T10:01:00Z; "
+    )
+    off = "the parameter archive_mode is off, so no WAL is archived"
+    assert archive_conditions(LEADER.but(tags={"archive": {"off": True}})) == {
+        "Archiving": f"False ArchiveOff: {off}",
+        "BackedUp": f"False ArchiveOff: {off}, and no base backup is taken",
+    }
+
+
+def test_the_backups_of_another_cluster_do_not_count() -> None:
+    assert archive_conditions(
+        LEADER.but(tags={"archive": {**BACKUPS, "conflict": "it is prod's", "problem": "x"}})
+    ) == {
+        "Archiving": "False ArchiveConflict: it is prod's. Until then, WAL is discarded before it fills the volume",
+        "BackedUp": "False ArchiveConflict: it is prod's",
+    }
+
+
+def test_a_shared_archive_is_a_warning() -> None:
+    shared = {**BACKUPS, "warning": "it is shared"}
+    assert archive_conditions(LEADER.but(tags={"archive": shared}))["Archiving"] == "True ArchiveShared: it is shared"
+    failing = archive_conditions(LEADER.but(tags={"archive": {**shared, "problem": "no answer"}}))
+    assert failing["Archiving"].startswith("False NotArchived")
+
+
+def test_the_reason_of_a_full_backup_that_was_due_as_an_increment() -> None:
+    member = LEADER.but(tags={"archive": {**BACKUPS, "full_because": "summarize_wal is off"}})
+    assert archive_conditions(member)["BackedUp"].endswith(
+        "It is a full backup because an incremental one was not possible: summarize_wal is off"
+    )
+
+
+def test_the_archive_is_not_judged_while_patroni_is_unreachable() -> None:
+    before = derive_status(account([LEADER.but(tags={"archive": BACKUPS})]), THEN)
+    silent = archive_conditions(LEADER, previous=before, patroni="no answer")
+    assert silent == dict.fromkeys(("Archiving", "BackedUp"), "Unknown Unknown: Patroni is unreachable")
+
+
+def proved(status: dict[str, Any], *, backup: str = BACKUPS["backup"], previous: Any = "Running") -> dict[str, Any]:
+    """The status with a job that proves backups."""
+    facts = account([LEADER.but(tags={"archive": {**BACKUPS, "backup": backup}})], previous=previous)
+    job = decode(CronJob, json.dumps({"metadata": {"name": "acid-demo-backup-proof"}, "status": status}).encode())
+    children = {**facts.observed.children, "CronJob": {job.metadata.name: job}}
+    return derive_status(replace(facts, observed=replace(facts.observed, children=children)), NOW)
+
+
+def test_the_result_of_the_last_test_restore() -> None:
+    tried = {"lastScheduleTime": "2026-03-02T05:00:00Z"}
+    healthy = proved({**tried, "lastSuccessfulTime": "2026-03-02T05:04:00Z"})
+    assert (
+        told(healthy)["BackupProved"]
+        == "True Proved: the base backup of 2026-03-02T01:00:09Z was restored and verified"
+    )
+    # While the newer backup waits or is being restored, the older result counts.
+    for_later = "2026-03-03T01:00:05Z"
+    assert told(proved(tried, backup=for_later, previous=healthy))["BackupProved"] == told(healthy)["BackupProved"]
+    running = {"active": [{"name": "acid-demo-backup-proof-1"}], "lastScheduleTime": "2026-03-03T05:00:00Z"}
+    assert told(proved(running, backup=for_later, previous=healthy))["BackupProved"] == told(healthy)["BackupProved"]
+    assert "BackupProved" not in told(proved(running))
+    assert told(proved({**tried, "lastSuccessfulTime": "2026-03-01T05:04:00Z"}))["BackupProved"] == (
+        "False NotProved: the restore test of the newest base backup failed or could not run; "
+        "see pgherd backups acid-demo"
+    )
+
+
+def test_only_the_cron_job_of_dumps_says_whether_there_are_dumps() -> None:
+    """A user may have others for the same cluster."""
+
+    def dumped(*jobs: dict[str, Any]) -> str | None:
+        facts = account([LEADER])
+        made = [decode(CronJob, json.dumps(job).encode()) for job in jobs]
+        children = {**facts.observed.children, "CronJob": {job.metadata.name: job for job in made}}
+        return told(derive_status(replace(facts, observed=replace(facts.observed, children=children)), NOW)).get(
+            "Dumped"
+        )
+
+    failed = {"lastScheduleTime": "2026-03-02T05:00:00Z"}
+    own = {"metadata": {"name": "vacuum", "labels": {"application": "spilo"}}, "status": failed}
+    assert dumped(own) is None
+    done = {**failed, "lastSuccessfulTime": "2026-03-02T05:04:00Z"}
+    labels = {"application": "spilo-logical-backup"}
+    dumps = {"metadata": {"name": "logical-backup-acid-demo", "labels": labels}, "status": done}
+    assert dumped(own, dumps) == "True DumpComplete: the last logical backup was finished at 2026-03-02T05:04:00Z"

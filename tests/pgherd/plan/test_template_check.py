@@ -1,0 +1,274 @@
+"""Members get a new image or new options only after a separate pod has tried them."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import replace
+from datetime import timedelta
+from typing import Any
+
+import msgspec
+import pytest
+
+from pgherd.client.recovery.restore import beside
+from pgherd.facts.needs import MISSING_FILES, Need, Needs
+from pgherd.facts.template_check import OVERRIDE, RECORD
+from pgherd.facts.unknown import Unknown
+from pgherd.forecast.effects import take_effect
+from pgherd.forecast.forecast import until_settled
+from pgherd.forecast.world import World
+from pgherd.plan.check_steps import CheckTemplate
+from pgherd.plan.comparison.template import images
+from pgherd.plan.image_notices import image_notices
+from pgherd.plan.planner import plan_cluster
+from pgherd.plan.steps import PatchObject
+from tests.pgherd.desired.contexts import manifest
+from tests.pgherd.plan.test_extensions import (
+    CHECK,
+    CHECKING,
+    DELETE,
+    HELD,
+    NO_IMAGE,
+    PASSED,
+    UPGRADED,
+    check,
+    told,
+    world,
+)
+from tests.pgherd.plan.worlds import (
+    CRASHING,
+    LEADER,
+    REPLICA,
+    STARTING,
+    One,
+    decoded,
+    effects,
+    make_cluster,
+    written_manifest,
+)
+
+NEW: dict[str, Any] = {"dockerImage": "new:2"}
+OLD: dict[str, Any] = {"dockerImage": "old:1"}
+APPLY, NOTE = "apply StatefulSet/acid-demo", f"note {RECORD} on postgresql/acid-demo"
+LACKS = {"terminated": {"exitCode": 1, "message": "the image has no PostgreSQL 18, only 19"}}
+UNREAD = f"{HELD}its check waits until the databases can be read"
+
+
+def image(made: World) -> str:
+    return images(made.cluster.statefulset)["postgres"]
+
+
+def notices(made: World) -> str:
+    return "; ".join(notice.message for notice in image_notices(made.observed, made.context))
+
+
+def note(made: World) -> None:
+    """Write the record, as the pass does."""
+    for step in plan_cluster(made.cluster).effects:
+        if isinstance(step, PatchObject) and step.describe() == NOTE:
+            take_effect(made, step)
+
+
+def check_pod(made: World) -> dict[str, Any]:
+    (step,) = (step for step in plan_cluster(made.cluster).effects if isinstance(step, CheckTemplate))
+    return step.pods[-1]
+
+
+def annotate(made: World, value: str) -> None:
+    resource = made.observed.resource
+    assert resource is not None
+    metadata = msgspec.structs.replace(
+        resource.metadata, annotations={**resource.metadata.annotations, OVERRIDE: value}
+    )
+    made.observed = replace(made.observed, resource=msgspec.structs.replace(resource, metadata=metadata))
+
+
+def become(made: World, *members: One) -> None:
+    """Replace all pods, including that of the check."""
+    other = make_cluster(members, spec=OLD).observed
+    children = {**made.observed.children, "Pod": other.children.get("Pod", {})}
+    made.observed = replace(made.observed, children=children, instances=other.instances, patroni=other.patroni)
+
+
+def kinds(made: World) -> list[str]:
+    """Run the passes of the next few minutes, in which no pod changes on its own, and return the kinds of steps."""
+    steps = []
+    for _ in range(4):
+        for step in plan_cluster(made.cluster).effects:
+            take_effect(made, step)
+            steps.append(type(getattr(step, "step", step)).__name__)
+    return steps
+
+
+def refused(spec: dict[str, Any] = NEW, **around: Any) -> World:
+    made = world(spec, was=OLD | {"numberOfInstances": 1}, **around)
+    check(made, LACKS)
+    note(made)
+    return made
+
+
+def test_a_new_image_is_checked_before_the_only_member_is_replaced() -> None:
+    ahead = until_settled(world(NEW, was=OLD))
+    assert [item.step.describe() for item in ahead.steps] == [CHECK, APPLY, DELETE, "recreate Pod/acid-demo-0"]
+
+
+@pytest.mark.parametrize(("state", "reason"), [(LACKS, "the image has no PostgreSQL 18"), (NO_IMAGE, "ErrImagePull")])
+def test_a_refused_image_changes_nothing(state: dict[str, Any], reason: str) -> None:
+    made = world(NEW, was=OLD)
+    check(made, state)
+    note(made)
+    (held,) = told(made)
+    assert held.startswith(f"{HELD}the image new:2 failed the check: {reason}")
+    assert plan_cluster(made.cluster).blocked[0].alarm
+    assert image(made) == "old:1"
+    made.manifest = world(OLD).manifest
+    assert told(made) == [DELETE, NOTE]
+
+
+def test_the_back_off_of_a_pull_does_not_change_the_status() -> None:
+    made = world(NEW, was=OLD)
+    pod = check_pod(made)
+    check(made, NO_IMAGE)
+    note(made)
+    before = told(made)
+    state = {"waiting": {"reason": "ImagePullBackOff", "message": "Back-off pulling image"}}
+    made.put("Pod", decoded({**pod, "status": {"containerStatuses": [{"name": "check", "state": state}]}}))
+    assert told(made) == before
+    assert pod["metadata"]["ownerReferences"][0]["controller"], "kubectl drain refuses a pod without a controller"
+
+
+@pytest.mark.parametrize("change", [{"numberOfInstances": 2}, {"hibernated": True}, {"env": [{"name": "A"}]}])
+def test_other_changes_proceed_with_the_present_image(change: dict[str, Any]) -> None:
+    made = refused(NEW | change)
+    assert APPLY in told(made)
+    assert image(made) == "old:1"
+
+
+def test_a_change_of_user_waits_with_the_image_that_it_was_made_for() -> None:
+    assert APPLY not in told(refused(NEW | {"spiloRunAsUser": 5}))
+
+
+@pytest.mark.parametrize("member", [STARTING, CRASHING])
+def test_a_refusal_outlives_its_pod_and_the_only_member(member: One) -> None:
+    made = refused()
+    become(made, member)
+    made.now += timedelta(hours=1)
+    assert (effects(plan_cluster(made.cluster)), image(made)) == ([], "old:1")
+    become(made, LEADER)
+    check(made, PASSED)
+    assert told(made)[:2] == [NOTE, APPLY]
+
+
+def test_the_command_in_the_message_applies_one_refused_change() -> None:
+    made = refused()
+    annotate(made, told(made)[0].rpartition(f"{OVERRIDE}=")[2])
+    assert image(made) == "new:2"
+    assert f"the annotation {OVERRIDE} is skip-" in notices(made)
+    made.manifest = world({"dockerImage": "new:3"}).manifest
+    assert CHECK in told(made)
+
+
+def test_a_cluster_that_does_not_start_gets_its_repair_at_once() -> None:
+    made = world(NEW, CRASHING, was=OLD)
+    assert told(made)[:2] == [NOTE, APPLY]
+    assert "no member started" in notices(made)
+
+
+def test_a_rolling_update_is_reverted_without_a_check() -> None:
+    made = world(OLD, LEADER.but(images={"postgres": "old:1"}), CRASHING, was=NEW)
+    assert told(made)[0] == APPLY
+
+
+def test_a_hibernated_cluster_wakes_with_its_image_and_is_then_checked() -> None:
+    asleep = {"hibernated": True, "numberOfInstances": 1}
+    cluster = make_cluster([], spec=NEW | asleep, was=OLD | asleep)
+    made = World(cluster.observed, written_manifest(cluster), cluster.config, cluster.now)
+    assert told(made) == []
+    assert notices(made).startswith("the image new:2: is checked and applied once the cluster runs again")
+    made.manifest = world(NEW).manifest
+    assert (told(made)[0], image(made)) == (APPLY, "old:1")
+    steps = [item.step.describe() for item in until_settled(made).steps]
+    assert steps.index(CHECK) < steps.index("recreate Pod/acid-demo-0")
+    assert made.observed.instances[0].images == {"postgres": "new:2"}
+
+
+def test_the_check_waits_for_the_databases_and_then_says_that_they_were_not_read() -> None:
+    made = world(NEW, was=OLD)
+    made.observed = replace(made.observed, needs=Unknown("login refused"))
+    assert told(made) == [NOTE, "wait", UNREAD]
+    note(made)
+    made.now += timedelta(minutes=4)
+    check(made, {"terminated": {"exitCode": 0, "message": "only files were compared"}})
+    until_settled(made)
+    assert image(made) == "new:2"
+    assert "the databases were not read: login refused; only files were compared" in notices(made)
+
+
+@pytest.mark.parametrize(
+    ("state", "phase", "minutes"),
+    [
+        ({"waiting": {"reason": "ContainerCreating"}}, "Pending", 16),
+        ({"waiting": {"reason": "CreateContainerConfigError"}}, "Pending", 4),
+        ({"terminated": {"exitCode": 137}}, "Failed", 0),
+    ],
+)
+@pytest.mark.parametrize("required", [False, True])
+def test_a_pod_without_a_result_holds_nothing_back_unless_required(
+    state: dict[str, Any], phase: str, minutes: int, required: bool
+) -> None:
+    made = world(NEW, was=OLD, metadata={"annotations": {OVERRIDE: "require"} if required else {}})
+    check(made, state, phase)
+    assert image(made) == "old:1"
+    made.now += timedelta(minutes=minutes)
+    note(made)
+    assert image(made) == ("old:1" if required else "new:2")
+    assert ("its pod gave no result" in notices(made)) is not required
+
+
+def test_the_pod_gets_the_needs_and_the_variables_but_no_credentials() -> None:
+    clone = {"cluster": "a", "timestamp": "2026-01-01T00:00:00+00:00", "s3_secret_access_key": "hidden"}
+    more = {"clone": clone, "env": [{"name": "ALLOW_NOSSL", "value": "true"}]}
+    made = world(NEW | more, UPGRADED, was=OLD | more)
+    made.observed = replace(made.observed, needs=Needs((Need("library", "$(a)", "database shop"),)))
+    pod = check_pod(made)
+    (container,) = pod["spec"]["containers"]
+    variables = {one["name"]: one.get("value") for one in container["env"]}
+    assert container["args"] == ["18", "17"]
+    assert (variables["ALLOW_NOSSL"], json.loads(variables["PGHERD_NEEDS"])[0]["name"]) == ("true", "$$(a)")
+    assert not any(word in json.dumps(pod) for word in ("hidden", "secretKeyRef", "persistentVolumeClaim"))
+
+
+@pytest.mark.parametrize("options", [{"etcd_host": "etcd:2379"}, {"pam_configuration": "wrong"}])
+def test_the_only_member_keeps_running_with_an_option_that_it_cannot_use(options: dict[str, Any]) -> None:
+    made = world({}, options=options, had={})
+    assert effects(plan_cluster(made.cluster)) == [CHECK]
+    assert CHECKING in told(made)
+    check(made, {"terminated": {"exitCode": 1, "message": "it cannot be used"}})
+    note(made)
+    assert effects(plan_cluster(made.cluster)) == []
+    assert "failed the check: it cannot be used. To fix" in told(made)[0]
+
+
+def test_an_upgrade_waits_for_the_check_but_not_for_a_refused_image() -> None:
+    """An image that has dropped the version of the data is accepted after an upgrade with the present one."""
+    made = world(NEW | {"postgresql": {"version": "18"}}, LEADER, REPLICA, was=OLD | {"postgresql": {"version": "17"}})
+    made.observed = replace(made.observed, children={**made.observed.children, "PostgresOperation": {}})
+    check(made, {"running": {}})
+    assert "StartUpgrade" not in kinds(made)
+    made.remove("Pod", "", next(name for name in made.observed.children["Pod"] if "-check-" in name))
+    check(made, LACKS)
+    assert "StartUpgrade" in kinds(made)
+    until_settled(made)
+    assert (made.observed.server_version, image(made)) == ("18", "new:2")
+
+
+def test_files_that_the_primary_misses_are_named() -> None:
+    made = world({}, LEADER.but(annotations={MISSING_FILES: '{"shop": ["extension postgis 3.5.2"]}'}))
+    assert "database shop needs extension postgis 3.5.2; use an image that has them" in notices(made)
+
+
+def test_a_copy_gets_the_image_that_the_members_kept() -> None:
+    made = refused()
+    assert made.observed.resource is not None
+    source = manifest(metadata={"annotations": dict(made.observed.resource.metadata.annotations)}, **NEW)
+    assert beside(source, "acid-copy")["spec"]["dockerImage"] == OLD["dockerImage"]

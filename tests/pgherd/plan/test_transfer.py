@@ -1,0 +1,90 @@
+"""The operator keeps a worker running for ``spec.import``, and other operations go on meanwhile."""
+
+from __future__ import annotations
+
+import json
+from typing import Any
+
+from pgherd.api.manifest.transfer import Transfer
+from pgherd.facts.transfers import REPORT
+from pgherd.plan.operations.transfer import request_of
+from tests.pgherd.plan.worlds import LEADER, REPLICA, One, lines, plan
+from tests.support.kube.operation_objects import operation
+
+SECTION = {"secretName": "old"}
+RUNNING = {"phase": "Running", "startTime": "2026-03-02T11:00:00Z", "message": "copying", "steps": [{"name": "copy"}]}
+IMPORT = operation("Import", status=RUNNING, id="abc", secretName="old")
+ASKED = "(requested by PostgresOperation wish)"
+COMPLETED = {"annotations": {"pgherd.io/import-completed": "wish"}}
+
+
+def reporting(one: One, phase: str, section: Any = SECTION, at: str = "11:59:50", **more: Any) -> One:
+    parsed = Transfer.model_validate(section) if section else None
+    token = request_of("Import", "abc", parsed, "uid-of-wish")["token"]
+    report = {"token": token, "phase": phase, "message": "copying", "at": f"2026-03-02T{at}Z", **more}
+    return one.but(annotations={REPORT: json.dumps(report)})
+
+
+def steps(members: list[One], *operations: Any, section: Any = SECTION, **around: Any) -> list[str]:
+    spec = {"import": section} if section else {}
+    return lines(plan(members, spec=spec, extra=operations, **around), "operations", "transfers")
+
+
+def test_a_section_starts_one_operation() -> None:
+    other = operation("Reload", status={"phase": "Succeeded"})
+    assert steps([LEADER], other) == ["create PostgresOperation/acid-demo-import-1 (spec.import is set)"]
+    assert steps([LEADER], metadata=COMPLETED) == []
+    assert steps([LEADER], metadata=COMPLETED, section=None) == [
+        "note pgherd.io/import-completed on postgresql/acid-demo (spec.import was removed)"
+    ]
+
+
+def test_a_worker_that_reports_is_left_alone() -> None:
+    assert steps([reporting(LEADER, "copy"), REPLICA], IMPORT) == []
+
+
+def test_the_worker_starts_again_if_it_is_silent_or_the_leader_changes() -> None:
+    silent = [reporting(LEADER, "copy", at="11:58:00"), REPLICA]
+    assert f"import in acid-demo-0: copy and follow the databases {ASKED}" in steps(silent, IMPORT)
+    moved = [reporting(REPLICA, "copy"), LEADER]
+    assert f"import in acid-demo-1: copy and follow the databases {ASKED}" in steps(moved, IMPORT)
+
+
+def test_a_change_of_the_section_reaches_the_worker() -> None:
+    members = [reporting(LEADER, "ready")]
+    switch = {**SECTION, "stage": "switch"}
+    assert f"import in acid-demo-0: move the writes to the target {ASKED}" in steps(members, IMPORT, section=switch)
+    assert f"import in acid-demo-0: clean up both servers {ASKED}" in steps(members, IMPORT, section=None)
+
+
+def test_completion_is_noted_before_the_operation_ends() -> None:
+    assert steps([reporting(LEADER, "done")], IMPORT) == [
+        "import: copying; release any labelled Secrets (copying)",
+        "note pgherd.io/import-completed on postgresql/acid-demo (copying)",
+        "set the phase to Succeeded on PostgresOperation/wish (copying)",
+    ]
+
+
+def test_the_applications_follow_the_writes_before_the_status_shows_it() -> None:
+    switched = operation("Import", status={**RUNNING, "steps": [{"name": "switched"}]}, id="abc", secretName="old")
+    moved, point = {"shop": "shop"}, "import: copying; redirect any labelled Secrets (copying)"
+    recorded = "set the phase to Running on PostgresOperation/wish (copying)"
+    assert steps([reporting(LEADER, "interrupted", moved=moved)], IMPORT) == [point, recorded]
+    assert steps([reporting(LEADER, "switched", moved=moved)], switched) == []
+    assert steps([reporting(LEADER, "interrupted")], switched) == []
+    assert steps([reporting(LEADER, "blocked", moved={})], switched) == [point, recorded]
+    assert point not in str(steps([reporting(LEADER, "blocked", at="11:00:00", moved={})], switched))
+
+
+def test_an_unfinished_import_has_a_finalizer() -> None:
+    assert lines(plan([LEADER], spec={"import": SECTION}, extra=(IMPORT,)), "finalizer") == [
+        "add the finalizer on postgresql/acid-demo (wish needs a cleanup before any deletion)"
+    ]
+
+
+def test_only_operations_that_replace_the_data_wait() -> None:
+    members = [reporting(LEADER, "copy"), REPLICA]
+    assert steps(members, IMPORT, operation("Restore", "other", at="2026-03-02T11:00:00Z")) == [
+        "set the phase to Pending on PostgresOperation/other (waits for wish)"
+    ]
+    assert any(line.startswith("switch") for line in steps(members, IMPORT, operation("Switchover", "other")))

@@ -1,0 +1,133 @@
+"""The primary's slots and subscriptions, read from a real server and compared with the manifest."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Iterator, Mapping
+from dataclasses import replace
+from typing import Any
+
+import pytest
+from psycopg.conninfo import make_conninfo
+
+from pgherd.facts.observed import NOT_ASKED, Observed
+from pgherd.observe.replication import observe_replication
+from pgherd.plan.isolation import isolation_conditions
+from pgherd.plan.slots import slot_conditions
+from pgherd.postgres.connection import Connection, connect
+from pgherd_instance.replication import subscriptions
+from tests.pgherd.plan.worlds import LEADER, REPLICA, make_cluster
+from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, Server, running_server
+
+pytestmark = pytest.mark.xdist_group("replication")
+
+FEED = {"type": "logical", "database": "postgres", "plugin": "pgoutput"}
+LOGICAL = {"postgresql": {"parameters": {"wal_level": "logical"}}}
+CREATE = "SELECT pg_create_logical_replication_slot(%s, 'pgoutput', %s)"
+
+
+@pytest.fixture(scope="module")
+def logical() -> Iterator[Server]:
+    with running_server(18, {"wal_level": "logical", "max_replication_slots": "4"}) as server:
+        yield server
+
+
+@pytest.fixture
+async def client(logical: Server) -> AsyncIterator[Connection]:
+    async with connect(logical.address()) as connection:
+        yield connection
+        await connection.execute(
+            "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE NOT temporary"
+        )
+
+
+async def read(server: Server, **around: Any) -> Observed:
+    cluster = make_cluster([LEADER, REPLICA], **around)
+    found = await observe_replication(cluster.observed, cluster.context, server.address())
+    return replace(cluster.observed, replication=found)
+
+
+async def condition(server: Server, slot: Mapping[str, str], **around: Any) -> tuple[bool | None, str, str]:
+    (found,) = slot_conditions(await read(server, spec={"patroni": {"slots": {"feed": slot}}}, **around))
+    return found.status, found.reason, found.message
+
+
+async def test_a_logical_slot_needs_the_wal_level() -> None:
+    with running_server(14) as server:
+        status, reason, message = await condition(server, FEED)
+    assert (status, reason) == (False, "SlotMissing")
+    assert message.startswith("spec.patroni.slots.feed has no slot: logical decoding requires wal_level")
+    assert "To fix: set spec.postgresql.parameters.wal_level to logical" in message
+
+
+@pytest.mark.parametrize(
+    ("change", "words"),
+    [
+        ({"database": "shop"}, "database shop does not exist. To fix: add it to spec.databases"),
+        ({"database": "template0"}, "database template0 accepts no connections"),
+        ({"plugin": "wal3json"}, '"wal3json"'),
+        ({"plugin": "hstore"}, "output plugin"),
+        ({"type": "logic"}, "spec.patroni.slots.feed.type: is unknown"),
+    ],
+)
+async def test_a_missing_prerequisite_is_named(logical: Server, change: Mapping[str, str], words: str) -> None:
+    status, _, message = await condition(logical, {**FEED, **change})
+    assert status is False
+    assert words in message
+
+
+@pytest.mark.parametrize("slot", [FEED, {"type": "physical"}])
+async def test_all_slots_are_in_use(logical: Server, client: Connection, slot: Mapping[str, str]) -> None:
+    async with connect(logical.address()) as other:
+        await other.execute("SELECT pg_create_physical_replication_slot('s' || n) FROM generate_series(1, 4) n")
+    assert "raise spec.postgresql.parameters.max_replication_slots" in (await condition(logical, slot))[2]
+
+
+async def test_a_slot_is_awaited_until_it_exists(logical: Server, client: Connection) -> None:
+    """The trial does not wait for open transactions."""
+    async with client.transaction():
+        await client.execute("SELECT txid_current()")
+        assert (await condition(logical, FEED))[:2] == (None, "SlotPending")
+    assert "use_slots is off" in (await condition(logical, FEED, dynamic={"postgresql": {"use_slots": False}}))[2]
+    await client.execute(CREATE, ("feed", False))
+    assert await condition(logical, FEED) == (True, "SlotsExist", "")
+    assert "another database or plugin" in (await condition(logical, {**FEED, "plugin": "test_decoding"}))[2]
+
+
+async def test_a_stream_needs_its_custom_resource_definition(logical: Server) -> None:
+    stream = {"applicationId": "app", "database": "postgres", "tables": {"outbox": {"eventType": "a"}}}
+    (found,) = slot_conditions(await read(logical, spec={"streams": [stream]}, was={}))
+    assert found.status is False
+    assert found.message.startswith("spec.streams[0] has no slot and no publication: the CRD FabricEventStream")
+
+
+async def test_the_slot_of_a_client_is_named(logical: Server, client: Connection) -> None:
+    assert slot_conditions(await read(logical, dynamic=LOGICAL)) == ()
+    for name, temporary in (("debezium", False), ("brief", True), ("pgherd_upgrade_5", False)):
+        await client.execute(CREATE, (name, temporary))
+    (found,) = slot_conditions(await read(logical, dynamic=LOGICAL))
+    assert (found.status, found.reason) == (False, "SlotUndeclared")
+    assert "loses the logical replication slot debezium, and" in found.message
+    assert "spec.patroni.slots" in found.message
+
+
+async def test_a_cluster_without_logical_slots_gets_no_login(logical: Server) -> None:
+    assert (await read(logical)).replication is NOT_ASKED
+
+
+async def test_a_disabled_subscription_is_listed_until_it_is_enabled(logical: Server, client: Connection) -> None:
+    for name in ("orders", "own"):
+        options = f"connect = false, slot_name = {name}_slot"
+        await client.execute(f"CREATE SUBSCRIPTION {name} CONNECTION 'host=/none' PUBLICATION p WITH ({options})")
+        if name == "orders":
+            login = make_conninfo(host=logical.host, port=logical.port, dbname="postgres", user="postgres")
+            subscriptions.disable(login, password=SUPERUSER_PASSWORD.reveal())
+    (found,) = isolation_conditions(await read(logical, dynamic=LOGICAL), {})
+    assert (found.status, found.reason) == (True, "TurnedOff")
+    assert "no slot: orders in database postgres (the source uses the slot orders_slot). To start" in found.message
+
+    await client.execute("ALTER SUBSCRIPTION orders SET (slot_name = 'new')")
+    await client.execute("ALTER SUBSCRIPTION orders ENABLE")
+    status = {"conditions": [{"type": "Isolated"}]}
+    observed = await read(logical, status=status)
+    assert observed.replication is not NOT_ASKED
+    assert isolation_conditions(observed, status) == ()

@@ -1,0 +1,85 @@
+"""The Performance page shows what members report as text, and offers to end only the session that blocks."""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime
+
+from msgspec.structs import replace
+
+from pgdiagnosis.causes import Change, Fix
+from pgdiagnosis.frames import Connections, State
+from pgdiagnosis.incidents import Incident
+from pgdiagnosis.report import Report, report
+from pgdiagnosis.rules.memory import MemoryUse
+from pgdiagnosis.sessions import Session, tree
+from pgherd.client.views.performance import Performance, Question, with_kills
+from pgherd.facts.key import Key
+from pgherd.ui.clock import Clock
+from pgherd.ui.load_chart import draw
+from pgherd.ui.permissions import Offers
+from pgherd.ui.rendering import TEMPLATES
+from tests.pgdiagnosis.frames import LOCKED, lookup, quiet
+from tests.pgherd.plan.worlds import LEADER, observed
+
+MARKUP = "<img src=x onerror=alert(1)>"
+CLOCK = Clock(datetime.now(UTC), "UTC")
+
+
+def test_text_stays_text_and_the_blocker_has_a_button() -> None:
+    change = Change(9_995, MARKUP, MARKUP, MARKUP)
+    texts = {"title": MARKUP, "sentence": MARKUP, "statement": MARKUP, "evidence": (MARKUP,)}
+    cause = replace(LOCKED, **texts, fixes=(Fix(MARKUP, MARKUP, MARKUP),), change=change)
+    holder = Session(1, 5, application=MARKUP, state="idle in transaction", query=MARKUP)
+    locks = (holder, *(replace(holder, pid=pid, state="active", blocked_by=(1,)) for pid in (2, 3)))
+    state = State(connection_limit=97, connections=(Connections(MARKUP, "idle", 3),), locks=locks)
+    work = replace(lookup(), text=MARKUP, application=MARKUP)
+    frames = [quiet(9_990), quiet(causes=(cause,), changes=[change], state=state, statements={"one": work})]
+    seen = report(frames, quiet(), [Incident(9_980, 10_000, cause.cause, MARKUP, 12, ongoing=True)], 10_000)
+    page = TEMPLATES.get_template("performance.html").render(
+        clock=CLOCK,
+        key=Key("default", "acid-a"),
+        seen=Performance("acid-a-0", seen),
+        question=Question(),
+        problem="",
+        periods={},
+        chart=draw(seen, CLOCK),
+        locks=tree(locks),
+        offers=Offers("default", {}),
+        session_link=lambda signal, pid, started: f"/{signal}/{pid}",
+    )
+    assert MARKUP not in page
+    assert "Slow since 02:46:20" in page
+    assert (page.count('href="/terminate/1"'), page.count('href="/cancel/')) == (1, 0)
+    assert "pid 2 and 1 like it" in page
+
+
+def test_the_chart_stacks_waits_and_leaves_a_gap_without_samples() -> None:
+    frames = [quiet(end, waits={"cpu": 10, "lock": 30}) for end in (10, 20, 100)]
+    cpu, lock = draw(report(frames, None, [], 100), CLOCK).areas
+    assert (cpu.wait, lock.wait, lock.path.count("M")) == ("cpu", "lock", 2)
+    assert cpu.path.startswith("M0.0 77.27L")
+    assert lock.path.startswith("M0.0 9.09L")
+
+
+def test_a_killed_container_is_the_first_cause_for_three_minutes() -> None:
+    pods = list(observed([LEADER.but(killed="1970-01-01T02:46:00Z")]).pods)
+    sampled = report([quiet(causes=(LOCKED,))], None, [], 10_000)
+    killed, locked = with_kills(sampled, pods, 10_000).causes
+    assert (killed.title, killed.change.at, locked) == ("acid-demo-0 ran out of memory", 9_960, LOCKED)
+    assert killed.fixes[-1].code == "pgherd set NAME resources.limits.memory=1024Mi"
+    assert with_kills(Report(), pods, 9_960).at == 9_960, "the member needs no samples"
+    assert with_kills(Report(), pods, 9_959) == with_kills(Report(), pods, 10_140) == Report()
+
+
+def test_work_mem_is_blamed_only_for_the_memory_of_sessions() -> None:
+    def blamed(*records: MemoryUse, limit: int = 512) -> tuple[str, ...]:
+        sampled = report([quiet()], None, [], 10_000)
+        sampled.crowding, sampled.state.memory_limit = records, limit << 20
+        return with_kills(sampled, pods, 10_000).causes[0].objects
+
+    pods = list(observed([LEADER.but(killed="1970-01-01T02:46:00Z")]).pods)
+    helpers = MemoryUse(9_958, helpers=160 << 20, sessions=40 << 20, shared=50 << 20)
+    sessions = MemoryUse(9_958, helpers=70 << 20, sessions=330 << 20, shared=100 << 20)
+    after_the_restart = MemoryUse(9_990, helpers=70 << 20, sessions=330 << 20, shared=100 << 20)
+    assert blamed(helpers, after_the_restart) == blamed(limit=250) == ("limits.memory",)
+    assert blamed(sessions) == blamed() == ("work_mem", "limits.memory")

@@ -1,0 +1,168 @@
+"""The archive that a pod uses, and the variables that its programs get."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from pgarchive.environment import read
+from pgherd_instance.config.environment import parse
+from pgherd_instance.config.wal_environment import CLONE, OWN, STANDBY, directory, has_directory, variables, write
+from tests.pgherd_instance.environments import A, B, C
+
+HERE = {"PGHERD_BUCKETS": "/srv", "WAL_BUCKET_SCOPE_PREFIX": ""}
+
+
+def found(archive: str = OWN, version: str = "17", **given: str) -> dict[str, Any]:
+    return dict(variables(parse({**A, **given}), archive, version))
+
+
+def test_the_bucket_of_the_operator_becomes_a_complete_prefix() -> None:
+    assert variables(parse(B), OWN, "17") == {
+        "WALG_S3_PREFIX": "s3://acme-wal/spilo/acid-shop/5d0f7b1e-8f0a-4c57-9a51-0f8a6c1c2b3d/wal/17",
+        "WALG_S3_SSE": "AES256",
+        "AWS_ACCESS_KEY_ID": "key-id",
+        "AWS_SECRET_ACCESS_KEY": "secret-key",
+        "AWS_REGION": "eu-west-1",
+        "BACKUP_NUM_TO_RETAIN": "7",
+        "BACKUP_SCHEDULE": "0 1 * * *",
+        "PGARCHIVE_CLUSTER": "shop/acid-shop",
+        "PGARCHIVE_CLUSTER_UID": "5d0f7b1e-8f0a-4c57-9a51-0f8a6c1c2b3d",
+        "PGARCHIVE_DATA": "/home/postgres/pgdata/pgroot/data",
+        "PGPORT": "5432",
+        "WALG_LOG_DESTINATION": "stderr",
+    }
+
+
+def test_a_clones_source_elsewhere_inherits_nothing_and_may_be_of_any_version() -> None:
+    source = variables(parse({**B, "CLONE_WAL_S3_BUCKET": "of-others"}), CLONE, "17")
+    prefix = "s3://of-others/spilo/acid-shop-old/efd12e58-5786-11e8-b5a7-06148230260c/wal/"
+    assert (source["WALG_S3_PREFIX"], source["AWS_INSTANCE_PROFILE"]) == (prefix, "true")
+    assert "AWS_ACCESS_KEY_ID" not in source
+    assert "BACKUP_NUM_TO_RETAIN" not in source
+
+
+def test_a_clone_from_the_same_bucket_needs_no_access_of_its_own() -> None:
+    store = {"AWS_ENDPOINT": "https://s3:9000", "AWS_ACCESS_KEY_ID": "a", "AWS_SECRET_ACCESS_KEY": "b"}
+    pod = {**B, **store}
+    source = variables(parse(pod), CLONE, "17")
+    assert store.items() <= source.items()
+    assert "/acid-shop-old/" in source["WALG_S3_PREFIX"]
+    assert "AWS_ENDPOINT" not in variables(parse({**pod, "CLONE_AWS_REGION": "eu-north-1"}), CLONE, "17")
+
+
+IRSA = {"AWS_ROLE_ARN": "arn:role", "AWS_WEB_IDENTITY_TOKEN_FILE": "/var/run/token"}
+
+
+@pytest.mark.parametrize("archive", [CLONE, STANDBY])
+def test_a_source_in_the_same_bucket_keeps_region_and_encryption(archive: str) -> None:
+    """The operator gives each source a role of its own where pods have one."""
+    pod = {**A, **IRSA, "AWS_REGION": "eu-north-1", "WALG_LIBSODIUM_KEY": "k", "WAL_S3_BUCKET": "wal"}
+    given = {"WALE_S3_PREFIX": "s3://wal/spilo/old/wal/17", **IRSA, "AWS_ROLE_ARN": "arn:other"}
+    source = variables(parse({**pod, **{f"{archive}{name}": value for name, value in given.items()}}), archive, "17")
+    assert source["AWS_REGION"] == "eu-north-1"
+    assert source["WALG_LIBSODIUM_KEY"] == "k"
+    assert source["AWS_ROLE_ARN"] == "arn:other"
+
+
+def test_the_identity_of_a_source_is_not_mixed_with_the_clusters_own() -> None:
+    pod = {**A, "AWS_ACCESS_KEY_ID": "a", "AWS_SECRET_ACCESS_KEY": "b", "WAL_S3_BUCKET": "wal"}
+    given = {f"CLONE_{name}": value for name, value in IRSA.items()}
+    source = variables(parse({**pod, **given, "CLONE_SCOPE": "old", "CLONE_WAL_S3_BUCKET": "wal"}), CLONE, "17")
+    assert source["AWS_ROLE_ARN"] == "arn:role"
+    assert "AWS_ACCESS_KEY_ID" not in source
+
+
+def test_a_source_at_azure_is_in_the_clusters_container() -> None:
+    account = {"AZURE_STORAGE_ACCOUNT": "acme", "CLONE_AZURE_STORAGE_ACCOUNT": "acme", "AZURE_CLIENT_ID": "id"}
+    source = variables(parse({**A, **account, "WAL_AZ_CONTAINER": "wal", "CLONE_SCOPE": "old"}), CLONE, "17")
+    assert source["WALG_AZ_PREFIX"] == "azure://wal/spilo/old/wal/"
+    assert source["AZURE_CLIENT_ID"] == "id"
+
+
+def test_a_standbys_source_is_named_by_its_prefix() -> None:
+    assert variables(parse(C), STANDBY, "17")["WALG_S3_PREFIX"] == C["STANDBY_WALE_S3_PREFIX"]
+    assert variables(parse(C), OWN, "17") == {}
+
+
+@pytest.mark.parametrize(
+    ("given", "name", "value"),
+    [
+        ({"WAL_GS_BUCKET": "b"}, "WALG_GS_PREFIX", "gs://b/spilo/pg-demo-acid-demo/wal/17"),
+        ({"WAL_GS_BUCKET": "b", "POD_NAMESPACE": "default"}, "WALG_GS_PREFIX", "gs://b/spilo/acid-demo/wal/17"),
+        ({"WAL_S3_BUCKET": "on-this-machine", **HERE}, "WALG_FILE_PREFIX", "/srv/spilo/acid-demo/wal/17"),
+        ({"WAL_S3_BUCKET": "s", **HERE}, "WALG_S3_PREFIX", "s3://s/spilo/acid-demo/wal/17"),
+        ({"WALG_FILE_PREFIX": "/mnt/a"}, "WALG_FILE_PREFIX", "/mnt/a"),
+        ({"WALG_AZ_PREFIX": "azure://c/x"}, "WALG_AZ_PREFIX", "azure://c/x"),
+        ({"WALE_S3_PREFIX": "s3://old", "WALG_S3_PREFIX": "s3://new"}, "WALG_S3_PREFIX", "s3://new"),
+        ({"WALE_S3_PREFIX": "s3://old"}, "WALG_S3_PREFIX", "s3://old"),
+        ({"WAL_S3_BUCKET": "s", "WAL_GS_BUCKET": "g"}, "WALG_S3_PREFIX", "s3://s/spilo/pg-demo-acid-demo/wal/17"),
+    ],
+)
+def test_each_store_has_its_prefix(given: dict[str, str], name: str, value: str) -> None:
+    result = found(**given)
+    assert {key: text for key, text in result.items() if key.endswith("_PREFIX")} == {name: value}
+
+
+def test_a_custom_endpoint() -> None:
+    result = found(WAL_S3_BUCKET="b", AWS_ENDPOINT="https://minio:9000")
+    assert result["AWS_S3_FORCE_PATH_STYLE"] == "true"
+    assert result["WALE_S3_ENDPOINT"] == "https+path://minio:9000"
+    assert "WALG_S3_SSE" not in result
+    result = found(WAL_S3_BUCKET="b", WALE_S3_ENDPOINT="http+virtualhost://store:80")
+    assert (result["AWS_ENDPOINT"], result["AWS_S3_FORCE_PATH_STYLE"]) == ("http://store:80", "false")
+    assert (
+        found(WAL_S3_BUCKET="b", AWS_ENDPOINT="http://x", AWS_S3_FORCE_PATH_STYLE="0")["AWS_S3_FORCE_PATH_STYLE"]
+        == "false"
+    )
+
+
+def test_the_schedule_reaches_the_backup_program() -> None:
+    assert found(WAL_GS_BUCKET="b", BACKUP_SCHEDULE="30 */6 * * *")["BACKUP_SCHEDULE"] == "30 */6 * * *"
+
+
+@pytest.mark.parametrize(
+    ("bucket", "region"),
+    [
+        ("wal-eu-central-1-live", "eu-central-1"),
+        ("wal-us-gov-west-1", "us-gov-west-1"),
+        ("ferry-backups-3-prod", None),
+        ("neu-west-1-town", None),
+    ],
+)
+def test_the_region_may_be_part_of_the_buckets_name(bucket: str, region: str | None) -> None:
+    assert found(WAL_S3_BUCKET=bucket, SCOPE="in-eu-west-1-live").get("AWS_REGION") == region
+
+
+def test_an_address_by_the_variable_of_other_programs() -> None:
+    result = found(WAL_S3_BUCKET="b", AWS_ENDPOINT_URL="https://minio:9000")
+    assert (result["AWS_ENDPOINT"], "WALG_S3_SSE" in result) == ("https://minio:9000", False)
+
+
+def test_a_key_of_kms_is_used() -> None:
+    assert found(WAL_S3_BUCKET="b", WALG_S3_SSE_KMS_ID="arn")["WALG_S3_SSE"] == "aws:kms"
+
+
+def test_the_directory_holds_exactly_the_variables_and_is_private(tmp_path: Path) -> None:
+    place = tmp_path / "etc" / "env"
+    write(place, {"A": "1", "GONE": "x"})
+    write(place, {"A": "2", "B": "3"})
+    assert {file.name: file.read_text() for file in place.iterdir()} == {"A": "2", "B": "3"}
+    assert (place.stat().st_mode & 0o777, (place / "A").stat().st_mode & 0o777) == (0o700, 0o600)
+    assert directory(parse(B), CLONE) == Path("/run/etc/wal-e.d/env-clone-acid-shop-old")
+
+
+def test_a_multi_line_key_arrives_complete(tmp_path: Path) -> None:
+    """Readers of the directory use only the first line of each file."""
+    key = "-----BEGIN PGP PRIVATE KEY BLOCK-----\n\nlQPG\n-----END PGP PRIVATE KEY BLOCK-----"
+    write(tmp_path, {"WALG_PGP_KEY": f"{key}\n"})
+    assert read(tmp_path)["WALG_PGP_KEY"].replace("\\n", "\n") == key
+
+
+def test_a_version_that_the_cluster_never_had_has_no_directory(tmp_path: Path) -> None:
+    (tmp_path / "wal/18").mkdir(parents=True)
+    there, missing, unmounted = ({"WALG_FILE_PREFIX": str(tmp_path / each)} for each in ("wal/18", "wal/17", "gone/18"))
+    assert [has_directory(variables) for variables in (there, missing, unmounted)] == [True, False, True]
+    assert has_directory({"WALG_S3_PREFIX": "s3://backups/wal/17"})

@@ -1,0 +1,37 @@
+"""A new member uses the version of its cluster's data, regardless of ``PGVERSION``."""
+
+from __future__ import annotations
+
+import signal
+
+import pytest
+
+from tests.pgherd_instance.pods import Pod, Pods, binaries, wait
+
+pytestmark = pytest.mark.cluster
+
+
+def install(pod: Pod, major: int) -> None:
+    """Add another version to the pod's image."""
+    (pod.root / f"usr/lib/postgresql/{major}").symlink_to(binaries(major))
+
+
+def test_new_member_after_the_version_was_raised(pods: Pods) -> None:
+    first = pods.make("bump-0", 16, KUBERNETES_USE_CONFIGMAPS="true")
+    install(first, 17)
+    first.start()
+    wait("bump-0 has made the cluster", lambda: "initialized a new cluster" in first.log(), first)
+    first.signal(signal.SIGTERM)
+    assert first.ended() == 0
+
+    second = pods.make("bump-1", 16, KUBERNETES_USE_CONFIGMAPS="true", PGVERSION="17")
+    install(second, 17)
+    second.start()
+    wait("it waits for a running member", lambda: "no member is running" in second.log(), second)
+    second.signal(signal.SIGTERM)
+    assert second.ended() == 0
+
+    second.start()
+    first.start()
+    wait("bump-1 streams", second.is_streaming, first, second)
+    assert second.sql("SHOW server_version_num").startswith("16")

@@ -1,0 +1,176 @@
+"""When a base backup is due, which member takes it, and when a replica is built from one."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from pgarchive.choose import Choice, Target, choose
+from pgarchive.names import Segment, Timeline
+from pgarchive.numbers import DEFAULT_SCHEDULE as SCHEDULE
+from pgherd_instance.jobs.backup import archive_status
+from pgherd_instance.jobs.backup.base_backups import (
+    GRACE_PERIOD,
+    Duty,
+    Plan,
+    Settings,
+    choose_member,
+    decide,
+    duty_of,
+    settings_of,
+)
+from pgherd_instance.jobs.backup.continuity import UnarchivedWal, has_gap
+from pgherd_instance.jobs.copy.from_archive import Leader, too_far
+from pgherd_instance.system import supervision
+from tests.pgarchive.timelines import contents, full_backup, increment_on, time_of
+
+LAST = datetime(2026, 1, 5, 1, tzinfo=UTC)
+NEXT = LAST + timedelta(days=1)
+BEFORE = contents([replace(full_backup(20), started=LAST - timedelta(hours=2))], range(10, 30))
+AHEAD = contents([replace(full_backup(20), started=LAST + timedelta(days=365))], range(10, 30))
+SINCE = contents([replace(full_backup(20), started=LAST + timedelta(minutes=1))], range(10, 30))
+
+
+def member(name: str, role: str, lag: object = 0, state: str = "streaming") -> dict[str, Any]:
+    return {"name": name, "role": role, "lag": lag, "state": "running" if role == "leader" else state}
+
+
+CLUSTER = [member("a", "leader"), member("b", "sync_standby"), member("c", "replica"), member("d", "replica")]
+
+
+def test_a_backup_is_due_if_none_was_taken_since_the_scheduled_time() -> None:
+    now = LAST + timedelta(hours=3)
+    assert decide(SINCE, None, SCHEDULE, Duty.YES, now) == Plan(False, NEXT)
+    assert decide(BEFORE, None, SCHEDULE, Duty.YES, now) == Plan(True, NEXT)
+    assert decide(AHEAD, None, SCHEDULE, Duty.YES, now) == Plan(True, NEXT)
+    assert decide(BEFORE, None, SCHEDULE, Duty.NO, now) == Plan(False, now + GRACE_PERIOD)
+    assert decide(BEFORE, now - timedelta(minutes=1), SCHEDULE, Duty.YES, now) == Plan(False, now + GRACE_PERIOD)
+    assert decide(BEFORE, now - timedelta(hours=1), SCHEDULE, Duty.YES, now) == Plan(True, NEXT)
+
+
+def test_an_interrupted_first_backup_does_not_delay_the_next_attempt() -> None:
+    now = LAST + timedelta(hours=3)
+    assert decide(contents([], range(10, 30)), now - timedelta(minutes=1), SCHEDULE, Duty.YES, now).make
+
+
+def test_the_primary_waits_for_a_replica_and_then_takes_the_backup() -> None:
+    soon, late = LAST + timedelta(minutes=5), LAST + timedelta(minutes=16)
+    assert not decide(BEFORE, None, SCHEDULE, Duty.FALLBACK, soon).make
+    assert decide(BEFORE, None, SCHEDULE, Duty.FALLBACK, late).make
+
+
+@pytest.mark.parametrize(
+    ("members", "from_replica", "chosen"),
+    [
+        (CLUSTER, None, "c"),
+        (CLUSTER, "false", "a"),
+        (CLUSTER[:2], None, "b"),
+        (CLUSTER[:1], None, "a"),
+        (CLUSTER[:1], "true", ""),
+        ([CLUSTER[0], member("c", "replica", lag=1 << 30), member("d", "replica", lag="unknown")], None, "a"),
+        ([CLUSTER[0], member("c", "replica", state="starting"), CLUSTER[3]], None, "d"),
+        ([], None, ""),
+    ],
+)
+def test_an_up_to_date_replica_takes_the_backup(
+    members: list[dict[str, Any]], from_replica: str | None, chosen: str
+) -> None:
+    assert choose_member(members, from_replica) == chosen
+
+
+def test_unusable_settings_delete_nothing_and_stop_no_backup() -> None:
+    assert settings_of({"BACKUP_NUM_TO_RETAIN": " 7 ", "BACKUP_SCHEDULE": "@daily"}) == Settings("0 0 * * *", 7)
+    assert settings_of({}) == Settings(SCHEDULE, 5)
+    found = settings_of({"BACKUP_NUM_TO_RETAIN": "2 weeks", "BACKUP_SCHEDULE": "at noon"})
+    assert (found.schedule, found.retained) == (SCHEDULE, None)
+    assert "BACKUP_NUM_TO_RETAIN is '2 weeks'; write a whole number without a unit" in found.problem
+    assert "BACKUP_SCHEDULE is 'at noon'" in found.problem
+
+
+def test_the_primary_takes_the_first_backup() -> None:
+    turns = {name: duty_of(name, CLUSTER, None, first=True) for name in "abcd"}
+    assert turns == {"a": Duty.YES, "b": Duty.NO, "c": Duty.NO, "d": Duty.NO}
+    assert duty_of("a", CLUSTER, None, first=False) is Duty.FALLBACK
+    assert duty_of("a", CLUSTER, "true", first=False) is Duty.NO
+
+
+def test_a_replica_is_built_from_the_archive_if_that_is_cheaper() -> None:
+    backup = replace(full_backup(20), catalog_size=1 << 30)
+    archive = contents([backup], range(10, 30))
+    choice = choose(archive, Target(time=time_of(25)))
+    assert isinstance(choice, Choice)
+
+    def reason(behind: int, system_identifier: int = backup.system_identifier) -> str:
+        return too_far(archive, choice, Leader(system_identifier, 1, backup.start_lsn + behind), 1 << 30, 0.3)
+
+    assert reason(300 << 20) == ""
+    assert "400 MB of WAL were written since" in reason(400 << 20)
+    assert "has system identifier 7720170718221850287, not 5" in reason(0, 5)
+
+
+def test_growth_since_the_full_backup_counts_towards_the_size() -> None:
+    """Increments of earlier versions recorded only their own size."""
+    chain = [replace(full_backup(12), catalog_size=1 << 30)]
+    chain.append(replace(increment_on(chain[0], 20), catalog_size=1 << 30, uncompressed_size=1 << 30))
+    archive = contents(chain, range(10, 30))
+    choice = choose(archive, Target(time=time_of(25)))
+    assert isinstance(choice, Choice)
+    leader = Leader(chain[1].system_identifier, 1, chain[1].start_lsn + (400 << 20))
+    assert too_far(archive, choice, leader, 1 << 30, 0.3) == ""
+
+
+def test_a_repeated_request_makes_no_second_backup(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The operator repeats it until the member names it, which takes longer than a small backup."""
+    data, file = tmp_path / "data", tmp_path / "patroni.yml"
+    file.write_text(json.dumps({"postgresql": {"data_dir": str(data)}}))
+    monkeypatch.setenv(supervision.PATRONI_YML, str(file))
+    archive_status.request_backup(["first"])
+    assert archive_status.read(data) == {"wanted": True, "requested": "first"}
+    archive_status.record_backups(data, SINCE, "first")
+    facts = archive_status.read(data)
+    assert (facts["answered"], "wanted" in facts) == ("first", False)
+    archive_status.request_backup(["first"])
+    assert archive_status.requested(data) == ""
+
+    archive_status.request_backup(["second"])
+    archive_status.record_backups(data, SINCE)
+    assert archive_status.requested(data) == "second", "a scheduled backup had begun before"
+    archive_status.record_failure(data, "no room", "second")
+    facts = archive_status.read(data)
+    assert (facts["answered"], facts["unsaved"], "wanted" in facts) == ("second", "no room", False)
+    archive_status.request_backup([])
+    assert archive_status.requested(data)
+
+
+def test_a_full_backup_in_place_of_an_increment_says_why(tmp_path: Path) -> None:
+    full = replace(SINCE.backups[-1], no_increment="summarize_wal is off")
+    archive_status.record_backups(tmp_path / "data", replace(SINCE, backups=(full,)))
+    assert archive_status.read(tmp_path / "data")["full_because"] == "summarize_wal is off"
+
+
+def test_times_before_a_gap_can_still_be_restored(tmp_path: Path) -> None:
+    """WAL is missing between the two backups."""
+    backups = [full_backup(20), full_backup(40)]
+    archive_status.record_backups(tmp_path / "data", contents(backups, [*range(20, 30), *range(40, 50)]))
+    facts = archive_status.read(tmp_path / "data")
+    assert facts["since"] == backups[0].finished.strftime("%Y-%m-%dT%H:%M:%SZ")
+    ((_, end),) = facts["gaps"]
+    assert end == backups[1].finished.strftime("%Y-%m-%dT%H:%M:%SZ")
+
+
+@pytest.mark.parametrize(
+    ("archived", "waiting", "is_gap"),
+    [([8, 9], [], False), ([], [8, 9], False), ([9], [8], False), ([9], [], True), ([], [9], True)],
+)
+def test_wal_that_is_neither_archived_nor_waiting_is_a_gap(
+    archived: list[int], waiting: list[int], is_gap: bool
+) -> None:
+    """Timeline 2 starts within segment 8, and the primary writes segment 10. Timeline 1 went on without it."""
+    archive = contents([full_backup(5)], range(5, 12), {2: archived})
+    wal = UnarchivedWal(Timeline.parse(2, "1\t0/8000100"), Segment(2, 10), tuple(Segment(2, n) for n in waiting))
+    assert has_gap(archive, wal) is is_gap

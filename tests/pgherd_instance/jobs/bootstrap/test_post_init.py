@@ -1,0 +1,163 @@
+"""Post-init on real servers: it creates its objects once, is idempotent, and tolerates missing parts."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import psycopg
+import pytest
+from psycopg.conninfo import make_conninfo
+
+from localkube.node.packages import MAJORS
+from pgherd_instance.jobs.bootstrap import post_init
+from pgherd_instance.system.errors import InstanceError
+from tests.support.servers.postgresql_server import Server, running_server
+
+pytestmark = pytest.mark.xdist_group("instance-post-init")
+
+PEOPLE = "our 'people\" {0}"
+STATE = """
+SELECT oid::text || proname || proacl::text || prosrc FROM pg_proc
+    WHERE pronamespace::regnamespace::text ~ '_helpers|_management'
+UNION ALL SELECT oid::text || relname || coalesce(relacl::text, '') FROM pg_class
+    WHERE relnamespace::regnamespace::text ~ 'public|_helpers'
+UNION ALL SELECT oid::text || rolname || rolcanlogin || rolcreatedb FROM pg_roles WHERE rolname !~ '^pg_'
+UNION ALL SELECT extname || extversion FROM pg_extension ORDER BY 1
+"""
+
+
+@pytest.fixture(scope="module", params=[min(MAJORS), pytest.param(14, marks=pytest.mark.long), 18])
+def server(request: pytest.FixtureRequest) -> Iterator[Server]:
+    settings = {"shared_preload_libraries": "pg_stat_statements", "log_filename": "postgresql-%u.log"}
+    with running_server(request.param, settings) as server:
+        yield server
+
+
+def conninfo(server: Server, database: str = "postgres") -> str:
+    address = server.address(database)
+    return make_conninfo(
+        host=address.host, port=address.port, user=address.user, password=address.password.reveal(), dbname=database
+    )
+
+
+def rows(server: Server, query: str, database: str = "postgres") -> list[tuple[object, ...]]:
+    with psycopg.connect(conninfo(server, database), autocommit=True) as connection:
+        cursor = connection.execute(query.encode())
+        return cursor.fetchall() if cursor.description else []
+
+
+def test_a_second_run_changes_nothing_and_new_databases_inherit(server: Server) -> None:
+    post_init.run(PEOPLE, conninfo(server))
+    rows(server, "CREATE DATABASE later")
+    before = [rows(server, STATE, database) for database in ("postgres", "template1", "later")]
+    assert all(len(state) > 20 for state in before)
+    assert post_init.main([PEOPLE, conninfo(server)]) == 0
+    assert [rows(server, STATE, database) for database in ("postgres", "template1", "later")] == before
+    create = "SET ROLE admin; SELECT user_management.create_user('joe')"
+    rows(server, create, "later")
+    escaped = PEOPLE.replace("'", "''")
+    joe = f"SELECT pg_has_role('joe', '{escaped}', 'MEMBER'), rolconfig FROM pg_roles WHERE rolname = 'joe'"
+    assert rows(server, joe) == [(True, ["log_statement=all"])]
+
+
+def test_admin_is_reset_to_its_allowed_privileges(server: Server) -> None:
+    post_init.run(PEOPLE, conninfo(server))
+    rows(server, "ALTER ROLE admin SUPERUSER CREATEROLE LOGIN NOCREATEDB")
+    post_init.run(PEOPLE, conninfo(server))
+    rights = "SELECT rolsuper, rolcreaterole, rolcanlogin, rolcreatedb FROM pg_roles WHERE rolname = 'admin'"
+    assert rows(server, rights) == [(False, False, False, True)]
+
+
+def test_only_the_subscription_of_a_rolled_back_upgrade_is_dropped(server: Server) -> None:
+    rows(server, "CREATE DATABASE rolled_back")
+    for name in ("pgherd_upgrade", "theirs"):
+        create = f"CREATE SUBSCRIPTION {name} CONNECTION 'port=1' PUBLICATION {name} WITH (connect = false)"
+        rows(server, create, "rolled_back")
+    rows(server, "ALTER SUBSCRIPTION pgherd_upgrade ENABLE", "rolled_back")
+    post_init.run(PEOPLE, conninfo(server))
+    assert rows(server, "SELECT subname FROM pg_subscription") == [("theirs",)]
+
+
+def test_the_owner_of_a_database_does_not_become_a_superuser(server: Server) -> None:
+    """A user who creates the schema first could own a function that ours call as superuser."""
+    post_init.run(PEOPLE, conninfo(server))
+    rows(server, "CREATE ROLE mallory IN ROLE admin")
+    rows(server, "CREATE DATABASE trap TEMPLATE template0 OWNER mallory")
+    trap = (
+        "CREATE OR REPLACE FUNCTION user_management.refuse_privileged(rolename text) RETURNS void LANGUAGE plpgsql AS"
+    )
+    rows(server, f"SET ROLE mallory; CREATE SCHEMA user_management; {trap} 'BEGIN END'", "trap")
+    post_init.run(PEOPLE, conninfo(server))
+    rows(server, f"SET ROLE mallory; {trap} 'BEGIN ALTER ROLE mallory SUPERUSER; END'", "trap")
+    call = "user_management.create_application_user_or_change_password('any', 'word')"
+    with pytest.raises(psycopg.errors.UndefinedFunction):
+        rows(server, f"SET ROLE mallory; SELECT {call}", "trap")
+    assert rows(server, "SELECT rolsuper FROM pg_roles WHERE rolname = 'mallory'") == [(False,)]
+    rows(server, "DROP DATABASE trap")
+    rows(server, "DROP ROLE mallory")
+
+
+def test_passwords_are_random_and_long_enough(server: Server) -> None:
+    post_init.run(PEOPLE, conninfo(server))
+    query = "SELECT user_management.random_password(n) FROM generate_series(1, 40) AS n"
+    rows(server, f"SET ROLE admin; {query}")
+    passwords = [str(password) for (password,) in rows(server, query)]
+    assert [len(password) for password in passwords] == list(range(1, 41))
+    assert len({password[:8] for password in passwords[8:]}) == 32
+
+
+def test_log_tables_follow_the_rotation(server: Server) -> None:
+    names = (
+        "SELECT count(*) FILTER (WHERE relkind = 'f'), count(*) FILTER (WHERE relkind = 'v') FROM pg_class"
+        " WHERE relname ~ '^postgres_log_[0-9]'"
+    )
+    post_init.run(PEOPLE, conninfo(server))
+    assert rows(server, names) == [(8, 0)]
+    for hourly, expected in ((True, (192, 8)), (True, (192, 8)), (False, (8, 0))):
+        with psycopg.connect(conninfo(server), autocommit=True) as connection:
+            post_init.make_log_tables(connection, hourly=hourly)
+        assert rows(server, names) == [expected]
+
+
+def test_the_log_table_has_the_columns_of_the_servers_log(server: Server) -> None:
+    post_init.run(PEOPLE, conninfo(server))
+    columns = "SELECT count(*) FROM pg_attribute WHERE attrelid = 'postgres_log'::regclass AND attnum > 0"
+    assert rows(server, columns) == [({12: 23, 13: 24}.get(server.major, 26),)]
+
+
+def test_a_failing_extension_affects_no_other(server: Server) -> None:
+    rows(server, "DROP DATABASE IF EXISTS broken")
+    rows(server, "CREATE DATABASE broken")
+    drop = "DROP EXTENSION IF EXISTS pg_stat_statements CASCADE; DROP SCHEMA IF EXISTS metric_helpers CASCADE;"
+    rows(server, drop + "CREATE VIEW public.pg_stat_statements AS SELECT 1", "broken")
+    post_init.run(PEOPLE, conninfo(server))
+    found = "SELECT to_regclass('metric_helpers.table_bloat')::text, to_regclass('metric_helpers.pg_stat_statements')"
+    assert rows(server, found, "broken") == [("metric_helpers.table_bloat", None)]
+    rows(server, "DROP DATABASE broken")
+
+
+def test_a_broken_database_affects_no_other(server: Server) -> None:
+    rows(server, "CREATE DATABASE aaa")
+    spoil = "CREATE SCHEMA metric_helpers; CREATE TABLE metric_helpers.table_bloat ()"
+    rows(server, f"DROP SCHEMA IF EXISTS metric_helpers CASCADE; {spoil}", "aaa")
+    rows(server, "DROP SCHEMA IF EXISTS metric_helpers CASCADE")
+    with pytest.raises(InstanceError, match=r"incomplete in database aaa: .*table_bloat"):
+        post_init.run(PEOPLE, conninfo(server))
+    assert rows(server, "SELECT to_regclass('metric_helpers.table_bloat') IS NOT NULL") == [(True,)]
+    rows(server, "DROP DATABASE aaa")
+
+
+def test_files_that_restored_data_needs_are_named(server: Server) -> None:
+    """The catalogs of a backup from another image name an extension and a library that this one lacks."""
+    rows(server, "CREATE DATABASE restored")
+    rows(server, "CREATE EXTENSION seg; UPDATE pg_extension SET extname = 'gis' WHERE extname = 'seg'", "restored")
+    rows(server, "CREATE FUNCTION own(seg) RETURNS real LANGUAGE c AS 'seg', 'seg_size'", "restored")
+    rows(server, "UPDATE pg_proc SET probin = '$libdir/own.so' WHERE proname = 'own'", "restored")
+    rows(server, "UPDATE pg_proc SET probin = '$libdir/gis-3' WHERE probin = '$libdir/seg'", "restored")
+    # This file exists, but is no module of PostgreSQL.
+    rows(server, "CREATE FUNCTION odd(seg) RETURNS real LANGUAGE c AS 'seg', 'seg_size'", "restored")
+    rows(server, "UPDATE pg_proc SET probin = '$libdir/libpq' WHERE proname = 'odd'", "restored")
+    ((version,),) = rows(server, "SELECT extversion FROM pg_extension WHERE extname = 'gis'", "restored")
+    expected = [f"extension gis {version}", "library libpq", "library own"]
+    assert post_init.run(PEOPLE, conninfo(server)) == {"restored": expected}
+    rows(server, "DROP DATABASE restored")

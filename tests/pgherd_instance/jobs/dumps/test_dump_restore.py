@@ -1,0 +1,101 @@
+"""A logical restore outlasts outages of the store, and fails if the dump breaks off."""
+
+from __future__ import annotations
+
+import uuid
+from collections.abc import Iterator
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import psycopg
+import pytest
+
+from pgarchive.errors import Unavailable
+from pgarchive.store import open_store
+from pgherd_instance.jobs.dumps import dump_files, dump_restore
+from tests.pgarchive.databases import Database, source
+from tests.support.servers.postgresql_server import binaries
+from tests.support.stores.object_stores import Servers
+from tests.support.stores.scripted_store import RESET, SLOW_DOWN, Fault, ScriptedStore, method, scripted_store
+
+pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("instance-dump-restore")]
+
+ROWS = 100_000
+TARGET_TIME = 1_766_000_000
+Connection = psycopg.Connection[Any]
+
+
+@pytest.fixture(scope="module")
+def server() -> Iterator[tuple[Database, Connection]]:
+    """PostgreSQL 15. Its ``psql`` waits forever after an aborted COPY, unlike later versions."""
+    with source(15) as original, original.database.running() as connection:
+        connection.execute(f"CREATE TABLE event AS SELECT n, gen_random_uuid() AS id FROM generate_series(1, {ROWS}) n")
+        yield original.database, connection
+
+
+@pytest.fixture(scope="module")
+def proxy() -> Iterator[tuple[ScriptedStore, dict[str, str]]]:
+    with Servers() as servers:
+        variables = servers.variables("s3", uuid.uuid4().hex)
+        with scripted_store(variables["AWS_ENDPOINT"]) as proxy:
+            yield proxy, proxy.in_front_of(variables)
+
+
+@pytest.mark.parametrize("form", ["sql", "databases"])
+def test_an_outage_never_ends_in_a_false_success(
+    server: tuple[Database, Connection],
+    proxy: tuple[ScriptedStore, dict[str, str]],
+    form: str,
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    (database, connection), (script, variables) = server, proxy
+    monkeypatch.setenv("PATH", str(binaries(database.major) / "bin"), prepend=":")
+    monkeypatch.setenv("PGUSER", "postgres")
+    host, place = str(database.folder), {**variables, "WALG_S3_PREFIX": f"{variables['WALG_S3_PREFIX']}/{form}"}
+    store = open_store(place)
+    files = (
+        dump_files.whole(host, store, TARGET_TIME)
+        if form == "sql"
+        else dump_files.by_database(host, store, TARGET_TIME, 1)
+    )
+    dump_files.describe(store, TARGET_TIME, host, files)
+    connection.execute("DROP TABLE event")
+
+    largest = max(files, key=lambda file: file.size).name
+    script.meet(Fault(cut=1 << 20), when=lambda call: call.path.endswith(largest), times=1)
+    with script.meeting(RESET, when=lambda call: "range" in call.headers), pytest.raises(Unavailable):
+        dump_restore.restore(open_store(place, patience=0.5), "latest", host)
+    if connection.execute("SELECT to_regclass('event')").fetchone() != (None,):
+        assert connection.execute("SELECT count(*) FROM event").fetchone() == (0,)
+        connection.execute("DROP TABLE event")
+
+    for start in range(3):
+        script.meet(Fault(cut=1 << 20), when=lambda call: call.path.endswith(largest), times=1)
+        script.meet(SLOW_DOWN, when=method("GET"), times=start)
+    dump_restore.restore(store, "latest", host)
+    assert connection.execute("SELECT count(*), count(DISTINCT id) FROM event").fetchone() == (ROWS, ROWS)
+    script.recover()
+
+
+@pytest.mark.parametrize("form", ["sql", "databases"])
+def test_a_restored_subscription_does_not_own_the_slot_of_the_original(
+    server: tuple[Database, Connection], form: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Subscriptions that the target already had are its own."""
+    database, connection = server
+    monkeypatch.setenv("PATH", str(binaries(database.major) / "bin"), prepend=":")
+    monkeypatch.setenv("PGUSER", "postgres")
+    host, store = str(database.folder), open_store({"WALG_FILE_PREFIX": str(tmp_path)})
+    for name in ("dumped", "existing"):
+        options = f"connect = false, slot_name = {name}"
+        connection.execute(f"CREATE SUBSCRIPTION {name} CONNECTION 'host={host}' PUBLICATION p WITH ({options})")
+    dump = dump_files.whole if form == "sql" else partial(dump_files.by_database, jobs=1)
+    dump_files.describe(store, TARGET_TIME, host, dump(host, store, TARGET_TIME))
+    connection.execute("ALTER SUBSCRIPTION dumped SET (slot_name = NONE); DROP SUBSCRIPTION dumped")
+
+    dump_restore.restore(store, "latest", host)
+    found = connection.execute("SELECT subname, subenabled, subslotname FROM pg_subscription ORDER BY 1").fetchall()
+    for name in ("dumped", "existing"):
+        connection.execute(f"ALTER SUBSCRIPTION {name} SET (slot_name = NONE); DROP SUBSCRIPTION {name}")
+    assert found == [("dumped", False, None), ("existing", False, "existing")]

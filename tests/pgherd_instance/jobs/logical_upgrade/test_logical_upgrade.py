@@ -1,0 +1,346 @@
+"""The new version replicates from the running one, and takes over with every row."""
+
+from __future__ import annotations
+
+import json
+import os
+import secrets
+import signal
+import subprocess
+import threading
+import time
+from pathlib import Path
+from typing import Self
+
+import psycopg
+import pytest
+
+from localkube.node import limited_volumes
+from pgherd_instance.config.environment import Role
+from pgherd_instance.generations.join import takes_copy
+from pgherd_instance.jobs.upgrade.stop import HELD
+from pgherd_instance.postgres import postmaster
+from pgherd_instance.postgres.programs import InstanceLayout
+from pgherd_instance.system.lock import COPY
+from tests.pgherd_instance.jobs.upgrade.test_upgrade import (
+    DEATHS,
+    SOURCE,
+    TARGET,
+    archives,
+    cluster,
+    everything,
+    follows,
+    is_sound,
+    report,
+    serves,
+    survives,
+    upgrade,
+)
+from tests.pgherd_instance.pods import DCS, INITDB, PATIENCE, Pod, Pods, wait
+from tests.pgherd_instance.system.test_disk_space import fill
+from tests.support.servers.postgresql_server import binaries
+
+pytestmark = [pytest.mark.cluster, pytest.mark.usefixtures("with_sampler")]
+
+STARTED = "SELECT pg_postmaster_start_time()"
+CONFIGURATION = {
+    "postgresql": {},
+    "bootstrap": {"initdb": INITDB, "dcs": {**DCS, "postgresql": {"parameters": {"wal_level": "logical"}}}},
+}
+
+
+class Writer:
+    """A client that commits one row at a time and records the acknowledged ones."""
+
+    def __init__(self, pod: Pod) -> None:
+        self._conninfo = f"host={pod.address} user=postgres dbname=postgres connect_timeout=2"
+        self._password = pod.variables["PGPASSWORD_SUPERUSER"]
+        self._stopped = threading.Event()
+        self._thread = threading.Thread(target=self._run)
+        self.committed: list[int] = []
+
+    def __enter__(self) -> Self:
+        self._thread.start()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._stopped.set()
+        self._thread.join()
+
+    def _run(self) -> None:
+        while not self._stopped.is_set():
+            try:
+                with psycopg.connect(self._conninfo, password=self._password, autocommit=True) as server:
+                    while not self._stopped.wait(0.005):
+                        row = server.execute("INSERT INTO written DEFAULT VALUES RETURNING id").fetchone()
+                        assert row is not None
+                        self.committed.append(int(row[0]))
+            except psycopg.Error:
+                time.sleep(0.05)
+
+
+def is_ready(pods: Pods, pod: Pod, operation: str = "follow") -> bool:
+    """True if the preparation is ready. Raises AssertionError with the reason if it has failed."""
+    state = report(pods, pod)
+    if state.get("operation") != operation:
+        return False
+    assert state["phase"] != "failed", state["message"]
+    return bool(state["phase"] == "ready")
+
+
+def disconnect_subscriptions(pod: Pod) -> None:
+    """End their connections, as a restart of the primary does."""
+    slots = "pg_replication_slots WHERE slot_type = 'logical'"
+    wait("all are connected", lambda: pod.sql(f"SELECT bool_and(active) FROM {slots}") == "t", pod)
+    pod.sql(f"SELECT pg_terminate_backend(active_pid, {PATIENCE * 1000}) FROM {slots}")
+
+
+def interrupt_the_previous_version(pod: Pod) -> None:
+    """Disable its subscriptions and end the program that runs it. A restart of the primary can do both."""
+    logged = len(pod.log())
+    disconnect_subscriptions(pod)
+    wait("PostgreSQL gives up", lambda: "has been disabled because of an error" in pod.log()[logged:], pod)
+    for follower in pod.running("follow-upgrade"):
+        os.kill(follower, signal.SIGKILL)
+    postmaster.stop(pod.data.with_name(f"data_{SOURCE}"), gently=True)
+
+
+def follow_and_take_over(pods: Pods, made: list[Pod]) -> None:
+    """Prepare the new version on both members, then switch to it. The first member is the leader."""
+    first, second = made
+    number = secrets.token_hex(4)
+    for pod, option in ((first, "--logical"), (second, "--copy")):
+        variables = (f"PGVERSION={TARGET}", f"PGHERD_OPERATION={number}")
+        pod.begin(*variables, "python3", f"{pod.root}/scripts/inplace_upgrade.py", "2", option, "--wait")
+        wait(f"{pod.name} has it", lambda pod=pod: is_ready(pods, pod, number), *made)
+    disconnect_subscriptions(first)
+    assert upgrade(first, 2, "--go") == ""
+    # The operator creates this file once the poolers have paused. Without it, the server stops only after a timeout.
+    wait("it waits for the poolers", lambda: report(pods, first)["phase"] not in ("check", "ready", "run"), *made)
+    first.run("touch", str(first.data.with_name("upgrade") / HELD))
+
+
+def test_data_stays_while_the_dcs_has_no_identifier(tmp_path: Path) -> None:
+    """An incomplete copy has no identifier either, and must not replace the data."""
+    layout = InstanceLayout(tmp_path / "data", tmp_path, Role("postgres", ""))
+    for folder in (layout.data, layout.kept("18"), layout.directory):
+        folder.mkdir()
+    (layout.data / "rows").touch()
+    (layout.directory / COPY).write_text("data_18")
+    assert not takes_copy(layout, "", "7")
+    assert (layout.data / "rows").exists()
+
+
+@pytest.mark.parametrize("again", [False, pytest.param(True, marks=pytest.mark.long)], ids=["once", "twice"])
+def test_a_new_version_follows_and_takes_over(pods: Pods, again: bool) -> None:
+    scope = "beside-twice" if again else "beside"
+    made = cluster(pods, scope, 2, **pods.archive(scope), SPILO_CONFIGURATION=json.dumps(CONFIGURATION))
+    first, second = made
+    first.sql(
+        "CREATE TABLE written (id serial PRIMARY KEY)",
+        "CREATE TABLE bare AS SELECT 1 AS one",
+        "CREATE SEQUENCE counter START 7",
+        "CREATE DATABASE other",
+    )
+    complaint = upgrade(first, 2, "--logical")
+    assert 'ALTER TABLE "public"."bare" REPLICA IDENTITY FULL' in complaint
+    assert "the unlogged table public.scratch of database postgres would be empty" in complaint
+    first.sql("ALTER TABLE bare REPLICA IDENTITY FULL", "DROP TABLE scratch")
+    with Writer(first) as writer:
+        wait("rows are written", lambda: writer.committed, first)
+        follow_and_take_over(pods, made)
+        wait("the new version serves", lambda: serves(first, TARGET), *made)
+        previous = len(writer.committed)
+        wait("writes go on", lambda: len(writer.committed) > previous, first)
+    rows = {int(number) for number in first.sql("SELECT id FROM written").split()}
+    assert rows >= set(writer.committed)
+    assert first.sql("SELECT nextval('counter')") == "7"
+    is_sound(first, TARGET)
+    assert first.sql("SELECT count(*) FROM pg_stats WHERE tablename = 'written'") == "1"
+    wait("the replica follows", lambda: follows(second, TARGET), *made)
+    assert "switching to the local copy" in second.log()
+    wait("all is done", lambda: report(pods, first)["phase"] == "done", *made)
+
+    wait("the previous version follows", lambda: report(pods, first, "former-data").get("state") == "follows", *made)
+    assert report(pods, first, "former-data")["superseded"] == "true"
+    with Writer(first) as writer:
+        wait("rows are written", lambda: writer.committed, first)
+        interrupt_the_previous_version(first)
+        assert upgrade(first, 2, "--back") == ""
+        wait("the previous version serves", lambda: serves(first, SOURCE), *made)
+        previous = len(writer.committed)
+        wait("writes go on", lambda: len(writer.committed) > previous, first)
+    assert rows | set(writer.committed) <= {int(number) for number in first.sql("SELECT id FROM written").split()}
+    assert first.sql("SELECT nextval('counter')") == "8"
+    is_sound(first, SOURCE)
+    wait("the replica follows", lambda: follows(second, SOURCE), *made)
+    wait("nothing of it is left", lambda: first.sql("SELECT count(*) FROM pg_publication") == "0", first)
+    kept = first.data.with_name(f"data_{TARGET}")
+    assert kept.exists()
+    for pod in made:
+        upgrade(pod, 2, "--confirm")
+    assert not kept.exists()
+    if not again:
+        archives(first)
+        return
+
+    follow_and_take_over(pods, made)
+    wait("the new version serves again", lambda: serves(first, TARGET), *made)
+    first.sql("INSERT INTO written DEFAULT VALUES")
+    wait("the replica follows", lambda: follows(second, TARGET), *made)
+    archives(first)
+    check_a_change_that_cannot_be_applied(pods, first)
+
+
+def check_a_change_that_cannot_be_applied(pods: Pods, pod: Pod) -> None:
+    """It ends the replication to the previous version, and a rollback that waits for it fails at once."""
+    slots = "SELECT bool_and(active) FROM pg_replication_slots WHERE slot_type = 'logical'"
+    wait("the previous version follows", lambda: pod.sql(slots) == "t", pod)
+    (follower,) = pod.running("follow-upgrade")
+    os.kill(follower, signal.SIGSTOP)
+    # No event trigger fires in this mode, so only the failing change shows that the table differs.
+    pod.sql("SET session_replication_role = replica", "ALTER TABLE written ADD more int DEFAULT 1")
+    pod.sql("INSERT INTO written DEFAULT VALUES")
+    wait("PostgreSQL gives up", lambda: pod.sql(slots) == "f", pod)
+    back = pod.begin(f"PGVERSION={TARGET}", "python3", f"{pod.root}/scripts/inplace_upgrade.py", "2", "--back")
+    wait("the rollback waits", lambda: "applying the last changes" in report(pods, pod)["message"], pod)
+    os.kill(follower, signal.SIGCONT)
+    assert back.wait(PATIENCE) == 1
+    assert "has just ended" in report(pods, pod)["message"]
+    wait("it says why", lambda: "cannot be applied" in report(pods, pod, "former-data")["state"], pod)
+    assert serves(pod, TARGET)
+
+
+@pytest.mark.parametrize("when", ["before", pytest.param("during", marks=pytest.mark.long)])
+def test_a_rollback_loses_no_row_after_the_publication_was_dropped(pods: Pods, when: str) -> None:
+    """Another member drops it while it leads. PostgreSQL 18 then skips all changes, and the slots still advance."""
+    (pod,) = cluster(pods, f"dropped-{when}", 1, SPILO_CONFIGURATION=json.dumps(CONFIGURATION))
+    pod.sql("DROP TABLE scratch")
+    assert upgrade(pod, 1, "--logical") == ""
+    wait("the previous version follows", lambda: report(pods, pod, "former-data").get("state") == "follows", pod)
+    wait("all is done", lambda: report(pods, pod)["phase"] == "done", pod)
+    (follower,) = pod.running("follow-upgrade")
+    os.kill(follower, signal.SIGSTOP)
+    started = pod.sql(STARTED)
+    skip_a_row = ("DROP PUBLICATION pgherd_upgrade", "INSERT INTO before VALUES (0, 'skipped')")
+    if when == "before":
+        pod.sql(*skip_a_row)
+        upgrade(pod, 1, "--back")
+    else:
+        back = pod.begin("python3", f"{pod.root}/scripts/inplace_upgrade.py", "1", "--back", "--wait")
+        wait("it waits for the poolers", lambda: report(pods, pod)["phase"] == "stop", pod)
+        pod.sql(*skip_a_row)
+        pod.run("touch", str(pod.data.with_name("upgrade") / HELD))
+        back.wait(PATIENCE)
+    os.kill(follower, signal.SIGKILL)
+    wait("a version serves", lambda: report(pods, pod)["phase"] in ("done", "failed") and pod.is_primary(), pod)
+    assert pod.sql("SELECT count(*) FROM before WHERE id = 0") == "1"
+    assert "publication was dropped" in report(pods, pod)["message"]
+    was_stopped = pod.sql(STARTED) != started
+    assert was_stopped == (when == "during")
+    wait("it says why", lambda: "publication was dropped" in report(pods, pod, "former-data")["state"], pod)
+
+
+def test_a_preparation_that_dies_leaves_nothing(pods: Pods) -> None:
+    """DDL is rejected during the preparation. Afterwards it works again, and no slot retains WAL."""
+    (pod,) = cluster(pods, "dies", 1, SPILO_CONFIGURATION=json.dumps(CONFIGURATION))
+    pod.sql("DROP TABLE scratch")
+    conninfo = f"host={pod.address} user=postgres dbname=postgres"
+    with psycopg.connect(conninfo, password=pod.variables["PGPASSWORD_SUPERUSER"]) as session:
+        # A slot begins when the transactions that are open have ended.
+        session.execute("INSERT INTO before VALUES (0, 'open')")
+        script = f"{pod.root}/scripts/inplace_upgrade.py"
+        preparation = pod.begin(f"PGVERSION={TARGET}", "python3", script, "1", "--logical")
+        wait("it waits", lambda: pod.sql("SELECT count(*) FROM pg_event_trigger") == "2", pod)
+        with pytest.raises(subprocess.CalledProcessError) as refusal:
+            pod.sql("CREATE TABLE more (id int)")
+        assert "DDL is not allowed while PostgreSQL is being upgraded: public.more" in refusal.value.stderr
+        pod.sql("CREATE TEMP TABLE mine AS SELECT 1; DROP TABLE mine")
+        for pid in postmaster.children(preparation.pid):
+            os.kill(pid, signal.SIGKILL)
+        preparation.kill()
+        preparation.wait()
+    for catalogue in ("pg_replication_slots", "pg_publication", "pg_event_trigger"):
+        count = f"SELECT count(*) FROM {catalogue}"
+        wait(f"{catalogue} is empty", lambda count=count: pod.sql(count) == "0", pod)
+    pod.sql("CREATE TABLE more (id int)")
+    wait("the copy of the data is gone", lambda: not list(pod.data.parent.glob("data_new*")), pod)
+
+
+@everything
+@pytest.mark.parametrize(
+    ("made", "complaint"),
+    [
+        ("CREATE DATABASE later", "database later was created during the upgrade"),
+        ("SELECT lo_from_bytea(0, 'content')", "large objects were created in database postgres"),
+        (
+            "BEGIN; INSERT INTO before VALUES (0, 'promised'); PREPARE TRANSACTION 'one'",
+            "transaction one is prepared, and only the previous version can commit it",
+        ),
+    ],
+)
+def test_changes_that_are_not_replicated_are_not_lost(pods: Pods, made: str, complaint: str) -> None:
+    parameters = {"wal_level": "logical", "max_prepared_transactions": 1}
+    dcs = {**DCS, "postgresql": {"parameters": parameters}}
+    configuration = {"postgresql": {}, "bootstrap": {"initdb": INITDB, "dcs": dcs}}
+    (pod,) = cluster(pods, f"more{len(made)}", 1, SPILO_CONFIGURATION=json.dumps(configuration))
+    pod.sql("DROP TABLE scratch")
+    variables = (f"PGVERSION={TARGET}", "PGHERD_OPERATION=follow")
+    pod.begin(*variables, "python3", f"{pod.root}/scripts/inplace_upgrade.py", "1", "--logical", "--wait")
+    wait("it follows", lambda: is_ready(pods, pod), pod)
+    pod.sql(made)
+    upgrade(pod, 1, "--go")
+    wait("it is given up", lambda: report(pods, pod)["phase"] == "failed", pod)
+    assert complaint in report(pods, pod)["message"]
+    wait("the previous version serves", lambda: serves(pod, SOURCE), pod)
+    wait("its slots are gone", lambda: pod.sql("SELECT count(*) FROM pg_replication_slots") == "0", pod)
+
+
+@everything
+def test_the_upgrade_is_abandoned_when_the_volume_fills(pods: Pods) -> None:
+    """The upgrade waits for its maintenance window, and its copy takes half of the volume."""
+    if os.geteuid():
+        pytest.skip("a volume of its own size has to be mounted: run as root")
+    pod = pods.make("gives-0", SOURCE, SPILO_CONFIGURATION=json.dumps(CONFIGURATION))
+    (pod.root / f"usr/lib/postgresql/{TARGET}").symlink_to(binaries(TARGET))
+    volume = pod.root / "home/postgres/pgdata"
+    limited_volumes.provide(volume, 2000 << 20)
+    try:
+        pod.start()
+        wait("it leads", pod.is_primary, pod)
+        variables = (f"PGVERSION={TARGET}", "PGHERD_OPERATION=follow")
+        pod.begin(*variables, "python3", f"{pod.root}/scripts/inplace_upgrade.py", "1", "--logical", "--wait")
+        wait("it follows", lambda: is_ready(pods, pod), pod)
+        fill(pod, 150 << 20)
+        wait("it is given up", lambda: report(pods, pod)["phase"] == "failed", pod)
+        assert report(pods, pod)["message"] == "the volume is almost full"
+        assert not list(pod.data.parent.glob("data_new*"))
+        pod.sql("CREATE TABLE written ()")
+    finally:
+        pod.end()
+        limited_volumes.remove(volume)
+
+
+@everything
+@pytest.mark.parametrize("death", DEATHS)
+def test_death(pods: Pods, death: str) -> None:
+    name = f"logical-{death.replace(':', '-')}"
+    (pod,) = cluster(pods, name, 1, SPILO_CONFIGURATION=json.dumps(CONFIGURATION))
+    pod.sql("DROP TABLE scratch")
+    survives(pod, death, "--logical")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("source", "target"), [(12, 13), (12, 18), (13, 18)])
+def test_the_oldest_versions_are_upgraded_and_take_back_the_newer_rows(pods: Pods, source: int, target: int) -> None:
+    (pod,) = cluster(pods, f"old{source}x{target}", 1, source, target, SPILO_CONFIGURATION=json.dumps(CONFIGURATION))
+    pod.sql("DROP TABLE scratch")
+    assert upgrade(pod, 1, "--logical", target=target) == ""
+    wait("the previous version follows", lambda: report(pods, pod, "former-data").get("state") == "follows", pod)
+    wait("all is done", lambda: report(pods, pod)["phase"] == "done", pod)
+    is_sound(pod, target)
+    pod.sql("INSERT INTO counted SELECT")
+    assert upgrade(pod, 1, "--back", target=target) == ""
+    wait("the previous version serves", lambda: serves(pod, source), pod)
+    assert pod.sql("SELECT count(*) FROM counted") == "1"
+    is_sound(pod, source)

@@ -1,0 +1,207 @@
+"""In-place restores: with a replica, undone again, and with a crash in each phase."""
+
+from __future__ import annotations
+
+import signal
+from collections.abc import Mapping
+from datetime import UTC, datetime
+from pathlib import Path
+
+import pytest
+
+from pgarchive.archive import backups, open_archive, read_contents
+from pgarchive.choose import Target, all_windows, choose
+from pgherd_instance.config.wal_environment import BUCKETS_DIRECTORY
+from tests.pgherd_instance.jobs.upgrade.test_upgrade import archives, dying, everything, report, restarted
+from tests.pgherd_instance.pods import Pod, Pods, wait
+
+pytestmark = [pytest.mark.cluster, pytest.mark.usefixtures("with_sampler")]
+
+MAJOR = 18
+RETURNS = {"after:link", "before:linked"}
+"""The phases that roll back, because the new data is not complete yet."""
+DEATHS = [
+    f"{when}:{phase}" for phase in ("link", "linked", "exchange", "announce", "finish") for when in ("before", "after")
+]
+
+
+def archived(pods: Pods, scope: str, members: int) -> tuple[list[Pod], Mapping[str, str]]:
+    """Return members that have a base backup, and the variables of their archive."""
+    variables = {**pods.archive(scope), "KUBERNETES_USE_CONFIGMAPS": "true"}
+    made = [pods.make(f"{scope}-{number}", MAJOR, **variables) for number in range(members)]
+    for pod in made:
+        pod.start()
+        wait(f"{made[0].name} leads", made[0].is_primary, made[0])
+    place = {"WALG_FILE_PREFIX": f"{variables[BUCKETS_DIRECTORY]}/spilo/{scope}/wal/{MAJOR}"}
+    wait("there is a backup", lambda: Path(place["WALG_FILE_PREFIX"]).is_dir() and backups(open_archive(place)), *made)
+    for pod in made[1:]:
+        wait(f"{pod.name} streams", pod.is_streaming, pod)
+    return made, place
+
+
+def spoiled(pod: Pod) -> str:
+    """Write rows and later destroy them. Return an archived point in time between the two."""
+    pod.sql("CREATE TABLE kept AS SELECT generate_series(1, 20000) AS id")
+    moment = pod.sql("SELECT to_json(clock_timestamp())").strip('"')
+    pod.sql("DELETE FROM kept", "CREATE TABLE later AS SELECT 1 AS n")
+    archives(pod)
+    return moment
+
+
+def restore_to(pod: Pod, moment: str, members: int = 1, *options: str) -> None:
+    program = f"{pod.root}/scripts/inplace_upgrade.py"
+    pod.run(f"PGVERSION={MAJOR}", "python3", program, str(members), "--past", moment, *options)
+
+
+def rows(pod: Pod) -> str:
+    return pod.sql("SELECT count(*) FROM kept")
+
+
+def test_restore_and_rollback(pods: Pods) -> None:
+    """The replica copies the restored data, a rollback returns the previous data, and all times stay restorable."""
+    both, place = archived(pods, "past", 2)
+    first, second = both
+    moment = spoiled(first)
+    before = report(pods, first)
+    assert before == {}
+    restore_to(first, moment, 2)
+    wait("the past serves", lambda: first.is_primary() and rows(first) == "20000", first, second)
+    assert first.sql("SELECT to_regclass('later') IS NULL") == "t"
+    wait("all is done", lambda: report(pods, first)["phase"] == "done", first, second)
+    wait("the replica follows", lambda: second.is_streaming() and rows(second) == "20000", first, second)
+    first.sql("INSERT INTO kept VALUES (0)")
+
+    wait("a new backup", lambda: len(all_windows(read_contents(open_archive(place)))) == 2, first)
+    kept = report(pods, first, "former-data")
+    assert kept["version"] == str(MAJOR)
+    served = []
+    for expected in ("0", "20001"):  # back and forth again: no data is discarded
+        served.append((datetime.now(UTC), first.sql("SELECT system_identifier FROM pg_control_system()")))
+        archives(first)
+        identifier = report(pods, first, "former-data")["identifier"]
+        body = {"metadata": {"annotations": {"initialize": identifier}}}
+        pods.api.call("PATCH", "configmaps/past-config", body)
+        wait(f"the other data serve: {expected}", lambda x=expected: first.is_primary() and rows(first) == x, *both)
+        wait("the replica follows", lambda x=expected: second.is_streaming() and rows(second) == x, *both)
+    archives(first)
+    wait("both rollbacks are recorded", lambda: len(read_contents(open_archive(place)).absences) == 2, first)
+    for time, identifier in served:
+        choice = choose(read_contents(open_archive(place)), Target(time=time))
+        assert str(choice.chain[-1].system_identifier) == identifier, "the data of that time is restored"
+
+    left = first.data.with_name("data_new")
+    first.run("cp", "-r", str(first.data / "global"), str(left))
+    first.end()
+    first.start()
+    wait("it runs again", lambda: first.is_primary() or first.is_streaming(), *both)
+    assert not left.exists(), "what a preparation leaves that died takes no room"
+
+
+def test_restore_while_no_server_starts(pods: Pods) -> None:
+    """Neither member starts. The restored data serves. Both keep their data and return to it once it is repaired."""
+    both, place = archived(pods, "broken", 2)
+    first, second = both
+    moment = spoiled(first)
+    previous = first.sql("SELECT system_identifier FROM pg_control_system()")
+    first.configure({"synchronous_mode": True})
+    wait("a replica is synchronous", lambda: synchronous(pods, "broken") == second.name, *both)
+    for pod in both:
+        pod.end()
+        damage(pod.data)
+    # The member with the last rows need not be one of them.
+    gone = {"metadata": {"annotations": {"leader": "broken-8", "sync_standby": "broken-9"}}}
+    pods.api.call("PATCH", "configmaps/broken-sync", gone)
+    for pod in both:
+        pod.start()
+    for pod in both:
+        wait(f"{pod.name} does not start", lambda pod=pod: pod.patroni().get("state") == "start failed", pod)
+
+    for pod in both:
+        restore_to(pod, moment, 2, "--no-server", "--check")
+    ends = [report(pods, pod)["wal"] for pod in both]
+    assert ends[0] >= ends[1] > f"{1:08X}{0:016X}"
+    restore_to(first, moment, 2, "--no-server")
+    assert report(pods, first)["phase"] == "ready", report(pods, first)
+    prepared = report(pods, first, "former-data")["identifier"]
+    assert prepared != previous
+    name_data(pods, "broken", prepared)
+    wait("the past serves", lambda: first.is_primary() and rows(first) == "20000", *both)
+    assert first.sql("SELECT to_regclass('later') IS NULL") == "t"
+    wait("the replica follows", lambda: second.is_streaming() and rows(second) == "20000", *both)
+    wait("a new backup", lambda: len(all_windows(read_contents(open_archive(place)))) == 2, first)
+
+    spare = second.data.with_name(f"data_spare_{previous}")
+    assert report(pods, second, "former-data") == {"version": str(MAJOR), "identifier": previous, "spare": "true"}
+    repair(first.data.with_name(f"data_{previous}"))
+    name_data(pods, "broken", previous)
+    wait("the previous data serve", lambda: first.is_primary() and rows(first) == "0", *both)
+    wait("the replica follows", lambda: second.is_streaming() and rows(second) == "0", *both)
+    assert (spare / "global/pg_control").exists()
+    for pod in both:
+        pod.run(f"PGVERSION={MAJOR}", "python3", f"{pod.root}/scripts/inplace_upgrade.py", "2", "--confirm")
+        assert report(pods, pod, "former-data") == {}
+    assert not spare.exists()
+
+
+@everything
+@pytest.mark.parametrize("death", ["before:exchange", "after:exchange", "before:done", "after:done"])
+def test_death_without_a_server(pods: Pods, death: str) -> None:
+    """The pod dies while it swaps in the restored data. Its next start finishes, and keeps the previous data."""
+    scope = f"dead-{death.replace(':', '-')}"
+    (pod,), _ = archived(pods, scope, 1)
+    moment = spoiled(pod)
+    previous = pod.sql("SELECT system_identifier FROM pg_control_system()")
+    pod.end()
+    damage(pod.data)
+    variables = pod.variables
+    pod.variables = {**variables, **dying(pod.sandbox, death)}
+    pod.start()
+    wait("it does not start", lambda: pod.patroni().get("state") == "start failed", pod)
+    restore_to(pod, moment, 1, "--no-server")
+    restore_to(pod, moment, 1, "--no-server")  # as the operator asks again
+    name_data(pods, scope, report(pods, pod, "former-data")["identifier"])
+    wait("it dies", lambda: pod.process is not None and pod.process.poll() is not None, pod, lives=False)
+    pod.end()
+    pod.variables = variables
+    pod.start()
+    wait("the past serves", lambda: pod.is_primary() and rows(pod) == "20000", pod)
+    assert report(pods, pod, "former-data")["identifier"] == previous
+
+
+def synchronous(pods: Pods, scope: str) -> str:
+    """Return the synchronous replica according to the DCS."""
+    annotations = pods.api.call("GET", f"configmaps/{scope}-sync")["metadata"].get("annotations") or {}
+    return str(annotations.get("sync_standby"))
+
+
+def damage(data: Path) -> None:
+    """Damage the data so that no server starts."""
+    with (data / "postgresql.auto.conf").open("a") as file:
+        file.write("shared_preload_libraries = 'no_such_library'\n")
+
+
+def repair(data: Path) -> None:
+    (data / "postgresql.auto.conf").write_text("")
+
+
+def name_data(pods: Pods, scope: str, identifier: str) -> None:
+    """Record the data's identifier as the operator does."""
+    body = {"metadata": {"annotations": {"initialize": identifier}}}
+    pods.api.call("PATCH", f"configmaps/{scope}-config", body)
+
+
+@everything
+@pytest.mark.parametrize("death", DEATHS)
+def test_death(pods: Pods, death: str) -> None:
+    """The pod dies at the start of a phase and restarts. Either the old or the new data serves, complete."""
+    (pod,), _ = archived(pods, f"past-{death.replace(':', '-')}", 1)
+    moment = spoiled(pod)
+    previous = restarted(pod, death)
+    restore_to(pod, moment)
+    wait("it dies", lambda: pod.process is not None and pod.process.poll() is not None, pod, lives=False)
+    pod.end()
+    pod.variables = previous
+    pod.start()
+    wait("it serves", pod.is_primary, pod)
+    assert rows(pod) == ("0" if death in RETURNS else "20000")
+    pod.signal(signal.SIGTERM)

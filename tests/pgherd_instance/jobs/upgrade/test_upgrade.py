@@ -1,0 +1,361 @@
+"""Real clusters upgraded in place: a primary with a replica, the rollback, and a crash in each phase.
+
+``make test`` takes one pair of versions; ``make test-upgrade`` all pairs, and all crashes.
+"""
+
+from __future__ import annotations
+
+import itertools
+import json
+import os
+import re
+import signal
+import subprocess
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from localkube.node.packages import MAJORS, PREVIEWS
+from localkube.node.sandbox import Sandbox
+from pgherd_instance.jobs.upgrade import finish
+from tests.pgherd_instance.pods import DCS, INITDB, PATIENCE, Pod, Pods, wait
+from tests.support.host.system_processes import signal_all
+from tests.support.servers.postgresql_server import binaries
+
+pytestmark = [pytest.mark.cluster, pytest.mark.usefixtures("with_sampler")]
+
+SOURCE, TARGET = 15, 18
+everything = pytest.mark.skipif(os.environ.get("PGHERD_UPGRADE") != "all", reason="make test-upgrade runs it")
+DEATHS = [
+    f"{when}:{phase}" for phase in ("link", "linked", "exchange", "announce", "finish") for when in ("before", "after")
+]
+RETURNS = {"after:link", "before:linked"}
+"""The phases that roll back, because ``pg_upgrade`` is not known to have finished."""
+FILL = (
+    "CREATE EXTENSION amcheck",
+    "CREATE EXTENSION pg_trgm",
+    "CREATE TABLE before (id int PRIMARY KEY, word text)",
+    "CREATE INDEX ON before USING gin (word gin_trgm_ops)",
+    "INSERT INTO before SELECT n, md5(n::text) FROM generate_series(1, 20000) AS n",
+    "CREATE UNLOGGED TABLE scratch AS SELECT * FROM before",
+    "CREATE TABLE counted (id serial PRIMARY KEY)",
+    "ALTER SYSTEM SET work_mem = '5MB'",
+)
+
+
+def cluster(
+    pods: Pods, scope: str, members: int, source: int = SOURCE, target: int = TARGET, **variables: str
+) -> list[Pod]:
+    """Return running members that have data and both versions installed."""
+    variables = {"KUBERNETES_USE_CONFIGMAPS": "true", **variables}
+    made = [pods.make(f"{scope}-{number}", source, **variables) for number in range(members)]
+    for pod in made:
+        (pod.root / f"usr/lib/postgresql/{target}").symlink_to(binaries(target))
+    first, *others = made
+    first.start()
+    wait(f"{first.name} leads", first.is_primary, first)
+    for pod in others:
+        pod.start()
+    first.sql(*FILL)
+    for pod in others:
+        wait(f"{pod.name} streams", pod.is_streaming, pod)
+    return made
+
+
+def upgrade(pod: Pod, members: int, *options: str, target: int = TARGET) -> str:
+    """Run the upgrade as the operator does, and return its error output."""
+    command = ["python3", f"{pod.root}/scripts/inplace_upgrade.py", str(members), *options]
+    try:
+        return pod.run(f"PGVERSION={target}", *command)
+    except subprocess.CalledProcessError as error:
+        errors = [line for line in error.stderr.splitlines() if " ERROR " in line or line.startswith("psycopg")]
+        return f"{error.returncode}: " + ("\n".join(errors) or error.stderr)
+
+
+def report(pods: Pods, pod: Pod, name: str = "upgrade") -> dict[str, Any]:
+    """Return the pod annotation that the operator reads."""
+    annotations = pods.api.call("GET", f"pods/{pod.name}")["metadata"].get("annotations", {})
+    return dict(json.loads(annotations.get(f"pgherd.io/{name}", "{}")))
+
+
+def version(pod: Pod) -> int:
+    return int(pod.sql("SHOW server_version_num")) // 10000
+
+
+def serves(pod: Pod, major: int) -> bool:
+    return pod.is_primary() and version(pod) == major
+
+
+def follows(pod: Pod, major: int) -> bool:
+    return pod.is_streaming() and version(pod) == major
+
+
+def is_sound(pod: Pod, major: int) -> None:
+    """Assert that all rows exist and that each index matches its table."""
+    assert pod.sql("SELECT count(*), count(DISTINCT word) FROM before") == "20000|20000"
+    program = pod.root / f"usr/lib/postgresql/{major}/bin/pg_amcheck"
+    if major >= 14:
+        pod.run(str(program), "--all", "--heapallindexed", "-h", sockets(pod), "-U", "postgres")
+    else:
+        pod.sql("SELECT bt_index_check('before_pkey', true)")
+
+
+def sockets(pod: Pod) -> str:
+    return pod.sql("SHOW unix_socket_directories")
+
+
+def test_migrated_statistics_are_not_replaced_by_worse_ones() -> None:
+    """The expectations follow the pg_upgrade documentation of each version."""
+    assert finish.analyze_options("17") == (("--analyze-in-stages",),)
+    assert finish.analyze_options("18") == (("--analyze-in-stages", "--missing-stats-only"), ("--analyze-only",))
+
+
+def test_upgrade_and_rollback(pods: Pods) -> None:
+    """One replica joins by links, and the other keeps the previous data. After writes, the store points to it again.
+
+    The second upgrade finds an archive with the WAL of the first one.
+    """
+    scope = "up"
+    first, second, third = made = cluster(pods, scope, 3, **pods.archive(scope))
+    assert "expected 2 members, found 3" in upgrade(first, 2)
+    first.sql("CREATE TABLE held (id int, kind regproc)")
+    assert "ALTER TABLE" in upgrade(first, 3, "--check")
+    assert report(pods, first)["phase"] == "failed"
+    first.sql("DROP TABLE held")
+
+    inode = file_of(second, "before").stat().st_ino
+    assert upgrade(first, 3) == ""
+    wait("the new version serves", lambda: serves(first, TARGET), *made)
+    first.sql("UPDATE before SET word = word || '!'")
+    for replica in (second, third):
+        wait(f"{replica.name} follows", lambda replica=replica: follows(replica, TARGET), *made)
+    wait("all is done", lambda: report(pods, first)["phase"] == "done", *made)
+    assert report(pods, first)["message"] == f"PostgreSQL {TARGET} is running after the upgrade"
+    assert file_of(second, "before").stat().st_ino == inode
+    for pod in made:
+        is_sound(pod, TARGET)
+    assert first.sql("SHOW work_mem") == "5MB"
+    assert first.sql("SELECT count(*) FROM pg_stats WHERE tablename = 'before'") == "2"
+
+    kept = report(pods, third, "former-data")
+    assert (kept["version"], kept["superseded"]) == (str(SOURCE), "true")
+    # The last running leader left a failsafe list without the other members, so none of them could lead.
+    pods.api.call(
+        "PATCH", f"configmaps/{scope}-leader", {"metadata": {"annotations": {"failsafe": json.dumps({first.name: ""})}}}
+    )
+    annotations = {"metadata": {"annotations": {"initialize": kept["identifier"]}}}
+    # The leader stops last. The position of its data must not make the kept data look like a lagging replica.
+    (checkpointer,) = first.running("checkpointer")
+    signal_all([checkpointer], signal.SIGSTOP)
+    pods.api.call("PATCH", f"configmaps/{scope}-config", annotations)
+    wait("the keeper runs on its previous data", lambda: version(third) == SOURCE, *made)
+    signal_all([checkpointer], signal.SIGCONT)
+    wait("the previous version serves", lambda: serves(third, SOURCE), *made)
+    assert "keeping the leader key" not in first.log().rpartition("system ID mismatch")[2]
+    assert "failsafe" not in pods.api.call("GET", f"configmaps/{scope}-leader")["metadata"]["annotations"]
+    for replica in (first, second):
+        wait(f"{replica.name} follows", lambda replica=replica: follows(replica, SOURCE), *made)
+    is_sound(third, SOURCE)
+    assert third.sql("SELECT count(*) FROM before WHERE word LIKE '%!'") == "0"
+    assert (first.data.with_name(f"data_{TARGET}") / "PG_VERSION").read_text().strip() == str(TARGET)
+
+    for pod in made:
+        upgrade(pod, 3, "--confirm")
+    third.sql("INSERT INTO counted SELECT")
+    assert upgrade(third, 3) == ""
+    wait("the new version serves again", lambda: serves(third, TARGET), *made)
+    third.sql("INSERT INTO counted SELECT")
+    for replica in (first, second):
+        wait(f"{replica.name} follows", lambda replica=replica: follows(replica, TARGET), *made)
+    archives(third)
+
+
+@pytest.mark.parametrize("name", ["late", "killed"])
+def test_the_kept_data_survives_a_leader_that_notices_the_rollback_late(pods: Pods, name: str) -> None:
+    """The keeper finds a primary that has the leader lock, and whose history differs from that of the kept data."""
+    configuration = {"postgresql": {}, "bootstrap": {"initdb": INITDB, "dcs": {**DCS, "ttl": PATIENCE}}}
+    first, second = made = cluster(pods, name, 2, SPILO_CONFIGURATION=json.dumps(configuration))
+    assert upgrade(first, 2) == ""
+    wait("the keeper follows", lambda: follows(second, TARGET), *made)
+    wait("all is done", lambda: report(pods, first)["phase"] == "done", *made)
+
+    identifier = report(pods, second, "former-data")["identifier"]
+    patroni = first.running("pgherd_instance.patroni")
+    signal_all(patroni, signal.SIGSTOP)
+    pods.api.call("PATCH", f"configmaps/{name}-config", {"metadata": {"annotations": {"initialize": identifier}}})
+
+    def since_the_swap() -> str:
+        return second.log().partition("switching to the kept data")[2]
+
+    wait("the keeper has decided", lambda: re.search("keeping the local data|Removing data", since_the_swap()), *made)
+    # A leader that was stopped within its loop publishes this when it continues, after the keeper has cleared it.
+    stale = {"optime": str(2**40), "failsafe": json.dumps({first.name: ""})}
+    pods.api.call("PATCH", f"configmaps/{name}-leader", {"metadata": {"annotations": stale}})
+    if name == "killed":
+        first.end()
+        # The lock is not released, so it must expire.
+        pods.api.call("PATCH", f"configmaps/{name}-leader", {"metadata": {"annotations": {"ttl": "5"}}})
+        first.start()
+    else:
+        signal_all(patroni, signal.SIGCONT)
+    assert "Removing data" not in since_the_swap()
+    wait("the previous version serves", lambda: serves(second, SOURCE), *made)
+    is_sound(second, SOURCE)
+    wait("the previous leader follows", lambda: follows(first, SOURCE), *made)
+    if name == "late":
+        check_a_second_rollback(pods, name, made)
+
+
+def check_a_second_rollback(pods: Pods, scope: str, made: list[Pod]) -> None:
+    """It sets aside the rows that the lower version accepted between the two rollbacks."""
+    made[1].sql("INSERT INTO counted SELECT")
+    newer = report(pods, made[0], "former-data")
+    assert "superseded" not in newer
+    pods.api.call(
+        "PATCH", f"configmaps/{scope}-config", {"metadata": {"annotations": {"initialize": newer["identifier"]}}}
+    )
+    for pod in made:
+        wait("it swaps", lambda pod=pod: report(pods, pod, "former-data").get("version") == str(SOURCE), *made)
+        assert "superseded" not in report(pods, pod, "former-data")
+
+
+@everything
+@pytest.mark.parametrize("source", [15, 17])
+def test_tablespaces_and_logical_slots(pods: Pods, source: int) -> None:
+    """Obstacles are reported before anything stops, and the suggested fix works."""
+    slot = {"type": "logical", "database": "postgres", "plugin": "pgoutput"}
+    dcs = {**DCS, "slots": {"reader": slot}, "postgresql": {"parameters": {"wal_level": "logical"}}}
+    configuration = {"postgresql": {}, "bootstrap": {"initdb": INITDB, "dcs": dcs}}
+    (pod,) = cluster(pods, f"space{source}", 1, source, SPILO_CONFIGURATION=json.dumps(configuration))
+    location = pod.data.with_name("space")
+    pod.run("mkdir", str(location))
+    pod.sql(f"CREATE TABLESPACE space LOCATION '{location}'", "CREATE PUBLICATION everything FOR ALL TABLES")
+    wait("Patroni makes the slot", lambda: pod.sql("SELECT slot_name FROM pg_replication_slots"), pod)
+    pod.sql("CREATE TABLE spaced TABLESPACE space AS SELECT * FROM before")
+    complaint = upgrade(pod, 1)
+    if source < 17:
+        assert "the logical replication slot reader would be lost (it is inactive)" in complaint
+        assert "remove reader from spec.patroni.slots" in complaint
+        pod.configure({"slots": None})
+        wait("Patroni drops the slot", lambda: not pod.sql("SELECT slot_name FROM pg_replication_slots"), pod)
+    else:
+        assert "the logical replication slot reader is inactive and has unconsumed changes" in complaint
+        fix = complaint.partition("in database postgres: ")[2].splitlines()[0]
+        pod.sql(fix)
+    assert upgrade(pod, 1) == ""
+    wait("the new version serves", lambda: serves(pod, TARGET), pod)
+    wait("all is done", lambda: report(pods, pod)["phase"] == "done", pod)
+    is_sound(pod, TARGET)
+    assert pod.sql("SELECT count(*) FROM spaced JOIN before USING (id, word)") == "20000"
+    assert [folder.name[:6] for folder in location.iterdir()] == [f"PG_{TARGET}_"]
+    if source >= 17:
+        pod.sql("INSERT INTO before VALUES (0, 'new')")
+        options = "'proto_version', '1', 'publication_names', 'everything'"
+        read = f"SELECT count(*) FROM pg_logical_slot_get_binary_changes('reader', NULL, NULL, {options})"
+        assert pod.sql(read) != "0"
+
+
+def archives(pod: Pod) -> None:
+    """Assert that new WAL reaches the archive."""
+    # After a backup the file may be empty, and PostgreSQL does not switch an empty one.
+    write = "SELECT pg_logical_emit_message(true, 'test', '')"
+    written = pod.sql(write, "SELECT pg_walfile_name(pg_current_wal_lsn())", "SELECT pg_switch_wal()")
+    segment = written.splitlines()[1]
+    archived = f"SELECT last_archived_wal >= '{segment}' FROM pg_stat_archiver"
+    wait("its WAL is archived", lambda: pod.sql(archived) == "t", pod)
+
+
+def file_of(pod: Pod, table: str) -> Path:
+    return pod.data / pod.sql(f"SELECT pg_relation_filepath('{table}')")
+
+
+def dying(sandbox: Sandbox, death: str) -> Mapping[str, str]:
+    """Return the variables that make a pod die at that point."""
+    return {"PGHERD_TEST_DEATH": death, "PYTHONPATH": f"{Path(__file__).parents[2] / 'dying'}:{sandbox.pythonpath}"}
+
+
+def restarted(pod: Pod, death: str) -> Mapping[str, str]:
+    """Restart the pod so that it dies at that point, and return its previous variables."""
+    pod.signal(signal.SIGTERM)
+    pod.ended()
+    previous = pod.variables
+    pod.variables = {**previous, **dying(pod.sandbox, death)}
+    pod.start()
+    wait("it leads again", pod.is_primary, pod)
+    return previous
+
+
+def survives(pod: Pod, death: str, *options: str) -> None:
+    """Kill the pod at the start of a phase and restart it. One version must serve, with all rows."""
+    previous = restarted(pod, death)
+    upgrade(pod, 1, *options)
+    wait("it dies", lambda: pod.process is not None and pod.process.poll() is not None, pod, lives=False)
+    pod.end()
+    pod.variables = previous
+    pod.start()
+    wait("it serves", pod.is_primary, pod)
+    expected = SOURCE if death in RETURNS else TARGET
+    assert version(pod) == expected
+    if expected == SOURCE:
+        # pg_amcheck reports a table as damaged that is dropped under it.
+        left = "SELECT count(*) FROM pg_namespace WHERE nspname = 'pgherd_upgrade'"
+        wait("the upgrade's own tables are dropped", lambda: pod.sql(left) == "0", pod)
+    is_sound(pod, expected)
+    if expected == SOURCE:
+        assert upgrade(pod, 1, *options) == ""
+        wait("the new version serves", lambda: serves(pod, TARGET), pod)
+        is_sound(pod, TARGET)
+
+
+@everything
+@pytest.mark.parametrize("death", DEATHS)
+def test_death(pods: Pods, death: str) -> None:
+    (pod,) = cluster(pods, death.replace(":", "-"), 1)
+    survives(pod, death)
+
+
+@everything
+def test_the_other_members_continue_without_the_upgraded_one(pods: Pods) -> None:
+    """The operator ends the pause if the member stays down. Rows written since then are kept when it returns."""
+    first, second = both = cluster(pods, "away", 2, **dying(pods.sandbox, "after:announce"))
+    upgrade(first, 2)
+    wait("it dies", lambda: first.process is not None and first.process.poll() is not None, first, lives=False)
+    first.end()
+    second.configure({"pause": None})
+    wait("the replica leads", second.is_primary, second)
+    second.sql("CREATE TABLE since AS SELECT 1 AS n")
+
+    first.variables = {**first.variables, "PGHERD_TEST_DEATH": ""}
+    first.start()
+    wait("the previous primary follows", lambda: follows(first, SOURCE), *both)
+    assert serves(second, SOURCE)
+    assert first.sql("SELECT n FROM since") == "1"
+    assert report(pods, first)["phase"] == "failed"
+    is_sound(second, SOURCE)
+
+
+@everything
+@pytest.mark.parametrize("phase", ["pause", "stop"])
+def test_death_of_the_preparation(pods: Pods, phase: str) -> None:
+    """Patroni may be paused at that point. The next call resumes it and continues."""
+    (pod,) = cluster(pods, f"preparation-{phase}", 1)
+    previous = restarted(pod, f"after:{phase}")
+    assert upgrade(pod, 1) != ""
+    assert version(pod) == SOURCE
+    pod.variables = previous
+    assert upgrade(pod, 1) == ""
+    wait("the new version serves", lambda: serves(pod, TARGET), pod)
+    assert not pod.patroni("config").get("pause")
+
+
+@everything
+@pytest.mark.parametrize(("source", "target"), [*itertools.combinations(MAJORS + PREVIEWS, 2)])
+def test_pair(pods: Pods, source: int, target: int) -> None:
+    first, second = made = cluster(pods, f"pair{source}x{target}", 2, source, target)
+    assert upgrade(first, 2, "--no-way-back", target=target) == ""
+    wait("the new version serves", lambda: serves(first, target), *made)
+    wait("the replica follows", lambda: follows(second, target), *made)
+    wait("all is done", lambda: report(pods, first)["phase"] == "done", *made)
+    is_sound(first, target)

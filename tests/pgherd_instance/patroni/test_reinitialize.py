@@ -1,0 +1,113 @@
+"""Members that cannot follow the leader are reinitialized, but only if there is enough disk space."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import shutil
+import signal
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from tests.pgherd_instance.pods import Pod, Pods, wait
+from tests.pgherd_instance.test_pods import two_members
+
+pytestmark = pytest.mark.cluster
+
+
+def wal_receiver(pod: Pod) -> int:
+    return int(wait("the WAL receiver runs", lambda: pod.running("walreceiver"), pod).pop())
+
+
+def timeline(pod: Pod) -> str:
+    return pod.sql("SELECT substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8)")
+
+
+@pytest.mark.parametrize("parents", [pytest.param("different", marks=pytest.mark.long), "equal"])
+def test_two_independent_promotions(pods: Pods, parents: str) -> None:
+    first, second = two_members(pods, f"twice{parents}", 18, KUBERNETES_USE_CONFIGMAPS="true")
+    first.sql("CREATE TABLE rows (name text)")
+    wait("the table is everywhere", lambda: second.sql("SELECT count(*) FROM rows") == "0", second)
+
+    if parents == "different":
+        receiver = wal_receiver(second)
+        os.kill(receiver, signal.SIGSTOP)
+        first.sql("INSERT INTO rows VALUES ('first')")
+        first.end()
+        os.kill(receiver, signal.SIGCONT)
+    else:
+        first.signal(signal.SIGTERM)
+        assert first.ended() == 0
+    wait("the second leads", second.is_primary, second)
+    second.sql("INSERT INTO rows VALUES ('second')")
+    branch = timeline(second)
+    second.end()
+
+    first.start()
+    wait("the first leads again", first.is_primary, first)
+    assert timeline(first) == branch
+    first.sql("INSERT INTO rows VALUES ('later')")
+    second.start()
+    wait("the second streams", second.is_streaming, first, second)
+    rows = "SELECT string_agg(name, ',' ORDER BY name) FROM rows"
+    assert first.sql(rows) == ("first,later" if parents == "different" else "later")
+    wait("both have the same rows", lambda: second.sql(rows) == first.sql(rows), first, second)
+    reason = "different parent" if parents == "different" else "the last local checkpoint is ahead"
+    assert reason in second.log()
+
+
+def waits_for_copy(pod: Pod) -> str:
+    """Return the member's published state, which is available even while its PostgreSQL is down."""
+    members = pod.patroni("cluster").get("members", [])
+    tags = {member["name"]: member.get("tags", {}) for member in members}
+    return str(tags.get(pod.name, {}).get("waits_for_copy"))
+
+
+@contextlib.contextmanager
+def small_disk(folder: Path, mebibytes: int) -> Iterator[bool]:
+    """Mount a small file system for a pod that has not started. False if that would need root."""
+    owner = folder.stat()
+    options = f"size={mebibytes}m,uid={owner.st_uid},gid={owner.st_gid},mode=755"
+    mounted = subprocess.run(["mount", "-t", "tmpfs", "-o", options, "tmpfs", str(folder)], capture_output=True)
+    try:
+        yield mounted.returncode == 0
+    finally:
+        if mounted.returncode == 0:
+            subprocess.run(["umount", "--lazy", str(folder)], check=True)
+
+
+def test_a_directory_that_pg_rewind_cannot_repair(pods: Pods) -> None:
+    """The required WAL is gone, as after a long outage. The data is kept until a copy of the leader fits."""
+    first, second = (pods.make(f"torn-{number}", 18, KUBERNETES_USE_CONFIGMAPS="true") for number in (0, 1))
+    volume = first.root / "home/postgres/pgdata"
+    with small_disk(volume, 400) as small:
+        first.start()
+        wait("the first leads", first.is_primary, first)
+        second.start()
+        wait("the second streams", second.is_streaming, first, second)
+        receiver = wal_receiver(second)
+        os.kill(receiver, signal.SIGSTOP)
+        first.sql("CREATE TABLE lost (id int)")
+        needed = first.data / "pg_wal" / first.sql("SELECT pg_walfile_name(pg_current_wal_lsn())")
+        first.sql("SELECT pg_switch_wal()", "CHECKPOINT")
+        first.end()
+        os.kill(receiver, signal.SIGCONT)
+        needed.unlink()
+
+        wait("the second leads", second.is_primary, second)
+        second.sql("CREATE TABLE rows AS SELECT g, repeat('x', 500) AS t FROM generate_series(1, 200000) AS g")
+        if small:
+            with (volume / "filler").open("wb") as filler:
+                filler.write(bytes(shutil.disk_usage(volume).free - (48 << 20)))
+        first.start()
+        if small:
+            wait("the first waits for room", lambda: "a new copy needs" in waits_for_copy(first), first, second)
+            assert (first.data / "global/pg_control").exists(), "pg_rewind failed before it changed the data"
+            (volume / "filler").unlink()
+        wait("the first streams", first.is_streaming, first, second)
+        wait("it has the leader's rows", lambda: first.sql("SELECT count(*) FROM rows") == "200000", first)
+        assert "Failed to rewind from healthy primary" in first.log()
+        first.end()

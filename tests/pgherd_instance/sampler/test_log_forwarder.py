@@ -1,0 +1,110 @@
+"""PostgreSQL's CSV log as JSON: complete, in order, without passwords, and bounded."""
+
+from __future__ import annotations
+
+import contextlib
+import io
+import json
+import os
+from pathlib import Path
+
+import psycopg
+import pytest
+
+from pgherd_instance.sampler.log_file import PIECE, LogFile
+from pgherd_instance.sampler.log_forwarder import LogForwarder
+from tests.pgherd_instance.sampler.shops import running_shop, wait
+
+
+def row(message: str, severity: str = "LOG") -> str:
+    quoted = message.replace('"', '""')
+    return f'2026-12-17 21:40:03.250 UTC,,,7,,a.7,1,,,,0,{severity},00000,"{quoted}",,,,,,,,,"","checkpointer",,0\n'
+
+
+def forwarded(folder: Path, times: int = 1) -> list[str]:
+    """Run a new forwarder, as after a restart, and return its messages."""
+    output = io.BytesIO()
+    forwarder = LogForwarder(LogFile(folder, folder / "position"), output)
+    for _ in range(times):
+        forwarder.forward()
+    return [json.loads(line)["message"] for line in output.getvalue().splitlines()]
+
+
+def append(file: Path, text: str) -> None:
+    with file.open("a") as stream:
+        stream.write(text)
+
+
+def test_records_equal_the_servers_own_jsonlog_except_for_passwords() -> None:
+    with running_shop(log_destination="csvlog,jsonlog") as shop:
+        for statement in ('SELECT\n"a,""b" FROM nothing', "ALTER ROLE absent PASSWORD 'hunter2'", "SELECT 1 / 0"):
+            with pytest.raises(psycopg.Error):
+                shop.sql(statement, host="127.0.0.1")
+        (file,) = (shop.folder / "pg_log").glob("*.json")
+        wait(
+            lambda: shop.forwarder.forward() or (b"by zero" in shop.output.getvalue() and "by zero" in file.read_text())
+        )
+        ours, theirs = (
+            [record for record in map(json.loads, text.splitlines()) if record["error_severity"] == "ERROR"]
+            for text in (shop.output.getvalue(), file.read_text().replace("'hunter2'", "********"))
+        )
+    assert len(ours) == 3
+    # The server counts each destination's lines separately.
+    assert [record | {"line_num": 0} for record in ours] == [record | {"line_num": 0} for record in theirs]
+    assert b"hunter2" not in shop.output.getvalue()
+
+
+def test_restarts_and_rotation_neither_lose_nor_repeat(tmp_path: Path) -> None:
+    monday, tuesday = tmp_path / "postgresql-1.csv", tmp_path / "postgresql-2.csv"
+    unfinished = row('two\n"lines"')
+    monday.write_text(row("one") + unfinished[:70])
+    assert forwarded(tmp_path) == ["one"]
+    append(monday, unfinished[70:] + row("three"))
+    tuesday.write_text(row("four") + row("five"))
+    os.utime(monday, (1, 1))
+    assert forwarded(tmp_path, times=3) == ['two\n"lines"', "three", "four", "five"]
+    tuesday.write_text(row("a week later"))
+    assert forwarded(tmp_path, times=2) == ["a week later"]
+
+
+def test_a_record_that_a_crash_cut_short_does_not_hide_the_next(tmp_path: Path) -> None:
+    (tmp_path / "postgresql-1.csv").write_text(row("one") + row("cut\nshort").partition("short")[0] + row("two"))
+    first, notice, second = forwarded(tmp_path, times=4)
+    assert (first, second) == ("one", "two")
+    assert "bytes were not forwarded" in notice
+
+
+def test_a_flood_keeps_only_what_matters(tmp_path: Path) -> None:
+    file = tmp_path / "postgresql-1.csv"
+    file.write_text(row("noise") * 600 + row("failed", "ERROR") + row("duration: 900 ms"))
+    notice = "600 records were not forwarded, and are only in the files in pg_log"
+    assert forwarded(tmp_path) == ["failed", "duration: 900 ms", notice]
+    append(file, row("x\n" * PIECE) + row("after a huge record"))
+    assert "after a huge record" in forwarded(tmp_path, times=5)
+
+
+SECRET_STATEMENTS = (
+    "CREATE TABLE cards (name text, n bigint); INSERT INTO cards VALUES ('joe', 4111111111111111)",
+    "ALTER ROLE absent PASSWORD /* a /* nested */ comment */ 'hunter2'",
+    "ALTER ROLE absent PASSWORD hunter2",
+    "ALTER ROLE absent PASWORD 'hunter2'; ALTER ROLE absent PASSWORD NULL",
+    "ALTER ROLE absent PASSWORD 'x' 'hunter2",
+    "DO $$BEGIN EXECUTE format('ALTER ROLE absent PASSWORD %L', 'hunter2'); END$$",
+    "DO $$BEGIN EXECUTE 'ALTER ROLE absent PASSWORD ' || quote_literal('hunter2'); END$$",
+    "CREATE SUBSCRIPTION s CONNECTION 'password=a hunter2' PUBLICATION p WITH (connect = false)",
+    "CREATE SUBSCRIPTION s CONNECTION 'postgresql://joe:a%zhunter2@/db' PUBLICATION p WITH (connect = false)",
+    r"CREATE SUBSCRIPTION s CONNECTION E'pass\167ord=hunter2' PUBLICATION p WITH (connect = false, wrong)",
+    "CREATE USER MAPPING FOR PUBLIC SERVER absent OPTIONS (user 'joe', token 'hunter2')",
+)
+
+
+def test_no_secret_is_forwarded_and_no_constant_is_stored() -> None:
+    with running_shop(log_statement="all", log_min_duration_statement="0") as shop:
+        for statement in (*SECRET_STATEMENTS, "SELECT 'the end'"):
+            with contextlib.suppress(psycopg.Error):
+                shop.sql(statement, host="127.0.0.1")
+        wait(lambda: shop.forwarder.forward() or b"'the end'" in shop.output.getvalue())
+        (change,) = (one for one in shop.forwarder.take_events().changes if "cards" in str(one))
+    assert "VALUES ($1, $2)" in str(change)
+    assert [line for line in shop.output.getvalue().splitlines() if b"hunter2" in line] == []
+    assert b"ALTER ROLE absent PASSWORD" in shop.output.getvalue()

@@ -1,0 +1,27 @@
+"""Runs the shipped health check as Argo CD does: in Lua 5.1, with only the base functions and the table library."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import cache
+from pathlib import Path
+from typing import Any
+
+import yaml
+from lupa.lua51 import LuaRuntime
+
+PATCH = Path(__file__).resolve().parents[3] / "charts/pgherd/gitops/argocd-cm.yaml"
+
+
+@cache
+def _script() -> str:
+    return str(yaml.safe_load(PATCH.read_text())["data"]["resource.customizations.health.acid.zalan.do_postgresql"])
+
+
+def assess(resource: Mapping[str, Any]) -> tuple[str, str]:
+    """Return the health and the message that Argo CD would show for a ``postgresql``."""
+    lua = LuaRuntime()
+    lua.execute("string, math, os, io, debug = nil")
+    lua.globals()["obj"] = lua.table_from(resource, recursive=True)
+    result = lua.execute(_script())
+    return result["status"], result["message"]

@@ -1,0 +1,52 @@
+"""``PostgresOperation`` objects as users create them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from tests.support.kube.api_client import eventually
+from tests.support.platform.clusters import Cluster
+
+
+def operation(
+    action: str, name: str = "wish", *, status: Mapping[str, Any] | None = None, created: str = "11:59:30", **spec: Any
+) -> dict[str, Any]:
+    """Return an operation as a user would write it. The keywords may include the action's ``arguments``."""
+    own = {key: spec.pop(key) for key in ("approved", "startingDeadlineSeconds") if key in spec}
+    return {
+        "apiVersion": "pgherd.io/v1alpha1",
+        "kind": "PostgresOperation",
+        "metadata": {"name": name, "uid": f"uid-of-{name}", "creationTimestamp": f"2026-03-02T{created}Z"},
+        "spec": {"cluster": "acid-demo", "action": action, "arguments": spec, **own},
+        **({"status": dict(status)} if status else {}),
+    }
+
+
+def begin(cluster: Cluster, action: str, name: str, **arguments: str) -> None:
+    """Create the operation for a running cluster."""
+    request = operation(action, f"{cluster.name}-{name}", **arguments)
+    request["metadata"] = {"name": request["metadata"]["name"]}
+    request["spec"]["cluster"] = cluster.name
+    cluster.api.call("POST", _objects(cluster), request)
+
+
+def ended(cluster: Cluster, name: str) -> Mapping[str, Any]:
+    """Wait for the operation to end, and return its status."""
+    path = f"{_objects(cluster)}/{cluster.name}-{name}"
+
+    def status() -> Mapping[str, Any] | None:
+        present: Mapping[str, Any] = cluster.api.get(path).get("status", {})
+        return present if present.get("phase") in ("Succeeded", "Failed") else None
+
+    return eventually(status, f"{name} of {cluster.name} ends")
+
+
+def ask(cluster: Cluster, action: str, name: str, **arguments: str) -> Mapping[str, Any]:
+    """Create an operation and wait for its end."""
+    begin(cluster, action, name, **arguments)
+    return ended(cluster, name)
+
+
+def _objects(cluster: Cluster) -> str:
+    return f"{cluster.api.root('pgherd.io/v1alpha1')}/postgresoperations"

@@ -1,0 +1,197 @@
+"""The whole system as processes: localkube and an operator, started as by `pgherd up`."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import secrets
+import shutil
+import signal
+import socket
+import sys
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, ClassVar
+
+import yaml
+
+from localkube.node import limited_volumes, processes
+from localkube.node.volumes import claim_directory
+from pgherd.cli.local import home as local_home
+from tests.support.host import orphans
+from tests.support.host.scratch import scratch_folder
+from tests.support.host.system_processes import Kept, Process, command_lines
+from tests.support.kube.api_client import Api, eventually
+from tests.support.permissions.operator_account import OPERATOR, Account, Granted, helm, render
+from tests.support.permissions.reference_role import refused
+from tests.support.platform.platforms import CONFIGURATION, Platform, merged, operator_environment
+from tests.support.servers.postgresql_server import binaries, free_port
+
+IMAGE = f"{local_home.IMAGE}:test"
+USUAL = {
+    "docker_image": IMAGE,
+    "patroni": {"enable_patroni_failsafe_mode": True},
+    "connection_pooler": {"connection_pooler_image": f"{local_home.POOLER}:test"},
+    "logical_backup": {"logical_backup_docker_image": f"{local_home.LOGICAL_BACKUP}:test"},
+}
+
+
+@dataclass
+class LocalkubePlatform(Platform):
+    """A localkube with scripted faults."""
+
+    offers: ClassVar[frozenset[str]] = frozenset({"faults", "processes", "control-plane", "folders"}) | (
+        {"full-volumes"} if os.geteuid() == 0 else set()
+    )
+
+    localkube: Process
+
+    @property
+    def kubeconfig(self) -> Path:
+        return self.home / "kubeconfig"
+
+    @property
+    def logs(self) -> Sequence[Path]:
+        return [*super().logs, self.localkube.log, *sorted(self.home.glob("pods/*/.logs/postgres.*.log"))]
+
+    def kill_control_plane(self) -> None:
+        self.localkube.kill()
+
+    def start_control_plane(self) -> None:
+        self.localkube.start()
+
+    def fault(self, action: str, **fields: Any) -> None:
+        self.api.call("POST", "/faults", {"action": action, **fields})
+
+    def clear_faults(self) -> None:
+        self.api.call("DELETE", "/faults")
+
+    def calls(self) -> dict[tuple[str, str], int]:
+        """Calls over HTTP by (verb, resource), since the faults were cleared."""
+        return {(one["verb"], one["resource"]): one["count"] for one in self.api.get("/faults")["counts"]}
+
+    def writes(self) -> dict[tuple[str, str], int]:
+        """Return the writes among :meth:`calls`, except for the constantly renewed Lease."""
+        quiet = ("get", "list", "watch")
+        calls = self.calls().items()
+        return {call: count for call, count in calls if call[0] not in quiet and not call[1].startswith("leases.")}
+
+    def struck(self) -> bool:
+        """True if every active fault was triggered."""
+        return all(rule["hits"] for rule in self.api.get("/faults")["rules"])
+
+    @contextlib.contextmanager
+    def staying_dead(self, pod: str) -> Iterator[None]:
+        self.fault("hold-restart", name=pod)
+        try:
+            yield
+        finally:
+            self.clear_faults()
+
+    def volume(self, pod: str) -> Path:
+        """Return the folder of a member's volume."""
+        claim = self.api.get(f"{self.core}/persistentvolumeclaims/pgdata-{pod}")
+        return claim_directory(self.home, claim)
+
+    def pids(self, pod: str) -> dict[int, str]:
+        status = self.api.get(f"{self.core}/pods/{pod}")["status"]
+        marks = [one.get("containerID", "") for one in status.get("containerStatuses", [])]
+        found = [processes.members(mark.removeprefix("localkube://")) for mark in marks if mark]
+        return command_lines([pid for pids in found for pid in pids])
+
+
+@contextlib.contextmanager
+def platform(
+    configuration: Mapping[str, Any], rights: Callable[..., Granted] = render, *, limited: bool = False
+) -> Iterator[LocalkubePlatform]:
+    """Yield a new platform, and stop all its processes afterwards. ``limited`` enforces the sizes of claims."""
+    orphans.adopt()
+    home = scratch_folder("pgh-", disk="/var/tmp")
+    home.chmod(0o755)
+    address = "127.0.0.1"
+    port = free_port(address)
+    images = home / "images.yaml"
+    images.write_text(yaml.safe_dump({"images": _images()}))
+    network, reservation = _reserve_network()
+    serve = [sys.executable, "-m", "localkube", "serve", "--home", str(home), "--cache", str(binaries(18).parents[1])]
+    serve += ["--address", address, "--port", str(port)]
+    serve += ["--config", str(images), "--network", network, "--audit-log", str(home / "audit.log")]
+    serve += ["--test-faults", *(["--limited-volumes"] if limited else [])]
+    localkube = Process(serve, home / "localkube.log", {})
+    operator = Kept(
+        [sys.executable, "-m", "pgherd.cli", "--kubeconfig", str(home / "operator"), "run", "--kubeqps", "500"],
+        home / "operator.log",
+        operator_environment("default", "*"),
+    )
+    localkube.start()
+    try:
+        kubeconfig = home / "kubeconfig"
+        eventually(lambda: kubeconfig.is_file() and yaml.safe_load(kubeconfig.read_text()), "localkube answers")
+        made = LocalkubePlatform(home, Api.of_kubeconfig(kubeconfig), operator, localkube)
+        made.prepare(merged(USUAL, configuration))
+        account = _account(made, merged(USUAL, configuration), rights)
+        yield made
+        operator.stop()
+        if account:
+            account.check()
+    finally:
+        operator.stop()
+        localkube.stop(signal.SIGUSR1)
+        _end_leftovers(home)
+        reservation.close()
+        for claim in (home / "claims").glob("*"):
+            limited_volumes.remove(claim)
+        if not os.environ.get("PGHERD_KEEP"):
+            shutil.rmtree(home, ignore_errors=True)
+
+
+def _reserve_network() -> tuple[str, socket.socket]:
+    """Return addresses for some hundred clusters, and a socket that keeps other platforms from choosing them."""
+    reservation = socket.socket(socket.AF_UNIX)
+    while True:
+        network = f"127.{2 + secrets.randbelow(250)}.{16 * secrets.randbelow(16)}.0/20"
+        with contextlib.suppress(OSError):
+            reservation.bind(f"\0pgherd-tests {network}")
+            return network, reservation
+
+
+def _account(
+    made: LocalkubePlatform, configuration: Mapping[str, Any], rights: Callable[..., Granted]
+) -> Account | None:
+    """Create the operator's account. Without Helm to render its permissions, the operator is the administrator.
+
+    localkube enforces no permissions, but its audit log shows which were used. If the permissions are not exact,
+    scripted faults refuse the missing ones, so that the operator has to work without them.
+    """
+    if rights is render and helm() is None:
+        (made.home / "operator").symlink_to(made.kubeconfig)
+        return None
+    granted = rights("pgherd", made.api.namespace, configuration, CONFIGURATION)
+    account = Account(made.api, granted, made.home / "audit.log", enforced=False)
+    account.install(made.kubeconfig, made.home / "operator")
+    if not granted.exact:
+        for right in refused(granted):
+            plural, _, part = right.resource.partition("/")
+            resource = f"{plural}.{right.group}" if right.group else plural
+            where = {"verb": right.verb, "resource": resource, "subresource": part, "user": account.users()[OPERATOR]}
+            made.fault("status", code=403, times=0, message="not granted", **where)
+    return account
+
+
+def _images() -> dict[str, Any]:
+    """Return the images of ``pgherd up``, plus common tools for use in pods."""
+    patronictl = {"programs": {"patronictl": ["{python}", "-c", "from patroni.ctl import ctl; ctl()"]}}
+    images = merged(local_home.IMAGES, {local_home.IMAGE: patronictl})
+    whole = images[local_home.IMAGE]
+    smaller = {**whole, "packages": [{**package, "lacks": [13]} for package in whole["packages"]]}
+    return {**images, f"{local_home.IMAGE}:without-13": smaller}
+
+
+def _end_leftovers(home: Path) -> None:
+    """Kill the processes that a failed test left running under this home."""
+    for folder in Path("/proc").iterdir():
+        if folder.name.isdigit() and int(folder.name) != os.getpid():
+            with contextlib.suppress(OSError):
+                if f"={home}/".encode() in (folder / "environ").read_bytes():
+                    os.kill(int(folder.name), signal.SIGKILL)

@@ -1,0 +1,169 @@
+"""Real PostgreSQL servers for tests. Each has a temporary data directory and is stopped by its PID."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import socket
+import subprocess
+import tempfile
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+
+from localkube.node.installation import PackageError
+from localkube.node.packages import PREVIEWS, ensure_postgresql
+from pgherd.facts.secret import Secret
+from pgherd.postgres.connection import Address
+from tests.support.host.scratch import scratch_folder
+
+SUPERUSER_PASSWORD = Secret("a superuser's password, with 'quotes' and \\")
+START_SECONDS = 120
+UNPRIVILEGED_ID = 65534
+
+
+def binaries(major: int) -> Path:
+    """``bin`` and ``lib`` of a major, downloaded once per machine and user, or from ``$POSTGRESQL_<major>``."""
+    if installed := os.environ.get(f"POSTGRESQL_{major}"):
+        return Path(installed)
+    try:
+        return ensure_postgresql(major, package_cache())
+    except PackageError as error:
+        if major not in PREVIEWS:
+            raise
+        # Previews cannot be pinned, so a release must not depend on them.
+        pytest.skip(str(error))
+
+
+def package_cache() -> Path:
+    """Return the folder with the programs that all test runs of this user share."""
+    cache = Path(tempfile.gettempdir()) / f"pgherd-tests-{os.getuid()}"
+    cache.mkdir(mode=0o755, exist_ok=True)
+    return cache
+
+
+def free_port(host: str) -> int:
+    """Return an unused port."""
+    with socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET) as listener:
+        listener.bind((host, 0))
+        return int(listener.getsockname()[1])
+
+
+def unprivileged() -> dict[str, object]:
+    """Arguments for ``subprocess``: PostgreSQL refuses to run as root."""
+    return {"user": UNPRIVILEGED_ID, "group": UNPRIVILEGED_ID, "extra_groups": []} if os.getuid() == 0 else {}
+
+
+@dataclass(frozen=True)
+class Server:
+    """A running server; ``log`` is its log file."""
+
+    major: int
+    host: str
+    port: int
+    log: Path
+
+    def address(self, database: str = "postgres") -> Address:
+        return Address(
+            host=self.host,
+            port=self.port,
+            user="postgres",
+            password=SUPERUSER_PASSWORD,
+            database=database,
+            sslmode="prefer",
+        )
+
+
+@contextmanager
+def running_server(
+    major: int,
+    settings: dict[str, str] | None = None,
+    *,
+    tls: bool = False,
+    standby: bool = False,
+    login: str = "scram-sha-256",
+    programs: Path | None = None,
+) -> Iterator[Server]:
+    """Run a new server of that major version, with password logins only.
+
+    ``tls`` adds a self-signed certificate. ``standby`` starts it in recovery, without a primary. ``login`` is the
+    pg_hba method. ``md5`` accepts both kinds of verifier, as the image does. ``programs`` is another installation.
+    """
+    programs = programs or binaries(major) / "bin"
+    # pytest's own folder is not accessible to other users.
+    folder = scratch_folder("pgherd-postgresql-")
+    try:
+        folder.chmod(0o755)
+        data = folder / "data"
+        data.mkdir(mode=0o700)
+        secret, log = folder / "password", folder / "log"
+        secret.write_text(SUPERUSER_PASSWORD.reveal())
+        log.touch()
+        if os.getuid() == 0:
+            for path in (data, secret, log):
+                os.chown(path, UNPRIVILEGED_ID, UNPRIVILEGED_ID)
+        initdb = [str(programs / "initdb"), "-D", str(data), "-U", "postgres", "-E", "UTF8", "--locale=C", "--no-sync"]
+        subprocess.run(
+            [*initdb, f"--auth={login}", f"--pwfile={secret}"],
+            check=True,
+            capture_output=True,
+            cwd=folder,
+            **unprivileged(),  # type: ignore[call-overload]
+        )
+        settings = dict(settings or {})
+        if tls:
+            settings |= {"ssl": "on"}
+            _certificate(data)
+        if standby:
+            (data / "standby.signal").touch()
+        with _postmaster(Server(major, "127.0.0.1", free_port("127.0.0.1"), log), programs, data, settings) as up:
+            yield up
+    finally:
+        shutil.rmtree(folder)
+
+
+def _certificate(data: Path) -> None:
+    command = ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=self-signed", "-days", "9"]
+    key, certificate = data / "server.key", data / "server.crt"
+    subprocess.run([*command, "-keyout", key, "-out", certificate], check=True, capture_output=True)
+    key.chmod(0o600)
+    if os.getuid() == 0:
+        os.chown(key, UNPRIVILEGED_ID, UNPRIVILEGED_ID)
+
+
+@contextmanager
+def _postmaster(server: Server, programs: Path, data: Path, settings: dict[str, str]) -> Iterator[Server]:
+    desired = {
+        "listen_addresses": server.host,
+        "port": str(server.port),
+        "unix_socket_directories": "",
+        "fsync": "off",
+        "shared_buffers": "16MB",
+        "log_statement": "all",
+        **settings,
+    }
+    options = [word for name, value in desired.items() for word in ("-c", f"{name}={value}")]
+    with server.log.open("ab") as log:
+        process = subprocess.Popen(
+            [str(programs / "postgres"), "-D", str(data), *options],
+            stdout=log,
+            stderr=log,
+            cwd=data,
+            **unprivileged(),  # type: ignore[call-overload]
+        )
+    try:
+        deadline = time.monotonic() + START_SECONDS
+        ready = [str(programs / "pg_isready"), "-q", "-h", server.host, "-p", str(server.port)]
+        while subprocess.run(ready, check=False).returncode:
+            if process.poll() is not None or time.monotonic() > deadline:
+                raise RuntimeError(f"PostgreSQL {server.major} did not start: {server.log.read_text()[-2000:]}")
+            time.sleep(0.05)
+        yield server
+    finally:
+        # SIGINT is a fast shutdown.
+        process.send_signal(2)
+        process.wait(START_SECONDS)

@@ -1,0 +1,146 @@
+"""The console in a real browser with a real cluster: its previews match what then happens."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+import yaml
+from playwright.sync_api import Browser, Page, expect
+
+from pgherd.history.sentences import deviations
+from tests.support.clients.browser import MILLISECONDS, SMALLEST, Visitor, complaints, visiting
+from tests.support.platform.clusters import Cluster
+from tests.support.platform.platforms import Platform, eventually
+
+pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("e2e")]
+
+CLUSTER_PAGES = (
+    "performance",
+    "performance/advice",
+    "history",
+    "recovery",
+    "configuration",
+    "access",
+    "logs",
+    "edit",
+    "delete",
+    "switchover",
+)
+
+
+PICTURES = Path(__file__).resolve().parents[3] / "docs/pictures"
+
+
+def picture(page: Page, name: str) -> None:
+    """Save a screenshot for the documentation if ``PGHERD_PICTURES=1``."""
+    if os.environ.get("PGHERD_PICTURES"):
+        PICTURES.mkdir(exist_ok=True)
+        page.screenshot(path=PICTURES / f"{name}.png")
+
+
+@pytest.fixture(scope="module")
+def console(shared: Platform, browser: Browser, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Visitor]:
+    """On real Kubernetes, other tests' operators run too. The namespace says whose configuration to show."""
+    folder, kubeconfig = tmp_path_factory.mktemp("console"), yaml.safe_load(shared.kubeconfig.read_text())
+    for context in kubeconfig["contexts"]:
+        context["context"]["namespace"] = shared.api.namespace
+    (folder / "kubeconfig").write_text(yaml.safe_dump(kubeconfig))
+    with visiting(browser, folder / "kubeconfig", folder) as one:
+        yield one
+
+
+@pytest.fixture
+def visitor(console: Visitor) -> Iterator[Visitor]:
+    yield console
+    console.leave()
+
+
+@pytest.mark.long  # test_forecast.py compares it, too
+def test_the_preview_matches_what_happens(visitor: Visitor, two: Cluster) -> None:
+    page = visitor.window()
+    heard = complaints(page)
+    page.goto(f"{visitor.origin}/")
+    page.get_by_role("link", name=two.name, exact=True).first.click()
+    expect(page.locator("#live")).to_have_text("live", timeout=MILLISECONDS)
+    expect(page.get_by_text("Both members are healthy")).to_be_visible(timeout=MILLISECONDS)
+    picture(page, "cluster")
+
+    page.get_by_role("link", name="Edit").last.click()
+    manifest = page.locator("#manifest")
+    text = manifest.input_value()
+    manifest.fill(f"{text}  resources: {{requests: {{cpu: 11m}}}}\n")
+    page.get_by_role("button", name="Review the plan").click()
+    expect(page.get_by_role("heading", level=1)).to_contain_text("Writes pause once, for about")
+    picture(page, "plan")
+    before = {pod["metadata"]["uid"] for pod in two.pods().values()}
+    page.get_by_role("button", name="Apply 1 change").click()
+
+    page.wait_for_url("**/history")
+    eventually(lambda: not before & {pod["metadata"]["uid"] for pod in two.pods().values()}, "both pods are new")
+    # The open page shows the result without a reload.
+    expect(page.get_by_text("the impact on clients matched the forecast").first).to_be_visible(timeout=MILLISECONDS)
+    assert deviations(two.history()[-1]) == ((), ())
+    assert heard == [], "the policy refused something, or a script failed"
+
+
+def test_a_failover_is_seen_without_a_reload(shared: Platform, visitor: Visitor, two: Cluster) -> None:
+    page = visitor.open(f"/clusters/{two.api.namespace}/{two.name}")
+    primary = page.locator(".box.primary")
+    lost, heir = two.primary(), two.replicas()[0]
+    expect(primary).to_contain_text(lost, timeout=MILLISECONDS)
+    page.evaluate("window.sameDocument = true")
+    with shared.staying_dead(lost):
+        shared.kill_pod(lost)
+        expect(primary).to_contain_text(heir, timeout=MILLISECONDS)
+    assert page.evaluate("window.sameDocument"), "the page was not reloaded"
+    eventually(two.healthy, "both members are healthy again")
+    page.get_by_role("link", name="History", exact=True).click()
+    entry = page.locator("summary", has_text=f"automatic failover: {heir} took over").first
+    expect(entry).to_contain_text("another member took over", timeout=MILLISECONDS)
+    expect(entry).to_contain_text("pause not measured")
+
+
+@pytest.mark.disruptive
+@pytest.mark.needs("nodes")
+def test_history_names_the_node_that_is_drained(shared: Platform, visitor: Visitor, two: Cluster) -> None:
+    """The page is already open. A drain starts with a cordon."""
+    left = two.primary()
+    name = two.pods()[left]["spec"]["nodeName"]
+    node = f"/api/v1/nodes/{name}"
+    page = visitor.open(f"/clusters/{two.api.namespace}/{two.name}/history")
+    expect(page.locator("#live")).to_have_text("live", timeout=MILLISECONDS)
+    shared.api.merge(node, {"spec": {"unschedulable": True}})
+    try:
+        reason = page.locator("summary", has_text=f"{left} is the leader and its node {name} is cordoned")
+        expect(reason.first).to_contain_text("switchover", timeout=MILLISECONDS)
+        eventually(lambda: two.primary() not in ("", left), "another one leads")
+    finally:
+        shared.api.merge(node, {"spec": {"unschedulable": None}})
+    eventually(two.healthy, "both members are healthy")
+
+
+@pytest.mark.long
+def test_pages_fit_a_phone_and_work_without_scripts(visitor: Visitor, two: Cluster) -> None:
+    cluster = f"/clusters/{two.api.namespace}/{two.name}"
+    page = visitor.open("/", java_script_enabled=False, viewport=SMALLEST)
+    below = ("", *(f"/{page}" for page in CLUSTER_PAGES))
+    for path in (
+        "/",
+        f"/?q={two.name}",
+        "/recovery",
+        "/operator",
+        "/operator/options",
+        "/new",
+        *(f"{cluster}{end}" for end in below),
+    ):
+        answer = page.goto(f"{visitor.origin}{path}")
+        assert answer is not None, path
+        assert answer.status == 200, path
+        box = page.locator("main").bounding_box()
+        assert box is not None, path
+        assert box["width"] <= SMALLEST["width"], path
+    page.get_by_role("link", name="Back").click()
+    assert page.url.endswith(cluster)

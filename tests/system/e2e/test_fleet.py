@@ -1,0 +1,74 @@
+"""A configuration change rolls out cluster by cluster, and stops at the first that stays unhealthy."""
+
+from __future__ import annotations
+
+import json
+import re
+import subprocess
+import sys
+from collections.abc import Iterator
+
+import pytest
+
+from pgherd.facts.rollout_slots import ROLLOUT_SLOT
+from pgherd.facts.template_check import OVERRIDE, SKIP
+from tests.support.platform.clusters import Cluster
+from tests.support.platform.platforms import Platform, eventually, platform
+
+pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.xdist_group("e2e-fleet")]
+
+NAMES = ("acid-one", "acid-two")
+
+
+@pytest.fixture(scope="module")
+def place() -> Iterator[Platform]:
+    with platform({"max_updating_clusters": 1}) as made:
+        made.operator.start()
+        yield made
+
+
+def steps(place: Platform) -> list[str]:
+    """Return the clusters whose pods were recreated, in order."""
+    return re.findall(r"/(acid-\w+): recreate Pod", place.operator.log.read_text(errors="replace"))
+
+
+def listed(place: Platform) -> str:
+    command = [sys.executable, "-m", "pgherd.cli", "--kubeconfig", str(place.kubeconfig), "-n", place.api.namespace]
+    return subprocess.run([*command, "get"], capture_output=True, text=True, check=True).stderr
+
+
+def test_a_configuration_rolls_out_through_the_fleet(place: Platform) -> None:
+    clusters = [Cluster(place.api, name).create(numberOfInstances=1, users={}, databases={}) for name in NAMES]
+    for cluster in clusters:
+        cluster.wait_settled(members=1)
+        cluster.annotate(OVERRIDE, SKIP)  # stands for a mistake that the check cannot find
+    path = f"{place.api.root('acid.zalan.do/v1')}/operatorconfigurations/operator"
+    image = place.api.get(path)["configuration"]["docker_image"]
+
+    place.settings(docker_image="missing.invalid/has-it:1")
+    eventually(lambda: any(cluster.condition("Degraded").get("status") == "True" for cluster in clusters), "one fails")
+    [first] = [cluster for cluster in clusters if ROLLOUT_SLOT in cluster.resource["metadata"].get("annotations", {})]
+    [second] = [cluster for cluster in clusters if cluster is not first]
+    eventually(lambda: second.condition("Progressing").get("reason") == "OthersFirst", "the other one waits")
+    before = second.uids()
+    assert "1 waiting: other clusters roll out the operator change first" in listed(place)
+    template = json.dumps(place.api.get(f"{place.apps}/statefulsets/{second.name}")["spec"]["template"])
+    assert "missing.invalid" not in template, "a pod that dies comes back as it was"
+
+    place.operator.kill()
+    place.operator.start()
+    place.free_lease()
+    eventually(lambda: place.leads(), "another operator leads")
+    assert second.ask("SELECT 1") == 1
+    place.settings(docker_image=image)
+    for cluster in clusters:
+        cluster.wait_settled(members=1)
+    assert second.uids() == before, "the mistake never reached it"
+    eventually(lambda: ROLLOUT_SLOT not in first.resource["metadata"].get("annotations", {}), "the turn has ended")
+
+    done = len(steps(place))
+    place.settings(enable_shm_volume=False)
+    eventually(lambda: len(steps(place)) == done + 2, "each is recreated")
+    for cluster in clusters:
+        cluster.wait_settled(members=1)
+    assert sorted(steps(place)[done:]) == sorted(NAMES)

@@ -1,0 +1,86 @@
+"""``examples/s3.yaml`` with an S3 store over TLS: archiving, verification, a dropped table and dumps."""
+
+from __future__ import annotations
+
+import re
+import subprocess
+import sys
+from collections.abc import Iterator
+from datetime import UTC
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml
+
+from tests.support.kube.api_client import eventually
+from tests.support.platform.clusters import Cluster
+from tests.support.platform.platforms import Platform, platform
+from tests.support.stores.object_stores import BUCKET, S3_KEYS, Servers
+from tests.system.e2e.test_logical_backup import ended, log, start_job
+
+pytestmark = [pytest.mark.cluster, pytest.mark.long]
+
+EXAMPLE = Path(__file__).resolve().parents[3] / "examples/s3.yaml"
+VALUES = EXAMPLE.parent / "values/s3.yaml"
+
+
+@pytest.fixture
+def store() -> Iterator[Platform]:
+    """A platform whose clusters are archived as the example says; proofs come each minute."""
+    with platform({"kubernetes": {"enable_finalizers": True}}) as made, Servers(made.own_address) as servers:
+        where = servers.variables("s3-tls", "")
+        authority, keys = yaml.safe_load_all(EXAMPLE.read_text())
+        authority["stringData"]["ca.crt"] = servers.authority.read_text()
+        keys["stringData"] |= {**S3_KEYS, "AWS_ENDPOINT": where["AWS_ENDPOINT"]}
+        for secret in (authority, keys):
+            made.api.call("POST", f"{made.core}/secrets", secret)
+        made.operator.start()
+        made.configure(**_of_this_machine(yaml.safe_load(VALUES.read_text())["configuration"]))
+        yield made
+
+
+def _of_this_machine(configuration: dict[str, Any]) -> dict[str, Any]:
+    """The example's configuration for a store of one bucket."""
+    configuration["logical_backup"]["logical_backup_s3_bucket"] = BUCKET
+    return {**configuration, "enable_backup_proof": True, "backup_proof_schedule": "* * * * *"}
+
+
+def test_a_team_has_its_own_bucket_as_the_manual_says() -> None:
+    page = (EXAMPLE.parents[1] / "docs/security.md").read_text()
+    configuration = yaml.safe_load(re.findall(r"```yaml\n(.*?)```", page, re.DOTALL)[0])["configuration"]
+    (command,) = re.findall(r"create secret generic backups(.*?)```", page, re.DOTALL)
+    keys = dict(re.findall(r"--from-literal (\w+)=(\S+)", command.replace("payments-backups", BUCKET)))
+    proofs = {"enable_backup_proof": True, "backup_proof_schedule": "* * * * *"}
+    with platform(configuration | proofs) as made, Servers(made.own_address) as servers:
+        keys |= {**S3_KEYS, "AWS_ENDPOINT": servers.variables("s3", "")["AWS_ENDPOINT"]}
+        secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "backups"}, "stringData": keys}
+        made.api.call("POST", f"{made.core}/secrets", secret)
+        made.operator.start()
+        back_up_and_recover(made)
+
+
+def test_a_dropped_table_is_recovered_from_a_store_with_tls(store: Platform) -> None:
+    back_up_and_recover(store)
+
+
+def back_up_and_recover(store: Platform) -> None:
+    cluster = Cluster(store.api, "acid-stored").create(numberOfInstances=1, enableLogicalBackup=True)
+    cluster.wait_settled(members=1)
+    eventually(lambda: cluster.condition("BackedUp").get("status") == "True", "the first base backup is there")
+    assert cluster.condition("Archiving")["status"] == "True"
+    with cluster.connect() as session:
+        session.execute("CREATE TABLE customer AS SELECT generate_series(1, 1000) AS number")
+        timestamp = session.execute("SELECT clock_timestamp()").fetchone()
+        session.execute("DROP TABLE customer")
+    assert timestamp is not None
+    where = ["--kubeconfig", str(store.kubeconfig), "-n", store.api.namespace]
+    at = timestamp[0].astimezone(UTC).isoformat()
+    command = [sys.executable, "-m", "pgherd.cli", *where, "restore", cluster.name, "--at", at, "--yes"]
+    subprocess.run(command, check=True, capture_output=True, text=True)
+    then = Cluster(store.api, f"{cluster.name}-then")
+    then.wait_settled(members=1)
+    assert then.ask("SELECT count(*) FROM customer") == 1000
+    dump = start_job(cluster, f"{cluster.name}-dump")
+    assert ended(cluster, dump) == "Complete", log(cluster, dump)
+    eventually(lambda: cluster.condition("BackupProved").get("status") == "True", "the backup is proved")

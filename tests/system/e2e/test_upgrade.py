@@ -1,0 +1,65 @@
+"""A higher version in the manifest: the operator upgrades the cluster in place while a client writes."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from tests.support.kube.kubectl import Kubectl, kubectl_path
+from tests.support.platform.clusters import Cluster, Writer
+from tests.support.platform.platforms import Platform, eventually
+
+__all__ = ["kubectl_path"]
+
+pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("e2e")]
+
+
+def test_a_raised_version_upgrades_the_cluster(new_cluster: Callable[[], Cluster]) -> None:
+    # On a real cluster the home of a restricted pod cannot be written.
+    cluster = new_cluster().create(numberOfInstances=1, postgresql={"version": "17"}, podSecurityRestricted=True)
+    cluster.wait_settled(members=1)
+    pod = cluster.uids()
+    with Writer(cluster) as writer:
+        writer.progress()
+        cluster.change(postgresql={"version": "18"})
+        mark = "last-major-upgrade-success"
+        eventually(lambda: mark in cluster.resource["metadata"].get("annotations", {}), "it is upgraded")
+        writer.progress()
+        assert cluster.ask("SELECT current_setting('server_version_num')::int / 10000") == 18
+        assert writer.lost() == set()
+    assert cluster.uids() == pod
+
+
+@pytest.mark.long
+@pytest.mark.needs("faults")  # the pods of a real cluster cannot write where their programs are
+def test_the_upgrade_script_of_the_zalando_image(
+    shared: Platform, new_cluster: Callable[[], Cluster], kubectl_path: Path, tmp_path: Path
+) -> None:
+    """Uses a stand-in for the script (:mod:`reference_upgrade`): one failure with its reason, then the upgrade."""
+    kubectl = Kubectl(kubectl_path, shared.kubeconfig, tmp_path, shared.api.namespace)
+    cluster = new_cluster().create(numberOfInstances=1, postgresql={"version": "17"})
+    cluster.wait_settled(members=1)
+    (pod,) = cluster.pods()
+    place = 'cd "$PGHERD_POD_ROOT/scripts" && mv inplace_upgrade.py engine.py && cat >inplace_upgrade.py'
+    script = Path(__file__).parents[2].joinpath("support/platform/reference_upgrade.py").read_text()
+    kubectl("exec", "-i", pod, "--", "sh", "-c", place, stdin=script)
+    with cluster.connect() as session:
+        session.execute("CREATE TABLE held AS SELECT 'now'::regproc AS name")
+
+    def annotations() -> dict[str, str]:
+        return dict(cluster.resource["metadata"].get("annotations", {}))
+
+    cluster.change(postgresql={"version": "18"})
+    failed = "last-major-upgrade-failure"
+    eventually(lambda: failed in annotations(), "the script has refused")
+    told = ("get", "events", "--field-selector", f"involvedObject.name={cluster.name},type=Warning")
+    eventually(lambda: "reg" in kubectl(*told), "an event says why")
+    with cluster.connect() as session:
+        session.execute("DROP TABLE held")
+    shared.api.merge(cluster.path, {"metadata": {"annotations": {failed: None}}})
+    eventually(lambda: "last-major-upgrade-success" in annotations(), "it is upgraded")
+    assert cluster.ask("SELECT current_setting('server_version_num')::int / 10000") == 18
+    cluster.change(numberOfInstances=2)
+    cluster.wait_settled(members=2)

@@ -1,0 +1,323 @@
+"""Alert rules under promtool: each fires with the expected summary for its problem, and never for a healthy cluster.
+
+In promtool's notation there is a value each minute from 1970 on: ``0x60`` stays for an hour, ``0+1x60`` grows.
+"""
+
+from __future__ import annotations
+
+import re
+import subprocess
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+import yaml
+from typer.main import get_command
+
+from pgherd.cli.application import app
+from tests.pgherd.api.scripts import ROOT
+from tests.support.host.fetched import prometheus
+from tests.system.monitoring.expressions import RULES, alerts
+
+RUNBOOKS = ROOT / "docs/runbooks"
+CLUSTER = 'namespace="shop",postgresql="acid-a"'
+OPERATOR = 'instance="10.0.0.1:8080",pod="pgherd-1",job="pgherd"'
+OTHER = 'instance="10.0.0.2:8080",pod="pgherd-2",job="pgherd"'
+
+Series = Mapping[str, str]
+"""A series → its values."""
+
+
+def own(name: str, more: str = "", operator: str = OPERATOR) -> str:
+    """Return a series of the cluster as the leading operator exports it."""
+    return f"pgherd_cluster_{name}{{{','.join(filter(None, (CLUSTER, more, operator)))}}}"
+
+
+def condition(kind: str, operator: str = OPERATOR) -> str:
+    return own("condition", f'condition="{kind}"', operator)
+
+
+OPERATOR_DOWN = "The PostgreSQL operator is not working; databases keep running, but changes are not applied"
+STUCK = "shop/acid-a has not matched its manifest for 30 minutes"
+WAITING = f"pgherd_queue_oldest_waiting_seconds{{{OPERATOR}}}"
+REFUSED = f"pgherd_configuration_refused{{{OPERATOR}}}"
+PASSES = f'pgherd_passes_total{{outcome="unchanged",{OPERATOR}}}'
+LEADER, STANDBY = f"pgherd_leader{{{OPERATOR}}}", f"pgherd_leader{{{OTHER}}}"
+CLAIM = 'namespace="shop",persistentvolumeclaim="pgdata-acid-a-0"'
+FREE, SIZE = f"kubelet_volume_stats_available_bytes{{{CLAIM}}}", f"kubelet_volume_stats_capacity_bytes{{{CLAIM}}}"
+POD = 'namespace="shop",pod="acid-a-0"'
+HEALTHY: Series = {
+    LEADER: "1x600",
+    STANDBY: "0x600",
+    WAITING: "0x600",
+    REFUSED: "0x600",
+    PASSES: "0+1x600",
+    f'pgherd_passes_total{{outcome="failed",{OPERATOR}}}': "0+1x600",
+    own("status", 'status="Running"'): "1x600",
+    **{condition(kind): "1x600" for kind in ("Ready", "ConfigurationValid", "Archiving", "BackedUp", "BackupProved")},
+    **{condition(kind): "0x600" for kind in ("Degraded", "Paused", "Progressing")},
+    **{own(name): "3x600" for name in ("generation", "observed_generation")},
+    **{own(name): "2x600" for name in ("members_wanted", "members_ready")},
+    **{own(f"pooler_pods_{name}", 'pooler="acid-a-pooler"'): "2x600" for name in ("wanted", "ready")},
+    own("steps_pending"): "0x600",
+    own("held_up_sessions", 'cause="None"'): "0x600",
+    own("steps_blocked"): "1x600",
+    own("recoverable_until_timestamp_seconds"): "0+60x600",
+    own("base_backup_timestamp_seconds"): "0x600",
+    own("transaction_id_age"): "190000000x600",
+    own("certificate_expiry_timestamp_seconds"): f"{30 * 86400}x600",
+    own("replica_lag_bytes", 'member="acid-a-1"'): "16000000x600",
+    FREE: "60000000000x600",
+    SIZE: "100000000000x600",
+    f'pg_stat_activity_count{{state="active",{POD}}}': "10x600",
+    f'pg_stat_activity_count{{state="idle",{POD}}}': "50x600",
+    f"pg_settings_max_connections{{{POD}}}": "100x600",
+}
+
+
+@dataclass(frozen=True)
+class Firing:
+    """Series that differ from :data:`HEALTHY`, and the alert that fires after ``minutes`` but not after one minute.
+
+    ``labels`` holds the alert's labels other than the cluster's.
+    """
+
+    alert: str
+    series: Series
+    minutes: int
+    summary: str
+    labels: Mapping[str, str] = field(default_factory=dict)
+
+
+OF_CLUSTER = {"namespace": "shop", "postgresql": "acid-a", "job": "pgherd"}
+OF_CLAIM = {"namespace": "shop", "persistentvolumeclaim": "pgdata-acid-a-0"}
+POOLER = {"pooler": "acid-a-pooler"}
+FIRING = {
+    "no primary": Firing(
+        "PostgresTakesNoWrites", {condition("Ready"): "0x600"}, 3, "shop/acid-a does not accept writes"
+    ),
+    "no primary, and another operator takes over": Firing(
+        "PostgresTakesNoWrites",
+        {
+            LEADER: "1x2 0x600",
+            STANDBY: "0x2 1x600",
+            condition("Ready"): "0x2 stale",
+            own("members_wanted"): "2x2 stale",
+            condition("Ready", OTHER): "_x3 0x600",
+            own("members_wanted", operator=OTHER): "_x3 2x600",
+        },
+        3,
+        "shop/acid-a does not accept writes",
+    ),
+    "no pooler": Firing(
+        "PostgresTakesNoWrites",
+        {own("pooler_pods_ready", 'pooler="acid-a-pooler"'): "0x600"},
+        3,
+        "No pod is ready for the connection pooler acid-a-pooler in shop",
+        POOLER,
+    ),
+    "no archive": Firing(
+        "PostgresArchiveStands",
+        {own("recoverable_until_timestamp_seconds"): "0x600", condition("Archiving"): "0x600"},
+        25,
+        "shop/acid-a has archived no WAL for 25m 0s; WAL is filling its volume",
+    ),
+    "a volume that fills up": Firing(
+        "PostgresVolumeFillsUp",
+        {FREE: "60000000000-150000000x600"},
+        300,
+        "Only 15% of the volume pgdata-acid-a-0 in shop is free; writes stop when it is full",
+        OF_CLAIM,
+    ),
+    "a full volume": Firing(
+        "PostgresVolumeFillsUp",
+        {FREE: "4000000000x600"},
+        20,
+        "Only 4% of the volume pgdata-acid-a-0 in shop is free; writes stop when it is full",
+        OF_CLAIM,
+    ),
+    "transaction ids": Firing(
+        "PostgresTransactionIdsRunOut",
+        {own("transaction_id_age"): "1300000000x600"},
+        6,
+        "shop/acid-a has used 1.3G of 2.1G transaction IDs; writes stop at the limit",
+    ),
+    "no operator": Firing("PgherdDoesNotWork", {LEADER: "_x600", STANDBY: "_x600"}, 6, OPERATOR_DOWN),
+    "no leader": Firing("PgherdDoesNotWork", {LEADER: "0x600"}, 6, OPERATOR_DOWN, {"job": "pgherd"}),
+    "two leaders": Firing("PgherdDoesNotWork", {STANDBY: "1x600"}, 6, OPERATOR_DOWN, {"job": "pgherd"}),
+    "a queue that stands": Firing("PgherdDoesNotWork", {WAITING: "400x600"}, 6, OPERATOR_DOWN, {"job": "pgherd"}),
+    "a refused configuration": Firing("PgherdDoesNotWork", {REFUSED: "1x600"}, 6, OPERATOR_DOWN, {"job": "pgherd"}),
+    "no pass that succeeds": Firing("PgherdDoesNotWork", {PASSES: "50x600"}, 30, OPERATOR_DOWN, {"job": "pgherd"}),
+    "a missing replica": Firing(
+        "PostgresWithoutSpare",
+        {own("members_ready"): "1x600", condition("Degraded"): "1x600"},
+        40,
+        "If the primary of shop/acid-a fails now, no replica can take over",
+    ),
+    "a forgotten pause": Firing(
+        "PostgresWithoutSpare",
+        {condition("Paused"): "1x600"},
+        16,
+        "If the primary of shop/acid-a fails now, no replica can take over: Patroni is paused",
+        {"condition": "Paused"},
+    ),
+    "an old backup": Firing(
+        "PostgresBackupTooOld",
+        {own("base_backup_timestamp_seconds"): f"{-40 * 3600}x600"},
+        120,
+        "The newest base backup of shop/acid-a is 1d 18h 0m 0s old",
+    ),
+    "no backup": Firing(
+        "PostgresBackupTooOld",
+        {own("base_backup_timestamp_seconds"): "_x600", condition("BackedUp"): "0x600"},
+        61,
+        "The last base backup of shop/acid-a failed",
+        {"condition": "BackedUp"},
+    ),
+    "a backup that cannot be restored": Firing(
+        "PostgresBackupTooOld",
+        {condition("BackupProved"): "0x600"},
+        61,
+        "The newest base backup of shop/acid-a could not be restored",
+        {"condition": "BackupProved"},
+    ),
+    "no dump": Firing(
+        "PostgresBackupTooOld",
+        {condition("Dumped"): "0x600"},
+        61,
+        "The last logical backup of shop/acid-a failed",
+        {"condition": "Dumped"},
+    ),
+    "a slow replica": Firing(
+        "PostgresReplicaLags",
+        {own("replica_lag_bytes", 'member="acid-a-1"'): "5368709120x600"},
+        11,
+        "acid-a-1 in shop is 5GiB behind its primary and returns old data",
+        {"member": "acid-a-1"},
+    ),
+    "an unprocessed change": Firing("PostgresChangeStuck", {own("generation"): "4x600"}, 31, STUCK),
+    "a step that is not done": Firing("PostgresChangeStuck", {own("steps_pending"): "1x600"}, 31, STUCK),
+    "a refused manifest": Firing("PostgresChangeStuck", {condition("ConfigurationValid"): "0x600"}, 31, STUCK),
+    "one of three replicas": Firing("PostgresChangeStuck", {condition("Degraded"): "1x600"}, 31, STUCK),
+    "a cluster that never comes up": Firing(
+        "PostgresChangeStuck",
+        {own("status", 'status="Running"'): "_x600", own("status", 'status="Creating"'): "1x600"},
+        31,
+        STUCK,
+    ),
+    "an incident whose cause changes": Firing(
+        "PostgresSlow",
+        {
+            own("held_up_sessions", 'cause="QueuedDDL"'): "10x1 stale",
+            own("held_up_sessions", 'cause="IdleTransaction"'): "_x2 40x600",
+        },
+        3,
+        "shop/acid-a is slow; sessions held up: 40",
+    ),
+    "connections": Firing(
+        "PostgresConnectionsRunOut",
+        {f'pg_stat_activity_count{{state="idle",{POD}}}': "85x600"},
+        6,
+        "95 connections to acid-a-0 in shop, more than 90% of max_connections",
+        {"namespace": "shop", "pod": "acid-a-0"},
+    ),
+    "a certificate that ends": Firing(
+        "PostgresCertificateExpires",
+        {own("certificate_expiry_timestamp_seconds"): f"{3 * 86400}x600"},
+        120,
+        "The certificate of shop/acid-a expires in 2d 22h 0m 0s; clients that verify it cannot connect after expiry",
+    ),
+    "a certificate that has ended": Firing(
+        "PostgresCertificateExpires",
+        {own("certificate_expiry_timestamp_seconds"): "-60x600"},
+        120,
+        "The certificate of shop/acid-a has expired; clients that verify it cannot connect after expiry",
+    ),
+}
+QUIET: Mapping[str, Series] = {
+    "a cluster": {},
+    "one with an exporter as a sidecar": {f'pg_stat_activity_count{{state="idle",instance="a:9187",{POD}}}': "60x600"},
+    "one that sleeps": {
+        condition("Ready"): "0x600",
+        **{own(name): "0x600" for name in ("members_wanted", "members_ready")},
+        **{own(f"pooler_pods_{name}", 'pooler="acid-a-pooler"'): "0x600" for name in ("wanted", "ready")},
+    },
+    "one that is being made": {
+        own("status", 'status="Running"'): "_x20 1x600",
+        own("status", 'status="Creating"'): "1x20 stale",
+        condition("Ready"): "0x20 1x600",
+        own("members_ready"): "0x10 2x600",
+    },
+    "one without a replica": {own(name): "1x600" for name in ("members_wanted", "members_ready")},
+    "a failover": {condition("Ready"): "1x60 0x1 1x600", own("members_ready"): "2x60 1x5 2x600"},
+    "a rolling update": {own("generation"): "3x60 4x600", own("observed_generation"): "3x62 4x600"},
+    "operators with the labels of their nodes": {
+        LEADER: "_x600",
+        STANDBY: "_x600",
+        f'pgherd_leader{{node="a",{OPERATOR}}}': "1x600",
+        f'pgherd_leader{{node="b",{OTHER}}}': "0x600",
+    },
+    "an operator that hands over": {LEADER: "1x60 0x600", STANDBY: "0x60 1x600"},
+    "a new backup": {own("base_backup_timestamp_seconds"): "0x600"},
+}
+
+
+def test_every_alert_is_actionable() -> None:
+    """Each alert has a runbook, a severity, and a delay that lets transient problems pass."""
+    assert {one.alert for one in FIRING.values()} == set(alerts())
+    for name, alert in alerts().items():
+        assert alert["for"], name
+        assert alert["labels"]["severity"] in ("critical", "warning"), name
+        assert alert["annotations"]["runbook_url"].endswith(f"/docs/runbooks/{name}.md")
+    assert {path.stem for path in RUNBOOKS.glob("*.md")} == set(alerts())
+
+
+def test_runbooks_name_commands_that_exist() -> None:
+    """An on-call engineer types these commands as they are."""
+    commands = get_command(app).commands  # type: ignore[attr-defined]
+    for page in RUNBOOKS.glob("*.md"):
+        for verb, words in re.findall(r"(?:`|\$ )pgherd ([a-z]+)([^`\n]*)", page.read_text()):
+            options = {name for option in commands[verb].params for name in option.opts} | {"-n"}
+            assert set(re.findall(r"(?<= )--?[a-z][a-z-]*", words)) <= options, f"{page.name}: pgherd {verb}{words}"
+
+
+def test_alerts(tmp_path: Path) -> None:
+    """All cases share one run of promtool."""
+    promtool = prometheus("promtool")
+    tests = [*(_firing(name, case) for name, case in FIRING.items()), *(_quiet(*one) for one in QUIET.items())]
+    (tmp_path / "tests.yaml").write_text(yaml.safe_dump({"rule_files": [str(RULES)], "tests": tests}))
+    for command in (["check", "rules", str(RULES)], ["test", "rules", str(tmp_path / "tests.yaml")]):
+        done = subprocess.run([promtool, *command], capture_output=True, text=True, check=False)
+        assert done.returncode == 0, done.stdout + done.stderr
+
+
+def _firing(name: str, case: Firing) -> dict[str, Any]:
+    alert = alerts()[case.alert]
+    about = case.labels if case.labels.keys() & {"job", "pod", "persistentvolumeclaim"} else OF_CLUSTER | case.labels
+    labels = {} if name == "no operator" else dict(about)
+    texts = {key: _filled(text, labels) for key, text in alert["annotations"].items()} | {"summary": case.summary}
+    fires = {"exp_labels": {**labels, **alert["labels"]}, "exp_annotations": texts}
+    checks = [
+        {"eval_time": f"{case.minutes}m", "alertname": other, "exp_alerts": [fires] if other == case.alert else []}
+        for other in alerts()
+    ]
+    return _test(name, case.series, [{"eval_time": "1m", "alertname": case.alert, "exp_alerts": []}, *checks])
+
+
+def _quiet(name: str, series: Series) -> dict[str, Any]:
+    checks = [
+        {"eval_time": f"{minute}m", "alertname": alert, "exp_alerts": []}
+        for alert in alerts()
+        for minute in (5, 19, 61, 64, 90, 150)
+    ]
+    return _test(name, series, checks)
+
+
+def _test(name: str, series: Series, checks: list[dict[str, Any]]) -> dict[str, Any]:
+    given = [{"series": one, "values": values} for one, values in {**HEALTHY, **series}.items()]
+    return {"name": name, "interval": "1m", "input_series": given, "alert_rule_test": checks}
+
+
+def _filled(template: str, labels: Mapping[str, str]) -> str:
+    return re.sub(r"\{\{ \$labels\.(\w+) \}\}", lambda hit: labels.get(hit[1], ""), template)

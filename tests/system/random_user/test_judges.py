@@ -1,0 +1,56 @@
+"""The random user's own logic: it notices wrong data, and it shortens a failing sequence."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.system.random_user.ledger import Ledger, Write, ranges
+from tests.system.random_user.trial import shortest
+
+
+def ledger_of(rows: int) -> Ledger:
+    """Row N is sent at second N and acknowledged half a second later."""
+    return Ledger({row: Write(row, row + 0.5) for row in range(1, rows + 1)})
+
+
+def restored(found: set[int]) -> Ledger:
+    """A restore to second 4 ran from second 7 to second 10."""
+    ledger = ledger_of(12)
+    ledger.replace(ledger.snapshot(4, 4), ledger.snapshot(7, 10), ledger.expected(), found)
+    return ledger
+
+
+@pytest.mark.parametrize("found", [{1, 2, 3, 11, 12}, {1, 2, 3, 4, 9, 10, 11, 12}])
+def test_a_restore_discards_the_rows_between_its_target_and_its_cutover(found: set[int]) -> None:
+    assert restored(found).expected() == found
+
+
+@pytest.mark.parametrize(
+    ("found", "complaint"),
+    [
+        ({1, 3, 11, 12}, "the copy lacks rows: 2"),
+        ({1, 2, 3, 5, 6, 11, 12}, "the copy has rows from another time: 5-6"),
+        ({1, 2, 3, 12}, "rows written to the new data are lost: 11"),
+        ({1, 2, 3, 8, 10, 11, 12}, "rows written to the new data are lost: 9"),
+    ],
+)
+def test_any_other_result_of_a_restore_is_a_failure(found: set[int], complaint: str) -> None:
+    with pytest.raises(AssertionError, match=complaint):
+        restored(found)
+
+
+def test_rows_must_neither_vanish_nor_return_later() -> None:
+    ledger = restored({1, 2, 3, 11, 12})
+    with pytest.raises(AssertionError, match="acknowledged rows are lost: 11"):
+        ledger.check_current(ledger.expected(), {1, 2, 3, 12})
+    with pytest.raises(AssertionError, match="discarded rows are back: 5"):
+        ledger.check_current(ledger.expected(), {1, 2, 3, 5, 11, 12})
+
+
+def test_rows_are_printed_as_ranges() -> None:
+    assert ranges({1, 2, 3, 4, 9, 11, 12}) == "1-4, 9, 11-12"
+
+
+@pytest.mark.parametrize("needed", ["z", "yz", "az", "cmz"])
+def test_a_failing_sequence_is_shortened_to_the_steps_that_matter(needed: str) -> None:
+    assert shortest(list("abcdefmnxyz"), lambda steps: set(needed) <= set(steps)) == list(needed)

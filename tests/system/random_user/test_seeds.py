@@ -1,0 +1,39 @@
+"""Short trials of the random user. Each sequence is the shortest one for a defect that ``make soak`` has found."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.support.platform.platforms import ON_KUBERNETES
+from tests.system.random_user.trial import Trial
+
+pytestmark = [pytest.mark.cluster, pytest.mark.skipif(ON_KUBERNETES, reason="needs localkube")]
+
+
+@pytest.mark.parametrize(
+    ("seed", "steps"),
+    [
+        (29, "hibernate restore wake"),
+        pytest.param(20, "add-standby promote-and-demote switch-clusters refused-demotion", marks=pytest.mark.long),
+        pytest.param(2, "upgrade back-and-upgrade-again", marks=pytest.mark.long),
+        pytest.param(14, "upgrade-logically switchover back confirm upgrade-logically", marks=pytest.mark.long),
+        pytest.param(2, "upgrade backup back restore-earlier hibernate restore-earlier", marks=pytest.mark.long),
+        pytest.param(14, "upgrade-logically upgrade-logically back", marks=pytest.mark.long),
+        pytest.param(14, "upgrade-logically upgrade back", marks=pytest.mark.long),
+        pytest.param(17, "upgrade-logically restore-first back", marks=pytest.mark.long),
+        pytest.param(12, "switchover hibernate wake", marks=pytest.mark.long),
+        pytest.param(23, "upgrade scale-down scale-up back", marks=pytest.mark.long),
+    ],
+)
+def test_every_promise_holds_after_each_step(seed: int, steps: str) -> None:
+    trial = Trial(seed, steps.split(), etcd=False).run()
+    assert not trial.failure, trial.report()
+    assert trial.steps == steps.split()
+
+
+@pytest.mark.long
+def test_every_promise_holds_with_etcd() -> None:
+    steps = ["switchover", "upgrade", "back", "restore", "hibernate", "wake"]
+    trial = Trial(14, steps, etcd=True).run()
+    assert not trial.failure, trial.report()
+    assert trial.steps == steps

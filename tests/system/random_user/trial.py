@@ -1,0 +1,192 @@
+"""One trial: a new platform, a cluster under load, and a sequence of operations with checks after each one.
+
+The seed chooses the first cluster and, at each step, one of the operations that are possible in the observed state.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import random
+import shutil
+import traceback
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Any
+
+from tests.support.platform.clusters import Cluster
+from tests.support.platform.localkube_platform import LocalkubePlatform
+from tests.support.platform.platforms import broken_invariants, platform
+from tests.support.servers.etcd_server import etcd_server
+from tests.system.random_user import changes, recovery, versions
+from tests.system.random_user.application import DATABASE, ROLE, Application, Route
+from tests.system.random_user.catalog import OPERATIONS, Operation
+from tests.system.random_user.checks import check_step, rollback_stays
+from tests.system.random_user.team import Team, Transcript
+
+SHORTEST, LONGEST = 8, 20
+NEVER = "0 0 29 2 *"
+"""Schedule of dumps and backup proofs. Their CronJobs must exist, but the steps decide when one runs."""
+
+
+@dataclass(frozen=True)
+class Start:
+    """The first cluster and the operator's options. ``released``: the last release creates the cluster."""
+
+    version: int
+    members: int
+    synchronous_mode: bool | str
+    pooler: bool
+    configmaps: bool
+    keeps_secrets: bool
+    released: bool
+    etcd: bool
+
+    @classmethod
+    def of(cls, seed: int, etcd: bool | None = None) -> Start:
+        """``etcd`` overrides the seed's choice of Patroni's store. The release cannot use etcd."""
+        choose = random.Random(f"start {seed}").choice
+        start = cls(
+            version=choose((16, 17, 17)),
+            members=choose((1, 2, 2, 2, 3)),
+            synchronous_mode=choose((False, True, True, "quorum")),
+            pooler=choose((False, True)),
+            configmaps=choose((False, True)),
+            keeps_secrets=choose((False, True)),
+            released=choose((False, False, False, False, True)),
+            etcd=choose((False, False, False, True)),
+        )
+        etcd = start.etcd and not start.released if etcd is None else etcd
+        return replace(start, etcd=etcd, released=start.released and not etcd)
+
+    def configuration(self) -> dict[str, Any]:
+        """The options of ``make up``, except that volumes outlive their cluster."""
+        kept = {"enable_persistent_volume_claim_deletion": False, "enable_secrets_deletion": not self.keeps_secrets}
+        return {
+            "aws_or_gcp": {"wal_s3_bucket": "on-this-machine"},
+            "enable_server_certificates": True,
+            "enable_backup_proof": True,
+            "backup_proof_schedule": NEVER,
+            "kubernetes_use_configmaps": self.configmaps,
+            "kubernetes": {"enable_finalizers": True, **kept},
+        }
+
+    def spec(self) -> dict[str, Any]:
+        return {
+            "numberOfInstances": self.members,
+            "volume": {"size": "2000Mi"},
+            "users": {ROLE: []},
+            "databases": {DATABASE: ROLE},
+            "postgresql": {"version": str(self.version), "parameters": {"shared_buffers": "32MB"}},
+            "patroni": {"synchronous_mode": self.synchronous_mode},
+            "enableConnectionPooler": self.pooler,
+            "connectionPooler": {"numberOfInstances": 1},
+            "enableLogicalBackup": True,
+            "logicalBackupSchedule": NEVER,
+        }
+
+
+@dataclass
+class Trial:
+    """``script`` replaces the seed's choice of operations; those that are not possible at their turn are skipped.
+
+    With ``stays_released``, the last release runs throughout. ``logs`` is a directory for the logs of a failure.
+    """
+
+    seed: int
+    script: Sequence[str] | None = None
+    stays_released: bool = False
+    logs: Path | None = None
+    etcd: bool | None = None
+
+    steps: list[str] = field(default_factory=list, init=False)
+    rows: int = field(default=0, init=False)
+    failure: str = field(default="", init=False)
+    transcript: Transcript = field(default_factory=Transcript, init=False)
+
+    @property
+    def start(self) -> Start:
+        return Start.of(self.seed, False if self.stays_released else self.etcd)
+
+    def run(self) -> Trial:
+        with contextlib.ExitStack() as running:
+            store = {"etcd_host": running.enter_context(etcd_server()).host} if self.start.etcd else {}
+            machine = running.enter_context(platform(self.start.configuration() | store))
+            try:
+                self._run(machine, self.start)
+            except Exception as error:
+                explains_itself = isinstance(error, AssertionError) and str(error)
+                self.failure = str(error) if explains_itself else traceback.format_exc()
+                self._save_logs(machine)
+            broken_invariants()  # after a failure, they must not reach the next trial
+        return self
+
+    def report(self) -> str:
+        """Describe a failure by the commands that led to it."""
+        return f"seed {self.seed}, {self.start}\n{self.transcript.text(output=False)}\nFAILED: {self.failure}"
+
+    def _run(self, machine: LocalkubePlatform, start: Start) -> None:
+        cluster = Cluster(machine.api, "acid-shop")
+        route = Route(cluster, changes.SECRET_TEMPLATES[0], "-pooler" if start.pooler else "")
+        team = Team(machine, Application(route), self.transcript)
+        if start.released or self.stays_released:
+            self.transcript.add(f"install pgherd {versions.RELEASE}")
+            team.source = versions.release(machine.home / "release")
+            versions.install(machine, team.source)
+        else:
+            machine.operator.start()
+        team.create(cluster, start.spec())
+        cluster.wait_settled()
+        with contextlib.closing(team), team.application:
+            check_step(team)
+            for operation in self._operations(team):
+                self._step(team, operation)
+        self.rows = len(team.application.ledger.writes)
+
+    def _operations(self, team: Team) -> Iterator[Operation]:
+        if team.source != versions.CHECKOUT and not self.stays_released:
+            yield OPERATIONS["update-pgherd"]
+        if self.script is not None:
+            yield from (OPERATIONS[name] for name in self.script if OPERATIONS[name].is_possible(team))
+            return
+        chance = random.Random(self.seed)
+        for _ in range(chance.randint(SHORTEST, LONGEST) - 1):
+            possible = [OPERATIONS[name] for name in sorted(OPERATIONS) if OPERATIONS[name].is_possible(team)]
+            yield chance.choices(possible, [operation.weight for operation in possible])[0]
+        # Every step checks what `pgherd backups` says. The last one proves it.
+        yield OPERATIONS[recovery.restore.__name__]
+
+    def _step(self, team: Team, operation: Operation) -> None:
+        self.steps.append(operation.name)
+        self.transcript.add(f"# {len(self.steps)}. {operation.name}")
+        team.output = ""
+        with rollback_stays(team):
+            operation.run(team)
+            check_step(team)
+
+    def _save_logs(self, machine: LocalkubePlatform) -> None:
+        """Copy the transcript, the objects, and the logs of the operator, the pods and PostgreSQL."""
+        if self.logs is None:
+            return
+        shutil.rmtree(self.logs, ignore_errors=True)
+        self.logs.mkdir(parents=True)
+        (self.logs / "transcript.txt").write_text(f"{self.transcript.text(output=True)}\nFAILED: {self.failure}\n")
+        (self.logs / "clusters.json").write_text(machine.api.stream(machine.resources))
+        (self.logs / "pods.json").write_text(machine.api.stream(f"{machine.core}/pods"))
+        for pattern in ("operator.log", "pods/*/.logs/*.log", "claims/**/pg_log/*"):
+            for log in machine.home.glob(pattern):
+                if log.is_file() and log.stat().st_size:
+                    shutil.copy(log, self.logs / "_".join(log.relative_to(machine.home).parts))
+
+
+def shortest(steps: Sequence[str], fails: Callable[[Sequence[str]], bool]) -> list[str]:
+    """Shorten a failing sequence until it passes without any one of its steps. The last step always stays.
+
+    Trials take minutes, and most defects need few steps. So the shortest endings are tried first.
+    """
+    endings = (list(steps[-length:]) for length in (1, 2, 4, 8) if length < len(steps))
+    kept = next(filter(fails, endings), list(steps))
+    for position in reversed(range(len(kept) - 1)):
+        if fails(shorter := kept[:position] + kept[position + 1 :]):
+            kept = shorter
+    return kept

@@ -1,0 +1,64 @@
+"""Runs a platform with the last release of pgherd or with this checkout."""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import yaml
+
+from tests.support.platform.localkube_platform import LocalkubePlatform
+from tests.support.platform.platforms import eventually
+
+RELEASE = "30bddb0"
+ROOT = Path(__file__).parents[3]
+CHECKOUT = ROOT / "src"
+
+
+def release(directory: Path) -> Path:
+    """Unpack the source of the release from Git, and return its directory."""
+    archive = subprocess.run(["git", "archive", RELEASE, "src"], cwd=ROOT, capture_output=True, check=True).stdout
+    directory.mkdir(parents=True, exist_ok=True)
+    subprocess.run(["tar", "-x", "-C", directory], input=archive, check=True)
+    _adapt_localkube(directory / "src")
+    subprocess.run([sys.executable, "-m", "compileall", "-qq", directory], check=True)
+    return directory / "src"
+
+
+def _adapt_localkube(source: Path) -> None:
+    """Change two things in the release's stand-in for Kubernetes. Its operator and pods stay as they are."""
+    pause, connect = (
+        "        self.transport.pause_reading()\n",
+        "        loop = asyncio.get_running_loop()\n        for ",
+    )
+    changes = (
+        # Pods would import this checkout, which is installed in the environment.
+        ("inside.py", "if around.sandbox.pythonpath:", "if True:"),
+        ("inside.py", "= around.sandbox.pythonpath", f"= around.sandbox.pythonpath or {str(source)!r}"),
+        # Before Python 3.11.4, a Service would drop the first bytes of a client.
+        ("proxy.py", pause, ""),
+        ("proxy.py", connect, pause + connect),
+    )
+    for name, old, new in changes:
+        file = source / "localkube/node" / name
+        text = file.read_text()
+        assert text.count(old) == 1, (name, old)
+        file.write_text(text.replace(old, new))
+
+
+def install(machine: LocalkubePlatform, source: Path) -> None:
+    """Restart the operator from ``source``. Pods that start later use it too; running pods are not touched."""
+    path = {"PYTHONPATH": str(source)}
+    question = "import json, pgherd.cli.local.home as home; print(json.dumps(home.IMAGES))"
+    images = subprocess.check_output([sys.executable, "-c", question], env={**os.environ, **path})
+    machine.operator.stop()
+    machine.kill_control_plane()
+    (machine.home / "images.yaml").write_text(yaml.safe_dump({"images": json.loads(images)}))
+    for process in (machine.localkube, machine.operator):
+        process.environment = {**process.environment, **path}
+    machine.start_control_plane()
+    eventually(machine.answers, "the API server answers")
+    machine.operator.start()

@@ -1,7 +1,0 @@
-"""A browser for the tests of the console that need one."""
-
-from __future__ import annotations
-
-from browser import axe, browser
-
-__all__ = ["axe", "browser"]
