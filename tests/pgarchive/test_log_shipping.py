@@ -190,6 +190,6 @@ def test_the_program_reports_losses_and_invalid_variables(tmp_path: Path, s3: Sc
 
 
 def test_a_pod_without_a_bucket_loads_nothing_of_this() -> None:
-    modules = "sys, patroni.postgresql, pgherd_instance.supervise, pgherd_instance.patroni.archive"
+    modules = "sys, patroni.postgresql, pgherd_instance.supervise, pgherd_instance.patroni.features.archive"
     loaded = subprocess.check_output([sys.executable, "-c", f"import {modules}; print(*sys.modules)"], text=True)
     assert "log_shipping" not in loaded

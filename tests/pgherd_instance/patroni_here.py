@@ -8,8 +8,8 @@ from patroni.file_perm import pg_perm
 from patroni.watchdog import Watchdog
 from patroni.watchdog.base import WatchdogConfig
 
-from pgherd_instance.patroni import wal_summaries
-from pgherd_instance.patroni.keepalive import Supervisor
+from pgherd_instance.patroni.features.keepalive import Supervisor
+from pgherd_instance.patroni.fixes import wal_summaries
 
 os.umask(pg_perm.orig_umask)
 

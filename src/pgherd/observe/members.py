@@ -4,8 +4,8 @@ The holder of the leader lock is asked first, then the others. Each has a few se
 members are an ``Unknown``.
 
 The order protects data. If the original Patroni is asked just after it has lost a race for the lock, it takes the lock
-anyway (:mod:`pgherd_instance.patroni.leader_race`). The winner's write starts a pass at that very moment, while the
-pods' labels still name the previous leader.
+anyway (:mod:`pgherd_instance.patroni.fixes.leader_race`). The winner's write starts a pass at that very moment, while
+the pods' labels still name the previous leader.
 """
 
 from __future__ import annotations

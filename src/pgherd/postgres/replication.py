@@ -21,8 +21,8 @@ _DISABLED = """
 SELECT d.datname, s.subname, s.subslotname IS NOT NULL
   FROM pg_subscription s JOIN pg_database d ON d.oid = s.subdbid WHERE NOT s.subenabled ORDER BY 1, 2
 """
-# The pod sets pgherd's parameters (pgherd_instance.patroni.scheduled_jobs, pgherd_instance.replication.subscriptions).
-# pg_settings lists only parameters that a loaded library defines.
+# The pod sets pgherd's parameters (pgherd_instance.patroni.features.scheduled_jobs,
+# pgherd_instance.replication.subscriptions). pg_settings lists only parameters that a loaded library defines.
 _SETTINGS = """
 SELECT current_setting('shared_preload_libraries'), current_setting('pgherd.scheduled_jobs', true),
        current_setting('pgherd.disabled_subscriptions', true),

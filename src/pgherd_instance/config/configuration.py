@@ -152,7 +152,7 @@ def _bootstrap(environment: Environment, machine: Machine, major: str) -> dict[s
             "postgresql": {
                 "use_pg_rewind": True,
                 "use_slots": True,
-                # For pgherd_instance.patroni.scheduled_jobs.
+                # For pgherd_instance.patroni.features.scheduled_jobs.
                 **({"cloned": True} if environment.clone_method else {}),
                 "parameters": _dynamic_parameters(machine),
             },

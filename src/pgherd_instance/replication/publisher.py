@@ -1,7 +1,7 @@
 """The publishing side of a logical upgrade: one publication and one slot per database.
 
 A slot retains WAL until the subscriber has it. Patroni drops unknown slots at startup, but keeps these while they are
-needed (:mod:`pgherd_instance.patroni.upgrades`).
+needed (:mod:`pgherd_instance.patroni.features.upgrades`).
 
 Logical replication does not transfer DDL, so an event trigger rejects DDL while the new version replicates. It does so
 only while the slots exist, so a failed upgrade never locks users out. After the switch, the old version replicates and

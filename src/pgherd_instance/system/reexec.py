@@ -18,7 +18,7 @@ VARIABLE = "PGHERD_GIVEN_ENVIRONMENT"
 MOVED = "PGHERD_OTHER_DATA"
 """Set if the local data has a different system identifier than the DCS."""
 OTHER_DATA = 75
-"""Exit status of Patroni in that case (:mod:`pgherd_instance.patroni.upgrades`)."""
+"""Exit status of Patroni in that case (:mod:`pgherd_instance.patroni.features.upgrades`)."""
 REQUESTED = 76
 """The supervisor's substitute for Patroni's exit status after a requested restart."""
 

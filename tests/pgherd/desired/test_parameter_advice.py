@@ -11,7 +11,7 @@ from patroni.postgresql.config import ConfigHandler
 from pgherd.client.manifests.findings import findings
 from pgherd.client.manifests.line_numbers import Document
 from pgherd.desired.advice.parameters import LEAST, SET_BY_PATRONI
-from pgherd_instance.patroni.short_lock import with_short_lock
+from pgherd_instance.patroni.features.short_lock import with_short_lock
 from tests.pgherd.desired.contexts import manifest
 
 

@@ -18,7 +18,7 @@ from types import SimpleNamespace
 import patroni.postgresql
 from patroni.dcs import get_dcs
 from patroni.ha import Ha
-from pgherd_instance.patroni import etcd_lock
+from pgherd_instance.patroni.fixes import etcd_lock
 from pgherd_instance.dcs.writes import writes_of
 
 host, mode = sys.argv[1:]

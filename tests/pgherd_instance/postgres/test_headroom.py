@@ -18,7 +18,7 @@ from tests.pgarchive.test_memory import container
 from tests.pgherd_instance import api_server
 from tests.pgherd_instance.jobs.restore.test_restore_in_place import MAJOR, restore_to
 from tests.pgherd_instance.jobs.upgrade.test_upgrade import archives, report
-from tests.pgherd_instance.patroni.test_reinitialize import small_disk
+from tests.pgherd_instance.patroni.features.test_reinitialize import small_disk
 from tests.pgherd_instance.pods import Pod, Pods, running, wait
 
 MEBIBYTE = 2**20

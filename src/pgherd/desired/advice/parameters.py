@@ -53,7 +53,7 @@ HELD_BACK = "ParameterHeldBack"
 FAILSAFE_SINCE = 3
 LEAST_TTL, LEAST_LOOP_WAIT, LEAST_RETRY_TIMEOUT = 20, 1, 3
 SHORT_TTL = 10
-"""Least ``ttl`` of pgherd's image (:mod:`pgherd_instance.patroni.short_lock`)."""
+"""Least ``ttl`` of pgherd's image (:mod:`pgherd_instance.patroni.features.short_lock`)."""
 
 
 def parameters(ctx: Context) -> Iterator[Notice]:

@@ -23,7 +23,7 @@ from patroni.ha import Ha
 
 from pgherd_instance.dcs.client import forget_position
 from pgherd_instance.dcs.writes import writes_of
-from pgherd_instance.patroni.upgrades import has_other_data
+from pgherd_instance.patroni.features.upgrades import has_other_data
 
 logger = logging.getLogger(__name__)
 

@@ -11,7 +11,7 @@ from queue import Queue
 from threading import Thread, current_thread
 from types import SimpleNamespace
 
-from pgherd_instance.patroni import termination
+from pgherd_instance.patroni.fixes import termination
 
 PATIENCE = int(os.environ.get("PGHERD_PATIENCE", "240"))
 TRIES = 100
@@ -62,7 +62,7 @@ def while_without_data() -> None:
     from patroni.daemon import AbstractPatroniDaemon
     from patroni.ha import Ha
 
-    from pgherd_instance.patroni import upgrades
+    from pgherd_instance.patroni.features import upgrades
 
     class Daemon(AbstractPatroniDaemon):
         _run_cycle = _shutdown = None

@@ -39,8 +39,8 @@ from patroni.ha import Ha
 from patroni.postgresql.connection import get_connection_cursor
 from patroni.postgresql.rewind import REWIND_STATUS, Rewind
 
-from pgherd_instance.patroni.divergence import divergence
-from pgherd_instance.patroni.missing_wal import missing_wal
+from pgherd_instance.patroni.features.divergence import divergence
+from pgherd_instance.patroni.features.missing_wal import missing_wal
 
 logger = logging.getLogger(__name__)
 

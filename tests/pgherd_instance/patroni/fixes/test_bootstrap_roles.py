@@ -14,7 +14,7 @@ from patroni.postgresql.bootstrap import Bootstrap
 from patroni.postgresql.connection import ConnectionPool
 from psycopg.conninfo import conninfo_to_dict
 
-from pgherd_instance.patroni.bootstrap import create_role
+from pgherd_instance.patroni.fixes.bootstrap import create_role
 from tests.pgherd_instance.jobs.bootstrap.test_post_init import conninfo, rows
 from tests.pgherd_instance.pods import wait
 from tests.support.servers.postgresql_server import Server, running_server

@@ -9,7 +9,7 @@ import patroni.postgresql  # noqa: F401 - it and patroni.ha import each other, a
 from patroni.ha import Ha
 
 from pgherd_instance.dcs import etcd_problem
-from pgherd_instance.patroni.etcd_mismatch import Mismatch
+from pgherd_instance.patroni.features.etcd_mismatch import Mismatch
 from pgherd_instance.postgres import connection
 
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from pgherd_instance.patroni.missing_wal import PAGE, missing_wal
+from pgherd_instance.patroni.features.missing_wal import PAGE, missing_wal
 
 SEGMENT, BLOCK = 1 << 24, 8192
 CONTROL = {"Bytes per WAL segment": str(SEGMENT), "WAL block size": str(BLOCK)}

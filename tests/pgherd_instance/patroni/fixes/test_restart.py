@@ -78,7 +78,7 @@ def test_patroni_replaces_its_other_files_and_drops_an_unfinished_one(tmp_path: 
     script = """
 import os, sys, types
 from patroni.postgresql import config
-from pgherd_instance.patroni import configuration_files
+from pgherd_instance.patroni.fixes import configuration_files
 
 configuration_files.install()
 os.chdir(sys.argv[1])

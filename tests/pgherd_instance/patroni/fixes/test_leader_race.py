@@ -16,7 +16,7 @@ RACE = """
 import itertools, json, sys, time
 from concurrent.futures import ThreadPoolExecutor
 from patroni.dcs import get_dcs
-from pgherd_instance.patroni import leader_race
+from pgherd_instance.patroni.fixes import leader_race
 
 context, mode = sys.argv[1:]
 if mode == "patched":

@@ -1,0 +1,1 @@
+"""Patches that work around a defect. Each can go when the defect is fixed."""
