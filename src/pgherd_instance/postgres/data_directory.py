@@ -12,6 +12,18 @@ from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.volume import VolumeLayout
 
 CONTROL = "global/pg_control"
+LIMITS = {
+    "max_connections": "max_connections setting",
+    "max_locks_per_transaction": "max_locks_per_xact setting",
+    "max_prepared_transactions": "max_prepared_xacts setting",
+    "max_wal_senders": "max_wal_senders setting",
+    "max_worker_processes": "max_worker_processes setting",
+    "track_commit_timestamp": "track_commit_timestamp setting",
+    "wal_level": "wal_level setting",
+    "wal_log_hints": "wal_log_hints setting",
+}
+"""Parameters that are recorded in the WAL → their names in ``pg_controldata``. Replicas depend on them, so private
+servers use the cluster's values."""
 
 
 def major_of(data: Path) -> str:
@@ -37,6 +49,12 @@ def control(layout: InstanceLayout, data: Path) -> Mapping[str, str]:
 def identifier(layout: InstanceLayout, data: Path) -> str:
     """Return the system identifier of the data, or '' if there is none."""
     return control(layout, data).get("Database system identifier", "")
+
+
+def recorded_limits(layout: InstanceLayout) -> Mapping[str, str]:
+    """Read :data:`LIMITS` from the control file."""
+    state = control(layout, layout.data)
+    return {name: state[noted] for name, noted in LIMITS.items()}
 
 
 def delete_new_data(layout: VolumeLayout) -> None:

@@ -20,10 +20,9 @@ import psycopg
 from psycopg import sql
 from psycopg.rows import dict_row
 
-from pgherd_instance.postgres.data_directory import major_of
+from pgherd_instance.postgres.data_directory import major_of, recorded_limits
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.replay import NO_WORKERS, PORT, private_server
-from pgherd_instance.replication.subscriber import limits
 from pgherd_instance.system.errors import InstanceError
 
 logger = logging.getLogger(__name__)
@@ -50,7 +49,7 @@ def disable_in(layout: InstanceLayout, data: Path, *, own_slots: bool = False, l
     """
     programs = Path(layout.program(major_of(data), "postgres")).parent
     settings = {
-        **limits(replace(layout, data=data)),
+        **recorded_limits(replace(layout, data=data)),
         **NO_WORKERS,
         "shared_preload_libraries": libraries,
         "synchronous_standby_names": "",

@@ -21,7 +21,7 @@ from psycopg import sql
 from psycopg.conninfo import make_conninfo
 
 from pgherd_instance.jobs.bootstrap import missing_files
-from pgherd_instance.replication import publisher, subscriber
+from pgherd_instance.jobs.logical_upgrade import publisher, subscriber
 from pgherd_instance.system import supervision
 from pgherd_instance.system.errors import InstanceError
 

@@ -10,14 +10,13 @@ import time
 
 from pgherd_instance.dcs.client import Dcs
 from pgherd_instance.generations.journal import Journal
-from pgherd_instance.jobs.logical_upgrade import preparation, rollback
+from pgherd_instance.jobs.logical_upgrade import preparation, publisher, rollback
 from pgherd_instance.jobs.reporter import Reporter
 from pgherd_instance.jobs.upgrade import checks
 from pgherd_instance.jobs.upgrade.stop import stop_the_server
 from pgherd_instance.postgres import postmaster
 from pgherd_instance.postgres.data_directory import delete_data
 from pgherd_instance.postgres.programs import InstanceLayout
-from pgherd_instance.replication import publisher
 from pgherd_instance.system import lock, tablespaces
 from pgherd_instance.system.volume import require_none_kept
 

@@ -12,12 +12,12 @@ from pathlib import Path
 import psycopg
 
 from pgherd_instance.generations.journal import Journal
-from pgherd_instance.jobs.logical_upgrade import rollback
+from pgherd_instance.jobs.logical_upgrade import publisher, rollback, subscriber
 from pgherd_instance.jobs.logical_upgrade.preparation import private_conninfo, subscriber_server
+from pgherd_instance.jobs.logical_upgrade.subscriber import PORT
+from pgherd_instance.postgres.data_directory import recorded_limits
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.replay import private_server
-from pgherd_instance.replication import publisher, subscriber
-from pgherd_instance.replication.subscriber import PORT
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.lock import SLOTS
 
@@ -45,7 +45,7 @@ def complete(layout: InstanceLayout, entry: Journal) -> str:
     previous = Path(layout.program(entry.source, "postgres")).parent
     try:
         with private_server(
-            layout.data, previous, {**PUBLISHER_SETTINGS, **subscriber.limits(layout)}, layout.environment()
+            layout.data, previous, {**PUBLISHER_SETTINGS, **recorded_limits(layout)}, layout.environment()
         ) as socket:
             source = private_conninfo(layout, socket)
             databases = publisher.databases(source)

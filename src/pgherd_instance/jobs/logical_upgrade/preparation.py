@@ -21,13 +21,13 @@ from psycopg.conninfo import make_conninfo
 from pgarchive.progress import listening
 from pgherd_instance.jobs.copy import basebackup
 from pgherd_instance.jobs.copy.copied_data import Copy
+from pgherd_instance.jobs.logical_upgrade import publisher, subscriber
+from pgherd_instance.jobs.logical_upgrade.publisher import COPY_SLOT, connected
+from pgherd_instance.jobs.logical_upgrade.subscriber import PORT
 from pgherd_instance.postgres import connection, postmaster
 from pgherd_instance.postgres.data_directory import delete_new_data, major_of
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.postgres.replay import private_server
-from pgherd_instance.replication import publisher, subscriber
-from pgherd_instance.replication.publisher import COPY_SLOT, connected
-from pgherd_instance.replication.subscriber import PORT
 from pgherd_instance.system import disk_space, lock
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.lock import FOLLOWS, PUBLISHED

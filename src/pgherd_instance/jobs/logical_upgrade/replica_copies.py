@@ -16,15 +16,15 @@ from psycopg.conninfo import make_conninfo
 from pgherd_instance.dcs.client import Dcs
 from pgherd_instance.generations.journal import Journal
 from pgherd_instance.jobs.copy import basebackup
+from pgherd_instance.jobs.logical_upgrade import publisher, subscriber
 from pgherd_instance.jobs.logical_upgrade.preparation import disk_space_guard, private_conninfo
+from pgherd_instance.jobs.logical_upgrade.subscriber import PORT
 from pgherd_instance.jobs.reporter import Reporter
 from pgherd_instance.jobs.upgrade import checks
 from pgherd_instance.postgres import connection
 from pgherd_instance.postgres.data_directory import delete_data
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.replay import private_server
-from pgherd_instance.replication import publisher, subscriber
-from pgherd_instance.replication.subscriber import PORT
 from pgherd_instance.system import whole_files
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.lock import COPY

@@ -8,12 +8,12 @@ import psycopg
 from psycopg import sql
 
 from pgarchive.progress import readable
+from pgherd_instance.jobs.logical_upgrade.obstacles import ALWAYS, LARGE_OBJECTS
 from pgherd_instance.jobs.transfer import direct, tables
 from pgherd_instance.jobs.transfer.request import PREFIX, Request
 from pgherd_instance.jobs.transfer.sides import Database, Link
 from pgherd_instance.jobs.transfer.tables import Table
 from pgherd_instance.postgres.obstacles import Obstacle, in_database
-from pgherd_instance.replication.obstacles import ALWAYS, LARGE_OBJECTS
 
 Finding = Obstacle | str
 """A string is a note."""

@@ -12,11 +12,11 @@ from concurrent.futures import ThreadPoolExecutor
 
 from psycopg import errors, sql
 
+from pgherd_instance.jobs.logical_upgrade import publisher
+from pgherd_instance.jobs.logical_upgrade.subscriber import SET_SEQUENCES
 from pgherd_instance.jobs.transfer import tables
 from pgherd_instance.jobs.transfer.sides import SETTINGS, Database, Link, first_line
 from pgherd_instance.jobs.transfer.tables import Table
-from pgherd_instance.replication import publisher
-from pgherd_instance.replication.subscriber import SET_SEQUENCES
 from pgherd_instance.system.errors import InstanceError
 
 JOBS = 4

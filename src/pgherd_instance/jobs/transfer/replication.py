@@ -16,11 +16,11 @@ from collections.abc import Iterator, Sequence
 from psycopg import errors, sql
 from psycopg.conninfo import make_conninfo
 
+from pgherd_instance.jobs.logical_upgrade.subscriber import END
 from pgherd_instance.jobs.transfer import tables
 from pgherd_instance.jobs.transfer.sides import Database, Link, Server, Transfer
 from pgherd_instance.jobs.transfer.tables import Table
 from pgherd_instance.replication import publishable
-from pgherd_instance.replication.subscriber import END
 from pgherd_instance.system.errors import InstanceError
 
 HERE = "(SELECT oid FROM pg_database WHERE datname = current_database())"

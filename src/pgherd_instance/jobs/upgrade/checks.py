@@ -13,13 +13,12 @@ from pgherd_instance.config.environment import parse
 from pgherd_instance.config.extension_images import declared
 from pgherd_instance.dcs.client import Dcs, is_paused
 from pgherd_instance.generations.journal import Journal
-from pgherd_instance.jobs.upgrade import own_extensions
+from pgherd_instance.jobs.logical_upgrade import obstacles as logical_obstacles
+from pgherd_instance.jobs.upgrade import own_extensions, slots
 from pgherd_instance.jobs.upgrade.new_cluster import make
 from pgherd_instance.postgres import connection, obstacles
 from pgherd_instance.postgres.pg_upgrade import error_message, pg_upgrade
 from pgherd_instance.postgres.programs import InstanceLayout, run
-from pgherd_instance.replication import obstacles as logical_obstacles
-from pgherd_instance.replication import slots
 from pgherd_instance.system import disk_space, tablespaces
 from pgherd_instance.system.errors import InstanceError
 

@@ -15,11 +15,11 @@ from pgherd_instance.dcs.client import Dcs
 from pgherd_instance.generations import journal
 from pgherd_instance.generations.journal import Journal, Phase
 from pgherd_instance.jobs.logical_upgrade import handover
+from pgherd_instance.jobs.upgrade import slots
 from pgherd_instance.jobs.upgrade.checks import Refused
 from pgherd_instance.postgres import connection
 from pgherd_instance.postgres.data_directory import identifier
 from pgherd_instance.postgres.programs import InstanceLayout
-from pgherd_instance.replication import slots
 
 PAUSED_WITHIN = 60.0
 HELD = "held"

@@ -12,8 +12,9 @@ import pytest
 from psycopg import sql
 from psycopg.conninfo import make_conninfo
 
+from pgherd_instance.jobs.logical_upgrade import obstacles, publisher
 from pgherd_instance.jobs.transfer import guard, replication, sides, tables
-from pgherd_instance.replication import obstacles, publishable, publisher
+from pgherd_instance.replication import publishable
 from pgherd_instance.system.errors import InstanceError
 from tests.pgherd_instance.jobs.transfer.servers import Move, cluster, connect, managed, new_shop, run, traces
 from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, Server

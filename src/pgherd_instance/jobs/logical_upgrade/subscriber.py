@@ -11,10 +11,10 @@ from collections.abc import Mapping
 from psycopg import sql
 from psycopg.conninfo import make_conninfo
 
-from pgherd_instance.postgres.data_directory import control
+from pgherd_instance.jobs.logical_upgrade import publisher
+from pgherd_instance.jobs.logical_upgrade.publisher import NAME, connected
+from pgherd_instance.postgres.data_directory import recorded_limits
 from pgherd_instance.postgres.programs import InstanceLayout
-from pgherd_instance.replication import publisher
-from pgherd_instance.replication.publisher import NAME, connected
 from pgherd_instance.system.errors import InstanceError
 
 PORT = "5433"
@@ -45,29 +45,9 @@ FROM unnest(%s::text[], %s::bigint[], %s::bool[]) AS s (name, value, called)
 SET_KNOWN_SEQUENCES = f"{SET_SEQUENCES} WHERE pg_catalog.to_regclass(name) IS NOT NULL"
 
 
-KEPT = {
-    "max_connections": "max_connections setting",
-    "max_locks_per_transaction": "max_locks_per_xact setting",
-    "max_prepared_transactions": "max_prepared_xacts setting",
-    "max_wal_senders": "max_wal_senders setting",
-    "max_worker_processes": "max_worker_processes setting",
-    "track_commit_timestamp": "track_commit_timestamp setting",
-    "wal_level": "wal_level setting",
-    "wal_log_hints": "wal_log_hints setting",
-}
-"""Parameters that are recorded in the WAL → their names in ``pg_controldata``. Replicas depend on them, so both servers
-use the cluster's values."""
-
-
-def limits(layout: InstanceLayout) -> Mapping[str, str]:
-    """Read those parameters from the control file."""
-    state = control(layout, layout.data)
-    return {name: state[noted] for name, noted in KEPT.items()}
-
-
 def settings(layout: InstanceLayout, databases: int, version: str) -> Mapping[str, str]:
     """Return the parameters that a server of major ``version`` needs to subscribe to this many databases."""
-    cluster = limits(layout)
+    cluster = recorded_limits(layout)
     origins = {"max_active_replication_origins": str(databases + 10)} if int(version) >= 18 else {}
     return {
         **origins,

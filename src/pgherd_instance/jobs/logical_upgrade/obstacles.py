@@ -10,9 +10,9 @@ from collections.abc import Iterator
 
 from psycopg import sql
 
+from pgherd_instance.jobs.logical_upgrade import publisher
+from pgherd_instance.jobs.logical_upgrade.publisher import NAME, Server, connected
 from pgherd_instance.postgres.obstacles import Obstacle, in_database
-from pgherd_instance.replication import publisher
-from pgherd_instance.replication.publisher import NAME, Server, connected
 from pgherd_instance.system.lock import SLOTS
 
 IN_PLACE = "upgrade in place: pgherd upgrade without --strategy"
