@@ -4,65 +4,18 @@ from __future__ import annotations
 
 import os
 import shutil
-import subprocess
-import sys
-import time
-from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
 
-from pgarchive.archiver import settings
 from pgarchive.archiver.control_file import ControlFile
 from pgarchive.archiver.wal_directory import WalDirectory
-from pgarchive.store import open_store
 from pgarchive.wal import open_archive
 from tests.pgarchive.databases import Database, place
+from tests.pgarchive.servers import MAJOR, Pod, initialise, wait_until
 
-PATIENCE = 240.0
-MAJOR = 17
 STORES = os.environ.get("PGHERD_TEST_STORES", "").split()
-
-
-def wait_until(condition: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + PATIENCE
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
-
-
-class Pod:
-    """A server with its archiver; ``variables`` name the archive."""
-
-    def __init__(self, database: Database, variables: dict[str, str]) -> None:
-        self.database, self._variables = database, variables
-        self._socket, self._environment = database.folder / "socket", database.folder / "environment"
-        self._environment.mkdir()
-        for name, value in variables.items():
-            (self._environment / name).write_text(value)
-
-    @property
-    def settings(self) -> dict[str, str]:
-        """Return the PostgreSQL settings for archiving with or without the archiver."""
-        location = str(open_store(self._variables))
-        return {
-            "archive_mode": "always",
-            "wal_retrieve_retry_interval": "100ms",
-            "archive_command": settings.archive_command(location, self._socket, self._environment),
-            "restore_command": settings.restore_command(self._socket, self._environment),
-        }
-
-    @contextmanager
-    def archiver(self) -> Iterator[subprocess.Popen[bytes]]:
-        command = [sys.executable, "-m", "pgarchive", "--environment", str(self._environment), "archiver"]
-        log = (self.database.folder / "archiver.log").open("ab")
-        with log, subprocess.Popen([*command, self.database.data, self._socket], stderr=log) as process:
-            try:
-                wait_until(self._socket.exists)
-                yield process
-            finally:
-                process.kill()
 
 
 def clone(source: Database, target: Database, *options: str) -> None:
@@ -81,11 +34,6 @@ def write(database: Database, first: int, count: int) -> None:
 def rows(database: Database) -> list[int]:
     with database.connect() as connection:
         return [number for (number,) in connection.execute("SELECT n FROM event ORDER BY n")]
-
-
-def initialise(database: Database) -> None:
-    made = database.program("initdb", "-D", database.data, "-U", "postgres", "--auth=trust", "--no-sync")
-    assert made.returncode == 0, made.stderr
 
 
 def has_caught_up(standby: Database, primary: Database) -> bool:

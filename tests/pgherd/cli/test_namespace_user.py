@@ -29,17 +29,16 @@ from tests.support.host.system_processes import Kept
 from tests.support.kube.api_client import Api, eventually
 from tests.support.kube.kubeservers import KubeServer, free_port
 from tests.support.permissions.namespace_user import (
-    COVERED,
     OTHER_NAMES,
     People,
     aggregated,
     all_commands,
+    covered_commands,
     covers,
     people,
 )
 from tests.support.platform.clusters import Cluster, manifest
 from tests.support.platform.platforms import CONFIGURATION, operator_environment
-from tests.system.e2e import test_namespace_user  # noqa: F401 (it declares the other commands)
 
 NAME = "acid-shop"
 WITHOUT_KUBECONFIG = {"up", "down", "local status", "local reset"}
@@ -159,7 +158,7 @@ def written(folder: Path, content: object) -> str:
 
 def test_every_command_is_tested_as_this_user() -> None:
     """To fix: run the new command as ``people.user`` here or in e2e, and name it in ``covers``."""
-    assert all_commands() - WITHOUT_KUBECONFIG == COVERED
+    assert all_commands() - WITHOUT_KUBECONFIG == covered_commands()
 
 
 @covers("plan")

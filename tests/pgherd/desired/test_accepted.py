@@ -16,10 +16,10 @@ from pgherd.desired.network.endpoints import desired_adopted
 from pgherd.desired.pods.service_account import desired_shared
 from pgherd.facts import fingerprint
 from tests.pgherd.desired.contexts import context
+from tests.pgherd.desired.differences import contexts
+from tests.pgherd.desired.examples import EXAMPLES
 from tests.pgherd.desired.golden.files import identity
 from tests.pgherd.desired.schemas import FOREIGN
-from tests.pgherd.desired.test_examples import EXAMPLES
-from tests.pgherd.desired.test_variations import contexts
 from tests.pgherd.desired.variations import VARIATIONS
 from tests.support.kube.kubeservers import Answer, KubeServer
 

@@ -8,33 +8,14 @@ import pytest
 import yaml
 
 from pgherd.desired.children import desired_children
-from pgherd.desired.context import Context
 from pgherd.desired.manifest import revealed
 from pgherd.desired.pods.statefulset import desired_statefulset
 from pgherd.desired.unhandled import unhandled_fields
 from tests.pgherd.desired.contexts import context
-from tests.pgherd.desired.golden.files import BEYOND, ROOT, identity, load, objects
+from tests.pgherd.desired.examples import EXAMPLES, example_b, example_c
+from tests.pgherd.desired.golden.files import BEYOND, ROOT, identity, objects
 from tests.pgherd.desired.golden.normalise import normalised
 
-
-def example_a() -> Context:
-    return context(load("a", "input.yaml"))
-
-
-def example_b() -> Context:
-    return context(
-        load("b", "input.yaml"),
-        load("b", "configuration.yaml"),
-        pod_configmap=load("b", "environment.yaml"),
-        pod_secret_keys=("AWS_SECRET_ACCESS_KEY", "AWS_ACCESS_KEY_ID"),
-    )
-
-
-def example_c() -> Context:
-    return context(load("c", "input.yaml"), {"kubernetes_use_configmaps": False})
-
-
-EXAMPLES = {"a": example_a, "b": example_b, "c": example_c}
 CASES = [(example, name) for example in EXAMPLES for name in objects(example)]
 
 

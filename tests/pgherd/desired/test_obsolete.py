@@ -7,8 +7,8 @@ from hypothesis import given
 from pgherd.desired.children import desired_children
 from pgherd.desired.context import Context
 from pgherd.desired.obsolete import obsolete_children
+from tests.pgherd.desired.combinations import combinations
 from tests.pgherd.desired.contexts import context, manifest
-from tests.pgherd.desired.test_combinations import combinations
 
 ON = {
     "enableBackupProof": True,

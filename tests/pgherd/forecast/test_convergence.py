@@ -11,7 +11,7 @@ import pytest
 from pgherd.facts.unknown import LoginRefused
 from pgherd.forecast.forecast import Forecast, forecast
 from pgherd.plan.operations.operations import ACTIONS
-from tests.pgherd.plan.test_transfer import IMPORT, SECTION, reporting
+from tests.pgherd.plan.transfers import IMPORT, SECTION, reporting
 from tests.pgherd.plan.upgrades import NAME, SPEC, WAS, begun
 from tests.pgherd.plan.worlds import LEADER, NOW, REPLICA, One, make_cluster
 from tests.support.kube.operation_objects import operation

@@ -9,7 +9,7 @@ from pgherd.forecast.durations import NOTHING_MEASURED, Durations
 from pgherd.forecast.forecast import Forecast, forecast
 from pgherd.history.durations import measured, pauses
 from pgherd.history.ledger import Entry, RecordedStep
-from tests.pgherd.forecast.test_forecast import LARGE, SMALL, version
+from tests.pgherd.forecast.changes import LARGE, SMALL, version
 from tests.pgherd.plan.worlds import LEADER, NOW, REPLICA, make_cluster
 from tests.support.kube.operation_objects import operation
 

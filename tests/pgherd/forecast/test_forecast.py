@@ -23,11 +23,11 @@ from pgherd.plan.comparison.template import template_of
 from pgherd.plan.databases.rotation_steps import DrawLogin
 from pgherd.plan.operations.steps import ForOperation
 from pgherd.plan.steps import ForgetState, Impact, SetSuperuserPassword, Step, Wait
+from tests.pgherd.forecast.changes import LARGE, SMALL, version
 from tests.pgherd.plan.worlds import LEADER, NOW, REPLICA, SYNC, One, make_cluster
 from tests.support.kube.operation_objects import operation
 
 ZERO, ONE, TWO = "acid-demo-0", "acid-demo-1", "acid-demo-2"
-SMALL, LARGE = ({"resources": {"limits": {"memory": memory}}} for memory in ("500Mi", "1Gi"))
 
 
 def steps(members: list[Any], **around: Any) -> list[str]:
@@ -36,10 +36,6 @@ def steps(members: list[Any], **around: Any) -> list[str]:
     ahead = forecast(cluster.observed, cluster.config, NOW)
     assert ahead.unforeseen == ()
     return [f"{one.number} {one.step.describe()}" for one in ahead.steps]
-
-
-def version(**parameters: str) -> dict[str, Any]:
-    return {"postgresql": {"version": "18", "parameters": parameters}}
 
 
 def test_an_up_to_date_cluster_has_no_steps() -> None:

@@ -22,7 +22,7 @@ from pgherd.forecast.world import PASS, World
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import Impact, Step
 from tests.pgherd.desired.variations import VARIATIONS
-from tests.pgherd.forecast.test_changes import POSSIBLE, changed, running
+from tests.pgherd.forecast.changes import POSSIBLE, changed, running
 
 GENERATED = 1000 if os.environ.get("PGHERD_FORECAST") == "all" else 30
 PASSES = 400

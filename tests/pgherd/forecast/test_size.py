@@ -13,7 +13,7 @@ from pgherd.forecast.effects import take_effect
 from pgherd.forecast.forecast import until_settled
 from pgherd.forecast.world import World
 from pgherd.plan.planner import plan_cluster
-from tests.pgherd.forecast.test_changes import changed, running
+from tests.pgherd.forecast.changes import changed, running
 from tests.support.host.work import counted
 
 Spec = dict[str, Any]

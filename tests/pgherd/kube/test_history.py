@@ -15,8 +15,8 @@ from tests.pgherd.desired.contexts import configuration
 from tests.pgherd.kube.conftest import new_namespace, serve_postgresqls
 from tests.pgherd.kube.following import caches_of
 from tests.pgherd.kube.manifests import config_map
-from tests.pgherd.kube.test_informer import postgresql, remembering
-from tests.pgherd.kube.test_report import looked
+from tests.pgherd.kube.observations import looked
+from tests.pgherd.kube.resources import postgresql, remembering
 from tests.pgherd.plan.worlds import LEADER
 from tests.support.kube.kubeservers import KubeServer
 

@@ -3,36 +3,19 @@
 from __future__ import annotations
 
 import asyncio
-import math
 from dataclasses import replace
 
 import pytest
 
 from pgherd.facts.key import Key
-from pgherd.kube.caches import Caches, Scope
+from pgherd.kube.caches import Scope
 from pgherd.kube.client import Kube, Preconditions
-from pgherd.kube.fence import Fence
 from pgherd.kube.informer import Timing
 from pgherd.kube.resources import CONFIG_MAPS, PODS, POSTGRESQLS, SECRETS, SERVICES
 from tests.pgherd.kube.conftest import new_namespace, patch_externally, serve_postgresqls, until
 from tests.pgherd.kube.following import BRISK, caches_of, clusters, following, names, shows_the_truth
 from tests.pgherd.kube.manifests import config_map, metadata, service
-
-
-def postgresql(name: str, namespace: str) -> dict[str, object]:
-    return {
-        "apiVersion": "acid.zalan.do/v1",
-        "kind": "postgresql",
-        "metadata": {"name": name, "namespace": namespace},
-        "spec": {"teamId": "acid"},
-    }
-
-
-def remembering(kube: Kube, caches: Caches) -> Kube:
-    """Return a client that records its writes, as the leader's does."""
-    fence = Fence()
-    fence.open_until(math.inf)
-    return kube.fenced(fence, caches)
+from tests.pgherd.kube.resources import postgresql, remembering
 
 
 async def test_all_changes_are_seen(kube: Kube) -> None:

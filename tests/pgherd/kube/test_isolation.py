@@ -17,6 +17,7 @@ from pgherd.kube.resources import CONFIG_MAPS, LEASES, PODS, POSTGRESQLS
 from pgherd.main import Options, run
 from pgherd.observe.manifest import read_status
 from tests.pgherd.kube.conftest import Server, new_namespace, until
+from tests.pgherd.kube.resources import cluster
 
 SILENT = f"127.213.{os.getpid() >> 8 & 255}.{os.getpid() & 255 or 1}"
 LABELS = {"application": "spilo", "cluster-name": "acid-a"}
@@ -36,12 +37,6 @@ async def operator(server: Server, kube: Kube, namespace: str) -> AsyncIterator[
     finally:
         task.cancel()
         await task
-
-
-def cluster(namespace: str, name: str, **spec: Any) -> dict[str, Any]:
-    least = {"teamId": "acid", "numberOfInstances": 0, "volume": {"size": "1Gi"}, "postgresql": {"version": "18"}}
-    metadata = {"name": name, "namespace": namespace}
-    return {"apiVersion": "acid.zalan.do/v1", "kind": "postgresql", "metadata": metadata, "spec": least | spec}
 
 
 async def is_reported(kube: Kube, namespace: str, name: str) -> bool:

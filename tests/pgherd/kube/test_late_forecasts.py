@@ -22,8 +22,8 @@ from pgherd.planning.passes import PlannedPass
 from tests.pgherd.desired.contexts import configuration
 from tests.pgherd.kube.conftest import new_namespace, serve_postgresqls, until
 from tests.pgherd.kube.following import caches_of
-from tests.pgherd.kube.test_informer import postgresql, remembering
-from tests.pgherd.kube.test_report import looked
+from tests.pgherd.kube.observations import looked
+from tests.pgherd.kube.resources import postgresql, remembering
 from tests.pgherd.plan.worlds import LEADER
 
 CONFIG = configuration()

@@ -18,11 +18,11 @@ from pgherd.kube.client import Kube, Selection
 from pgherd.kube.events import Recorder
 from pgherd.kube.resources import EVENTS, NAMESPACES, POSTGRESQLS
 from pgherd.observe.manifest import read_status
-from pgherd.plan.planner import plan_cluster
-from pgherd.planning.passes import PlannedPass, plan_tear_down
+from pgherd.planning.passes import plan_tear_down
 from tests.pgherd.desired.contexts import configuration
 from tests.pgherd.kube.conftest import Server, serve_postgresqls
-from tests.pgherd.plan.worlds import CRASHING, KEY, LEADER, NOW, REPLICA, STARTING, One, deleted, make_cluster, observed
+from tests.pgherd.kube.observations import looked
+from tests.pgherd.plan.worlds import CRASHING, KEY, LEADER, NOW, REPLICA, STARTING, One, deleted, observed
 
 
 @pytest.fixture
@@ -33,12 +33,6 @@ async def resource(local_kube: Kube) -> PostgresqlResource:
     identity = {"name": KEY.name, "namespace": KEY.namespace}
     made = {"apiVersion": "acid.zalan.do/v1", "kind": "postgresql", "metadata": identity, "spec": {"teamId": "acid"}}
     return await local_kube.create(POSTGRESQLS, made)
-
-
-def looked(resource: PostgresqlResource, members: list[One], **around: Any) -> PlannedPass:
-    seen = make_cluster(members, **around)
-    seen = replace(seen, observed=replace(seen.observed, resource=resource))
-    return PlannedPass(seen.observed, plan_cluster(seen), seen.context)
 
 
 async def told(kube: Kube, recorder: Recorder) -> list[str]:

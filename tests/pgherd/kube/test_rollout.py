@@ -22,7 +22,7 @@ from tests.pgherd.desired.contexts import configuration
 from tests.pgherd.kube.conftest import Server, new_namespace, serve_postgresqls
 from tests.pgherd.kube.following import caches_of
 from tests.pgherd.kube.manifests import stateful_set
-from tests.pgherd.kube.test_informer import postgresql, remembering
+from tests.pgherd.kube.resources import postgresql, remembering
 
 ONE_AT_A_TIME = configuration(max_updating_clusters=1)
 

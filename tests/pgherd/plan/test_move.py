@@ -5,19 +5,13 @@ from __future__ import annotations
 import json
 from typing import Any
 
+from tests.pgherd.plan.moves import claim
 from tests.pgherd.plan.worlds import LEADER, REPLICA, STARTING, One, lines, plan
 from tests.support.kube.operation_objects import operation
 
 ZERO, ONE = "acid-demo-0", "acid-demo-1"
 ASKED = "(requested by PostgresOperation wish)"
 BEGUN = {"phase": "Running", "startTime": "2026-03-02T11:59:50Z", "steps": [{"name": f"move {ONE}"}]}
-
-
-def claim(name: str, size: str, storage_class: str, **metadata: str) -> dict[str, Any]:
-    labels = {"cluster-name": "acid-demo"}
-    spec = {"resources": {"requests": {"storage": size}}, "storageClassName": storage_class}
-    head = {"apiVersion": "v1", "kind": "PersistentVolumeClaim"}
-    return {**head, "metadata": {"name": f"pgdata-{name}", "labels": labels, **metadata}, "spec": spec}
 
 
 def steps(

@@ -10,7 +10,7 @@ from pgherd.desired.names import ServiceRole
 from pgherd.desired.poolers.deployment import desired_pooler_deployment
 from pgherd.plan.children.poolers import plan_poolers
 from pgherd.plan.steps import Apply
-from tests.pgherd.plan.test_pooler_annotations import POOLED, written
+from tests.pgherd.plan.poolers import POOLED, written
 from tests.pgherd.plan.worlds import LEADER, applied, make_cluster, plan
 
 IMPORTANT = {**POOLED, "podPriorityClassName": "databases"}

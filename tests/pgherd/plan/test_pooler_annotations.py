@@ -10,17 +10,9 @@ from pgherd.forecast.effects import take_effect
 from pgherd.forecast.world import World
 from pgherd.plan.plan import Plan
 from pgherd.plan.planner import plan_cluster
-from pgherd.plan.steps import Apply, PatchObject
+from pgherd.plan.steps import PatchObject
+from tests.pgherd.plan.poolers import OTHERS, POOLED, pod, written
 from tests.pgherd.plan.worlds import LEADER, make_cluster, plan
-
-POOLED = {"enableConnectionPooler": True}
-OTHERS = {"kubectl.kubernetes.io/restartedAt": "now"}
-
-
-def pod(**annotations: str) -> dict[str, Any]:
-    labels = {"cluster-name": "acid-demo", "connection-pooler": "acid-demo-pooler"}
-    metadata = {"name": "acid-demo-pooler-x", "labels": labels, "annotations": {**OTHERS, **annotations}}
-    return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata}
 
 
 def patches(made: Plan) -> list[dict[str, str | None]]:
@@ -29,11 +21,6 @@ def patches(made: Plan) -> list[dict[str, str | None]]:
         for step in made.steps
         if isinstance(step, PatchObject) and step.name == "acid-demo-pooler-x"
     ]
-
-
-def written(made: Plan) -> Apply:
-    (step,) = [step for step in made.steps if isinstance(step, Apply) and step.manifest["kind"] == "Deployment"]
-    return step
 
 
 @pytest.mark.parametrize(

@@ -16,7 +16,7 @@ from pgherd.plan.cluster import Cluster
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import Impact
 from pgherd_pooler.pgbouncer import CHANGEABLE
-from tests.pgherd.plan.test_pooler_annotations import POOLED, pod, written
+from tests.pgherd.plan.poolers import POOLED, pod, written
 from tests.pgherd.plan.worlds import LEADER, STANDBY_LEADER, One, effects, make_cluster, plan
 
 SMALLER = {**POOLED, "connectionPooler": {"maxDBConnections": 24}}

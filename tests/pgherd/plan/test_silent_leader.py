@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import pytest
 
+from tests.pgherd.plan.moves import claim
 from tests.pgherd.plan.statuses import THEN
-from tests.pgherd.plan.test_move import claim
 from tests.pgherd.plan.worlds import LEADER, PREVIOUS, REPLICA, lines, plan
 from tests.support.kube.operation_objects import operation
 

@@ -9,7 +9,7 @@ import pytest
 from pgherd.desired.pods.statefulset import desired_statefulset
 from pgherd.plan.comparison.template import CHANGE, template_digest
 from pgherd.plan.comparison.template_changes import template_changes
-from tests.pgherd.desired.test_variations import contexts
+from tests.pgherd.desired.differences import contexts
 from tests.pgherd.desired.variations import VARIATIONS
 from tests.pgherd.plan.worlds import LEADER, REPLICA, make_cluster
 

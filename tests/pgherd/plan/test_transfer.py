@@ -2,27 +2,14 @@
 
 from __future__ import annotations
 
-import json
 from typing import Any
 
-from pgherd.api.manifest.transfer import Transfer
-from pgherd.facts.transfers import REPORT
-from pgherd.plan.operations.transfer import request_of
+from tests.pgherd.plan.transfers import IMPORT, RUNNING, SECTION, reporting
 from tests.pgherd.plan.worlds import LEADER, REPLICA, One, lines, plan
 from tests.support.kube.operation_objects import operation
 
-SECTION = {"secretName": "old"}
-RUNNING = {"phase": "Running", "startTime": "2026-03-02T11:00:00Z", "message": "copying", "steps": [{"name": "copy"}]}
-IMPORT = operation("Import", status=RUNNING, id="abc", secretName="old")
 ASKED = "(requested by PostgresOperation wish)"
 COMPLETED = {"annotations": {"pgherd.io/import-completed": "wish"}}
-
-
-def reporting(one: One, phase: str, section: Any = SECTION, at: str = "11:59:50", **more: Any) -> One:
-    parsed = Transfer.model_validate(section) if section else None
-    token = request_of("Import", "abc", parsed, "uid-of-wish")["token"]
-    report = {"token": token, "phase": phase, "message": "copying", "at": f"2026-03-02T{at}Z", **more}
-    return one.but(annotations={REPORT: json.dumps(report)})
 
 
 def steps(members: list[One], *operations: Any, section: Any = SECTION, **around: Any) -> list[str]:

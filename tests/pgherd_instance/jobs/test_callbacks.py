@@ -12,7 +12,7 @@ from pgherd_instance.generations.journal import Journal, Phase
 from pgherd_instance.jobs.bootstrap import post_init
 from pgherd_instance.postgres.programs import InstanceLayout
 from tests.pgherd_instance.pods import PATIENCE, Pod, Pods, wait
-from tests.pgherd_instance.postgres.test_collations import CURRENT, OLD
+from tests.pgherd_instance.postgres.collations import CURRENT, OLD
 
 pytestmark = pytest.mark.cluster
 

@@ -5,13 +5,10 @@ from __future__ import annotations
 import pytest
 
 from tests.pgherd_instance.pods import Pods, wait
+from tests.pgherd_instance.postgres.collations import CURRENT, OLD
 
 pytestmark = pytest.mark.cluster
 
-OLD = "UPDATE pg_collation SET collversion = '1' WHERE collname = 'en-x-icu'"
-CURRENT = """
-SELECT collversion = pg_collation_actual_version(oid) FROM pg_collation WHERE collname = 'en-x-icu'
-"""
 # A trap that a database owner can set for a superuser who inspects the indexes.
 TRAPS = (
     "CREATE ROLE mallory",

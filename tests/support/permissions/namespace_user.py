@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import contextlib
 import functools
 import io
@@ -37,14 +38,11 @@ OTHER_NAMES = {
 }
 """Options of the section ``kubernetes`` with which a command that assumes the defaults finds nothing."""
 
-COVERED: set[str] = set()
-"""The commands that the imported tests declare with :func:`covers`."""
 _RAN: list[tuple[str, ...]] = []
 
 
 def covers(*commands: str) -> Callable[[Callable[P, None]], Callable[P, None]]:
     """Declare the commands that a test runs as the user. The test fails unless it does."""
-    COVERED.update(commands)
 
     def decorate(test: Callable[P, None]) -> Callable[P, None]:
         @functools.wraps(test)
@@ -57,6 +55,17 @@ def covers(*commands: str) -> Callable[[Callable[P, None]], Callable[P, None]]:
         return checked
 
     return decorate
+
+
+def covered_commands() -> set[str]:
+    """Return the commands that the tests of this user declare with :func:`covers`."""
+    return {
+        ast.literal_eval(command)
+        for path in (ROOT / "tests").rglob("test_namespace_user.py")
+        for node in ast.walk(ast.parse(path.read_text()))
+        if isinstance(node, ast.Call) and getattr(node.func, "id", "") == covers.__name__
+        for command in node.args
+    }
 
 
 @functools.cache

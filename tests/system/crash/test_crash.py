@@ -9,16 +9,15 @@ of ``watcher.py``.
 
 from __future__ import annotations
 
-import os
 from collections.abc import AsyncIterator, Iterator, Mapping
 from pathlib import Path
 
 import pytest
 
+from tests.system.crash.deaths import EVERYTHING
 from tests.system.crash.scenarios import SCENARIOS, Scenario
 from tests.system.crash.stage import RESOURCES, Run, Stage, passwords, stage
 
-EVERYTHING = os.environ.get("PGHERD_CRASH") == "all"
 INTERRUPTIONS = ("dies before", "dies after", "cut before", "cut after", "409", "429", "500", "503")
 FEW = {"dies before": 1, "dies after": 1}
 """The number of calls per scenario at which an ordinary run injects a fault."""

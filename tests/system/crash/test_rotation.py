@@ -18,8 +18,8 @@ import pytest
 
 from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, running_server
 from tests.system.crash.database import KEEPER, Gate
+from tests.system.crash.deaths import EVERYTHING
 from tests.system.crash.stage import NAME, Run, Stage, stage
-from tests.system.crash.test_crash import EVERYTHING
 
 pytestmark = pytest.mark.xdist_group("crash-rotation")
 

@@ -9,7 +9,7 @@ import pytest
 
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.platforms import Platform, eventually, platform
-from tests.system.e2e.test_recovery import done, pgherd
+from tests.system.e2e.commands import done, pgherd
 
 pytestmark = [
     pytest.mark.cluster,

@@ -15,8 +15,8 @@ from tests.support.platform.clusters import SYNCHRONOUS, Cluster, Writer
 from tests.support.platform.platforms import ON_KUBERNETES, Platform, eventually, platform
 from tests.support.servers.etcd_server import Etcd, etcd_server
 from tests.support.servers.postgresql_server import Server
-from tests.system.e2e.test_move_here import secret
-from tests.system.e2e.test_standbys import command
+from tests.system.e2e.commands import command
+from tests.system.e2e.role_secrets import secret
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.xdist_group("e2e-etcd-operations")]
 

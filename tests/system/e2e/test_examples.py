@@ -21,7 +21,7 @@ from tests.support.kube.kubectl import Kubectl
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.kubernetes_platform import kubeconfig
 from tests.support.stores.object_stores import BUCKET, S3_KEYS, Servers
-from tests.system.e2e.test_logical_backup import ended, log, start_job
+from tests.system.e2e.dump_jobs import ended, log, start_job
 
 pytestmark = [pytest.mark.cluster, pytest.mark.disruptive, pytest.mark.needs("nodes", "outages")]
 

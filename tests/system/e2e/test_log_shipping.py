@@ -12,7 +12,7 @@ from pgarchive.store import open_store
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.platforms import eventually, platform
 from tests.support.stores.object_stores import BUCKET, Servers
-from tests.system.e2e.test_platforms import documented
+from tests.system.e2e.documented import documented
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long]
 

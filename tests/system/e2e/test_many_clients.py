@@ -22,7 +22,7 @@ from tests.support.kube.operation_objects import ask, begin, ended
 from tests.support.platform.clusters import Cluster, example
 from tests.support.platform.platforms import Platform, eventually, platform
 from tests.support.servers.postgresql_server import binaries
-from tests.system.e2e.test_recovery import done
+from tests.system.e2e.commands import done
 
 __all__ = ["kubectl_path"]
 

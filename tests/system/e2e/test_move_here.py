@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import base64
 from collections.abc import Callable
 
 import psycopg
@@ -11,18 +10,12 @@ import pytest
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.platforms import Platform, eventually
 from tests.support.servers.postgresql_server import Server, running_server
-from tests.system.e2e.test_standbys import command
+from tests.system.e2e.commands import command
+from tests.system.e2e.role_secrets import secret
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.needs("processes")]
 
 REPLICATION = "of-replication"
-
-
-def secret(cluster: Cluster, role: str, password: str) -> None:
-    data = {"username": role, "password": password}
-    name = f"{role}.{cluster.name}.credentials.postgresql.acid.zalan.do"
-    encoded = {key: base64.b64encode(text.encode()).decode() for key, text in data.items()}
-    cluster.api.call("POST", f"{cluster.core}/secrets", {"metadata": {"name": name}, "data": encoded})
 
 
 def fill(server: Server) -> None:

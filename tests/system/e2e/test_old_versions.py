@@ -10,9 +10,9 @@ import pytest
 
 from tests.support.platform.clusters import SYNCHRONOUS, Cluster, Writer
 from tests.support.platform.platforms import Platform, eventually, platform
-from tests.system.e2e.test_poolers import answer
-from tests.system.e2e.test_recovery import done, pgherd
-from tests.system.e2e.test_slow import block
+from tests.system.e2e.blocked_sessions import block
+from tests.system.e2e.commands import done, pgherd
+from tests.system.e2e.pooled_clients import answer
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.xdist_group("e2e-old-versions")]
 

@@ -3,35 +3,24 @@
 from __future__ import annotations
 
 import json
-import re
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
-from pathlib import Path
 from typing import Any
 
 import psycopg
 import pytest
-import yaml
 
 from tests.support.kube.api_client import url_host
 from tests.support.platform.clusters import SYNCHRONOUS, Cluster, Writer, example
 from tests.support.platform.platforms import Platform, eventually, merged, platform
 from tests.support.platform.pod_admission import ASSIGNED_ID, SIDECAR, admission, classic_sidecar, restricted_v2
 from tests.support.stores.object_stores import BUCKET, S3_KEYS, Servers
-from tests.system.e2e.test_logical_backup import ended, start_job
-from tests.system.e2e.test_poolers import answer, no_client_notices_a_switchover
+from tests.system.e2e.documented import documented
+from tests.system.e2e.dump_jobs import ended, start_job
+from tests.system.e2e.pooled_clients import answer, no_client_notices_a_switchover
 
 pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("e2e-platforms")]
-
-PAGE = Path(__file__).resolve().parents[3] / "docs/platforms.md"
-
-
-def documented(heading: str) -> dict[str, Any]:
-    """Return the configuration in the manual's example under this heading."""
-    section = PAGE.read_text().partition(f"## {heading}\n")[2]
-    values: dict[str, Any] = yaml.safe_load(re.findall(r"```yaml\n(.*?)```", section, re.DOTALL)[0])
-    return dict(values["configuration"])
 
 
 def pgherd(where: Platform, *words: str) -> str:

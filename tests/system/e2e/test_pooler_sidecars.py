@@ -13,7 +13,7 @@ import pytest
 from pgherd_pooler.configuration import LONGEST_WAIT
 from tests.support.platform.clusters import Cluster, example
 from tests.support.platform.platforms import Platform, eventually
-from tests.system.e2e.test_poolers import Client, answer, login, no_client_notices_a_switchover
+from tests.system.e2e.pooled_clients import Client, answer, login, no_client_notices_a_switchover
 
 pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("e2e-pooler-sidecars")]
 

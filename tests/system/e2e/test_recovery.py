@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import re
-import subprocess
-import sys
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
@@ -19,6 +17,7 @@ from pgherd.facts.temporary_clone import UNTIL
 from pgherd.kube.client import connect
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.platforms import Platform, broken_invariants, eventually, platform
+from tests.system.e2e.commands import done, pgherd
 
 pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("e2e-looks"), pytest.mark.needs("processes")]
 
@@ -48,18 +47,6 @@ def archived() -> Iterator[Platform]:
     with platform({"aws_or_gcp": {"wal_s3_bucket": "on-this-machine"}, "kubernetes": kept}) as made:
         made.operator.start()
         yield made
-
-
-def pgherd(place: Platform, *words: str) -> subprocess.CompletedProcess[str]:
-    command = [sys.executable, "-m", "pgherd.cli", "--kubeconfig", str(place.kubeconfig), "-n", place.api.namespace]
-    return subprocess.run([*command, *words], capture_output=True, text=True, check=False, timeout=400)
-
-
-def done(place: Platform, *words: str) -> str:
-    """Return the command's output. Fail if it was refused."""
-    end = pgherd(place, *words)
-    assert end.returncode == 0, end.stderr
-    return end.stdout + end.stderr
 
 
 async def test_lost_data_is_recovered_and_current_data_stays(archived: Platform) -> None:

@@ -17,7 +17,7 @@ from tests.support.kube.api_client import eventually
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.platforms import Platform, platform
 from tests.support.stores.object_stores import BUCKET, S3_KEYS, Servers
-from tests.system.e2e.test_logical_backup import ended, log, start_job
+from tests.system.e2e.dump_jobs import ended, log, start_job
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long]
 

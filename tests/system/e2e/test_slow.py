@@ -13,10 +13,9 @@ import pytest
 
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.platforms import Platform, eventually
+from tests.system.e2e.blocked_sessions import APPLICATION, block
 
 pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("e2e-slow")]
-
-APPLICATION = "<b>admin</b> [red]"
 
 
 def pgherd(platform: Platform, *words: str, code: int = 0) -> str:
@@ -25,17 +24,6 @@ def pgherd(platform: Platform, *words: str, code: int = 0) -> str:
     done = subprocess.run(command, env=environment, capture_output=True, text=True, stdin=subprocess.DEVNULL)
     assert done.returncode == code, done.stderr
     return done.stdout + done.stderr * bool(code)
-
-
-def block(cluster: Cluster, stack: contextlib.ExitStack) -> int:
-    """Let three sessions wait for an idle transaction, and return its PID."""
-    holder, *waiters = (stack.enter_context(contextlib.closing(cluster.connect())) for _ in range(4))
-    holder.execute("CREATE TABLE stock AS SELECT 1 AS items")
-    holder.execute(f"SET application_name = '{APPLICATION}'")
-    holder.execute("BEGIN; UPDATE stock SET items = 0")
-    for waiter in waiters:
-        waiter.pgconn.send_query(b"UPDATE stock SET items = items + 1")
-    return holder.info.backend_pid
 
 
 def test_an_incident_from_the_lock_to_the_history(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:

@@ -2,32 +2,17 @@
 
 from __future__ import annotations
 
-import subprocess
-import sys
 from collections.abc import Callable
 
 import pytest
 
 from tests.support.platform.clusters import Cluster, Writer
 from tests.support.platform.platforms import Platform, eventually
+from tests.system.e2e.commands import command
 
 pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("e2e-life")]
 
 IN_RECOVERY = "SELECT pg_is_in_recovery()"
-
-
-def command(platform: Platform, *words: str) -> str:
-    """Return the output of ``pgherd``. Raise AssertionError if it fails."""
-    place = ["--kubeconfig", str(platform.kubeconfig), "-n", platform.api.namespace]
-    done = subprocess.run(
-        [sys.executable, "-m", "pgherd.cli", *place, *words, "--yes"],
-        capture_output=True,
-        text=True,
-        check=False,
-        timeout=600,
-    )
-    assert done.returncode == 0, done.stdout + done.stderr
-    return done.stdout + done.stderr
 
 
 def rows(cluster: Cluster) -> set[int]:

@@ -16,8 +16,8 @@ from tests.pgherd_instance.jobs.transfer.servers import IN_URL, PASSWORD, Shop, 
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.platforms import Platform, eventually, platform
 from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, Server, binaries, running_server
-from tests.system.e2e.test_move_here import secret
-from tests.system.e2e.test_standbys import command
+from tests.system.e2e.commands import command
+from tests.system.e2e.role_secrets import secret
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.needs("processes")]
 

@@ -9,7 +9,7 @@ import yaml
 
 sys.path.insert(0, str(Path(__file__).parents[4]))
 
-from tests.pgherd.desired.test_variations import FOLDER, contexts, described, difference
+from tests.pgherd.desired.differences import FOLDER, contexts, described, difference
 from tests.pgherd.desired.variations import VARIATIONS
 
 

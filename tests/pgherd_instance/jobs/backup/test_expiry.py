@@ -18,7 +18,7 @@ from pgherd_instance.jobs.backup.base_backups import SOON
 from pgherd_instance.system.supervision import PATRONI_YML
 from pgherd_instance.system.volume import VolumeLayout
 from tests.pgarchive.databases import place
-from tests.pgarchive.test_servers import MAJOR, Pod, initialise
+from tests.pgarchive.servers import MAJOR, Pod, initialise
 from tests.support.stores.google_storage import Faults, google_storage
 
 pytestmark = pytest.mark.cluster

@@ -1,0 +1,46 @@
+"""A supervisor with a shell script in place of Patroni."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import signal
+import subprocess
+import sys
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+PATIENCE = 120
+SUPERVISOR = """
+import sys
+from pathlib import Path
+from pgherd_instance.supervisor import loop
+folder = Path(sys.argv[1])
+sys.exit(loop.run(["/bin/sh", "-c", sys.argv[2]], folder / "data", [folder / "crt"]))
+"""
+
+
+@contextlib.contextmanager
+def supervised(folder: Path, script: str) -> Iterator[subprocess.Popen[bytes]]:
+    """Start the supervisor as nohup would. Signals that are ignored outside must still work inside."""
+    process = subprocess.Popen(
+        ["/bin/sh", "-c", "trap '' HUP INT; exec \"$@\"", "sh", sys.executable, "-c", SUPERVISOR, str(folder), script],
+        cwd=folder,
+        stderr=(folder / "log").open("wb"),
+    )
+    try:
+        yield process
+    finally:
+        for pid in [process.pid, *(int(file.read_text() or 0) for file in folder.glob("orphan"))]:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGKILL)
+        process.wait()
+
+
+def wait_for(file: Path) -> str:
+    deadline = time.monotonic() + PATIENCE
+    while not (file.exists() and file.read_text().endswith("\n")):
+        assert time.monotonic() < deadline, file
+        time.sleep(0.01)
+    return file.read_text().strip()
