@@ -28,7 +28,8 @@ from pgdiagnosis.frames import merged, trimmed
 from pgherd_instance.sampler.server import APPLICATION
 from pgherd_instance.sampler.store import DAY, RETENTION, Store
 from tests.pgherd_instance.sampler.plants import LOOKUP, RENAME, SCHEMA
-from tests.pgherd_instance.sampler.shops import Shop, running_shop, wait
+from tests.pgherd_instance.sampler.shops import Shop, running_shop
+from tests.support.host.polling import eventually
 
 BUSY_STATEMENTS = 40
 SESSION = f"SELECT max(pid) FROM pg_stat_activity WHERE application_name = '{APPLICATION}' AND datname = 'postgres'"
@@ -94,7 +95,7 @@ def main() -> None:
         for _ in range(options.pairs):
             (without,) = cores([clients], options.seconds)
             sampler = start_sampler(shop)
-            session = wait(lambda: shop.sql(SESSION, user="postgres"))
+            session = eventually(lambda: shop.sql(SESSION, user="postgres"))
             time.sleep(2)
             startup = cpu_seconds(sampler.pid)
             beside, own, in_server = cores([clients, [sampler.pid], [session]], options.seconds)

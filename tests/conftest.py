@@ -13,7 +13,13 @@ from typing import Any
 import pytest
 from hypothesis import HealthCheck, settings
 
-from tests.support.host import janitor
+TESTS = Path(__file__).parent
+END_TO_END = TESTS / "system/e2e"
+
+# A failed assertion in a helper module shows its values, as it does in a test file.
+pytest.register_assert_rewrite(*(f"tests.{folder.name}" for folder in TESTS.iterdir() if folder.is_dir()))
+
+from tests.support.host import janitor  # noqa: E402
 
 # The machine may be slow or shared, so examples have no deadline. The examples are the same in every run.
 # `PGHERD_RANDOM=1 make test` draws new ones, and twice as many.
@@ -30,9 +36,6 @@ settings.load_profile("unhurried")
 for number in (signal.SIGINT, signal.SIGHUP, signal.SIGQUIT):
     if signal.getsignal(number) == signal.SIG_IGN:
         signal.signal(number, signal.default_int_handler if number == signal.SIGINT else signal.SIG_DFL)
-
-TESTS = Path(__file__).parent
-END_TO_END = TESTS / "system/e2e"
 
 UMASK = 0o022
 """Set after the collection, because importing Patroni restricts it. Servers under other users must read our files."""

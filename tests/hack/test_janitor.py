@@ -13,7 +13,7 @@ import pytest
 
 from localkube.node.processes import is_running
 from tests.support.host.janitor import RUN
-from tests.support.kube.kubeservers import eventually
+from tests.support.host.polling import eventually
 from tests.support.platform.platforms import ON_KUBERNETES
 
 pytestmark = pytest.mark.skipif(ON_KUBERNETES, reason="needs localkube")

@@ -10,8 +10,9 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.host.polling import eventually
 from tests.support.kube.kubectl import kubectl_path
-from tests.support.kube.kubeservers import KubeServer, eventually, kube, kubernetes_server, localkube_server
+from tests.support.kube.kubeservers import KubeServer, kube, kubernetes_server, localkube_server
 
 __all__ = ["kube", "kubectl_path", "kubernetes_server", "localkube_server"]
 

@@ -4,23 +4,15 @@ from __future__ import annotations
 
 import subprocess
 import sys
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 
 from pgarchive.archiver import settings
 from pgarchive.store import open_store
 from tests.pgarchive.databases import Database
+from tests.support.host.polling import eventually
 
-PATIENCE = 240.0
 MAJOR = 17
-
-
-def wait_until(condition: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + PATIENCE
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
 
 
 class Pod:
@@ -50,7 +42,7 @@ class Pod:
         log = (self.database.folder / "archiver.log").open("ab")
         with log, subprocess.Popen([*command, self.database.data, self._socket], stderr=log) as process:
             try:
-                wait_until(self._socket.exists)
+                eventually(self._socket.exists)
                 yield process
             finally:
                 process.kill()

@@ -23,6 +23,7 @@ from pgarchive.errors import ForeignContent, Unavailable
 from pgarchive.names import SEGMENT_SIZE
 from pgarchive.store import open_store
 from pgarchive.wal import WalArchive, open_archive
+from tests.support.host.polling import PATIENCE, eventually
 from tests.support.stores.dying_store import survives
 from tests.support.stores.google_storage import Faults, Storage
 
@@ -30,7 +31,6 @@ WALG = Path(__file__).parent / "walg" / "lz4-chain-pg17"
 # Each call takes a second or two.
 STORES = os.environ.get("PGHERD_TEST_STORES", "").split()
 WAITING = ["00000002.history", *(f"00000001000000000000000{number}" for number in (4, 5, 6))]
-PATIENCE = 240.0
 
 
 @pytest.fixture
@@ -63,9 +63,7 @@ def names(variables: dict[str, str]) -> list[str]:
 def test_one_request_sends_all_waiting_segments(data: Path, variables: dict[str, str]) -> None:
     ready(data, WAITING[0]).unlink()
     Service.of(data, variables).push(WAITING[1])
-    deadline = time.monotonic() + PATIENCE
-    while names(variables) != WAITING[1:]:
-        assert time.monotonic() < deadline
+    eventually(lambda: names(variables) == WAITING[1:])
 
 
 def test_no_wal_is_sent_if_its_timeline_history_is_refused(data: Path, variables: dict[str, str]) -> None:
@@ -156,8 +154,7 @@ def test_prefetched_wal_is_removed_when_the_server_streams(standby: Path, monkey
     service = Service.of(standby, {"WALG_FILE_PREFIX": str(WALG)})
     service.fetch(WAITING[1], standby / "pg_wal" / "RECOVERYXLOG", patiently=False)
     ahead, deadline = standby.parent / "archiver" / "ahead", time.monotonic() + PATIENCE
-    while not (ahead / WAITING[2]).exists():
-        assert time.monotonic() < deadline
+    eventually((ahead / WAITING[2]).exists)
     service.check()
     assert (ahead / WAITING[2]).exists()
     monkeypatch.setattr(archiver_service, "IDLE", 0)

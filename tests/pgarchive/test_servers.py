@@ -13,7 +13,8 @@ from pgarchive.archiver.control_file import ControlFile
 from pgarchive.archiver.wal_directory import WalDirectory
 from pgarchive.wal import open_archive
 from tests.pgarchive.databases import Database, place
-from tests.pgarchive.servers import MAJOR, Pod, initialise, wait_until
+from tests.pgarchive.servers import MAJOR, Pod, initialise
+from tests.support.host.polling import eventually
 
 STORES = os.environ.get("PGHERD_TEST_STORES", "").split()
 
@@ -76,13 +77,13 @@ def test_a_promotion_with_unsent_segments_leaves_no_gap(variables: dict[str, str
 
         first.start(archive_mode="always", archive_command="false")
         write(first, 3, 3)
-        wait_until(lambda: has_caught_up(second, first))
+        eventually(lambda: has_caught_up(second, first))
         first.stop("immediate")
         assert not nothing_waits(first)
 
         second.program("pg_ctl", "-D", second.data, "-w", "promote")
         write(second, 6, 2)
-        wait_until(lambda: nothing_waits(second))
+        eventually(lambda: nothing_waits(second))
         second.stop()
 
         (restored.data / "recovery.signal").touch()
@@ -111,7 +112,7 @@ def test_a_segment_in_which_the_timeline_changed_is_archived_once(tmp_path: Path
         clone(first, second, "-R")
         second.start(**pods[second].settings)
         # A streaming replica also receives the shutdown checkpoint of its primary.
-        wait_until(lambda: streams(first))
+        eventually(lambda: streams(first))
         first.stop()
         second.program("pg_ctl", "-D", second.data, "-w", "promote")
 
@@ -119,7 +120,7 @@ def test_a_segment_in_which_the_timeline_changed_is_archived_once(tmp_path: Path
         following = {**pods[first].settings, "primary_conninfo": f"host={second.folder} user=postgres"}
         first.start(**following | ({"restore_command": ""} if source == "stream" else {}))
         write(second, 1, 2)
-        wait_until(lambda: has_caught_up(first, second))
+        eventually(lambda: has_caught_up(first, second))
         # The checkpoint after the promotion may remove these files.
         changed = min(file.name for file in (first.data / "pg_wal").glob("00000002????????????????"))
         leftover = f"00000001{changed[8:]}"
@@ -129,7 +130,7 @@ def test_a_segment_in_which_the_timeline_changed_is_archived_once(tmp_path: Path
         write(first, 3, 2)
         with first.connect() as connection:
             connection.execute("CHECKPOINT")
-        wait_until(lambda: nothing_waits(first))
+        eventually(lambda: nothing_waits(first))
         names = list(open_archive(variables).names())
         first.stop()
     assert changed in names
@@ -143,7 +144,7 @@ def test_a_timeline_switch_is_noticed_before_the_next_checkpoint(major: int) -> 
         first.start()
         clone(first, second, "-R")
         second.start()
-        wait_until(lambda: streams(first))
+        eventually(lambda: streams(first))
         first.stop()
         second.program("pg_ctl", "-D", second.data, "-w", "promote")
         changed = min(file.name for file in (second.data / "pg_wal").glob("00000002????????????????"))
@@ -155,7 +156,7 @@ def test_a_timeline_switch_is_noticed_before_the_next_checkpoint(major: int) -> 
         first.start(primary_conninfo=f"host={second.folder} user=postgres")
         with second.connect() as connection:
             connection.execute("CREATE TABLE event (n int)")
-        wait_until(lambda: has_caught_up(first, second))
+        eventually(lambda: has_caught_up(first, second))
         assert ControlFile.read(first.data).in_recovery
         assert directory.is_outdated(leftover)
         assert not directory.is_outdated(changed)

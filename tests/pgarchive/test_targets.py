@@ -23,8 +23,9 @@ from pgarchive.choose import Impossible, Target
 from pgarchive.contents import Contents
 from pgarchive.full import Options
 from pgarchive.names import Segment, parse_lsn
-from tests.pgarchive.databases import START_SECONDS, Database, Source, place, restore_command, source
+from tests.pgarchive.databases import Database, Source, place, restore_command, source
 from tests.pgarchive.extent import ALL
+from tests.support.host.polling import eventually
 
 pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("archive-targets")]
 
@@ -133,10 +134,7 @@ def original() -> Iterator[Source]:
 
 
 def archived(original: Source, name: str) -> Contents:
-    deadline = time.monotonic() + START_SECONDS
-    while not original.archive.wal.has(name):
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
+    eventually(lambda: original.archive.wal.has(name), f"{name} is archived")
     return read_contents(original.archive)
 
 

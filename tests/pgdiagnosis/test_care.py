@@ -10,7 +10,8 @@ import pytest
 
 from pgdiagnosis import care, catalog
 from pgdiagnosis.catalog import Database, Index, Parameters, TableSize
-from tests.pgherd_instance.sampler.shops import Shop, running_shop, wait
+from tests.pgherd_instance.sampler.shops import Shop, running_shop
+from tests.support.host.polling import eventually
 
 TABLE = '"order; DROP"'
 PARAMETERS = Parameters(("shop",), 200_000_000, 2**27, 2**22, 100, 2**26, 3)
@@ -29,13 +30,13 @@ def test_fixes_run_as_printed() -> None:
         shop.sql(f"CREATE TABLE {TABLE} (id int PRIMARY KEY, a int)", f"CREATE INDEX ON {TABLE} (id DESC)")
         shop.sql(f'CREATE INDEX "Twin" ON {TABLE} (id)', f"CREATE INDEX partial ON {TABLE} (id) WHERE a > 0")
         shop.sql(f"INSERT INTO {TABLE} SELECT generate_series(1, 20000)", f"DELETE FROM {TABLE}")
-        found = wait(lambda: found if len(found := advice()) > 1 else None)
+        found = eventually(lambda: found if len(found := advice()) > 1 else None)
         assert [one.sentence for one in found] == [
             f"public.{TABLE} has 20,000 dead rows (100%) and was never vacuumed.",
             'The index public."Twin" duplicates public."order; DROP_pkey".',
         ]
         shop.sql(*(one.fix.code for one in found))
-        wait(lambda: not advice())
+        eventually(lambda: not advice())
 
 
 @pytest.mark.parametrize(

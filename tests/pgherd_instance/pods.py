@@ -24,12 +24,11 @@ from localkube.node.sandbox import Sandbox, probe
 from pgherd_instance.config.configuration import rest_api_login
 from pgherd_instance.config.wal_environment import BUCKETS_DIRECTORY, ON_THIS_MACHINE
 from tests.pgherd_instance.api_server import ApiServer
-from tests.support.host.pauses import pauses
+from tests.support.host.polling import PATIENCE, eventually
 from tests.support.host.scratch import scratch_folder
 from tests.support.host.system_processes import command_lines
 from tests.support.servers.postgresql_server import binaries
 
-PATIENCE = int(os.environ.get("PGHERD_PATIENCE", "240"))
 ELSEWHERE = "192.0.2.7"
 INITDB = [{"auth-host": "scram-sha-256"}, {"auth-local": "trust"}]
 DCS = {"ttl": 20, "loop_wait": 1, "retry_timeout": 5}
@@ -40,17 +39,15 @@ def wait(what: str, ready: Callable[[], object], *concerned: Pod, lives: bool = 
 
     With ``lives``, also fail as soon as a pod exits.
     """
-    deadline, pause = time.monotonic() + PATIENCE, pauses()
-    while True:
-        with contextlib.suppress(OSError, subprocess.CalledProcessError):
-            if answer := ready():
-                return answer
-        ended = [pod.name for pod in concerned if lives and pod.process is not None and pod.process.poll() is not None]
-        if ended or time.monotonic() > deadline:
-            left = {pod.name: pod.remains() for pod in concerned}
-            logs = "\n".join(f"--- {pod.name}\n{left[pod.name]}\n{pod.log()[-9000:]}" for pod in concerned)
-            raise AssertionError(f"{what}: {', '.join(ended) or 'nothing'} ended, not within {PATIENCE} s\n{logs}")
-        time.sleep(next(pause))
+
+    def ended() -> list[str]:
+        return [pod.name for pod in concerned if lives and pod.process is not None and pod.process.poll() is not None]
+
+    def logs() -> str:
+        tails = (f"--- {pod.name}\n{pod.remains()}\n{pod.log()[-9000:]}" for pod in concerned)
+        return "\n".join([f"{', '.join(ended()) or 'nothing'} ended", *tails])
+
+    return eventually(ready, what, ignored=(OSError, subprocess.CalledProcessError), details=logs, is_hopeless=ended)
 
 
 def free_address() -> str:

@@ -18,7 +18,8 @@ import urllib3
 
 from localkube.cluster import Cluster
 from localkube.controllers import cronjob, deployment, garbage, job
-from tests.support.kube.kubeservers import KubeServer, eventually, own_kubernetes, start_kube_controller_manager
+from tests.support.host.polling import eventually
+from tests.support.kube.kubeservers import KubeServer, own_kubernetes, start_kube_controller_manager
 
 pytestmark = pytest.mark.xdist_group("workloads")
 MERGE = {"Content_Type": "application/merge-patch+json"}

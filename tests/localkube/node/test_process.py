@@ -9,11 +9,10 @@ import shutil
 import signal
 import subprocess
 import sys
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import pytest
 import yaml
@@ -21,11 +20,13 @@ import yaml
 from localkube.node import processes
 from localkube.supervisor import Service, start, status, stop
 from tests.pgherd.api.scripts import program
+from tests.support.host.polling import eventually
 from tests.support.host.scratch import disk_folder
 from tests.support.kube.local_machine import IMAGES
 from tests.support.servers.postgresql_server import free_port
 
-T = TypeVar("T")
+STARTING = (OSError, KeyError, ValueError)
+"""Errors while the server or the pod is not up yet."""
 POD = {
     "apiVersion": "v1",
     "kind": "Pod",
@@ -70,18 +71,6 @@ class Running:
         return int(file.read_text())
 
 
-def until(what: str, ready: Callable[[], T]) -> T:
-    end, answer = time.monotonic() + 120, None
-    while time.monotonic() < end:
-        try:
-            if answer := ready():
-                return answer
-        except (OSError, KeyError, ValueError) as error:
-            answer = error  # type: ignore[assignment]
-        time.sleep(0.05)
-    raise AssertionError(f"{what}: {answer}")
-
-
 @pytest.fixture
 def running() -> Iterator[Running]:
     home = disk_folder("lk-")
@@ -93,7 +82,7 @@ def running() -> Iterator[Running]:
     machine = Running(home, [Service("localkube", command, stop="SIGUSR1")])
     start(home, machine.services)
     try:
-        until("the API answers", lambda: machine.kubectl("get", "nodes"))
+        eventually(lambda: machine.kubectl("get", "nodes"), "the API answers", ignored=STARTING)
         yield machine
     finally:
         stop(home)
@@ -105,15 +94,19 @@ def test_killed_and_started_again(running: Running) -> None:
     running.kubectl("wait", "--for=condition=Ready", "pod/p", "--timeout=60s")
     before, pid = running.pod(), running.pid()
     os.kill(status(running.home)[0].pid, signal.SIGKILL)
-    until("the supervisor starts it again", lambda: running.pod()["metadata"]["uid"] == before["metadata"]["uid"])
-    until("exec works", lambda: running.kubectl("exec", "p", "--", "echo", "hi") == "hi\n")
+    eventually(
+        lambda: running.pod()["metadata"]["uid"] == before["metadata"]["uid"],
+        "the supervisor starts it again",
+        ignored=STARTING,
+    )
+    eventually(lambda: running.kubectl("exec", "p", "--", "echo", "hi") == "hi\n", "exec works", ignored=STARTING)
     assert running.pid() == pid
     assert processes.is_running(pid)
     after = running.pod()
     assert after["status"]["containerStatuses"][0]["restartCount"] == 0
     assert after["status"]["podIP"] == before["status"]["podIP"]
     lines = len(running.kubectl("logs", "p").splitlines())
-    until("it goes on writing", lambda: len(running.kubectl("logs", "p").splitlines()) > lines)
+    eventually(lambda: len(running.kubectl("logs", "p").splitlines()) > lines, "it goes on writing", ignored=STARTING)
 
 
 def test_down_ends_the_pods_cleanly_and_up_resumes(running: Running) -> None:
@@ -125,7 +118,9 @@ def test_down_ends_the_pods_cleanly_and_up_resumes(running: Running) -> None:
     (log,) = (running.home / "pods").glob("*/.logs/c.0.log")
     assert log.read_text().endswith("bye\n")
     start(running.home, running.services)
-    until("it runs again", lambda: running.pod()["status"]["containerStatuses"][0]["restartCount"] == 1)
+    eventually(
+        lambda: running.pod()["status"]["containerStatuses"][0]["restartCount"] == 1, "it runs again", ignored=STARTING
+    )
     running.kubectl("wait", "--for=condition=Ready", "pod/p", "--timeout=60s")
     assert running.pod()["metadata"]["uid"] == uid
 

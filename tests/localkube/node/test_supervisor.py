@@ -6,8 +6,7 @@ import os
 import signal
 import sys
 import tempfile
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -15,7 +14,7 @@ import pytest
 from localkube import supervisor
 from localkube.node import processes
 from localkube.supervisor import Service, start, status, stop
-from tests.support.kube.kubeservers import eventually
+from tests.support.host.polling import eventually
 
 SLEEPER = Service("sleeper", ["sleep", "1000"])
 WRITER = Service(
@@ -32,13 +31,6 @@ def home() -> Iterator[Path]:
         stop(Path(folder))
 
 
-def until(what: str, ready: Callable[[], object]) -> None:
-    end = time.monotonic() + 60
-    while not ready():
-        assert time.monotonic() < end, what
-        time.sleep(0.02)
-
-
 def pids(home: Path) -> dict[str, int]:
     return {service.name: service.pid for service in status(home)}
 
@@ -49,7 +41,7 @@ def test_start_is_idempotent_and_stop_leaves_nothing(home: Path) -> None:
     assert all(first.values())
     assert not start(home, [WRITER, SLEEPER])
     assert pids(home) == first
-    until("its output", lambda: "hello" in (home / "run/writer.log").read_text())
+    eventually(lambda: "hello" in (home / "run/writer.log").read_text(), "its output")
     stop(home)
     assert not any(processes.is_running(pid) for pid in first.values())
     assert supervisor._supervisor(home) == 0
@@ -60,7 +52,7 @@ def test_a_service_that_dies_is_started_again(home: Path) -> None:
     start(home, [WRITER, SLEEPER])
     first = pids(home)
     os.kill(first["writer"], signal.SIGKILL)
-    until("another one", lambda: pids(home)["writer"] not in (0, first["writer"]))
+    eventually(lambda: pids(home)["writer"] not in (0, first["writer"]), "another one")
     assert pids(home)["sleeper"] == first["sleeper"]
 
 
@@ -68,19 +60,19 @@ def test_a_killed_supervisor_is_replaced_and_the_services_stay(home: Path) -> No
     start(home, [WRITER, SLEEPER])
     first = pids(home)
     os.kill(supervisor._supervisor(home), signal.SIGKILL)
-    until("it is gone", lambda: supervisor._supervisor(home) == 0)
+    eventually(lambda: supervisor._supervisor(home) == 0, "it is gone")
     assert pids(home) == first
     assert start(home, [WRITER, SLEEPER])
     assert pids(home) == first
     os.kill(first["sleeper"], signal.SIGKILL)
-    until("the new one looks after it", lambda: pids(home)["sleeper"] not in (0, first["sleeper"]))
+    eventually(lambda: pids(home)["sleeper"] not in (0, first["sleeper"]), "the new one looks after it")
 
 
 def test_services_without_a_supervisor_are_stopped_too(home: Path) -> None:
     start(home, [SLEEPER])
     pid = pids(home)["sleeper"]
     os.kill(supervisor._supervisor(home), signal.SIGKILL)
-    until("it is gone", lambda: supervisor._supervisor(home) == 0)
+    eventually(lambda: supervisor._supervisor(home) == 0, "it is gone")
     stop(home)
     assert not processes.is_running(pid)
 
@@ -107,9 +99,9 @@ def test_another_build_replaces_a_service_without_running_its_shutdown(home: Pat
     log = home / "run/teller.log"
     start(home, [old, SLEEPER])
     first = pids(home)
-    until("it holds its signals", lambda: "build 1" in log.read_text())
+    eventually(lambda: "build 1" in log.read_text(), "it holds its signals")
     assert start(home, [new, SLEEPER])
-    until("the new one", lambda: "build 2" in log.read_text())
+    eventually(lambda: "build 2" in log.read_text(), "the new one")
     assert pids(home)["sleeper"] == first["sleeper"]
     stop(home)
     assert log.read_text().split("\n") == ["build 1", "ends on SIGTERM", "build 2", "ends on SIGUSR1", ""]

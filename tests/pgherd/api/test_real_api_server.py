@@ -20,7 +20,8 @@ from pgherd.api.crd import crds
 from pgherd.errors import Fault, ManifestError
 from tests.pgherd.api.manifests import full, minimal
 from tests.pgherd.api.mutations import LEAVES, WRONG, mutations, valid_specs
-from tests.support.kube.kubeservers import Answer, KubeServer, eventually
+from tests.support.host.polling import eventually
+from tests.support.kube.kubeservers import Answer, KubeServer
 
 pytestmark = pytest.mark.xdist_group("api-real-api-server")
 

@@ -7,8 +7,8 @@ import pytest
 from pgherd.cli.operator_delay import reporting_delays
 from pgherd.kube.resources import POSTGRESQLS
 from tests.pgherd.cli.servers import Server
-from tests.pgherd.kube.conftest import until
 from tests.pgherd.kube.resources import cluster
+from tests.support.host.polling import until
 
 BEHIND = "the operator has processed generation 1 of the manifest, but not yet generation 2"
 

@@ -24,6 +24,7 @@ import yaml
 from localkube.supervisor import status as services
 from pgherd.cli.local.processes import build_of
 from tests.pgherd.cli.servers import Ended, pgherd
+from tests.support.host.polling import until
 from tests.support.host.scratch import scratch_folder
 from tests.support.kube.api_client import Api
 from tests.support.servers.postgresql_server import binaries
@@ -225,21 +226,17 @@ async def the_console_lets_one_browser_in(machine: Machine, screen: str) -> None
 async def a_killed_psql_leaves_no_statement(machine: Machine) -> None:
     sleeping = "select count(*) from pg_stat_activity where query = 'select pg_sleep(3600)'"
 
-    async def until(number: str) -> None:
-        for _ in range(600):
-            if await machine.sql(sleeping) == number:
-                return
-            await asyncio.sleep(0.1)
-        raise AssertionError(f"not {number} sessions that sleep")
+    async def are_sleeping(number: str) -> bool:
+        return await machine.sql(sleeping) == number
 
     words = (sys.executable, "-m", "pgherd.cli", "psql", NAME, "-c", "select pg_sleep(3600)")
     process = await asyncio.create_subprocess_exec(*words, env=machine.environment)
     try:
-        await until("1")
+        await until(lambda: are_sleeping("1"), seconds=60)
     finally:
         process.kill()
         await process.wait()
-    await until("0")
+    await until(lambda: are_sleeping("0"), seconds=60)
 
 
 async def names_work(machine: Machine) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -24,8 +24,8 @@ from pgherd.kube.events import Recorder
 from pgherd.kube.informer import Timing
 from pgherd.main import Options, run
 from pgherd.planning.options import AT_START
+from tests.support.host.polling import until
 
-DEADLINE = 60.0
 NAMESPACE = "herd"
 OBJECTS = "operatorconfigurations.acid.zalan.do"
 OBJECT = ConfigurationSource(NAMESPACE, configuration_object="settings")
@@ -86,15 +86,6 @@ class Life:
             for task in tasks:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
-
-
-async def until(check: Callable[[], Any], what: str) -> None:
-    try:
-        async with asyncio.timeout(DEADLINE):
-            while not check():  # noqa: ASYNC110 - the server is polled
-                await asyncio.sleep(0.01)
-    except TimeoutError:
-        raise AssertionError(f"never happened: {what}") from None
 
 
 @pytest.fixture

@@ -5,11 +5,10 @@
 
 from __future__ import annotations
 
-import asyncio
 import itertools
 import logging
 import os
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -22,11 +21,11 @@ from pgherd.kube.budget import Budget
 from pgherd.kube.call import Call
 from pgherd.kube.client import Kube, connect
 from pgherd.kube.resources import CUSTOM_RESOURCE_DEFINITIONS, NAMESPACES, POSTGRESQLS, Ref
+from tests.support.host.polling import until
 from tests.support.kube.kubeservers import kubernetes_server
 
 __all__ = ["kubernetes_server"]
 
-PATIENT = 60.0
 _numbers = itertools.count()
 
 
@@ -119,16 +118,6 @@ async def patch_externally(kube: Kube, ref: Ref[Any], body: Any) -> None:
     """A merge patch by another field manager."""
     call = Call("PATCH", ref.path, "patch", {"fieldManager": "kubectl-edit"}, body, "application/merge-patch+json")
     await kube.connection.fetch(call)
-
-
-async def until(condition: Callable[[], bool] | Callable[[], Awaitable[bool]], patience: float = PATIENT) -> None:
-    """Wait for a condition; the deadline is generous because the machine may be busy."""
-    async with asyncio.timeout(patience):
-        while True:
-            held = condition()
-            if held if isinstance(held, bool) else await held:
-                return
-            await asyncio.sleep(0.01)
 
 
 @pytest.fixture(autouse=True)

@@ -11,7 +11,8 @@ from pgherd.kube.client import Kube, Selection
 from pgherd.kube.events import BURST, NORMAL, WARNING, Recorder
 from pgherd.kube.fence import Fence
 from pgherd.kube.resources import EVENTS
-from tests.pgherd.kube.conftest import Server, new_namespace, until
+from tests.pgherd.kube.conftest import Server, new_namespace
+from tests.support.host.polling import until
 
 
 def cluster(namespace: str, name: str = "c") -> ObjectReference:

@@ -18,8 +18,9 @@ from pgherd.kube.fence import Fence
 from pgherd.kube.lock import LEADER
 from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, LEASES
 from pgherd.lanes import Lane, watch
-from tests.pgherd.kube.conftest import Server, new_namespace, patch_externally, until
+from tests.pgherd.kube.conftest import Server, new_namespace, patch_externally
 from tests.pgherd.kube.manifests import config_map
+from tests.support.host.polling import until
 
 SHORT = {"duration": 4.0, "renew": 2.5, "retry": 0.2}
 """Only for tests in which the Lease expires."""

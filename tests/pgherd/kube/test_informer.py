@@ -12,10 +12,11 @@ from pgherd.kube.caches import Scope
 from pgherd.kube.client import Kube, Preconditions
 from pgherd.kube.informer import Timing
 from pgherd.kube.resources import CONFIG_MAPS, PODS, POSTGRESQLS, SECRETS, SERVICES
-from tests.pgherd.kube.conftest import new_namespace, patch_externally, serve_postgresqls, until
+from tests.pgherd.kube.conftest import new_namespace, patch_externally, serve_postgresqls
 from tests.pgherd.kube.following import BRISK, caches_of, clusters, following, names, shows_the_truth
 from tests.pgherd.kube.manifests import config_map, metadata, service
 from tests.pgherd.kube.resources import postgresql, remembering
+from tests.support.host.polling import until
 
 
 async def test_all_changes_are_seen(kube: Kube) -> None:

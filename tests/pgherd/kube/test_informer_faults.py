@@ -11,9 +11,10 @@ import pytest
 from pgherd.facts.key import Key
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import CONFIG_MAPS
-from tests.pgherd.kube.conftest import Server, new_namespace, until
+from tests.pgherd.kube.conftest import Server, new_namespace
 from tests.pgherd.kube.following import BRISK, Following, following, names, shows_the_truth
 from tests.pgherd.kube.manifests import config_map
+from tests.support.host.polling import until
 
 RESOURCE = "configmaps"
 

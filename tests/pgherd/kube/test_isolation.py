@@ -16,8 +16,9 @@ from pgherd.kube.client import Kube
 from pgherd.kube.resources import CONFIG_MAPS, LEASES, PODS, POSTGRESQLS
 from pgherd.main import Options, run
 from pgherd.observe.manifest import read_status
-from tests.pgherd.kube.conftest import Server, new_namespace, until
+from tests.pgherd.kube.conftest import Server, new_namespace
 from tests.pgherd.kube.resources import cluster
+from tests.support.host.polling import until
 
 SILENT = f"127.213.{os.getpid() >> 8 & 255}.{os.getpid() & 255 or 1}"
 LABELS = {"application": "spilo", "cluster-name": "acid-a"}

@@ -20,11 +20,12 @@ from pgherd.kube.resources import CONFIG_MAPS, POSTGRESQLS
 from pgherd.lanes import FORECASTS
 from pgherd.planning.passes import PlannedPass
 from tests.pgherd.desired.contexts import configuration
-from tests.pgherd.kube.conftest import new_namespace, serve_postgresqls, until
+from tests.pgherd.kube.conftest import new_namespace, serve_postgresqls
 from tests.pgherd.kube.following import caches_of
 from tests.pgherd.kube.observations import looked
 from tests.pgherd.kube.resources import postgresql, remembering
 from tests.pgherd.plan.worlds import LEADER
+from tests.support.host.polling import until
 
 CONFIG = configuration()
 

@@ -33,8 +33,9 @@ from pgherd.observe.logins import pending_logins
 from pgherd.plan.databases.personal_logins import plan_personal_logins
 from pgherd.plan.databases.sql_steps import GiveLogin
 from pgherd.plan.steps import PatchObject
-from tests.pgherd.kube.conftest import new_namespace, until
+from tests.pgherd.kube.conftest import new_namespace
 from tests.pgherd.plan.worlds import LEADER, make_cluster
+from tests.support.host.polling import until
 from tests.support.kube.kubeservers import KubeServer, kubeconfig
 
 ROOT = Path(__file__).parents[3]

@@ -29,9 +29,10 @@ from pgherd.kube.store import Change, Store
 from pgherd.observe.children import read_children
 from pgherd.plan.apply import difference
 from pgherd.plan.steps import Apply
-from tests.pgherd.kube.conftest import Server, new_namespace, patch_externally, until
+from tests.pgherd.kube.conftest import Server, new_namespace, patch_externally
 from tests.pgherd.kube.following import BRISK, caches_of, following
 from tests.pgherd.kube.manifests import config_map
+from tests.support.host.polling import until
 
 CLUSTER = "acid-a"
 

@@ -25,7 +25,8 @@ from pgherd.kube.client import Kube
 from pgherd.kube.resources import CONFIG_MAPS, PRIORITY_CLASSES, SECRETS
 from pgherd.observe import named_objects
 from pgherd.observe.named_objects import NamedObjectsReader
-from tests.pgherd.kube.conftest import Server, new_namespace, until
+from tests.pgherd.kube.conftest import Server, new_namespace
+from tests.support.host.polling import until
 
 HIDDEN = "not-for-logs"
 

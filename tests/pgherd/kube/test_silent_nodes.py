@@ -22,7 +22,8 @@ from pgherd.kube.events import Recorder
 from pgherd.kube.heartbeats import NAMESPACE
 from pgherd.kube.resources import EVENTS, LEASES, NAMESPACES, NODES, PODS, POSTGRESQLS, Resource
 from pgherd.observe.reachability import PORT
-from tests.pgherd.kube.conftest import new_namespace, serve_postgresqls, until
+from tests.pgherd.kube.conftest import new_namespace, serve_postgresqls
+from tests.support.host.polling import until
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="needs socket filters")
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from collections.abc import AsyncIterator, Callable, Iterator
 
 import aiohttp
 import pytest
@@ -19,6 +19,7 @@ from pgherd.patroni.client import Members, PatroniClient
 from pgherd.plan.leadership.candidates import Candidate, choose_candidate
 from pgherd.plan.members.restart_order import restart_order
 from pgherd.plan.operations.steps import Failover
+from tests.support.host.polling import until
 from tests.support.servers import patroni_cluster
 from tests.support.servers.patroni_cluster import PatroniMember
 from tests.support.servers.postgresql_server import free_port
@@ -53,14 +54,6 @@ async def settled(
             replicas = [m for m in view.members if not m.is_leader]
             if healthy and all(m.state == "streaming" and m.lag == 0 for m in replicas) and condition(view):
                 return view
-            await asyncio.sleep(0.2)
-
-
-async def eventually(condition: Callable[[], Awaitable[bool]]) -> None:
-    async with asyncio.timeout(SECONDS):
-        while True:
-            if await condition():
-                return
             await asyncio.sleep(0.2)
 
 
@@ -100,7 +93,7 @@ async def test_configuration_is_merged_and_keys_removed(clients: dict[str, Patro
         return not (await client.config()).get("slots")
 
     # On Kubernetes, Patroni answers from its watch, which lags slightly behind its own writes.
-    await eventually(seen)
+    await until(seen)
 
 
 @pytest.mark.cluster
@@ -193,7 +186,7 @@ async def test_pending_restarts_follow_the_order_that_postgresql_needs(
         async def done(name: str = first.name) -> bool:
             return not (await clients[name].status()).pending_restart
 
-        await eventually(done)
+        await until(done)
     await settled(client, lambda view: not any(m.pending_restart for m in view.members))
 
 
@@ -210,7 +203,7 @@ async def test_reinitialize_makes_a_new_copy(
     async def copied_again() -> bool:
         return not marker.exists()
 
-    await eventually(copied_again)
+    await until(copied_again)
     await settled(clients["demo-0"])
 
 

@@ -8,7 +8,7 @@ import os
 import re
 import signal
 import sys
-from collections.abc import AsyncIterator, Callable, Mapping
+from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -21,6 +21,7 @@ from prometheus_client.parser import text_string_to_metric_families
 from localkube.api import Status
 from localkube.cluster import Cluster
 from pgherd.api.crd import crds
+from tests.support.host.polling import until
 
 DEADLINE = 120.0
 """Seconds; generous, the machine may be slow."""
@@ -31,19 +32,6 @@ LEASES = "leases.coordination.k8s.io"
 _PLACE = re.compile(r"probes and metrics: (http://[^\s\"]+)")
 
 Labels = frozenset[tuple[str, str]]
-
-
-async def until(check: Callable[[], Any], what: str) -> None:
-    """Wait for a condition; ``check`` may be a coroutine function."""
-    try:
-        async with asyncio.timeout(DEADLINE):
-            while True:
-                found = check()
-                if await found if asyncio.iscoroutine(found) else found:
-                    return
-                await asyncio.sleep(0.05)
-    except TimeoutError:
-        raise AssertionError(f"never happened: {what}") from None
 
 
 @dataclass(frozen=True)

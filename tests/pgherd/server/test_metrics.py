@@ -9,7 +9,8 @@ from pathlib import Path
 from typing import Any
 
 from pgherd import __version__
-from tests.pgherd.server.conftest import NAMESPACE, RESOURCES, Operator, Scrape, World, until
+from tests.pgherd.server.conftest import NAMESPACE, RESOURCES, Operator, Scrape, World
+from tests.support.host.polling import until
 
 DOCUMENTATION = Path(__file__).resolve().parents[3] / "docs/monitoring.md"
 SERIES_PER_CLUSTER = 19

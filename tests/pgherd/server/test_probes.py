@@ -7,7 +7,8 @@ from copy import deepcopy
 import pytest
 
 import localkube.watch_stream
-from tests.pgherd.server.conftest import NAMESPACE, RESOURCES, World, until
+from tests.pgherd.server.conftest import NAMESPACE, RESOURCES, World
+from tests.support.host.polling import until
 from tests.support.kube.event_streams import EVENT_STREAMS
 
 

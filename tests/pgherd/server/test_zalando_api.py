@@ -20,7 +20,8 @@ from pgherd.facts.secret import Secret
 from pgherd.zalando.http_api.configuration import is_loopback, may_read_all, open_part
 from pgherd.zalando.http_api.log_lines import KEPT, LogLines
 from pgherd.zalando.http_api.times import go_duration
-from tests.pgherd.server.conftest import NAMESPACE, RESOURCES, Operator, World, until
+from tests.pgherd.server.conftest import NAMESPACE, RESOURCES, Operator, World
+from tests.support.host.polling import until
 
 CONFIDENTIAL = "pAssw0rd-to-hide"
 """Appears in every field of the manifest and the configuration that may hold a secret."""

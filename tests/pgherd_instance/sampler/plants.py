@@ -18,7 +18,8 @@ import pytest
 from pgdiagnosis.causes import Kind
 from pgherd_instance.postgres.postmaster import children
 from tests.pgherd_instance.pods import free_address
-from tests.pgherd_instance.sampler.shops import Shop, wait
+from tests.pgherd_instance.sampler.shops import Shop
+from tests.support.host.polling import eventually
 from tests.support.servers.pooler_pod import SETUP, pooler_pod
 from tests.support.servers.postgresql_server import free_port
 
@@ -81,7 +82,7 @@ def control_group(shop: Shop, controller: str) -> Path:
             move(int(pid), home)
         return not (group / "cgroup.procs").read_text()
 
-    shop.stack.callback(lambda: (wait(leave), group.rmdir()))
+    shop.stack.callback(lambda: (eventually(leave), group.rmdir()))
     for pid in (shop.postmaster, *children(shop.postmaster)):
         move(pid, group)
     link = shop.group.root if is_unified() else shop.group.root / controller
@@ -129,7 +130,7 @@ def plan_changed_by_analyze(shop: Shop) -> Iterator[None]:
     # A sample that met only one value would give the same statistics.
     shop.sql("ALTER TABLE orders ALTER customer_id SET (n_distinct = 1), ALTER customer_id SET STATISTICS 1")
     # A value that the sample meets twice would become a common one, and limit the estimate of all others.
-    wait(lambda: "Seq Scan" in shop.sql("ANALYZE orders", f"EXPLAIN {LOOKUP.replace(':n', '1')}"))
+    eventually(lambda: "Seq Scan" in shop.sql("ANALYZE orders", f"EXPLAIN {LOOKUP.replace(':n', '1')}"))
 
 
 @plants(Kind.TEMPORARY_FILES)

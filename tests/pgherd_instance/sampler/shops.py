@@ -25,6 +25,7 @@ from pgherd_instance.sampler.log_file import LogFile
 from pgherd_instance.sampler.log_forwarder import LogForwarder
 from pgherd_instance.sampler.recorder import Recorder
 from pgherd_instance.sampler.store import Store
+from tests.support.host.polling import eventually
 from tests.support.host.scratch import disk_folder
 from tests.support.servers.postgresql_server import UNPRIVILEGED_ID, binaries, free_port, unprivileged
 
@@ -88,7 +89,7 @@ class Shop:
         connection = self.connect(application)
         connection.pgconn.send_query(statement.encode())
         pid = connection.info.backend_pid
-        wait(lambda: self.sql(f"SELECT count(*) FROM pg_stat_activity WHERE pid = {pid} AND {until}"))
+        eventually(lambda: self.sql(f"SELECT count(*) FROM pg_stat_activity WHERE pid = {pid} AND {until}"))
         return pid
 
     def load(self, application: str, script: str, clients: int, *options: str) -> None:
@@ -119,16 +120,7 @@ class Shop:
 
     def frame_with(self, condition: Callable[[Frame], object]) -> Frame:
         """Return the first frame that meets the condition."""
-        return wait(lambda: frame if condition(frame := self.frame(1, 0.2)) else None)
-
-
-def wait(attempt: Callable[[], Any]) -> Any:
-    """Return the first true result."""
-    deadline = time.monotonic() + PATIENCE
-    while not (result := attempt()):
-        assert time.monotonic() < deadline, "the condition was never met"
-        time.sleep(0.05)
-    return result
+        return eventually(lambda: frame if condition(frame := self.frame(1, 0.2)) else None)
 
 
 @contextlib.contextmanager

@@ -10,7 +10,8 @@ import pytest
 from pgdiagnosis import planning
 from pgdiagnosis.plans import Plan, outline
 from pgherd_instance.sampler.examination import TIMED_OUT, Subject, examine
-from tests.pgherd_instance.sampler.shops import Shop, wait
+from tests.pgherd_instance.sampler.shops import Shop
+from tests.support.host.polling import eventually
 
 # Planning calls an immutable function, and the planned table then tells who the caller was.
 WHO = """CREATE FUNCTION is_superuser() RETURNS boolean IMMUTABLE LANGUAGE plpgsql
@@ -23,7 +24,7 @@ def attempt(shop: Shop, text: str, role: str = "shop") -> Plan:
 
 def plan(shop: Shop, text: str, role: str = "shop") -> Plan:
     """Repeat an attempt that timed out on a busy machine."""
-    return wait(lambda: found if (found := attempt(shop, text, role)).problem != TIMED_OUT else None)
+    return eventually(lambda: found if (found := attempt(shop, text, role)).problem != TIMED_OUT else None)
 
 
 def test_nothing_is_executed_or_run_as_a_superuser(shop: Shop) -> None:

@@ -13,7 +13,8 @@ import pytest
 
 from pgherd_instance.sampler.log_file import PIECE, LogFile
 from pgherd_instance.sampler.log_forwarder import LogForwarder
-from tests.pgherd_instance.sampler.shops import running_shop, wait
+from tests.pgherd_instance.sampler.shops import running_shop
+from tests.support.host.polling import eventually
 
 
 def row(message: str, severity: str = "LOG") -> str:
@@ -41,7 +42,7 @@ def test_records_equal_the_servers_own_jsonlog_except_for_passwords() -> None:
             with pytest.raises(psycopg.Error):
                 shop.sql(statement, host="127.0.0.1")
         (file,) = (shop.folder / "pg_log").glob("*.json")
-        wait(
+        eventually(
             lambda: shop.forwarder.forward() or (b"by zero" in shop.output.getvalue() and "by zero" in file.read_text())
         )
         ours, theirs = (
@@ -103,7 +104,7 @@ def test_no_secret_is_forwarded_and_no_constant_is_stored() -> None:
         for statement in (*SECRET_STATEMENTS, "SELECT 'the end'"):
             with contextlib.suppress(psycopg.Error):
                 shop.sql(statement, host="127.0.0.1")
-        wait(lambda: shop.forwarder.forward() or b"'the end'" in shop.output.getvalue())
+        eventually(lambda: shop.forwarder.forward() or b"'the end'" in shop.output.getvalue())
         (change,) = (one for one in shop.forwarder.take_events().changes if "cards" in str(one))
     assert "VALUES ($1, $2)" in str(change)
     assert [line for line in shop.output.getvalue().splitlines() if b"hunter2" in line] == []

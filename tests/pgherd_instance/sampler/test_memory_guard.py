@@ -17,7 +17,8 @@ from pgherd_instance.sampler import crowding, files
 from pgherd_instance.sampler.host import ControlGroup
 from pgherd_instance.sampler.memory_guard import MemoryGuard
 from tests.pgherd_instance.sampler.plants import ENDLESS_ARRAY, limit_memory
-from tests.pgherd_instance.sampler.shops import Shop, wait
+from tests.pgherd_instance.sampler.shops import Shop
+from tests.support.host.polling import eventually
 
 LIMIT = 200 * 2**20
 LARGE = "SELECT pg_sleep(600), length(text) FROM (SELECT repeat(note, 8000000) AS text FROM orders OFFSET 0) AS t"
@@ -42,7 +43,7 @@ def test_only_the_largest_session_ends_and_only_at_the_limit(shop: Shop) -> None
     assert not shop.recorder.changes, "the memory is not growing"
     check(0.95)
     sessions = f"SELECT array_agg(pid) FROM pg_stat_activity WHERE pid IN ({small}, {large})"
-    wait(lambda: shop.sql(sessions) == [small])
+    eventually(lambda: shop.sql(sessions) == [small])
     cause = shop.frame().causes[0]
     assert (cause.cause, cause.title) == (Kind.OUT_OF_MEMORY, "a statement of reports exceeded the memory limit")
 
@@ -86,7 +87,7 @@ def test_the_guard_is_quicker_than_the_kernel(shop: Shop) -> None:
     shop.stack.callback(lambda: (done.set(), thread.join()))
     with pytest.raises(psycopg.errors.AdminShutdown):
         shop.sql(ENDLESS_ARRAY)
-    assert wait(lambda: ended)[0].by == "shop"
+    assert eventually(lambda: ended)[0].by == "shop"
     assert shop.group.memory_kills() == 0
     assert bystander.execute("SELECT note FROM orders").fetchall() == [("first",)]
 

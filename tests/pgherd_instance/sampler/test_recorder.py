@@ -15,7 +15,8 @@ from pgdiagnosis.sessions import tree
 from pgherd_instance.sampler import metrics, slow
 from pgherd_instance.sampler.server import APPLICATION, Connection
 from tests.pgherd_instance.sampler.plants import exhaust_connections
-from tests.pgherd_instance.sampler.shops import Shop, running_shop, wait
+from tests.pgherd_instance.sampler.shops import Shop, running_shop
+from tests.support.host.polling import eventually
 
 WAITING = "wait_event_type = 'Lock'"
 SAMPLERS = f"SELECT count(*) FROM pg_stat_activity WHERE application_name = '{APPLICATION}'"
@@ -76,7 +77,7 @@ def test_a_full_server_is_still_sampled_and_keeps_its_last_connection(shop: Shop
 
 def test_it_delays_neither_a_drop_nor_a_smart_shutdown_and_notices_the_restart(shop: Shop) -> None:
     shop.connect_sampler()
-    wait(lambda: shop.sql(SAMPLERS) == 1)
+    eventually(lambda: shop.sql(SAMPLERS) == 1)
     assert shop.sql(f"{SAMPLERS} AND (backend_xmin IS NOT NULL OR datname <> 'postgres')", user="postgres") == 0
     shop.sql("DROP DATABASE shop", user="postgres", dbname="postgres")
 
@@ -102,7 +103,7 @@ def test_statements_plans_changes_and_metrics(major: int) -> None:
             works = shop.frame(1, 0.5).statements.values()
             return [work for work in works if "FROM orders" in work.text and work.plan and work.plan.outline]
 
-        (work,) = wait(examined)
+        (work,) = eventually(examined)
         assert (work.text, work.calls) == ("SELECT * FROM orders WHERE note = $1 AND id < $2", 30)
         scan, table = work.plan.missing_index
         assert (table.name, scan.columns) == ("orders", ("note", "id"))

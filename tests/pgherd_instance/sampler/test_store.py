@@ -16,7 +16,8 @@ from pgherd_instance.sampler import files, inheritance, slow
 from pgherd_instance.sampler.history import History
 from pgherd_instance.sampler.store import CLUSTER_BYTES, DAY, HOUR, Store
 from tests.pgdiagnosis.frames import LOCKED, quiet
-from tests.pgherd_instance.sampler.shops import Shop, wait
+from tests.pgherd_instance.sampler.shops import Shop
+from tests.support.host.polling import eventually
 
 NOON = 20_000 * DAY + 12 * HOUR
 
@@ -90,7 +91,7 @@ def test_a_promoted_replica_knows_the_usual_load_of_the_primary(store: Store, sh
             inheritance.copy(store, login, NOON + 600)
         return not store.missing_summaries(NOON + 600)
 
-    wait(copied)
+    eventually(copied)
     assert History(store, NOON + 600).usual(quiet(NOON + 600)).load == 0.2
     assert len(store.same_hours(NOON - 1 + DAY)) == 1
     assert History(store, NOON + 3 * HOUR).usual(quiet(NOON + 3 * HOUR)) is None

@@ -7,9 +7,10 @@ import os
 import signal
 import subprocess
 import sys
-import time
 from collections.abc import Iterator
 from pathlib import Path
+
+from tests.support.host.polling import eventually
 
 PATIENCE = 120
 SUPERVISOR = """
@@ -39,8 +40,5 @@ def supervised(folder: Path, script: str) -> Iterator[subprocess.Popen[bytes]]:
 
 
 def wait_for(file: Path) -> str:
-    deadline = time.monotonic() + PATIENCE
-    while not (file.exists() and file.read_text().endswith("\n")):
-        assert time.monotonic() < deadline, file
-        time.sleep(0.01)
+    eventually(lambda: file.exists() and file.read_text().endswith("\n"), f"{file} is written")
     return file.read_text().strip()

@@ -1,12 +1,10 @@
-"""A plain client for the API server, and polling helpers."""
+"""A plain client for the API server, and a wait that outlasts its errors."""
 
 from __future__ import annotations
 
 import base64
 import json
-import os
 import tempfile
-import time
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -16,30 +14,16 @@ import psycopg
 import urllib3
 import yaml
 
-from tests.support.host.pauses import pauses
+from tests.support.host import polling
+from tests.support.host.polling import PATIENCE
 
-PATIENCE = float(os.environ.get("PGHERD_PATIENCE", "240"))
-"""Default deadline in seconds. It is generous because the machine may be slow."""
 T = TypeVar("T")
 
 
 def eventually(check: Callable[[], T], what: str, seconds: float = PATIENCE) -> T:
-    """Return the first true result. Errors of the API or the database count as false.
-
-    Raise AssertionError naming ``what`` after the deadline.
-    """
-    end, pause = time.monotonic() + seconds, pauses()
-    last: object = None
-    while time.monotonic() < end:
-        try:
-            last = check()
-        except (ApiRefusal, urllib3.exceptions.HTTPError, psycopg.OperationalError) as error:
-            last = error
-        else:
-            if last:
-                return last
-        time.sleep(next(pause))
-    raise AssertionError(f"after {seconds} s still not: {what}; last answer: {last!r}")
+    """Return the first true result. Errors of the API or the database count as false."""
+    errors = (ApiRefusal, urllib3.exceptions.HTTPError, psycopg.OperationalError)
+    return polling.eventually(check, what, seconds, ignored=errors)
 
 
 class ApiRefusal(Exception):

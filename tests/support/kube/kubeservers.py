@@ -17,8 +17,7 @@ import socket
 import ssl
 import subprocess
 import sys
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -28,7 +27,7 @@ import urllib3
 import yaml
 
 from tests.pgherd.api.scripts import program
-from tests.support.host.pauses import pauses
+from tests.support.host.polling import eventually
 from tests.support.host.system_processes import signal_all
 
 DEADLINE = 120.0
@@ -36,17 +35,6 @@ DEADLINE = 120.0
 TOKEN = "envtest-admin"
 GO = {"GOGC": "400", "GOMAXPROCS": "1"}
 """Makes Go programs spend less CPU on garbage collection and idle threads."""
-
-
-def eventually(check: Callable[[], Any], what: str, seconds: float = DEADLINE) -> Any:
-    """Return the first true result of ``check``. Raise AssertionError naming ``what`` after the deadline."""
-    end, pause = time.monotonic() + seconds, pauses()
-    while time.monotonic() < end:
-        found = check()
-        if found:
-            return found
-        time.sleep(next(pause))
-    raise AssertionError(f"after {seconds} s still not: {what}")
 
 
 @dataclass(frozen=True)

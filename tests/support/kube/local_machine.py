@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import os
 import secrets
 import shutil
 import tempfile
-import time
 from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass
 from pathlib import Path
@@ -24,9 +22,9 @@ from localkube.node.images import Images
 from localkube.node.processes import end_pods
 from localkube.runners import equip
 from localkube.verbs import Verbs
+from tests.support.host.polling import PATIENCE, until
 from tests.support.host.scratch import disk_folder
 
-PATIENCE = 120.0
 IMAGES: Object = {
     "test/python": {"command": ["{python}", "-c", "print('no command given')"]},
     "test/patroni": {
@@ -69,20 +67,13 @@ class LocalMachine:
 
     async def until(self, what: str, ready: Callable[[], T], seconds: float = PATIENCE) -> T:
         """Return the first true result. A missing object counts as false."""
-        end = time.monotonic() + seconds
-        answer: object = None
-        while time.monotonic() < end:
-            try:
-                answer = ready()
-                if answer:
-                    return answer  # type: ignore[return-value]
-            except (Status, KeyError, IndexError) as error:
-                answer = error
-            await asyncio.sleep(0.02)
-        events = [f"{e['reason']}: {e['message']} ({e['count']})" for e in self.api.list("events")][-20:]
+        return await until(ready, what, seconds, ignored=(Status, KeyError, IndexError), details=self._events_and_logs)
+
+    def _events_and_logs(self) -> str:
+        lines = [f"{e['reason']}: {e['message']} ({e['count']})" for e in self.api.list("events")][-20:]
         for log in sorted(self.settings.home.glob("pods/*/.logs/*.log")):
-            events.append(f"\n{log.name}: {log.read_text()[-1500:]}")
-        raise AssertionError(f"not within {seconds} s: {what}; last answer {answer!r}; events {chr(10).join(events)}")
+            lines.append(f"\n{log.name}: {log.read_text()[-1500:]}")
+        return "\n".join(lines)
 
     async def running(self, name: str) -> Object:
         return await self.until(f"{name} runs", lambda: "running" in self.container(name)["state"] and self.pod(name))
@@ -93,14 +84,12 @@ class LocalMachine:
 
     async def logged(self, name: str, text: str, container: str = "c") -> str:
         """Wait until a container has logged this text, and return its whole log."""
-        end = time.monotonic() + PATIENCE
-        log = ""
-        while time.monotonic() < end:
-            with contextlib.suppress(Status):
-                if text in (log := await self.logs(name, container)):
-                    return log
-            await asyncio.sleep(0.02)
-        raise AssertionError(f"{name} does not write {text!r}; it wrote {log[-3000:]}")
+
+        async def log_with_text() -> str:
+            log = await self.logs(name, container)
+            return log if text in log else ""
+
+        return await self.until(f"{name} writes {text!r}", log_with_text)
 
     async def run(self, name: str, *command: str, container: str = "c") -> tuple[int, str]:
         """Run a command in a container, and return its exit code and both outputs."""

@@ -7,7 +7,6 @@ import shutil
 import socket
 import subprocess
 import tempfile
-import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
@@ -16,6 +15,7 @@ import pytest
 
 from localkube.node.installation import PackageError
 from localkube.node.pgbouncer import ensure_pgbouncer
+from tests.support.host.polling import eventually
 from tests.support.host.scratch import disk_folder
 from tests.support.servers.postgresql_server import UNPRIVILEGED_ID, free_port, unprivileged
 
@@ -70,13 +70,11 @@ def running_pgbouncer(sections: Mapping[str, Mapping[str, str]], user_list: str)
 
 
 def _await(process: subprocess.Popen[bytes], host: str, port: int, log: Path) -> None:
-    deadline = time.monotonic() + START_SECONDS
-    while True:
-        try:
-            socket.create_connection((host, port), timeout=5).close()
-        except OSError:
-            if process.poll() is not None or time.monotonic() > deadline:
-                raise RuntimeError(f"PgBouncer did not start: {log.read_text()[-2000:]}") from None
-            time.sleep(0.05)
-        else:
-            return
+    eventually(
+        lambda: socket.create_connection((host, port), timeout=5),
+        "PgBouncer listens",
+        START_SECONDS,
+        ignored=(OSError,),
+        details=lambda: log.read_text()[-2000:],
+        is_hopeless=lambda: process.poll() is not None,
+    ).close()

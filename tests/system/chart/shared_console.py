@@ -19,7 +19,8 @@ from typing import Any
 import httpx2
 import yaml
 
-from tests.support.kube.kubeservers import DEADLINE, end, eventually, free_port, own_address
+from tests.support.host.polling import eventually
+from tests.support.kube.kubeservers import DEADLINE, end, free_port, own_address
 from tests.support.servers.issuer import IssuerServer
 from tests.system.chart.conftest import CHART, Helm
 from tests.system.chart.servers import Audited

@@ -19,7 +19,7 @@ import yaml
 from playwright.sync_api import expect
 
 from tests.support.clients.browser import MILLISECONDS, chromium
-from tests.support.kube.kubeservers import eventually
+from tests.support.host.polling import eventually
 from tests.support.servers.issuer import IssuerServer
 from tests.system.chart.console_fixtures import (
     MARKUP,

@@ -21,7 +21,7 @@ from pgherd.api.configuration.crd_form import parse_operator_configuration
 from pgherd.api.configuration.options import all_options, value_of
 from pgherd.api.crd import operator_configuration_crd, postgresql_crd
 from tests.pgherd.api.scripts import ROOT
-from tests.support.kube.kubeservers import eventually
+from tests.support.host.polling import eventually
 from tests.support.permissions.rights import Right, granted
 from tests.system.chart.conftest import CHART, Helm
 from tests.system.chart.servers import Audited, audited, operator

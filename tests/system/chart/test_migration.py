@@ -23,8 +23,8 @@ from pgherd.cli.application import app
 from pgherd.kube.resources import resource_of
 from pgherd.zalando.chart.values import DEFAULTS, SECTIONS
 from tests.pgherd.desired.golden.files import load, objects
+from tests.support.host.polling import eventually
 from tests.support.kube.kubectl import Kubectl
-from tests.support.kube.kubeservers import eventually
 from tests.system.chart.conftest import CHART, Helm
 from tests.system.chart.servers import Audited, audited, operator
 
