@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -13,8 +14,10 @@ from pgherd.desired.pods.statefulset import desired_statefulset
 from pgherd.desired.unhandled import unhandled_fields
 from tests.pgherd.desired.contexts import context
 from tests.pgherd.desired.examples import EXAMPLES, example_b, example_c
-from tests.pgherd.desired.golden.files import BEYOND, ROOT, identity, objects
+from tests.pgherd.desired.golden.files import BEYOND, identity, objects
 from tests.pgherd.desired.golden.normalise import normalised
+
+MINIMAL = Path(__file__).parents[3] / "examples/minimal.yaml"
 
 CASES = [(example, name) for example in EXAMPLES for name in objects(example)]
 
@@ -52,7 +55,7 @@ def test_order_of_creation() -> None:
 
 
 def test_the_minimal_example() -> None:
-    ctx = context(yaml.safe_load((ROOT.parents[1] / "examples" / "minimal.yaml").read_text(encoding="utf-8")))
+    ctx = context(yaml.safe_load(MINIMAL.read_text(encoding="utf-8")))
     suffix = "acid-minimal-cluster.credentials.postgresql.acid.zalan.do"
     assert [identity(child) for child in desired_children(ctx)] == [
         "Service/acid-minimal-cluster",
