@@ -15,17 +15,10 @@ from pgarchive import full, restore
 from pgarchive.errors import NoMemory, Unavailable
 from pgarchive.memory import MEBIBYTE, Budget, Memory, Turns, own_group
 from pgarchive.names import BACKUP_DIRECTORY
+from tests.pgarchive.cgroups import container
 from tests.pgarchive.databases import place, source
 from tests.support.kube.api_client import eventually
 from tests.support.stores.google_storage import Storage
-
-
-def container(folder: Path, used: int, limit: int = 256) -> Memory:
-    """Write the files of a cgroup. Sizes are in MiB. The page cache takes the rest."""
-    (folder / "memory.max").write_text(f"{limit * MEBIBYTE}\n")
-    (folder / "new").write_text(f"anon {(used - 50) * MEBIBYTE}\nfile {limit * MEBIBYTE}\nshmem {50 * MEBIBYTE}\n")
-    (folder / "new").rename(folder / "memory.stat")
-    return Memory(folder)
 
 
 def test_a_privileged_container_finds_its_cgroup_in_the_tree_of_the_node(tmp_path: Path) -> None:

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import pytest
 from patroni.config import Config
 from patroni.postgresql.config import ConfigHandler
@@ -13,13 +11,7 @@ from pgherd.client.manifests.line_numbers import Document
 from pgherd.desired.advice.parameters import LEAST, SET_BY_PATRONI
 from pgherd_instance.patroni.features.short_lock import with_short_lock
 from tests.pgherd.desired.contexts import manifest
-
-
-def remarks(**spec: Any) -> dict[str, str]:
-    """Path → sentence."""
-    result = findings(Document(manifest(**spec), {}))
-    assert result.faults == ()
-    return {fault.path: str(fault) for fault in (*result.skipped, *result.remarks)}
+from tests.pgherd.desired.remarks import remarks
 
 
 def parameter(name: str, value: str) -> str:

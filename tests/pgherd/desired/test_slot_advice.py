@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from tests.pgherd.desired.test_parameter_advice import remarks
+from tests.pgherd.desired.remarks import remarks
 
 FEED = {"type": "logical", "database": "shop", "plugin": "pgoutput"}
 SHOP = {"users": {"picker": []}, "databases": {"shop": "picker"}}

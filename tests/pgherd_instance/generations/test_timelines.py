@@ -14,7 +14,7 @@ from pgherd_instance.config.archive_settings import FROM_ARCHIVE
 from pgherd_instance.generations import timelines
 from pgherd_instance.jobs.copy import clone
 from pgherd_instance.system.supervision import PATRONI_YML
-from tests.pgherd_instance.jobs.restore.test_restore_in_place import archived, spoiled
+from tests.pgherd_instance.jobs.restore.restores import archived, spoiled
 from tests.pgherd_instance.jobs.upgrade.test_upgrade import archives
 from tests.pgherd_instance.pods import Pods, wait
 

@@ -14,12 +14,12 @@ from pgarchive.archive import backups, open_archive
 from pgherd_instance.config.wal_environment import BUCKETS_DIRECTORY
 from pgherd_instance.postgres.headroom import Headroom, NoHeadroom
 from pgherd_instance.system import disk_space
-from tests.pgarchive.test_memory import container
+from tests.pgarchive.cgroups import container
 from tests.pgherd_instance import api_server
-from tests.pgherd_instance.jobs.restore.test_restore_in_place import MAJOR, restore_to
+from tests.pgherd_instance.jobs.restore.restores import MAJOR, restore_to
 from tests.pgherd_instance.jobs.upgrade.test_upgrade import archives, report
-from tests.pgherd_instance.patroni.features.test_reinitialize import small_disk
 from tests.pgherd_instance.pods import Pod, Pods, running, wait
+from tests.pgherd_instance.small_disks import small_disk
 
 MEBIBYTE = 2**20
 Member = tuple[Pods, Pod, Path]

@@ -16,6 +16,7 @@ from pgarchive.archive import backups, open_archive
 from pgherd_instance.config.wal_environment import ON_THIS_MACHINE
 from tests.pgarchive.extent import only_in_all
 from tests.pgherd_instance import api_server
+from tests.pgherd_instance.jobs.backup.archives import archiving
 from tests.pgherd_instance.pods import Pod, Pods, running, wait
 
 pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("instance-archives")]
@@ -37,10 +38,6 @@ def folder(pods: Pods) -> Path:
     place.mkdir()
     pods.sandbox.own(place)
     return place
-
-
-def archiving(folder: Path) -> dict[str, str]:
-    return {"PGHERD_BUCKETS": str(folder), "WAL_S3_BUCKET": ON_THIS_MACHINE}
 
 
 def has_backup(folder: Path, scope: str) -> bool:

@@ -16,7 +16,7 @@ from pgherd_instance.jobs.backup import archive_status
 from pgherd_instance.jobs.backup.backup_attempts import DELAYS, Delayed, attempt
 from pgherd_instance.system.supervision import PATRONI_YML
 from pgherd_instance.system.volume import VolumeLayout
-from tests.pgarchive.test_memory import container
+from tests.pgarchive.cgroups import container
 from tests.pgherd_instance.supervisor.supervised import PATIENCE, supervised, wait_for
 
 KILLED = """

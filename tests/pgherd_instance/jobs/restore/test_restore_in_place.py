@@ -3,54 +3,24 @@
 from __future__ import annotations
 
 import signal
-from collections.abc import Mapping
 from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
 
-from pgarchive.archive import backups, open_archive, read_contents
+from pgarchive.archive import open_archive, read_contents
 from pgarchive.choose import Target, all_windows, choose
-from pgherd_instance.config.wal_environment import BUCKETS_DIRECTORY
+from tests.pgherd_instance.jobs.restore.restores import MAJOR, archived, restore_to, spoiled
 from tests.pgherd_instance.jobs.upgrade.test_upgrade import archives, dying, everything, report, restarted
 from tests.pgherd_instance.pods import Pod, Pods, wait
 
 pytestmark = [pytest.mark.cluster, pytest.mark.usefixtures("with_sampler")]
 
-MAJOR = 18
 RETURNS = {"after:link", "before:linked"}
 """The phases that roll back, because the new data is not complete yet."""
 DEATHS = [
     f"{when}:{phase}" for phase in ("link", "linked", "exchange", "announce", "finish") for when in ("before", "after")
 ]
-
-
-def archived(pods: Pods, scope: str, members: int) -> tuple[list[Pod], Mapping[str, str]]:
-    """Return members that have a base backup, and the variables of their archive."""
-    variables = {**pods.archive(scope), "KUBERNETES_USE_CONFIGMAPS": "true"}
-    made = [pods.make(f"{scope}-{number}", MAJOR, **variables) for number in range(members)]
-    for pod in made:
-        pod.start()
-        wait(f"{made[0].name} leads", made[0].is_primary, made[0])
-    place = {"WALG_FILE_PREFIX": f"{variables[BUCKETS_DIRECTORY]}/spilo/{scope}/wal/{MAJOR}"}
-    wait("there is a backup", lambda: Path(place["WALG_FILE_PREFIX"]).is_dir() and backups(open_archive(place)), *made)
-    for pod in made[1:]:
-        wait(f"{pod.name} streams", pod.is_streaming, pod)
-    return made, place
-
-
-def spoiled(pod: Pod) -> str:
-    """Write rows and later destroy them. Return an archived point in time between the two."""
-    pod.sql("CREATE TABLE kept AS SELECT generate_series(1, 20000) AS id")
-    moment = pod.sql("SELECT to_json(clock_timestamp())").strip('"')
-    pod.sql("DELETE FROM kept", "CREATE TABLE later AS SELECT 1 AS n")
-    archives(pod)
-    return moment
-
-
-def restore_to(pod: Pod, moment: str, members: int = 1, *options: str) -> None:
-    program = f"{pod.root}/scripts/inplace_upgrade.py"
-    pod.run(f"PGVERSION={MAJOR}", "python3", program, str(members), "--past", moment, *options)
 
 
 def rows(pod: Pod) -> str:

@@ -2,24 +2,18 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
 import shutil
 import signal
-import subprocess
-from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 
+from tests.pgherd_instance.members import waits_for_copy, wal_receiver
 from tests.pgherd_instance.pods import Pod, Pods, wait
+from tests.pgherd_instance.small_disks import small_disk
 from tests.pgherd_instance.test_pods import two_members
 
 pytestmark = pytest.mark.cluster
-
-
-def wal_receiver(pod: Pod) -> int:
-    return int(wait("the WAL receiver runs", lambda: pod.running("walreceiver"), pod).pop())
 
 
 def timeline(pod: Pod) -> str:
@@ -57,26 +51,6 @@ def test_two_independent_promotions(pods: Pods, parents: str) -> None:
     wait("both have the same rows", lambda: second.sql(rows) == first.sql(rows), first, second)
     reason = "different parent" if parents == "different" else "the last local checkpoint is ahead"
     assert reason in second.log()
-
-
-def waits_for_copy(pod: Pod) -> str:
-    """Return the member's published state, which is available even while its PostgreSQL is down."""
-    members = pod.patroni("cluster").get("members", [])
-    tags = {member["name"]: member.get("tags", {}) for member in members}
-    return str(tags.get(pod.name, {}).get("waits_for_copy"))
-
-
-@contextlib.contextmanager
-def small_disk(folder: Path, mebibytes: int) -> Iterator[bool]:
-    """Mount a small file system for a pod that has not started. False if that would need root."""
-    owner = folder.stat()
-    options = f"size={mebibytes}m,uid={owner.st_uid},gid={owner.st_gid},mode=755"
-    mounted = subprocess.run(["mount", "-t", "tmpfs", "-o", options, "tmpfs", str(folder)], capture_output=True)
-    try:
-        yield mounted.returncode == 0
-    finally:
-        if mounted.returncode == 0:
-            subprocess.run(["umount", "--lazy", str(folder)], check=True)
 
 
 def test_a_directory_that_pg_rewind_cannot_repair(pods: Pods) -> None:

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from pgherd_instance.patroni.fixes.interrupted_rewind import disable_if_damaged, store_fingerprint
-from tests.pgherd_instance.patroni.features.test_reinitialize import waits_for_copy, wal_receiver
+from tests.pgherd_instance.members import waits_for_copy, wal_receiver
 from tests.pgherd_instance.pods import Pod, Pods, wait
 from tests.pgherd_instance.test_pods import two_members
 

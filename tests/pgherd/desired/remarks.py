@@ -1,0 +1,16 @@
+"""The advice for a manifest, by field."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from pgherd.client.manifests.findings import findings
+from pgherd.client.manifests.line_numbers import Document
+from tests.pgherd.desired.contexts import manifest
+
+
+def remarks(**spec: Any) -> dict[str, str]:
+    """Path → sentence."""
+    result = findings(Document(manifest(**spec), {}))
+    assert result.faults == ()
+    return {fault.path: str(fault) for fault in (*result.skipped, *result.remarks)}
