@@ -77,6 +77,8 @@ def audit_log() -> Path | None:
 
 def hack(*words: str) -> str:
     """Run `python3 hack/kubernetes …` and return its output. Raise CalledProcessError if it fails."""
+    is_alone = "PYTEST_XDIST_WORKER" not in os.environ
+    assert is_alone or words[0] not in ("node", "component"), "this disturbs other tests; mark the test as disruptive"
     command = [sys.executable, str(HACK), *words]
     return subprocess.run(command, capture_output=True, text=True, check=True, timeout=300).stdout
 

@@ -86,6 +86,7 @@ def test_the_preview_matches_what_happens(visitor: Visitor, two: Cluster) -> Non
     assert heard == [], "the policy refused something, or a script failed"
 
 
+@pytest.mark.disruptive
 def test_a_failover_is_seen_without_a_reload(shared: Platform, visitor: Visitor, two: Cluster) -> None:
     page = visitor.open(f"/clusters/{two.api.namespace}/{two.name}")
     primary = page.locator(".box.primary")

@@ -75,6 +75,7 @@ def address(cluster: Cluster, pod: str) -> str:
 
 
 @pytest.mark.needs("processes")
+@pytest.mark.disruptive
 def test_clients_follow_the_primary_and_never_reach_a_replica(shared: Platform, two: Cluster) -> None:
     settings, password = connect_settings(shared, two), two.password("postgres")
     assert settings["URI"] == f"postgresql://postgres@{two.service_address()}:5432/postgres?sslmode=require"

@@ -19,6 +19,7 @@ pytestmark = [
 ]
 
 
+@pytest.mark.disruptive
 def test_all_members_die_and_the_replica_is_back_first(shared: Platform, two: Cluster) -> None:
     lost, heir = two.primary(), two.replicas()[0]
     with Writer(two) as writer:

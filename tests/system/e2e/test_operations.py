@@ -32,6 +32,7 @@ def test_restart_and_rebuild(two: Cluster) -> None:
     eventually(two.healthy, "both members are healthy again")
 
 
+@pytest.mark.disruptive
 def test_a_failover_gives_a_leaderless_cluster_a_leader(shared: Platform, two: Cluster) -> None:
     """Patroni is paused, so no member takes over when the primary dies. The chosen member has every acknowledged
     row.

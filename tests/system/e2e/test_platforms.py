@@ -111,6 +111,7 @@ def test_an_archive_is_read_beside_a_sidecar(admitted: Platform, meshed: Cluster
 
 
 @pytest.mark.needs("ipv6")
+@pytest.mark.disruptive
 def test_a_cluster_with_only_ipv6_addresses(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
     spec = {**example("pooler"), "patroni": SYNCHRONOUS, "connectionPooler": {"numberOfInstances": 1}}
     cluster = new_cluster().create(**spec)

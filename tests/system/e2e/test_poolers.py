@@ -65,6 +65,7 @@ def pool_sizes_change_in_running_pods(cluster: Cluster) -> None:
 
 
 @pytest.mark.needs("processes")
+@pytest.mark.disruptive
 def test_a_pooler_that_died_is_named_until_it_is_back(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
     one_pod = {"numberOfInstances": 1}
     cluster = new_cluster().create(**example("pooler") | one_pod, connectionPooler=one_pod)
