@@ -6,6 +6,7 @@ body, which is truncated.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from datetime import UTC, datetime
 from email.utils import parsedate_to_datetime
@@ -48,7 +49,9 @@ def from_status(
         retry_after = float(status.details.retry_after_seconds)
     if retry_after is not None:
         retry_after = min(retry_after, LONGEST_PAUSE)
-    message = f"{action}: {status.message or status.reason or 'refused'} ({code})"
+    # A failed exec quotes its URL, whose query holds the whole command.
+    text = re.sub(r'(/exec/[^"?\s]+)\?[^"\s]+', r"\1", status.message or status.reason or "refused")
+    message = f"{action}: {text} ({code})"
     return _class_of(code, status)(message, code=code, reason=status.reason, retry_after=retry_after)
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 from datetime import UTC, datetime, timedelta
 from email.utils import format_datetime
 from typing import Any
@@ -108,3 +109,10 @@ async def test_a_server_that_is_not_kubernetes_is_reported(local: Server, local_
             await call
     await kube.close()
     server.close()
+
+
+def test_an_exec_that_misses_its_kubelet_does_not_quote_the_command():
+    url = "https://10.0.0.11:10250/exec/shop/acid-0/postgres"
+    answer = {"message": f'Post "{url}?command=python3&command=%22source%22&input=1": connection refused', "code": 500}
+    error = refusal("exec python3", 500, json.dumps(answer).encode(), {})
+    assert str(error) == f'exec python3: Post "{url}": connection refused (500)'
