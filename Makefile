@@ -37,8 +37,8 @@ test-archive: check ## test the archive on each store, at every target time and 
 test-attacks: check ## run every attack of a database owner on the operator (2 minutes; `make test` runs every third)
 	PGHERD_ATTACKS=all $(BIN)/pytest -n 2 tests/pgherd/postgres/test_attacks.py $(PYTEST_ARGS)
 
-test-upgrade: check ## upgrade between all pairs of versions, and kill each phase (about 20 minutes)
-	PGHERD_UPGRADE=all $(BIN)/pytest -n 2 tests/pgherd_instance/jobs/upgrade/test_upgrade.py $(PYTEST_ARGS)
+test-upgrade: check ## upgrade between all pairs of versions, and kill each phase of upgrades and restores
+	PGHERD_UPGRADE=all $(BIN)/pytest -n 2 $(addprefix tests/pgherd_instance/jobs/,upgrade logical_upgrade restore) $(PYTEST_ARGS)
 
 test-console: check ## test the console in a real browser (8 minutes; needs Chromium)
 	PGHERD_BROWSER=1 $(BIN)/pytest -n 2 --dist loadgroup tests/pgherd/ui tests/system/chart/test_console.py tests/system/e2e/test_console.py \
@@ -47,7 +47,7 @@ test-console: check ## test the console in a real browser (8 minutes; needs Chro
 test-forecast: check ## compare the forecasts of over thirty changes with what happens (`make test` runs a sample)
 	PGHERD_FORECAST=all $(BIN)/pytest --log-cli-level=INFO tests/system/e2e/test_forecast.py tests/pgherd/forecast $(PYTEST_ARGS)
 
-soak: ## run the random user and random faults until interrupted, or SEEDS=N of the user; adds to docs/develop/soak.md
+soak: ## run the random user and random faults until interrupted, or SEEDS=N of the user; results go to build/soak
 	@hack/environment.sh development
 ifdef SEEDS
 	nice $(BIN)/python tests/system/random_user/soak.py --count $(SEEDS)
