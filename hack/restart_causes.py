@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from pgherd.plan.members.causes import OPERATIONS, RECREATE_POD, RESTART_POSTGRESQL, Cause
+from pgherd.api.operation_kinds import KINDS
+from pgherd.plan.members.causes import RECREATE_POD, RESTART_POSTGRESQL, Cause
 
 PAGE = """\
 # When pods restart
 
-<!-- Generated from src/pgherd/plan/members/causes.py by hack/reference_docs.py. Do not edit. -->
+<!-- Generated from plan/members/causes.py and api/operation_kinds.py by hack/reference_docs.py. Do not edit. -->
 
 This page lists every reason for which the operator recreates a database pod or restarts PostgreSQL.
 `pgherd plan --why` shows the reason before a change, and `pgherd why NAME` shows it afterwards.
@@ -46,7 +47,7 @@ demotes a primary that loses its leader lock. Use `kubectl describe pod` and `pg
 
 
 def restarts_page() -> str:
-    operations = "\n".join(f"| `{action}` | {effect} |" for action, effect in OPERATIONS.items())
+    operations = "\n".join(f"| `{action}` | {kind.restarts} |" for action, kind in KINDS.items() if kind.restarts)
     return PAGE.format(recreate=_rows(RECREATE_POD), restart=_rows(RESTART_POSTGRESQL), operations=operations)
 
 

@@ -5,23 +5,31 @@ metadata:
 spec:
   # Name of the `postgresql` resource, in the same namespace.
   cluster: "acid-source"
-  # Action to perform. `Switchover` makes a replica the primary. `Failover` promotes a member when
-  # there is no leader. `Restart` and `Reload` apply to PostgreSQL on one member or all. `Rebuild`
-  # reinitializes a replica. `Pause` and `Resume` turn Patroni's maintenance mode on and off.
-  # `Upgrade` is created by the operator when `spec.postgresql.version` is raised. `Restore` performs
-  # point-in-time recovery in place. `Revert` returns to the data kept from before an upgrade or
-  # restore, and `Confirm` deletes that data. `Rotate` changes the password of one role, or of all
-  # roles with rotation. `Backup` takes a full base backup. `Promote` and `Demote` force a cluster to
-  # accept writes or to follow `spec.standby`, even if the check of its source fails or the source is
-  # unreachable. `Move` gives each member a new volume with the class and size in the manifest. The
-  # operator creates `Import` and `Export` for `spec.import` and `spec.export`.
+  # Action to perform. `Switchover`: A replica becomes the primary without data loss. `Failover`: A
+  # member is promoted when there is no leader. `Restart`: PostgreSQL restarts, replicas first.
+  # `Reload`: The servers read their configuration again. `Rebuild`: One member's data is discarded
+  # and copied again. `Pause`: Automatic failover is disabled until you resume. `Resume`: Automatic
+  # failover is enabled again. `Upgrade`: The operator creates it when `spec.postgresql.version` is
+  # raised. `Revert`: The cluster rolls back to the previous data, from before an upgrade or restore.
+  # `Confirm`: The previous data is deleted. `Rotate`: Passwords change now. Applications must read
+  # the new password from the Secret. `Backup`: A member takes a full base backup, which only adds
+  # disk load. `Promote`: A standby cluster accepts writes, even if the check of its source fails or
+  # the source is unreachable. `Demote`: The cluster follows `spec.standby`, even if the check of that
+  # source fails or it is unreachable. `Move`: Each member gets a new volume with the class and size
+  # in the manifest. `Restore`: Point-in-time recovery in place. `Import`: The operator creates it for
+  # `spec.import`. `Export`: The operator creates it for `spec.export`.
   action: "Export"
-  # `to`: the new leader (`Switchover`, `Failover`). `member`: the target member (`Rebuild`; `Restart`
-  # and `Reload` default to all). `role`: the role that gets a new password (`Rotate`). For `Upgrade`:
-  # `to` is the version, `strategy` = `logical` replicates to the new version before switching,
-  # `check` = `true` only runs the checks, and `wayBack` = `false` keeps no previous data for a
-  # rollback. For `Restore`: `at` is the point in time, such as `2026-12-31T14:05:00Z`, and `check`
-  # works as for `Upgrade`.
+  # Arguments of the action. `Switchover`: `to` (the new leader, by default the best candidate).
+  # `Failover`: `to` (required: the new leader). `Restart`: `member` (the member, by default all).
+  # `Reload`: `member` (the member, by default all). `Rebuild`: `member` (required: the replica to
+  # reinitialize). `Upgrade`: `to` (required: the new major version), `from` (the previous major
+  # version, for information), `strategy` (`logical` replicates to the new version before switching),
+  # `wayBack` (`false` keeps no previous data for a rollback), `check` (`true` only runs the checks).
+  # `Confirm`: `expired` (set by the operator when the rollback period is over). `Rotate`: `role` (the
+  # role, by default all that have rotation enabled). `Restore`: `at` (required: the point in time,
+  # such as `2026-12-31T14:05:00Z`), `check` (`true` only runs the checks). `Import`: `id` (set by the
+  # operator), `secretName` (set by the operator). `Export`: `id` (set by the operator), `secretName`
+  # (set by the operator).
   arguments: {"example": "example"}
   # If `false`, the operation waits until this is set to `true`. If absent, no approval is needed.
   approved: true

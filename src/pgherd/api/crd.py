@@ -166,9 +166,9 @@ def postgres_operation_crd() -> dict[str, Any]:
     version = f"{operation.GROUP}/{operation.VERSION}"
     text, timestamp = {"type": "string"}, {"type": "string", "format": "date-time"}
     step = {
-        "name": {**text, "description": "Name of the step."},
+        "name": {**text, "description": "Identifier of the step, which is the same in all releases."},
         "state": {**text, "description": "Running, Succeeded or Failed."},
-        "message": {**text, "description": "Details of the result, if any."},
+        "message": {**text, "description": "What the step does."},
         "startTime": {**timestamp, "description": "Time at which the step started."},
         "completionTime": {**timestamp, "description": "Time at which the step finished."},
         "before": {

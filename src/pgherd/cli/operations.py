@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from pgherd.api.conditions import ConditionType
+from pgherd.api.operation_kinds import KINDS
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.polling import on_interrupt
@@ -31,26 +32,6 @@ PAUSE = 0.3
 TAKEN_UP_WITHIN = 20.0
 """Seconds before warning that no operator has picked up the operation."""
 
-PAUSE_IMPACT = "While writes pause, pooler clients wait and all other sessions are disconnected."
-CONSEQUENCES = {
-    "Switchover": "Sessions on the primary are disconnected, and writes pause for a few seconds.",
-    "Restart": "Sessions on restarting members are disconnected. Writes pause while the primary restarts.",
-    "Reload": "Clients are not affected, unless the configuration changed.",
-    "Rebuild": "Its data is deleted and copied again. Until then, the cluster has one replica fewer.",
-    "Pause": "There will be no automatic failover until you run pgherd resume.",
-    "Resume": "Automatic failover will be enabled again.",
-    "Revert": f"All writes since the upgrade or restore will be lost. {PAUSE_IMPACT}",
-    "Confirm": "The data from before the upgrade or restore is deleted. Only the archive can restore it then.",
-    "Move": "Each member in turn copies the data to a new volume. Writes pause once, for a few seconds.",
-    "Backup": "The only impact is disk load on the member that takes the backup.",
-    "Rotate": (
-        "Open connections continue. If the role keeps its name, the next login needs the new password from the Secret; "
-        "otherwise the previous login works until it is removed."
-    ),
-}
-
-ENDS_SESSIONS = frozenset({"Switchover", "Restart", "Revert", "Move"})
-
 
 @dataclass(frozen=True)
 class OperationRequest:
@@ -67,6 +48,7 @@ class OperationRequest:
 
 async def ask(invocation: Invocation, name: str, request: OperationRequest) -> None:
     """Request the operation and wait for it. Raises PgherdError with the reason if it fails."""
+    kind = KINDS[request.action]
     async with invocation.session() as session:
         resource = await find(session, name)
         members = await read_members(session, name)
@@ -75,21 +57,20 @@ async def ask(invocation: Invocation, name: str, request: OperationRequest) -> N
         part = f"member {member} of" if member else f"role {request.role} of" if request.role else ""
         subject = " ".join(filter(None, (part, f"postgresql {session.namespace}/{name}")))
         target = f" to {to}" if to else ""
-        if request.action in ENDS_SESSIONS and not request.yes:
+        if kind.ends_sessions and not request.yes:
             for sentence in await long_transactions(session, members):
                 output.note(sentence, style="yellow")
         slots = conditions_of(resource).get(ConditionType.REPLICATION_SLOTS, {})
-        if request.action in ENDS_SESSIONS and slots.get("status") == "False":
+        if kind.ends_sessions and slots.get("status") == "False":
             output.note(slots["message"], style="yellow")
-        manifest = requests.operation_manifest(
-            session, name, request.action, {"to": to, "member": member, "role": request.role}
-        )
+        arguments = {"to": to, "member": member, "role": request.role}
+        manifest = requests.operation_manifest(session, name, request.action, arguments)
         if request.dry_run:
             is_possible = await _preview(session, name, manifest)
             if request.action == "Failover" and is_possible:
                 output.say(_loss(members, to))
             return
-        consequence = _loss(members, to) if request.action == "Failover" else CONSEQUENCES[request.action]
+        consequence = _loss(members, to) if request.action == "Failover" else kind.consequence
         confirm(f"{request.action} of {subject} on {session.server}{target}? {consequence}", yes=request.yes)
         operation = await requests.request(session, name, manifest)
         output.note(f"PostgresOperation {operation.metadata.name} created")

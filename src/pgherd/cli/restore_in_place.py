@@ -5,9 +5,10 @@ from __future__ import annotations
 import asyncio
 from datetime import UTC, datetime
 
+from pgherd.api.operation_kinds import PAUSE_IMPACT
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
-from pgherd.cli.operations import PAUSE_IMPACT, follow
+from pgherd.cli.operations import follow
 from pgherd.cli.operator_delay import reporting_delays
 from pgherd.cli.restore import startable
 from pgherd.client.operations import requests

@@ -10,9 +10,10 @@ import json
 from dataclasses import dataclass
 from typing import Any
 
+from pgherd.api.operation_kinds import PAUSE_IMPACT
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
-from pgherd.cli.operations import PAUSE_IMPACT, OperationRequest, ask, follow
+from pgherd.cli.operations import OperationRequest, ask, follow
 from pgherd.cli.operator_delay import reporting_delays
 from pgherd.cli.plan import PlanOptions, show_scenario
 from pgherd.cli.polling import until

@@ -21,7 +21,6 @@ from pgherd.facts.memory_kills import REPORTED_FOR, memory_kills
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.temporary_clone import expiry_of
 from pgherd.kube.queue import Queue
-from pgherd.plan.operations import transfer
 from pgherd.planning.passes import PlannedPass
 
 logger = logging.getLogger(__name__)
@@ -109,6 +108,6 @@ def _operation_waits(planned: PlannedPass) -> bool:
             and operation.spec.approved is not False
             and operation.spec.action != "Upgrade"
         )
-        or (operation.status.phase == Phase.RUNNING and operation.spec.action in transfer.ACTIONS)
+        or (operation.is_running and operation.runs_beside_queue)
         for operation in planned.observed.operations or ()
     )

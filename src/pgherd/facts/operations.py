@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from datetime import datetime, timedelta
 
+from pgherd.api.operation_kinds import KINDS, UNKNOWN, OperationKind, Queueing
 from pgherd.facts.view import Part, View
 
 
@@ -20,10 +21,6 @@ class OperationStep(Part, frozen=True, kw_only=True):
     def age(self, now: datetime) -> timedelta:
         """Return the time since the step began."""
         return now - datetime.fromisoformat(self.start_time) if self.start_time else timedelta()
-
-
-REPLACES_DATA = ("Upgrade", "Revert", "Restore")
-"""Actions that stop the members and start them on other data."""
 
 
 class OperationSpec(Part, frozen=True, kw_only=True):
@@ -53,8 +50,25 @@ class PostgresOperation(View, frozen=True, kw_only=True):
     status: OperationStatus = OperationStatus()
 
     @property
+    def kind(self) -> OperationKind:
+        return KINDS.get(self.spec.action, UNKNOWN)
+
+    @property
+    def runs_beside_queue(self) -> bool:
+        return self.kind.queueing is Queueing.BESIDE
+
+    @property
+    def is_running(self) -> bool:
+        return self.status.phase == "Running"
+
+    @property
     def is_finished(self) -> bool:
         return self.status.phase in ("Succeeded", "Failed")
+
+    @property
+    def reason(self) -> str:
+        """The reason of each step that this operation takes."""
+        return f"requested by PostgresOperation {self.metadata.name}"
 
     def step(self, name: str) -> OperationStep | None:
         """The step of that name, if it has begun."""

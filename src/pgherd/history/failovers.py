@@ -16,7 +16,6 @@ import msgspec
 
 from pgherd.facts.differences import Difference
 from pgherd.facts.observed import Observed
-from pgherd.facts.operations import REPLACES_DATA
 from pgherd.history.ledger import Cause, Entry, Ledger, Origin
 
 _TIMELINES = "history"
@@ -70,7 +69,7 @@ def leadership_of(observed: Observed, now: datetime) -> Leadership:
     history = timelines(_annotations(observed, "config"))
     status = observed.leader.status if observed.leader is not None else None
     replaces_data = any(
-        not operation.is_finished and operation.status.steps and operation.spec.action in REPLACES_DATA
+        not operation.is_finished and operation.status.steps and operation.kind.replaces_data
         for operation in observed.operations or ()
     )
     if replaces_data or status is None or status.role != "primary" or not isinstance(status.timeline, int):

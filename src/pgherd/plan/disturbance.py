@@ -38,7 +38,6 @@ from pgherd.plan.members.rolling_update import plan_rolling_update
 from pgherd.plan.members.scaling import Scale, is_shrinking, live_replicas, plan_scale
 from pgherd.plan.members.statefulset import plan_pods
 from pgherd.plan.members.template_check import NEW_TEMPLATE
-from pgherd.plan.operations import transfer
 from pgherd.plan.operations.operations import Queue, plan_operations
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Apply, ChangeClusterRole, Delete, Impact, RestartMember, Step, Switchover, Wait
@@ -46,8 +45,6 @@ from pgherd.plan.steps import Apply, ChangeClusterRole, Delete, Impact, RestartM
 Items = tuple[Step | Blocked, ...]
 
 RECHECK = 10.0
-DISTURBING = ("Switchover", "Failover", "Restart", "Upgrade", "Revert", "Promote", "Demote", "Move", "Restore")
-"""Operations during which the planner starts no restart or switchover of its own."""
 
 
 class Pass(Cluster):
@@ -130,9 +127,9 @@ class Pass(Cluster):
         With ``now``, it counts only if it does so in this pass, not while it waits.
         """
         for operation, progress in self._queue.of(self):
-            if progress.phase is Phase.RUNNING and operation.spec.action not in transfer.ACTIONS:
+            if progress.phase is Phase.RUNNING and not operation.runs_beside_queue:
                 is_noticed = any(step.impact not in (Impact.NONE, Impact.RELOAD) for step in progress.act)
-                disturbs = is_noticed or (not now and operation.spec.action in DISTURBING)
+                disturbs = is_noticed or (not now and operation.kind.disturbs)
                 return operation.metadata.name if disturbs else ""
         return ""
 

@@ -12,10 +12,8 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 
 from pgherd.api.conditions import ConditionType, Reason
-from pgherd.api.operation import Phase
 from pgherd.desired.advice.parameters import HELD_BACK
 from pgherd.facts.instances import Instance
-from pgherd.facts.operations import REPLACES_DATA
 from pgherd.plan.plan import Blocked, DerivedCondition, describe_blocked
 from pgherd.plan.status_facts import StatusFacts
 
@@ -156,8 +154,7 @@ def _loads(instance: Instance) -> bool:
 def _is_loading(facts: StatusFacts) -> bool:
     """True while a member copies data, or an operation runs that stops the members and has its own deadlines."""
     return any(map(_loads, facts.observed.instances)) or any(
-        operation.status.phase == Phase.RUNNING and operation.spec.action in REPLACES_DATA
-        for operation in facts.observed.operations or ()
+        operation.is_running and operation.kind.replaces_data for operation in facts.observed.operations or ()
     )
 
 

@@ -5,12 +5,12 @@ Steps without client impact get no bar.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 
 from pgherd.forecast.forecast import ForecastStep
-from pgherd.plan.steps import Impact
+from pgherd.plan.operations.steps import Failover, ForOperation
+from pgherd.plan.steps import Impact, Step, Switchover
 
 SHORTEST = 0.8
 """Minimum width of a bar, in percent."""
@@ -40,9 +40,6 @@ class Lanes:
     lanes: tuple[Lane, ...]
 
 
-_SWITCH = re.compile(r"(?:switch over from (\S+) to|fail over to) (\S+)")
-
-
 def lanes(steps: Sequence[ForecastStep], members: Sequence[str], leader: str) -> Lanes | None:
     """Lay out the steps. Returns None if none has client impact."""
     if not any(item.step.impact not in (Impact.NONE, Impact.RELOAD) for item in steps):
@@ -58,17 +55,25 @@ def lanes(steps: Sequence[ForecastStep], members: Sequence[str], leader: str) ->
         if item.step.impact.pauses_writes:
             paused = max(SHORTEST, _place(item.paused, total))
             pauses.append(Bar(place, paused, "pause", f"{item.paused:.0f} s"))
-        if match := _SWITCH.search(item.step.describe()):
+        if new_leader := _new_leader(item.step):
             bars.setdefault(leads, []).append(
                 Bar(_place(led_from, total), place - _place(led_from, total), "primary", "primary")
             )
-            leads, led_from = match[2], at
+            leads, led_from = new_leader, at
         elif item.step.impact is not Impact.NONE and subject in bars:
             bars[subject].append(Bar(place, width, "away", "restarts"))
     end = _place(total - led_from, total)
     bars.setdefault(leads, []).append(Bar(_place(led_from, total), max(end, SHORTEST), "primary", "primary"))
     shown = [Lane(name, tuple(sorted(marks, key=lambda bar: bar.x))) for name, marks in bars.items() if name]
     return Lanes(total, (*shown, Lane("writes", tuple(pauses))))
+
+
+def _new_leader(step: Step) -> str:
+    """Return the member that the step promotes; empty if the leader stays."""
+    match step.step if isinstance(step, ForOperation) else step:
+        case Switchover(candidate=member) | Failover(member=member):
+            return member
+    return ""
 
 
 def _place(seconds: float, total: float) -> float:

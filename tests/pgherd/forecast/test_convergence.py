@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
+from pgherd.api.operation_kinds import KINDS
 from pgherd.facts.unknown import LoginRefused
 from pgherd.forecast.forecast import Forecast, forecast
-from pgherd.plan.operations.operations import ACTIONS
 from tests.pgherd.plan.transfers import IMPORT, SECTION, reporting
 from tests.pgherd.plan.upgrades import NAME, SPEC, WAS, begun
 from tests.pgherd.plan.worlds import LEADER, NOW, REPLICA, One, make_cluster
@@ -46,9 +46,10 @@ def test_each_stage_of_a_transfer_ends(direction: str, stage: str) -> None:
     assert len(described(result)) == len(set(described(result))) > 1
 
 
-@pytest.mark.parametrize("action", ACTIONS)
+@pytest.mark.parametrize("action", KINDS)
 def test_each_operation_ends(action: str) -> None:
-    result = ahead([LEADER, REPLICA], extra=[operation(action, member="acid-demo-1", to="18")])
+    request = operation(action, member="acid-demo-1", to="18", at="2026-03-02T11:00:00Z")
+    result = ahead([LEADER, REPLICA], extra=[request])
     assert result.unforeseen == ()
     assert len(described(result)) == len(set(described(result)))
 

@@ -8,7 +8,7 @@ from typing import Any, get_args
 import pytest
 
 from pgherd.api.operation import Action
-from pgherd.plan.operations.operations import ACTIONS, KEPT
+from pgherd.plan.operations.operations import KEPT, PLANNERS
 from pgherd.plan.operations.steps import ForOperation
 from pgherd.plan.steps import PatchObject, Switchover
 from tests.pgherd.plan.worlds import CRASHING, LEADER, PREVIOUS, REPLICA, lines, plan
@@ -38,7 +38,7 @@ def write(phase: str, message: str, name: str = "wish") -> str:
 
 
 def test_every_action_of_the_api_can_be_carried_out() -> None:
-    assert set(ACTIONS) == set(get_args(Action))
+    assert set(PLANNERS) == set(get_args(Action))
 
 
 def test_a_switchover_records_the_leader_before_it_calls_patroni() -> None:

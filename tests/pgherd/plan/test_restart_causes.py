@@ -6,15 +6,13 @@ import re
 from pathlib import Path
 
 import pgherd.plan
-from pgherd.plan.disturbance import DISTURBING
-from pgherd.plan.members.causes import OPERATIONS
-from pgherd.plan.operations.operations import ACTIONS
+from pgherd.api.operation_kinds import KINDS
 
 
 def test_every_operation_is_listed_or_restarts_nothing() -> None:
     quiet = {"Backup", "Confirm", "Export", "Import", "Pause", "Promote", "Reload", "Resume"}
-    assert ACTIONS.keys() ^ OPERATIONS.keys() == quiet
-    assert set(DISTURBING) - OPERATIONS.keys() == {"Promote"}
+    assert {action for action, kind in KINDS.items() if not kind.restarts} == quiet
+    assert {action for action in quiet if KINDS[action].disturbs} == {"Promote"}
 
 
 def test_only_listed_causes_plan_restarts() -> None:

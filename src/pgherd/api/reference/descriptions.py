@@ -36,8 +36,11 @@ def _module_docs(module: str) -> Mapping[str, Mapping[str, str]]:
 
 
 def field_docs(model: type[BaseModel]) -> Mapping[str, str]:
-    """Python field name to description, with those inherited from other models."""
-    out: dict[str, str] = {}
+    """Python field name to description, with those inherited from other models.
+
+    A computed text cannot be a docstring, so it is the ``description`` of the field.
+    """
+    out = {name: field.description for name, field in model.model_fields.items() if field.description}
     for parent in reversed(model.__mro__):
         if issubclass(parent, BaseModel) and parent is not BaseModel:
             out |= {name: text for name, text in _module_docs(parent.__module__)[parent.__name__].items() if name}

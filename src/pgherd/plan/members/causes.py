@@ -79,20 +79,6 @@ RESTART_POSTGRESQL = (
 )
 """Causes of a restart inside the running pod."""
 
-OPERATIONS = {
-    "Restart": "Restarts PostgreSQL in one member or in all, the primary last.",
-    "Switchover": "Restarts the old primary as a replica. Rolling updates, drains and scaling down also switch over.",
-    "Failover": "Restarts the old primary as a replica when it comes back.",
-    "Rebuild": "Stops one replica and copies its data again.",
-    "Move": "Recreates each pod whose volume has the wrong storage class or is too large.",
-    "Upgrade": "Restarts all members on the new major version. Raising `spec.postgresql.version` starts it.",
-    "Restore": "Restarts all members on the restored data.",
-    "Revert": "Restarts all members on the data from before an upgrade or a restore.",
-    "Demote": "Restarts the primary as a standby leader. Adding `spec.standby` has the same effect.",
-    "Rotate": "Sets the rolling update flag if it changes the superuser or replication password.",
-}
-"""Actions of a ``PostgresOperation`` that cause restarts. :mod:`pgherd.plan.operations` plans them."""
-
 
 def pods_to_recreate(cluster: Cluster) -> Mapping[str, str]:
     """Map each pod that must be recreated to the reason. Pods that are being removed are skipped."""

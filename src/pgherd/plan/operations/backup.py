@@ -70,7 +70,7 @@ def _maker(cluster: Cluster) -> Instance | None:
 
 def _request(operation: PostgresOperation, instance: Instance) -> RequestBackup:
     return RequestBackup(
-        reason=f"requested by PostgresOperation {operation.metadata.name}",
+        reason=operation.reason,
         namespace=operation.metadata.namespace,
         request=operation.metadata.uid,
         pod=instance.name,

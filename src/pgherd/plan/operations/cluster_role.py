@@ -62,8 +62,9 @@ def _change(cluster: Cluster, operation: PostgresOperation, desired: MemberRole)
     if not change.promotes and (obstacle := cannot_follow(cluster, change)):
         return failed(obstacle)
     step = None if operation.step(NAME) else OperationStep(name=NAME, before=_diverged(cluster, change))
-    reason = f"requested by PostgresOperation {operation.metadata.name}"
-    return running("Patroni is told to change the role of the cluster", step, change_step(cluster, change, reason))
+    return running(
+        "Patroni is told to change the role of the cluster", step, change_step(cluster, change, operation.reason)
+    )
 
 
 def _diverged(cluster: Cluster, change: RoleChange) -> dict[str, str]:

@@ -39,7 +39,7 @@ def switch_over(cluster: Cluster, operation: PostgresOperation) -> Progress:
     if to and to not in {instance.name for instance in cluster.observed.instances}:
         return failed(f"there is no member {to}")
     others = {member.name: f"{to} was requested" for member in patroni.members if to and member.name != to}
-    handover = hand_over(cluster.observed, patroni, _reason(operation), others)
+    handover = hand_over(cluster.observed, patroni, operation.reason, others)
     if isinstance(handover, NoCandidate):
         return pending(str(handover))
     before = {"leader": handover.leader, "candidate": handover.candidate}
@@ -56,7 +56,7 @@ def fail_over(cluster: Cluster, operation: PostgresOperation) -> Progress:
     if leader is not None and leader.is_healthy:
         return failed(f"{leader.name} is a healthy leader; request a Switchover, which loses no data")
     if to not in {instance.name for instance in cluster.observed.instances}:
-        return failed(f"there is no member {to or '(arguments.to is empty)'}")
+        return failed(f"there is no member {to}")
     chosen = next(instance for instance in cluster.observed.instances if instance.name == to)
     if chosen.member is not None and chosen.member.state in DOWN_STATES:
         reason = chosen.start_failure or f"PostgreSQL is down ({chosen.member.state})"
@@ -72,7 +72,7 @@ def _failover(cluster: Cluster, operation: PostgresOperation, to: str) -> Failov
     """Return the failover step; None while the member is not running."""
     for instance in cluster.observed.instances:
         if instance.name == to and instance.address and instance.running:
-            return Failover(reason=_reason(operation), member=to, address=instance.address)
+            return Failover(reason=operation.reason, member=to, address=instance.address)
     return None
 
 
@@ -83,16 +83,12 @@ def _again(cluster: Cluster, operation: PostgresOperation, begun: OperationStep)
         return None
     previous, candidate = begun.before["leader"], begun.before["candidate"]
     return Switchover(
-        reason=_reason(operation),
+        reason=operation.reason,
         leader=previous,
         candidate=candidate,
         address=leader.address,
         candidate_address=cluster.observed.address_of(candidate),
     )
-
-
-def _reason(operation: PostgresOperation) -> str:
-    return f"requested by PostgresOperation {operation.metadata.name}"
 
 
 def _outcome(cluster: Cluster, begun: OperationStep, again: Step | None) -> Progress:
@@ -133,7 +129,7 @@ def _set(cluster: Cluster, operation: PostgresOperation, *, paused: bool) -> Pro
             else "Patroni has resumed: automatic failover is on"
         )
     step = PatchDynamicConfiguration(
-        reason=f"requested by PostgresOperation {operation.metadata.name}",
+        reason=operation.reason,
         cluster=cluster.observed.key.name,
         patch={"pause": paused or None},
         addresses=tuple(instance.address for instance in cluster.observed.instances if instance.running),

@@ -52,7 +52,7 @@ def _begin_restart(cluster: Cluster, operation: PostgresOperation, instance: Ins
 
 def _restart(cluster: Cluster, operation: PostgresOperation, instance: Instance) -> RestartMember:
     return RestartMember(
-        reason=f"requested by PostgresOperation {operation.metadata.name}",
+        reason=operation.reason,
         member=instance.name,
         address=instance.address,
         primary=instance.is_leader,
@@ -78,9 +78,10 @@ def reload(cluster: Cluster, operation: PostgresOperation) -> Progress:
     members = _members(cluster, operation)
     if isinstance(members, str):
         return failed(members)
-    reason = f"requested by PostgresOperation {operation.metadata.name}"
     steps = [
-        ReloadMember(reason=reason, member=member.name, address=member.address) for member in members if member.running
+        ReloadMember(reason=operation.reason, member=member.name, address=member.address)
+        for member in members
+        if member.running
     ]
     if not steps:
         return pending("no member runs")
@@ -92,7 +93,7 @@ def rebuild(cluster: Cluster, operation: PostgresOperation) -> Progress:
     name = operation.spec.arguments.get("member", "")
     instance = next((instance for instance in cluster.observed.instances if instance.name == name), None)
     if instance is None:
-        return failed(f"there is no member {name or '(arguments.member is empty)'}")
+        return failed(f"there is no member {name}")
     begun, leader = operation.step("copy"), cluster.observed.leader
     can_copy = leader is not None and leader.is_confirmed_leader
     if begun is not None:
@@ -116,7 +117,7 @@ def rebuild(cluster: Cluster, operation: PostgresOperation) -> Progress:
 
 def _rebuild(operation: PostgresOperation, instance: Instance, *, repeated: bool = False) -> RebuildMember:
     return RebuildMember(
-        reason=f"requested by PostgresOperation {operation.metadata.name}",
+        reason=operation.reason,
         member=instance.name,
         address=instance.address,
         started_at=instance.started_at,

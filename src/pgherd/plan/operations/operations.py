@@ -10,16 +10,17 @@ kept, for at most :data:`KEPT_FOR`.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
+from dataclasses import replace
 from datetime import datetime, timedelta
 from typing import Any
 
 import msgspec
 
 from pgherd.api.operation import KIND, Phase
+from pgherd.api.operation_kinds import Queueing
 from pgherd.facts.operations import OperationStep, PostgresOperation
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.operations import transfer
 from pgherd.plan.operations.backup import back_up
 from pgherd.plan.operations.cluster_role import demote, promote
 from pgherd.plan.operations.leadership import fail_over, pause, resume, switch_over
@@ -30,13 +31,14 @@ from pgherd.plan.operations.progress import RECHECK, Progress, failed, pending
 from pgherd.plan.operations.restore import confirm, restore, roll_back
 from pgherd.plan.operations.rotate import rotate
 from pgherd.plan.operations.steps import ForOperation, NoteProgress
+from pgherd.plan.operations.transfer import transfer
 from pgherd.plan.operations.upgrade import upgrade
 from pgherd.plan.steps import Delete, PatchObject, Step, Wait
 
 KEPT = 20
 KEPT_FOR = timedelta(days=30)
 
-ACTIONS: Mapping[str, Callable[[Cluster, PostgresOperation], Progress]] = {
+PLANNERS: Mapping[str, Callable[[Cluster, PostgresOperation], Progress]] = {
     "Switchover": switch_over,
     "Failover": fail_over,
     "Restart": restart,
@@ -53,9 +55,10 @@ ACTIONS: Mapping[str, Callable[[Cluster, PostgresOperation], Progress]] = {
     "Demote": demote,
     "Move": move,
     "Restore": restore,
-    "Import": transfer.transfer,
-    "Export": transfer.transfer,
+    "Import": transfer,
+    "Export": transfer,
 }
+"""The planning function for each action of :data:`pgherd.api.operation_kinds.KINDS`."""
 
 
 class Queue:
@@ -76,14 +79,14 @@ def plan_operations(cluster: Cluster, queue: Queue) -> Iterator[Step]:
     """Update the status of each operation and advance the running one."""
     present = None
     for operation, progress in queue.of(cluster):
-        if operation.spec.action in transfer.ACTIONS:
+        if operation.runs_beside_queue:
             pass
         elif present is not None and progress.phase is not Phase.FAILED:
             progress = pending(f"waits for {present.metadata.name}", recheck=False)
         elif progress.phase is Phase.RUNNING:
             present = operation
         yield from _carry_out(cluster, operation, progress)
-    yield from _forget(cluster)
+    yield from _delete_finished(cluster)
 
 
 def _unfinished(cluster: Cluster) -> list[PostgresOperation]:
@@ -97,31 +100,27 @@ def _rank(cluster: Cluster, operation: PostgresOperation) -> int:
 
     A data swap outranks a failover, because a member promoted during the swap would accept writes that are discarded.
     """
-    has_begun = operation.status.phase == Phase.RUNNING
-    if has_begun and _exchanges_data(cluster, operation):
+    if operation.is_running and _exchanges_data(cluster, operation):
         return 0
-    if operation.spec.action == "Failover":
+    if operation.kind.queueing is Queueing.FIRST:
         return 1
-    return 2 if has_begun else 3
+    return 2 if operation.is_running else 3
 
 
 def _exchanges_data(cluster: Cluster, operation: PostgresOperation) -> bool:
     """True if the operation may be swapping data directories. Upgrades and restores pause Patroni for that."""
-    patroni, action = cluster.observed.patroni, operation.spec.action
+    patroni = cluster.observed.patroni
     is_paused = isinstance(patroni, Unknown) or patroni.paused
-    return action == "Revert" or (is_paused and action in ("Upgrade", "Restore"))
+    return operation.spec.action == "Revert" or (is_paused and operation.kind.replaces_data)
 
 
 def _next(cluster: Cluster, operation: PostgresOperation) -> Progress:
-    spec, action = operation.spec, ACTIONS.get(operation.spec.action)
-    if action is None:
-        return failed(f"this release of pgherd knows no action {spec.action}; it knows {', '.join(ACTIONS)}")
-    if operation.status.phase != Phase.RUNNING and spec.approved is False:
-        progress = pending("waits for approval: set spec.approved to true", recheck=False)
-    elif _replaces_data(operation) and (moving := transfer.running_among(cluster, transfer.ACTIONS)):
-        progress = pending(f"waits for {moving}", recheck=False)
-    else:
-        progress = action(cluster, operation)
+    spec, planner = operation.spec, PLANNERS.get(operation.spec.action)
+    if planner is None:
+        return failed(f"this release of pgherd knows no action {spec.action}; it knows {', '.join(PLANNERS)}")
+    progress = (None if operation.is_running else _not_startable(cluster, operation)) or planner(cluster, operation)
+    if ignored := sorted(spec.arguments.keys() - operation.kind.arguments.keys()):
+        progress = replace(progress, message=f"{progress.message}; unknown arguments are ignored: {', '.join(ignored)}")
     if progress.phase not in (Phase.PENDING, Phase.RUNNING) or not _is_late(cluster, operation):
         return progress
     could_begin = operation.status.message or "no operator processed it"
@@ -129,10 +128,18 @@ def _next(cluster: Cluster, operation: PostgresOperation) -> Progress:
     return failed(f"it could not begin within {spec.starting_deadline_seconds} s: {obstacle}")
 
 
-def _replaces_data(operation: PostgresOperation) -> bool:
-    """True if the operation has not begun, and would replace the data."""
-    has_begun = operation.status.phase == Phase.RUNNING
-    return operation.spec.action in transfer.REPLACE_DATA and not has_begun and not only_checks(operation)
+def _not_startable(cluster: Cluster, operation: PostgresOperation) -> Progress | None:
+    """Check the conditions that every kind of operation must meet before it begins."""
+    spec, kind = operation.spec, operation.kind
+    if missing := next((name for name in kind.required if not spec.arguments.get(name)), ""):
+        return failed(f"{spec.action} needs arguments.{missing}: {kind.arguments[missing]}")
+    if spec.approved is False:
+        return pending("waits for approval: set spec.approved to true", recheck=False)
+    if kind.breaks_transfers and not only_checks(operation):
+        for other in cluster.observed.operations or ():
+            if other.is_running and other.runs_beside_queue:
+                return pending(f"waits for {other.metadata.name}", recheck=False)
+    return None
 
 
 def _is_late(cluster: Cluster, operation: PostgresOperation) -> bool:
@@ -146,7 +153,7 @@ def _is_late(cluster: Cluster, operation: PostgresOperation) -> bool:
 def _carry_out(cluster: Cluster, operation: PostgresOperation, progress: Progress) -> Iterator[Step]:
     status = _status(cluster, operation, progress)
     metadata = operation.metadata
-    is_progress = operation.spec.action in transfer.ACTIONS and operation.status.phase == progress.phase
+    is_progress = operation.runs_beside_queue and operation.status.phase == progress.phase
     write = (NoteProgress if is_progress else PatchObject)(
         reason=progress.message,
         kind=KIND,
@@ -168,11 +175,17 @@ def _carry_out(cluster: Cluster, operation: PostgresOperation, progress: Progres
 
 
 def _status(cluster: Cluster, operation: PostgresOperation, progress: Progress) -> dict[str, Any]:
-    """Return the new status. A step is complete when the next one starts or the operation ends."""
+    """Return the new status. A step is complete when the next one starts or the operation ends.
+
+    The name of a step is an identifier, so the step also keeps the message with which it began.
+    """
     now = cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ")
     ended = progress.phase in (Phase.SUCCEEDED, Phase.FAILED)
     steps = [_ended(step, now, progress.phase) if ended or progress.steps else step for step in operation.status.steps]
-    steps += [msgspec.structs.replace(step, state="Running", start_time=now) for step in progress.steps]
+    steps += [
+        msgspec.structs.replace(step, state="Running", message=progress.message, start_time=now)
+        for step in progress.steps
+    ]
     began = operation.status.start_time or (None if progress.phase is Phase.PENDING else now)
     status: dict[str, Any] = {"phase": str(progress.phase), "message": progress.message}
     if began:
@@ -202,7 +215,7 @@ def _written(step: OperationStep) -> dict[str, Any]:
     return {key: value for key, value in written.items() if value}
 
 
-def _forget(cluster: Cluster) -> Iterator[Step]:
+def _delete_finished(cluster: Cluster) -> Iterator[Step]:
     finished = sorted(
         (operation for operation in cluster.observed.operations or () if operation.is_finished),
         key=lambda operation: (operation.status.completion_time or _created(operation), operation.metadata.name),

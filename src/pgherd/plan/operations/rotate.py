@@ -35,7 +35,7 @@ def rotate(cluster: Cluster, operation: PostgresOperation) -> Progress:
         if step is None:
             begun.append(OperationStep(name=_rotation_of(secret), before={"rotated": credential.rotated}))
         if credential.next_login is None:
-            draw = draw_login(cluster, secret, credential, f"requested by PostgresOperation {operation.metadata.name}")
+            draw = draw_login(cluster, secret, credential, operation.reason)
             if isinstance(draw, Blocked):
                 return failed(str(draw))
             draws.append(draw)

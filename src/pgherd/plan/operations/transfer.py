@@ -30,8 +30,6 @@ from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step
 
 ACTIONS = ("Import", "Export")
-REPLACE_DATA = ("Upgrade", "Restore", "Revert", "Demote")
-"""Operations that would destroy the subscriptions or the slots."""
 COMPLETED = "pgherd.io/{}-completed"
 """Annotation that keeps a section from starting a second transfer. It is removed with the section."""
 SILENT_FOR = timedelta(seconds=45)
@@ -104,8 +102,9 @@ def transfer(cluster: Cluster, operation: PostgresOperation) -> Progress:
         return failed(f"the operator creates this operation. To fix: run pgherd {action.lower()}")
     if not has_begun and (section is None or _is_completed(cluster, action)):
         return failed("cancelled before it began")
-    if not has_begun and (other := running_among(cluster, REPLACE_DATA)):
-        return pending(f"waits for {other}")
+    for other in cluster.observed.operations or ():
+        if not has_begun and other.is_running and other.kind.breaks_transfers:
+            return pending(f"waits for {other.metadata.name}")
     leader = cluster.observed.leader
     if leader is None or not leader.is_healthy:
         return _running("waiting for a healthy primary") if has_begun else pending("there is no healthy primary")
@@ -156,13 +155,6 @@ def before_deletion(observed: Observed) -> Iterator[Step]:
                 secret=arguments["secretName"],
                 request=request_of(action, arguments["id"], None),
             )
-
-
-def running_among(cluster: Cluster, actions: tuple[str, ...]) -> str:
-    """Return the name of a running operation with one of these actions; empty if there is none."""
-    operations = cluster.observed.operations or ()
-    running = (one for one in operations if one.spec.action in actions and one.status.phase == Phase.RUNNING)
-    return next((one.metadata.name for one in running), "")
 
 
 def _follow_writes(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
+from pgherd.api.operation_kinds import KINDS
 from pgherd.client.views.overview import find, overview
 from pgherd.client.views.performance import read_incidents
 from pgherd.history.timeline import in_order
@@ -14,6 +15,7 @@ from pgherd.ui.page_request import Page, PageRequest
 from pgherd.ui.topology import draw
 
 LAST = 3
+MENU = tuple((action.lower(), kind.menu) for action, kind in KINDS.items() if kind.menu)
 
 
 async def cluster(request: PageRequest) -> Page:
@@ -34,6 +36,7 @@ async def cluster(request: PageRequest) -> Page:
             "row": fleet.row(resource) if resource is not None else None,
             "facts": seen.facts,
             "conditions": {condition["type"]: condition for condition in seen.facts["conditions"]},
+            "menu": MENU,
             "members": seen.members,
             "offers": await request.offers(),
             "drawing": draw(seen.members.rows, endpoints),

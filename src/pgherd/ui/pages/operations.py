@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from pgherd.api.operation_kinds import KINDS
 from pgherd.client.manifests.apply import change
 from pgherd.client.operations import requests
 from pgherd.client.operations.windows import open_window
@@ -26,6 +26,7 @@ class Operation:
     consequence: str
     argument: str = ""
     needed: bool = False
+    action: str = ""
 
     def button(self, value: str) -> str:
         """Return the button label. It names the previewed member, in case the selection has changed since."""
@@ -33,15 +34,16 @@ class Operation:
         return f"{self.title}{member} now"
 
 
-OPERATIONS: Mapping[str, Operation] = {
-    "switchover": Operation("Switch over", "A replica becomes the primary without data loss.", "to"),
-    "restart": Operation("Restart", "PostgreSQL restarts, replicas first.", "member"),
-    "reload": Operation("Reload", "The servers read their configuration again.", "member"),
-    "rebuild": Operation("Rebuild", "One member's data is discarded and copied again.", "member", needed=True),
-    "pause": Operation("Pause", "Automatic failover is disabled until you resume."),
-    "resume": Operation("Resume", "Automatic failover is enabled again."),
-    "backup": Operation("Back up", "A member takes a full base backup, which only adds disk load."),
-    "rotate": Operation("Rotate the password", "Applications must read the new password from the Secret.", "role"),
+OPERATIONS = {
+    action.lower(): Operation(
+        kind.button,
+        kind.description,
+        next(iter(kind.arguments), ""),
+        bool(kind.required),
+        action,
+    )
+    for action, kind in KINDS.items()
+    if kind.button
 }
 
 
@@ -50,21 +52,19 @@ async def operation(request: PageRequest) -> Page:
     word = request.http.path_params["action"]
     if word not in OPERATIONS:
         raise NotFound(f"there is no page {request.http.url.path}", code=404)
-    session, key, action = request.session, request.key, OPERATIONS[word]
+    session, key, form = request.session, request.key, OPERATIONS[word]
     await find(session, key.name)
-    value = request.query(action.argument) if action.argument else ""
-    choices = _choices(await read_members(session, key.name), action) if action.argument in ("to", "member") else []
-    content = {"key": key, "word": word, "operation": action, "value": value, "choices": choices}
+    value = request.query(form.argument) if form.argument else ""
+    choices = _choices(await read_members(session, key.name), form) if form.argument in ("to", "member") else []
+    content = {"key": key, "word": word, "operation": form, "value": value, "choices": choices}
     content["offers"] = await request.offers()
-    option = "--to " if action.argument == "to" else ""
+    option = "--to " if form.argument == "to" else ""
     content["command"] = " ".join(
         filter(None, (f"pgherd {word} {key.name}", value and option + value, f"-n {key.namespace}"))
     )
-    if action.needed and value not in choices:
+    if form.needed and value not in choices:
         return Page("operation.html", {**content, "steps": None}, key)
-    manifest = requests.operation_manifest(
-        session, key.name, word.capitalize(), {action.argument: value} if value else {}
-    )
+    manifest = requests.operation_manifest(session, key.name, form.action, {form.argument: value} if value else {})
     if request.http.method == "POST":
         await requests.request(session, key.name, manifest)
         return go_to(address(key, "/history"))
@@ -72,9 +72,9 @@ async def operation(request: PageRequest) -> Page:
     return Page("operation.html", {**content, **forecast_view(key, ahead)}, key)
 
 
-def _choices(members: Members, action: Operation) -> list[str]:
+def _choices(members: Members, form: Operation) -> list[str]:
     """List the eligible members. The primary cannot be a switchover target or be rebuilt."""
-    replicas_only = action.argument == "to" or action.needed
+    replicas_only = form.argument == "to" or form.needed
     return [row.name for row in members.rows if not (replicas_only and row.leads)]
 
 

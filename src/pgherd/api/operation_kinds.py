@@ -1,0 +1,204 @@
+"""Describes each action of a ``PostgresOperation`` once.
+
+The CRD, the reference, the planner's rules of precedence, the command line and the console all derive from
+:data:`KINDS`. The planning functions belong to a higher layer: :data:`pgherd.plan.operations.operations.PLANNERS`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from enum import Enum, auto
+
+
+class Queueing(Enum):
+    """When an operation runs, relative to the others of its cluster."""
+
+    IN_ORDER = auto()
+    FIRST = auto()
+    """It is for a cluster without a leader, so the others may be waiting for it."""
+    BESIDE = auto()
+    """It can take days, so it does not occupy the queue."""
+
+
+@dataclass(frozen=True)
+class OperationKind:
+    """Properties of one action."""
+
+    description: str
+    arguments: Mapping[str, str] = field(default_factory=dict)
+    """Name → meaning. The console asks for the first one."""
+    required: tuple[str, ...] = ()
+    """Arguments without which the operation fails."""
+    consequence: str = ""
+    """Shown before a confirmation. Empty if the command composes its own question."""
+    restarts: str = ""
+    """Entry in the page "When pods restart". Empty if the operation restarts nothing."""
+    disturbs: bool = False
+    """The planner starts no restart or switchover of its own while the operation runs."""
+    replaces_data: bool = False
+    """The members stop, and start on other data."""
+    breaks_transfers: bool = False
+    """It would destroy the subscriptions or slots of an import or export, so each waits for the other."""
+    queueing: Queueing = Queueing.IN_ORDER
+    button: str = ""
+    """Title of its page in the console. Empty if it has none."""
+    menu: str = ""
+    """Its entry in the console's menu of a cluster, if any."""
+
+    @property
+    def ends_sessions(self) -> bool:
+        """True if clients of a running primary are disconnected."""
+        return self.disturbs and self.queueing is not Queueing.FIRST
+
+
+PAUSE_IMPACT = "While writes pause, pooler clients wait and all other sessions are disconnected."
+_ANY_MEMBER = {"member": "the member, by default all"}
+_CHECK = {"check": "`true` only runs the checks"}
+_TRANSFER = {"id": "set by the operator", "secretName": "set by the operator"}
+
+KINDS: Mapping[str, OperationKind] = {
+    "Switchover": OperationKind(
+        "A replica becomes the primary without data loss.",
+        {"to": "the new leader, by default the best candidate"},
+        consequence="Sessions on the primary are disconnected, and writes pause for a few seconds.",
+        restarts="Restarts the old primary as a replica. Rolling updates, drains and scaling down also switch over.",
+        disturbs=True,
+        button="Switch over",
+    ),
+    "Failover": OperationKind(
+        "A member is promoted when there is no leader.",
+        {"to": "the new leader"},
+        required=("to",),
+        restarts="Restarts the old primary as a replica when it comes back.",
+        disturbs=True,
+        queueing=Queueing.FIRST,
+    ),
+    "Restart": OperationKind(
+        "PostgreSQL restarts, replicas first.",
+        _ANY_MEMBER,
+        consequence="Sessions on restarting members are disconnected. Writes pause while the primary restarts.",
+        restarts="Restarts PostgreSQL in one member or in all, the primary last.",
+        disturbs=True,
+        button="Restart",
+        menu="Restart",
+    ),
+    "Reload": OperationKind(
+        "The servers read their configuration again.",
+        _ANY_MEMBER,
+        consequence="Clients are not affected, unless the configuration changed.",
+        button="Reload",
+        menu="Reload",
+    ),
+    "Rebuild": OperationKind(
+        "One member's data is discarded and copied again.",
+        {"member": "the replica to reinitialize"},
+        required=("member",),
+        consequence="Its data is deleted and copied again. Until then, the cluster has one replica fewer.",
+        restarts="Stops one replica and copies its data again.",
+        button="Rebuild",
+        menu="Rebuild a member",
+    ),
+    "Pause": OperationKind(
+        "Automatic failover is disabled until you resume.",
+        consequence="There will be no automatic failover until you run pgherd resume.",
+        button="Pause",
+        menu="Pause",
+    ),
+    "Resume": OperationKind(
+        "Automatic failover is enabled again.",
+        consequence="Automatic failover will be enabled again.",
+        button="Resume",
+        menu="Resume",
+    ),
+    "Upgrade": OperationKind(
+        "The operator creates it when `spec.postgresql.version` is raised.",
+        {
+            "to": "the new major version",
+            "from": "the previous major version, for information",
+            "strategy": "`logical` replicates to the new version before switching",
+            "wayBack": "`false` keeps no previous data for a rollback",
+            **_CHECK,
+        },
+        required=("to",),
+        restarts="Restarts all members on the new major version. Raising `spec.postgresql.version` starts it.",
+        disturbs=True,
+        replaces_data=True,
+        breaks_transfers=True,
+    ),
+    "Revert": OperationKind(
+        "The cluster rolls back to the previous data, from before an upgrade or restore.",
+        consequence=f"All writes since the upgrade or restore will be lost. {PAUSE_IMPACT}",
+        restarts="Restarts all members on the data from before an upgrade or a restore.",
+        disturbs=True,
+        replaces_data=True,
+        breaks_transfers=True,
+    ),
+    "Confirm": OperationKind(
+        "The previous data is deleted.",
+        {"expired": "set by the operator when the rollback period is over"},
+        consequence="The data from before the upgrade or restore is deleted. Only the archive can restore it then.",
+    ),
+    "Rotate": OperationKind(
+        "Passwords change now. Applications must read the new password from the Secret.",
+        {"role": "the role, by default all that have rotation enabled"},
+        consequence=(
+            "Open connections continue. If the role keeps its name, the next login needs the new password from the "
+            "Secret; otherwise the previous login works until it is removed."
+        ),
+        restarts="Sets the rolling update flag if it changes the superuser or replication password.",
+        button="Rotate the password",
+    ),
+    "Backup": OperationKind(
+        "A member takes a full base backup, which only adds disk load.",
+        consequence="The only impact is disk load on the member that takes the backup.",
+        button="Back up",
+        menu="Back up now",
+    ),
+    "Promote": OperationKind(
+        "A standby cluster accepts writes, even if the check of its source fails or the source is unreachable.",
+        disturbs=True,
+    ),
+    "Demote": OperationKind(
+        "The cluster follows `spec.standby`, even if the check of that source fails or it is unreachable.",
+        restarts="Restarts the primary as a standby leader. Adding `spec.standby` has the same effect.",
+        disturbs=True,
+        breaks_transfers=True,
+    ),
+    "Move": OperationKind(
+        "Each member gets a new volume with the class and size in the manifest.",
+        consequence="Each member in turn copies the data to a new volume. Writes pause once, for a few seconds.",
+        restarts="Recreates each pod whose volume has the wrong storage class or is too large.",
+        disturbs=True,
+    ),
+    "Restore": OperationKind(
+        "Point-in-time recovery in place.",
+        {"at": "the point in time, such as `2026-12-31T14:05:00Z`", **_CHECK},
+        required=("at",),
+        restarts="Restarts all members on the restored data.",
+        disturbs=True,
+        replaces_data=True,
+        breaks_transfers=True,
+    ),
+    "Import": OperationKind("The operator creates it for `spec.import`.", _TRANSFER, queueing=Queueing.BESIDE),
+    "Export": OperationKind("The operator creates it for `spec.export`.", _TRANSFER, queueing=Queueing.BESIDE),
+}
+UNKNOWN = OperationKind("An action of a newer release.")
+
+
+def describe_actions() -> str:
+    """Return the reference text of ``spec.action``."""
+    return " ".join(("Action to perform.", *(f"`{action}`: {kind.description}" for action, kind in KINDS.items())))
+
+
+def describe_arguments() -> str:
+    """Return the reference text of ``spec.arguments``."""
+    sentences = ["Arguments of the action."]
+    for action, kind in KINDS.items():
+        meanings = [
+            f"`{name}` ({'required: ' if name in kind.required else ''}{meaning})"
+            for name, meaning in kind.arguments.items()
+        ]
+        if meanings:
+            sentences.append(f"`{action}`: {', '.join(meanings)}.")
+    return " ".join(sentences)
