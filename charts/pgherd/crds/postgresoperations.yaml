@@ -89,6 +89,15 @@ spec:
                   (required: the point in time, such as `2026-12-31T14:05:00Z`), `check` (`true` only runs the checks). `Import`:
                   `id` (set by the operator), `secretName` (set by the operator). `Export`: `id` (set by the operator), `secretName`
                   (set by the operator).'
+              manifestGeneration:
+                type: integer
+                format: int64
+                description: The operation waits until `metadata.generation` of the `postgresql` resource has reached this
+                  number. If absent, it uses the newest manifest.
+              manifestUid:
+                type: string
+                description: '`metadata.uid` of the `postgresql` resource. The operation never starts on another resource
+                  of that name.'
               approved:
                 type: boolean
                 description: If `false`, the operation waits until this is set to `true`. If absent, no approval is needed.

@@ -31,6 +31,12 @@ spec:
   # operator), `secretName` (set by the operator). `Export`: `id` (set by the operator), `secretName`
   # (set by the operator).
   arguments: {"example": "example"}
+  # The operation waits until `metadata.generation` of the `postgresql` resource has reached this
+  # number. If absent, it uses the newest manifest.
+  manifestGeneration: 1
+  # `metadata.uid` of the `postgresql` resource. The operation never starts on another resource of
+  # that name.
+  manifestUid: "example"
   # If `false`, the operation waits until this is set to `true`. If absent, no approval is needed.
   approved: true
   # The operation fails unless it starts within this many seconds of its creation. If absent, it waits

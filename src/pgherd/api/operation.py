@@ -9,7 +9,7 @@ from pydantic import Field
 
 from pgherd.api.base import ApiModel
 from pgherd.api.operation_kinds import KINDS, describe_actions, describe_arguments
-from pgherd.api.types import Int32
+from pgherd.api.types import Int32, Int64
 
 GROUP = "pgherd.io"
 VERSION = "v1alpha1"
@@ -39,6 +39,12 @@ class PostgresOperationSpec(ApiModel):
     """Name of the `postgresql` resource, in the same namespace."""
     action: Action = Field(description=describe_actions())
     arguments: dict[str, str] | None = Field(default=None, description=describe_arguments())
+    manifest_generation: Int64 | None = Field(default=None, alias="manifestGeneration")
+    """The operation waits until `metadata.generation` of the `postgresql` resource has reached this number. If absent,
+    it uses the newest manifest.
+    """
+    manifest_uid: str | None = Field(default=None, alias="manifestUid")
+    """`metadata.uid` of the `postgresql` resource. The operation never starts on another resource of that name."""
     approved: bool | None = None
     """If `false`, the operation waits until this is set to `true`. If absent, no approval is needed."""
     starting_deadline_seconds: Int32 | None = Field(default=None, alias="startingDeadlineSeconds")

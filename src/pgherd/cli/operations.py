@@ -64,7 +64,7 @@ async def ask(invocation: Invocation, name: str, request: OperationRequest) -> N
         if kind.ends_sessions and slots.get("status") == "False":
             output.note(slots["message"], style="yellow")
         arguments = {"to": to, "member": member, "role": request.role}
-        manifest = requests.operation_manifest(session, name, request.action, arguments)
+        manifest = await requests.operation_manifest(session, name, request.action, arguments)
         if request.dry_run:
             is_possible = await _preview(session, name, manifest)
             if request.action == "Failover" and is_possible:
@@ -111,6 +111,12 @@ def _loss(members: Members, to: str) -> str:
     if ahead[1] <= chosen:
         return f"No member is known to be ahead of {to}. Data that only a failed member has will be lost."
     return f"{to} is {readable(ahead[1] - chosen)} behind {ahead[0]}. That data will be lost."
+
+
+async def perform(session: Session, name: str, action: str, arguments: Mapping[str, str]) -> PostgresOperation:
+    """Request an operation without asking, and :func:`follow` it."""
+    manifest = await requests.operation_manifest(session, name, action, arguments)
+    return await follow(session, await requests.request(session, name, manifest))
 
 
 async def follow(session: Session, operation: PostgresOperation) -> PostgresOperation:

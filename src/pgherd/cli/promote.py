@@ -10,9 +10,8 @@ from typing import Any
 
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
-from pgherd.cli.operations import follow
+from pgherd.cli.operations import perform
 from pgherd.cli.polling import on_interrupt, report_until
-from pgherd.client.operations import requests
 from pgherd.client.queries import rows
 from pgherd.client.session import Session
 from pgherd.client.views.members import read_members
@@ -29,7 +28,7 @@ async def promote(invocation: Invocation, name: str, *, force: bool, yes: bool) 
         confirm(f"Promote the standby cluster {session.namespace}/{name} on {session.server}?{warning}", yes=yes)
         await _set_source(session, name, None)
         if force:
-            await _operate(session, name, "Promote")
+            await perform(session, name, "Promote", {})
         await _wait(session, name, "f", "accepts writes")
 
 
@@ -45,7 +44,7 @@ async def demote(invocation: Invocation, name: str, source: str, *, force: bool,
         await _set_source(session, name, source)
         if force:
             try:
-                await _operate(session, name, "Demote")
+                await perform(session, name, "Demote", {})
             except (KubernetesError, Unreachable):
                 raise  # the operation may still run
             except PgherdError:
@@ -93,10 +92,6 @@ async def _set_source(session: Session, name: str, source: str | None) -> None:
     """Set the standby's source, or remove ``spec.standby`` if ``source`` is None."""
     patch: dict[str, Any] = {"spec": {"standby": {"standby_host": source} if source else None}}
     await session.kube.patch(POSTGRESQLS.at(session.namespace, name), patch)
-
-
-async def _operate(session: Session, name: str, action: str) -> None:
-    await follow(session, await requests.request(session, name, requests.operation_manifest(session, name, action, {})))
 
 
 async def _wait(session: Session, name: str, in_recovery: str, what: str) -> None:

@@ -8,10 +8,9 @@ from datetime import UTC, datetime
 from pgherd.api.operation_kinds import PAUSE_IMPACT
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
-from pgherd.cli.operations import follow
+from pgherd.cli.operations import perform
 from pgherd.cli.operator_delay import reporting_delays
 from pgherd.cli.restore import startable
-from pgherd.client.operations import requests
 from pgherd.client.recovery.archive import ArchiveContent, archive_content
 from pgherd.client.recovery.expiry import local_time
 from pgherd.client.recovery.newest_wal import restorable_with
@@ -35,12 +34,11 @@ async def restore(invocation: Invocation, name: str, at: str, *, yes: bool, dry_
         require_current_version(await archive_content(session, name), name, timestamp)
         require(timestamp, await restorable_with(session, name, timestamp))
         arguments = {"at": timestamp.astimezone(UTC).isoformat()}
-        check = requests.operation_manifest(session, name, "Restore", {**arguments, "check": "true"})
-        await follow(session, await requests.request(session, name, check))
+        await perform(session, name, "Restore", {**arguments, "check": "true"})
         _, left_out = await startable(session, source)
         output.note(f"Writes after {local_time(timestamp)} will not be in {name}. The replicas will be reinitialized.")
         output.note(
-            f"The primary keeps the current data: pgherd restore {name} --back returns to it, --confirm deletes it."
+            f"The primary keeps the current data: pgherd restore {name} --back rolls back to it, --confirm deletes it."
         )
         output.note(f"Subscriptions will be disabled; pgherd status {name} then lists them, and how to resume them.")
         if dry_run:
@@ -53,8 +51,7 @@ async def restore(invocation: Invocation, name: str, at: str, *, yes: bool, dry_
             patch = {"spec": {"postgresql": {"parameters": dict.fromkeys(left_out)}}}
             await session.kube.patch(POSTGRESQLS.at(session.namespace, name), patch)
             await _wait_for_primary(session, name)
-        manifest = requests.operation_manifest(session, name, "Restore", arguments)
-        await follow(session, await requests.request(session, name, manifest))
+        await perform(session, name, "Restore", arguments)
 
 
 async def _wait_for_primary(session: Session, name: str) -> None:

@@ -13,11 +13,12 @@ from typing import Any
 from pgherd.api.operation_kinds import PAUSE_IMPACT
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
-from pgherd.cli.operations import OperationRequest, ask, follow
+from pgherd.cli.operations import OperationRequest, ask, follow, perform
 from pgherd.cli.operator_delay import reporting_delays
 from pgherd.cli.plan import PlanOptions, show_scenario
 from pgherd.cli.polling import until
 from pgherd.cli.psql import primary
+from pgherd.client.manifests.apply import change
 from pgherd.client.operations import requests
 from pgherd.client.queries import rows
 from pgherd.client.session import Session
@@ -28,8 +29,8 @@ from pgherd.errors import PgherdError
 from pgherd.facts.operations import PostgresOperation
 from pgherd.facts.upgrades import PreviousData, read_previous_data
 from pgherd.kube.reader import Selection
-from pgherd.kube.resources import POSTGRES_OPERATIONS, POSTGRESQLS
-from pgherd.plan.operations.version import FAILED_AT
+from pgherd.kube.resources import POSTGRESQLS
+from pgherd.plan.operations.version import FAILED_AT, upgrade_name
 
 TAKEN_UP_WITHIN = 60.0
 """Seconds to wait for the operator to create the upgrade operation."""
@@ -80,23 +81,20 @@ async def upgrade(invocation: Invocation, name: str, target: Target) -> None:
             await find(session, each)
             if name == "":
                 output.say(f"{each}:")
-            check = requests.operation_manifest(session, each, "Upgrade", target.arguments(check="true"))
-            checked = await follow(session, await requests.request(session, each, check))
+            checked = await perform(session, each, "Upgrade", target.arguments(check="true"))
             has_it_already = not checked.status.steps
             if not target.only_check and not has_it_already:
-                await _upgrade(session, each, target)
+                await (upgrade_logically if target.logical else _upgrade_in_place)(session, each, target)
 
 
 async def _preview(session: Session, name: str, target: Target) -> None:
     """Print the steps and the write pause. A failed forecast does not block the upgrade."""
-    scenario = Scenario(
-        patch=target.patch(),
-        operation=requests.as_operation(requests.operation_manifest(session, name, "Upgrade", target.arguments()))
-        if target.logical
-        else None,
-    )
     try:
-        await show_scenario(session, name, PlanOptions(), scenario)
+        operation = None
+        if target.logical:
+            manifest = await requests.operation_manifest(session, name, "Upgrade", target.arguments())
+            operation = requests.as_operation(manifest)
+        await show_scenario(session, name, PlanOptions(), Scenario(patch=target.patch(), operation=operation))
     except PgherdError as error:
         output.note(f"cannot preview the upgrade of {name}: {error}", style="yellow")
 
@@ -108,10 +106,8 @@ async def _below(session: Session, version: str) -> list[str]:
     return [name for name in names if int(versions[name]) < int(version)]
 
 
-async def _upgrade(session: Session, name: str, target: Target) -> None:
+async def _upgrade_in_place(session: Session, name: str, target: Target) -> None:
     previous = {operation.metadata.name for operation in await requests.of_cluster(session, name)}
-    if target.logical:
-        await _announce(session, name, target)
     await session.kube.patch(POSTGRESQLS.at(session.namespace, name), target.patch())
 
     async def started() -> PostgresOperation | None:
@@ -124,20 +120,15 @@ async def _upgrade(session: Session, name: str, target: Target) -> None:
     await follow(session, operation)
 
 
-async def _announce(session: Session, name: str, target: Target) -> None:
-    """Create the operation of a logical upgrade, and wait until the operator has seen it.
-
-    The operator watches operations and manifests separately. If it saw the new version first, it would upgrade in
-    place.
-    """
-    manifest = requests.operation_manifest(session, name, "Upgrade", target.arguments())
+async def upgrade_logically(session: Session, name: str, target: Target) -> None:
+    """Create the operation before the version is raised, so that the operator creates none for an upgrade in place."""
+    seen = await find(session, name)
+    manifest = await requests.operation_manifest(session, name, "Upgrade", target.arguments(), after=target.patch())
+    manifest["metadata"]["name"] = upgrade_name(name, target.version, await requests.of_cluster(session, name))
     operation = await requests.request(session, name, manifest)
-
-    async def seen() -> str | None:
-        stored = await session.kube.get(POSTGRES_OPERATIONS.at(session.namespace, operation.metadata.name))
-        return stored.status.phase or None
-
-    await until(seen, TAKEN_UP_WITHIN, f"no operator has picked up the upgrade of {name}. To fix: pgherd doctor")
+    # Another change would use up the generation and fail the operation. The version must not be raised then.
+    await change(session.kube, POSTGRESQLS.at(session.namespace, name), target.patch(), seen)
+    await follow(session, operation)
 
 
 def _upgrades_to(operation: PostgresOperation, version: str) -> bool:
@@ -163,9 +154,7 @@ async def roll_back(invocation: Invocation, name: str, *, yes: bool, dry_run: bo
             place = f"{session.namespace}/{name} on {session.server}"
             question = f"Roll {place} back to the previous version? No rows are lost; writes pause for a few seconds."
             confirm(question, yes=yes)
-            await follow(
-                session, await requests.request(session, name, requests.operation_manifest(session, name, "Revert", {}))
-            )
+            await perform(session, name, "Revert", {})
             return
         elif previous is None or not previous.follow:
             await _tell_loss(session, await primary(session, name, members), members.superuser, previous)

@@ -30,9 +30,10 @@ from pgherd.errors import Fenced, PgherdError
 from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.instances import ROLLING_UPDATE_FLAG
 from pgherd.facts.key import Key
+from pgherd.facts.observed import Observed
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.kube.queue import Priority, Queue
-from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, NODES, PODS, POSTGRES_OPERATIONS, POSTGRESQLS
+from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, NODES, PODS, POSTGRESQLS
 from pgherd.kube.store import Change
 from pgherd.lanes import COSTLY_BYTES, computed, metered
 from pgherd.observe.databases import Databases
@@ -150,11 +151,10 @@ class Controller:
             return None
         if tombstone is not None and await self.clients.kube.find(POSTGRESQLS.at(*key)) is not None:
             return None  # it was recreated; the event is still to come
-        if resource is not None and self._has_new_operation(key):
-            target = await self._newest(resource)
         config = self.configuration()
         planned = await self._observe_and_plan(target, config, gone=resource is None)
-        if not await self.rollout.begin(planned, config):
+        is_outdated = resource is not None and not await self._is_newest(planned.observed, resource)
+        if is_outdated or not await self.rollout.begin(planned, config):
             self.queue.add_after(key, SOON)
             return None
         self.reporter.tell_failovers(planned.observed, await self.historian.begin(planned, config))
@@ -210,25 +210,22 @@ class Controller:
         trial = partial(self.trials.refused, self.clients.kube)
         return await plan_pass(observed, config, self.databases, now, trial)
 
-    def _has_new_operation(self, key: Key) -> bool:
-        """True if the cluster has an operation that has not been processed yet."""
-        caches = self.observer.caches
-        kinds = caches.child_resources
-        operations = caches.children(POSTGRES_OPERATIONS, key) if POSTGRES_OPERATIONS in kinds else ()
-        return any(not operation.status.phase for operation in operations)
-
-    async def _newest(self, resource: PostgresqlResource) -> PostgresqlResource:
-        """Fetch the current resource.
+    async def _is_newest(self, observed: Observed, resource: PostgresqlResource) -> bool:
+        """False if a new operation names no generation, and the server has a newer manifest. That one is cached.
 
         The watch on operations may be ahead of the one on clusters, and an operation requested after a manifest change
-        must see that change.
+        must see that change. This follows the observation, because an operation can arrive during it.
         """
-        ref = POSTGRESQLS.at(*resource.key)
-        newest = await self.clients.kube.find(ref)
+        if all(one.status.phase or one.spec.manifest_generation is not None for one in observed.operations or ()):
+            return True
+        newest = await self.clients.kube.find(POSTGRESQLS.at(*resource.key))
         if newest is None:
-            return resource  # its deletion is on the way
+            return True  # its deletion is on the way
         self.observer.caches.absorb(POSTGRESQLS, newest)
-        return newest
+        return (newest.metadata.uid, newest.metadata.generation) == (
+            resource.metadata.uid,
+            resource.metadata.generation,
+        )
 
     def _settle(self, planned: PlannedPass, *, gone: bool) -> None:
         """Record that a teardown is complete, or that roles and databases are in the desired state.

@@ -29,6 +29,8 @@ class OperationSpec(Part, frozen=True, kw_only=True):
     cluster: str = ""
     action: str = ""
     arguments: dict[str, str] = {}
+    manifest_generation: int | None = None
+    manifest_uid: str = ""
     approved: bool | None = None
     starting_deadline_seconds: int | None = None
 

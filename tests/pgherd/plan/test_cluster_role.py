@@ -110,15 +110,16 @@ def test_force_does_not_demote_a_cluster_that_would_never_start_again(source: So
 
 
 @pytest.mark.parametrize(("action", "member", "spec"), [("Demote", LEADER, {}), ("Promote", STANDBY_LEADER, STANDBY)])
-@pytest.mark.parametrize(("created", "phase"), [("11:59:59", "Pending"), ("11:59:30", "Failed")])
-def test_a_forced_change_waits_briefly_for_the_manifest(
-    action: str, member: One, spec: dict[str, Any], created: str, phase: str
+@pytest.mark.parametrize(("generation", "expected"), [(2, "Pending"), (1, "Failed")])
+def test_a_forced_change_waits_for_the_manifest(
+    action: str, member: One, spec: dict[str, Any], generation: int, expected: str
 ) -> None:
     """The command changes the manifest first, but the operator may see the operation first."""
-    cluster = make_cluster([member], spec=spec, extra=[operation(action, created=created)])
-    step = lines(plan_cluster(cluster), "operations")[0]
-    assert phase in step
-    assert "spec.standby" in step
+    request = operation(action)
+    request["spec"]["manifestGeneration"] = generation
+    step = lines(plan_cluster(make_cluster([member], spec=spec, extra=[request])), "operations")[0]
+    assert expected in step
+    assert ("generation 2" if expected == "Pending" else "spec.standby") in step
 
 
 def test_a_forced_demotion_succeeds_only_once_the_cluster_replicates() -> None:

@@ -14,14 +14,21 @@ from pgherd.errors import Forbidden, NotFound, PgherdError, ReadOnly
 from pgherd.facts import decoding
 from pgherd.facts.operations import PostgresOperation
 from pgherd.kube.reader import Selection
-from pgherd.kube.resources import POSTGRES_OPERATIONS
+from pgherd.kube.resources import POSTGRES_OPERATIONS, POSTGRESQLS
 
 BEGINS_WITHIN = 600
 """Seconds after which a requested operation that has not started is abandoned."""
 
 
-def operation_manifest(session: Session, cluster: str, action: str, arguments: Mapping[str, str]) -> dict[str, Any]:
-    """Build the manifest of an operation."""
+async def operation_manifest(
+    session: Session, cluster: str, action: str, arguments: Mapping[str, str], after: Mapping[str, Any] | None = None
+) -> dict[str, Any]:
+    """Build the manifest of an operation, which waits for the cluster's current manifest.
+
+    With ``after``, it waits for the result of that merge patch, which the caller is about to send.
+    """
+    ref = POSTGRESQLS.at(session.namespace, cluster)
+    resource = await (session.kube.get(ref) if after is None else session.kube.try_patch(ref, after))
     return {
         "apiVersion": POSTGRES_OPERATIONS.api_version,
         "kind": POSTGRES_OPERATIONS.kind,
@@ -30,6 +37,8 @@ def operation_manifest(session: Session, cluster: str, action: str, arguments: M
             "cluster": cluster,
             "action": action,
             "arguments": {name: value for name, value in arguments.items() if value},
+            "manifestGeneration": resource.metadata.generation,
+            "manifestUid": resource.metadata.uid,
             "startingDeadlineSeconds": BEGINS_WITHIN,
         },
     }

@@ -6,8 +6,6 @@ two clusters diverge, or that the old primary's unreplicated writes are lost.
 
 from __future__ import annotations
 
-from datetime import datetime, timedelta
-
 from pgherd.desired.patroni.standby_section import SECTION
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import MemberRole, PatroniCluster
@@ -20,30 +18,20 @@ from pgherd.plan.operations.progress import Progress, failed, pending, running, 
 
 NAME = "change the role"
 DIVERGED = "diverged timeline"
-MANIFEST_DELAY = timedelta(seconds=20)
 
 
 def promote(cluster: Cluster, operation: PostgresOperation) -> Progress:
     """Make a standby cluster accept writes."""
     if cluster.postgresql.spec.standby is not None:
-        return _not_in_manifest(
-            cluster, operation, "spec.standby is in the manifest, which would undo the promotion; remove it first"
-        )
+        return failed("spec.standby is in the manifest, which would undo the promotion; remove it first")
     return _change(cluster, operation, MemberRole.LEADER)
 
 
 def demote(cluster: Cluster, operation: PostgresOperation) -> Progress:
     """Make the cluster replicate from the source in ``spec.standby``."""
     if cluster.postgresql.spec.standby is None:
-        return _not_in_manifest(cluster, operation, "spec.standby is not set; add the source to replicate from")
+        return failed("spec.standby is not set; add the source to replicate from")
     return _change(cluster, operation, MemberRole.STANDBY_LEADER)
-
-
-def _not_in_manifest(cluster: Cluster, operation: PostgresOperation, problem: str) -> Progress:
-    """Fail, unless the change may still arrive. The operator watches operations and manifests separately."""
-    created = operation.metadata.creation_timestamp
-    is_new = bool(created) and cluster.now - datetime.fromisoformat(str(created)) < MANIFEST_DELAY
-    return pending("waits for the change of spec.standby") if is_new else failed(problem)
 
 
 def _change(cluster: Cluster, operation: PostgresOperation, desired: MemberRole) -> Progress:

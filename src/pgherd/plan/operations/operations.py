@@ -24,6 +24,7 @@ from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.backup import back_up
 from pgherd.plan.operations.cluster_role import demote, promote
 from pgherd.plan.operations.leadership import fail_over, pause, resume, switch_over
+from pgherd.plan.operations.manifest_wait import wait_for_manifest
 from pgherd.plan.operations.members import rebuild, reload, restart
 from pgherd.plan.operations.move import move
 from pgherd.plan.operations.pod_job import only_checks
@@ -139,7 +140,7 @@ def _not_startable(cluster: Cluster, operation: PostgresOperation) -> Progress |
         for other in cluster.observed.operations or ():
             if other.is_running and other.runs_beside_queue:
                 return pending(f"waits for {other.metadata.name}", recheck=False)
-    return None
+    return wait_for_manifest(cluster, operation)
 
 
 def _is_late(cluster: Cluster, operation: PostgresOperation) -> bool:

@@ -87,8 +87,6 @@ def _upgrade(cluster: Cluster, operation: PostgresOperation) -> Progress:
         if not only_check and (version is None or version[1] != target):
             if is_logical(operation) and cluster.context.server_version == target:
                 return succeeded(f"PostgreSQL {target} is already running")
-            if is_logical(operation) and version is None:
-                return pending(f"waits until spec.postgresql.version is {target}", recheck=False)
             return failed("spec.postgresql.version no longer requests this version")
         return _begin(cluster, operation, only_check=only_check)
     if is_logical(operation) and version is None and not only_check and report and report.phase in ("check", "ready"):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from datetime import datetime, timedelta
 
 from pgherd.api.operation import GROUP, KIND, VERSION, Phase
@@ -49,11 +49,21 @@ def plan_version(cluster: Cluster) -> Iterator[Step | Blocked]:
     if operations is None:
         yield Blocked(subject, no_operations(cluster, "an upgrade"))
         return
-    taken, number = {operation.metadata.name for operation in operations}, 1
-    while (name := f"{cluster.observed.key.name}-upgrade-{target}-{number}") in taken:
-        number += 1
+    name = upgrade_name(cluster.observed.key.name, target, operations)
     manifest = operation_manifest(cluster, name, "Upgrade", {"from": present, "to": target})
     yield CreateOperation(reason=f"spec.postgresql.version is {target}, and {present} runs", manifest=manifest)
+
+
+def upgrade_name(cluster: str, target: str, operations: Iterable[PostgresOperation]) -> str:
+    """Return the name of the next upgrade to ``target``.
+
+    The command line gives a logical upgrade this name. An operator that sees the new version before that operation
+    therefore cannot add an upgrade in place: the API server refuses the duplicate.
+    """
+    taken, number = {operation.metadata.name for operation in operations}, 1
+    while (name := f"{cluster}-upgrade-{target}-{number}") in taken:
+        number += 1
+    return name
 
 
 def no_operations(cluster: Cluster, what: str) -> str:

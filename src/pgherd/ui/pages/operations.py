@@ -64,7 +64,9 @@ async def operation(request: PageRequest) -> Page:
     )
     if form.needed and value not in choices:
         return Page("operation.html", {**content, "steps": None}, key)
-    manifest = requests.operation_manifest(session, key.name, form.action, {form.argument: value} if value else {})
+    manifest = await requests.operation_manifest(
+        session, key.name, form.action, {form.argument: value} if value else {}
+    )
     if request.http.method == "POST":
         await requests.request(session, key.name, manifest)
         return go_to(address(key, "/history"))

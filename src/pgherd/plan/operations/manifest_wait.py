@@ -1,0 +1,45 @@
+"""Holds an operation until the operator has the manifest for which it was requested.
+
+Operations and manifests arrive through separate watches, so either can be first. An operation therefore names the
+manifest's UID and generation. If it names none, the controller fetches the newest manifest before it acts.
+"""
+
+from __future__ import annotations
+
+from pgherd.desired.version import raised_version
+from pgherd.facts.operations import PostgresOperation
+from pgherd.plan.cluster import Cluster
+from pgherd.plan.operations.progress import Progress, failed, pending
+
+
+def wait_for_manifest(cluster: Cluster, operation: PostgresOperation) -> Progress | None:
+    """Return the progress of an operation that lacks its manifest; None if it may begin."""
+    spec, resource = operation.spec, cluster.observed.resource
+    if resource is None:
+        return None
+    manifest = resource.metadata
+    if spec.manifest_uid not in ("", manifest.uid):
+        # Generations start again at 1. If the cached manifest is the older object, its successor is still to come.
+        if (manifest.creation_timestamp or "") > (operation.metadata.creation_timestamp or ""):
+            return failed(f"postgresql {manifest.name} was deleted and created again. To fix: repeat the request")
+        return pending(f"waits for the postgresql {manifest.name} whose UID is {spec.manifest_uid}", recheck=False)
+    if spec.manifest_generation is None:
+        return _wait_for_version(cluster, operation)
+    if manifest.generation < spec.manifest_generation:
+        return pending(f"waits for generation {spec.manifest_generation} of the manifest", recheck=False)
+    return None
+
+
+def _wait_for_version(cluster: Cluster, operation: PostgresOperation) -> Progress | None:
+    """Serve earlier command lines, which create a logical upgrade before they raise the version.
+
+    If that operation failed, the new version would start an upgrade in place. An earlier CRD, which drops the
+    generation, leads here too.
+    """
+    arguments, context = operation.spec.arguments, cluster.context
+    is_logical_upgrade = operation.spec.action == "Upgrade" and arguments.get("strategy") == "logical"
+    target = arguments.get("to", "")
+    is_early = target.isdecimal() and target != context.server_version and raised_version(context) is None
+    if is_logical_upgrade and is_early and arguments.get("check") != "true":
+        return pending(f"waits until spec.postgresql.version is {target}", recheck=False)
+    return None
