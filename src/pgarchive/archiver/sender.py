@@ -61,7 +61,7 @@ class Sender:
 
     def _send_ahead(self) -> None:
         waiting = self._directory.waiting()
-        self._directory.forget(but=frozenset(waiting))
+        self._directory.clear_marks(but=frozenset(waiting))
         histories = [name for name in waiting if is_history(name)]
         for name in histories or waiting[:AHEAD]:
             if not (self._directory.is_marked(name) or self._directory.is_outdated(name)):

@@ -82,7 +82,7 @@ class Service:
 
     def __init__(self, data: Path, archive: WalArchive, volume: Volume) -> None:
         self._directory = WalDirectory(data, str(archive))
-        self._directory.forget_all()
+        self._directory.clear_all_marks()
         self._data, self._archive = data, archive
         self._volume = volume
         self._sender = Sender(archive, self._directory)

@@ -129,12 +129,12 @@ class WalDirectory:
     def is_marked(self, name: str) -> bool:
         return (self._marks / name).exists()
 
-    def forget(self, but: frozenset[str] = frozenset()) -> None:
+    def clear_marks(self, but: frozenset[str] = frozenset()) -> None:
         """Remove all markers except those in ``but``."""
         with contextlib.suppress(FileNotFoundError):
             for name in set(os.listdir(self._marks)) - but:
                 (self._marks / name).unlink(missing_ok=True)
 
-    def forget_all(self) -> None:
+    def clear_all_marks(self) -> None:
         """Remove all marks, also those for other locations."""
         shutil.rmtree(self.path / MARKS, ignore_errors=True)

@@ -101,7 +101,7 @@ class PassCounters:
             age = self.found.get(observed.key, Found()).transaction_id_age
         self.found[observed.key] = Found(age, observed.named.certificate_ends)
 
-    def forget(self, key: Key) -> None:
+    def evict(self, key: Key) -> None:
         """The cluster is gone, or another operator's."""
         self.last_passes.pop(key, None)
         self.found.pop(key, None)

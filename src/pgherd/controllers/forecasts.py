@@ -42,7 +42,7 @@ class Forecasts:
     async def start(self, entry: int, observed: Observed, config: OperatorConfiguration, now: datetime) -> None:
         """Begin the forecast for the history's entry of that number."""
         key = observed.key
-        self.forget(key)
+        self.evict(key)
         result = FORECASTS.start(_disturbances, observed, config, now, time.monotonic() + DEADLINE)
         self._running[key] = (entry, result)
         await asyncio.wait((result,), timeout=WAIT)
@@ -60,7 +60,7 @@ class Forecasts:
         entry, result = self._running.pop(key)
         return record if (steps := result.result()) is None else recording.add_forecast(record, steps, entry)
 
-    def forget(self, key: Key) -> None:
+    def evict(self, key: Key) -> None:
         """Drop the cluster's forecast."""
         if key in self._running:
             self._running.pop(key)[1].cancel()

@@ -84,7 +84,7 @@ class Historian:
         observed = planned.observed
         resource = observed.resource
         if resource is None or is_deleting(observed):
-            self.forget(observed.key)
+            self.evict(observed.key)
             return ()
         times = Times(datetime.now(UTC), self.leading_since)
         state = _AtRest(resource.metadata.generation, leadership_of(observed, times.now))
@@ -134,15 +134,15 @@ class Historian:
         """Return the error that kept the history from being written. Another pass must retry."""
         return self._unwritten.get(key)
 
-    def forget(self, key: Key) -> None:
+    def evict(self, key: Key) -> None:
         """The cluster is gone; Kubernetes removes the record with the resource."""
         self._records.pop(key, None)
         self._unwritten.pop(key, None)
         self._at_rest.pop(key, None)
         self._configured.pop(key, None)
         self._published.pop(key, None)
-        self.pauses.forget(key)
-        self.forecasts.forget(key)
+        self.pauses.evict(key)
+        self.forecasts.evict(key)
 
     def _note_settings(self, planned: PlannedPass, config: OperatorConfiguration) -> bool:
         """Keep the cluster's settings for the next write. True if the stored ones differ."""

@@ -118,7 +118,7 @@ class Controller:
                 resource = self.observer.caches.get(POSTGRESQLS, *key) or self.deleted.get(key)
                 self.unfinished.note(key, resource.metadata.generation if resource else 0, moved=False)
             else:
-                self.unfinished.forget(key)
+                self.unfinished.evict(key)
             result = PassResult.FAILED
         except Exception:
             self.counters.passed(PassResult.UNEXPECTED, time.monotonic() - started)
@@ -146,8 +146,8 @@ class Controller:
         tombstone = await self._tombstone(key) if resource is None else None
         target = resource or tombstone
         if target is None or not self.is_managed(target):
-            self.counters.forget(key)
-            self.unfinished.forget(key)
+            self.counters.evict(key)
+            self.unfinished.evict(key)
             return None
         if tombstone is not None and await self.clients.kube.find(POSTGRESQLS.at(*key)) is not None:
             return None  # it was recreated; the event is still to come
@@ -164,7 +164,7 @@ class Controller:
         self.counters.observe(planned.observed)
         result = self.counters.note(planned.plan, outcome)
         if resource is None:
-            self.counters.forget(key)
+            self.counters.evict(key)
         errors = [failure.error for failures in outcome.failed.values() for failure in failures]
         try:
             target = await self.reporter.report(planned, outcome, self.queue.failures(key)) or target
@@ -238,9 +238,9 @@ class Controller:
         if is_deleting(planned.observed) or key in self.deleted:
             if gone and not any(planned.plan.steps) and not planned.plan.blocked:
                 self.deleted.pop(key, None)
-            self.databases.forget(key)
-            self.trials.forget(key)
-            self.silences.forget(key)
+            self.databases.evict(key)
+            self.trials.evict(key)
+            self.silences.evict(key)
         elif planned.context is not None and isinstance(catalogs := planned.observed.catalogs, Catalogs):
             if catalogs.is_whole and not planned.plan.read_again:
                 self.databases.settle(planned.observed, planned.context)

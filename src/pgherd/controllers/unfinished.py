@@ -65,7 +65,7 @@ class Unfinished:
             generation = resource.metadata.generation if resource is not None else 0
             self.note(key, generation, moved=end.changed, unseen=unseen_for(planned, end))
         elif end.errors or resource is None:
-            self.forget(key)
+            self.evict(key)
         else:
             self.rest(key)
 
@@ -85,7 +85,7 @@ class Unfinished:
         if note is not None:
             self.notes[key] = note._replace(open=False)
 
-    def forget(self, key: Key) -> None:
+    def evict(self, key: Key) -> None:
         """The cluster is gone, or its change has failed for good."""
         self.notes.pop(key, None)
 

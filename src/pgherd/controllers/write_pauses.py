@@ -59,7 +59,7 @@ class WritePauses:
             self._running[key] = _Measurement(entry.number, step, probe)
         return record
 
-    def forget(self, key: Key) -> None:
+    def evict(self, key: Key) -> None:
         """The cluster is gone."""
         self.seconds.pop(key, None)
         if (measurement := self._running.pop(key, None)) is not None:

@@ -158,11 +158,11 @@ class Caches:
             if informer.store.resource is resource and informer.follows(view):
                 informer.absorb(view)
 
-    def forget(self, ref: Ref[Any], uid: str) -> None:
+    def evict(self, ref: Ref[Any], uid: str) -> None:
         """Remove the object with this UID after the server has confirmed its deletion."""
         for informer in self.informers:
             if informer.store.resource is ref.resource:
-                informer.forget(Key(ref.namespace, ref.name), uid)
+                informer.evict(Key(ref.namespace, ref.name), uid)
 
     async def run(
         self,

@@ -85,7 +85,7 @@ class WriteListener(Protocol):
     def absorb(self, resource: Resource[Any], view: Any) -> None:
         """Record the object that the server returned for a write."""
 
-    def forget(self, ref: Ref[Any], uid: str) -> None:
+    def evict(self, ref: Ref[Any], uid: str) -> None:
         """Record that the object with this UID was deleted."""
 
 
@@ -232,7 +232,7 @@ class Kube(Reader):
             if decoding.decode(views.AnyObject, answer).metadata.deleting:  # still terminating
                 self._listener.absorb(ref.resource, decoding.decode(ref.resource.view, answer))
             else:
-                self._listener.forget(ref, only.uid)
+                self._listener.evict(ref, only.uid)
         return True
 
     @asynccontextmanager

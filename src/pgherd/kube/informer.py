@@ -147,7 +147,7 @@ class Informer(Generic[V]):
             if change is not None and not is_only_status(change.old, change.new):
                 self._notify(change)
 
-    def forget(self, key: Key, uid: str) -> None:
+    def evict(self, key: Key, uid: str) -> None:
         """Drop the object with this UID after a confirmed deletion, before its watch event arrives."""
         stored = self.store.get(*key)
         if self.refusal is None and stored is not None and stored.metadata.uid == uid:

@@ -121,10 +121,10 @@ class Databases:
         """Force a read in the next pass."""
         self._settled.pop(key, None)
 
-    def forget(self, key: Key) -> None:
+    def evict(self, key: Key) -> None:
         """The cluster is gone."""
         self.read_again(key)
-        self._passwords.forget(key)
+        self._passwords.evict(key)
 
     def _question(
         self, observed: Observed, context: Context, now: float

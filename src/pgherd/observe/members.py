@@ -48,7 +48,7 @@ class Silences:
             self._since[key] = since
         return tuple(replace(one, silent_for=now - since[one.uid]) if one.uid in since else one for one in instances)
 
-    def forget(self, key: Key) -> None:
+    def evict(self, key: Key) -> None:
         self._since.pop(key, None)
 
 

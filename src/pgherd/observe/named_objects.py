@@ -36,7 +36,7 @@ CACHE_TTL = 300.0
 FOLLOWED = 30.0
 AT_MOST = 10.0
 """Maximum polling rate in requests per second. With more objects, the interval grows."""
-FORGOTTEN = 2 * 3600.0
+EVICTED_AFTER = 2 * 3600.0
 """Seconds after which an unused object is no longer polled."""
 
 CERTIFICATE, NEEDED = "certificate", "needed"
@@ -225,7 +225,7 @@ class NamedObjectsReader:
         now = asyncio.get_running_loop().time()
         differs = False
         for place, entry in list(self._seen.items()):
-            if entry.used + FORGOTTEN <= now:
+            if entry.used + EVICTED_AFTER <= now:
                 self._seen.pop(place, None)
                 continue
             if place[1] in OF_CLUSTERS:

@@ -99,7 +99,7 @@ class ParameterTrials:
             return self._refused_before(observed.key, desired)
         changed = frozenset(name for name, value in desired.items() if present.values.get(name) != value)
         if not changed:
-            self.forget(observed.key)
+            self.evict(observed.key)
             return {}
         answer = self._answers.get(observed.key)
         if answer is not None and answer.holds_for(leader, desired):
@@ -128,7 +128,7 @@ class ParameterTrials:
             return {}
         return {name: reason for name, reason in answer.refused.items() if desired.get(name) == answer.desired[name]}
 
-    def forget(self, key: Key) -> None:
+    def evict(self, key: Key) -> None:
         """The cluster is gone, or nothing is to be tried."""
         self._answers.pop(key, None)
 

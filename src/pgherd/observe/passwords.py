@@ -39,7 +39,7 @@ class PasswordChecks:
         self._answers[key] = answers
         return await computed(_answered, catalogs, answers)
 
-    def forget(self, key: Key) -> None:
+    def evict(self, key: Key) -> None:
         """The cluster is gone."""
         self._answers.pop(key, None)
 

@@ -91,7 +91,7 @@ class Permissions:
         missing = {offer: right for (offer, right), answer in zip(RIGHTS.items(), answers, strict=True) if not answer}
         return Offers(namespace, missing, read_only=not person.identity.writes)
 
-    def forget_old(self) -> None:
+    def evict_expired(self) -> None:
         """Remove expired entries."""
         now = time.monotonic()
         self._answers = {place: entry for place, entry in self._answers.items() if entry[0] >= now - FRESH}

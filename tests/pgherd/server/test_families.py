@@ -206,5 +206,5 @@ def test_a_plan_is_recorded_with_its_result() -> None:
     assert counters.note(plan(delete), Outcome((delete,))) is PassResult.CHANGED
     assert counters.last_passes[KEY][:2] == (0, 0)
     assert counters.steps == {("Delete", "failed"): 1, ("Delete", "done"): 1}
-    counters.forget(KEY)
+    counters.evict(KEY)
     assert not counters.last_passes

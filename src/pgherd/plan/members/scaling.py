@@ -147,7 +147,7 @@ def _needs_standby(observed: Observed) -> str:
 
 
 def _has_unique_rows(cluster: Cluster, last: int) -> str:
-    """Object if member ``last`` keeps data that a restore or a rollback set aside; otherwise return empty."""
+    """Object if member ``last`` keeps the previous data of a restore or a rollback; otherwise return empty."""
     for instance in cluster.observed.instances:
         previous = previous_data(instance) if instance.ordinal == last else None
         if previous is not None and previous.may_have_unique_rows:

@@ -31,8 +31,10 @@ def plan_version(cluster: Cluster) -> Iterator[Step | Blocked]:
     version, resource = raised_version(cluster.context), cluster.observed.resource
     annotations = resource.metadata.annotations if resource is not None else {}
     if version is None:
-        returns = any(one.spec.action == "Revert" and not one.is_finished for one in cluster.observed.operations or ())
-        if FAILED_AT in annotations and cluster.context.server_version and not returns:
+        rolls_back = any(
+            one.spec.action == "Revert" and not one.is_finished for one in cluster.observed.operations or ()
+        )
+        if FAILED_AT in annotations and cluster.context.server_version and not rolls_back:
             yield annotate(cluster, {FAILED_AT: None}, "no upgrade is pending")
         return
     present, target = version
@@ -76,7 +78,7 @@ def no_operations(cluster: Cluster, what: str) -> str:
 def _confirmation(cluster: Cluster) -> Iterator[CreateOperation]:
     """Confirm an upgrade when its rollback period has expired.
 
-    Data that a restore or a rollback set aside can hold unique rows, so only the user deletes it.
+    The previous data of a restore or a rollback can hold unique rows, so only the user deletes it.
     """
     resource, operations = cluster.observed.resource, cluster.observed.operations
     upgraded = resource.metadata.annotations.get(SUCCEEDED_AT, "") if resource is not None else ""
@@ -119,8 +121,8 @@ def _refusal(cluster: Cluster, failed_at: str) -> str:
         return "a standby cluster cannot be upgraded; upgrade its source, then recreate the standby"
     if failed_at:
         return (
-            f"an upgrade failed or was reverted at {failed_at}{_last_message(cluster)}. To fix: remove the annotation "
-            f"{FAILED_AT} once it can succeed, or revert spec.postgresql.version"
+            f"an upgrade failed or was rolled back at {failed_at}{_last_message(cluster)}. To fix: remove the "
+            f"annotation {FAILED_AT} once it can succeed, or set spec.postgresql.version to the running version"
         )
     return ""
 
