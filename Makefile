@@ -65,9 +65,9 @@ check: ## check format, lint, wording, types and import contracts
 	@hack/environment.sh development
 	$(BIN)/ruff format --check src tests benchmarks hack images
 	$(BIN)/ruff check src tests benchmarks hack images
-	$$($(BIN)/python hack/programs.py shellcheck) .ci/* hack/*.sh hack/release/*.sh hack/kubernetes/etc/init images/*.sh images/*/*.sh images/postgres/programs/*
-	$$($(BIN)/python hack/programs.py actionlint) -shellcheck=$$($(BIN)/python hack/programs.py shellcheck) .github/workflows/*
-	$(BIN)/python hack/wording.py
+	$$($(BIN)/python hack/installers/programs.py shellcheck) .ci/* hack/*.sh hack/*/*.sh hack/kubernetes/etc/init images/*.sh images/*/*.sh images/postgres/programs/*
+	$$($(BIN)/python hack/installers/programs.py actionlint) -shellcheck=$$($(BIN)/python hack/installers/programs.py shellcheck) .github/workflows/*
+	$(BIN)/python hack/checks/wording.py
 	$(BIN)/mypy
 	$(BIN)/lint-imports --no-cache
 
@@ -86,14 +86,14 @@ images: ## build the images with docker, podman or buildah
 	@images/build.sh
 
 install: ## install the operator into KUBECONFIG, else the cluster of `make kubernetes`, else ~/.kube/config
-	@python3 hack/install.py install
+	@python3 hack/installers/install.py install
 
 uninstall: ## remove the operator; all clusters keep running
-	@python3 hack/install.py uninstall
+	@python3 hack/installers/install.py uninstall
 
 manifests: ## regenerate the CRDs, the chart's schema and dashboards, and manifests/
 	@hack/environment.sh development
-	$(BIN)/python hack/manifests.py
+	$(BIN)/python hack/generators/manifests.py
 
 test-kubernetes: ## run the end-to-end tests on KUBECONFIG, else on `make kubernetes images`
 	@hack/environment.sh development

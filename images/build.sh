@@ -18,7 +18,7 @@ install() {
         fail "missing here: $*. To fix: apt-get install $* (Debian)"
     fi
     echo "images: installing $* with apt-get"
-    hack/apt_install.sh "$@" || fail "apt-get could not install $*"
+    hack/installers/apt_install.sh "$@" || fail "apt-get could not install $*"
 }
 
 tool=${IMAGE_BUILDER:-}

@@ -32,7 +32,7 @@ def download() -> Path:
     try:
         subprocess.run(["hack/environment.sh", "runtime"], cwd=ROOT, check=True)
         server = subprocess.check_output(
-            [".venv/bin/python", "hack/programs.py", "kube-apiserver"], cwd=ROOT, text=True
+            [".venv/bin/python", "hack/installers/programs.py", "kube-apiserver"], cwd=ROOT, text=True
         )
     except subprocess.CalledProcessError:
         raise Unable(f"The download failed. Set KUBERNETES_BIN to a directory with {', '.join(NAMES)}.") from None

@@ -8,7 +8,7 @@ cd "$(dirname "$0")/../.."
 address=127.0.0.1
 work=$PWD/build/rehearsal
 release() { .venv/bin/python hack/release "$@"; }
-program() { .venv/bin/python hack/programs.py "$1"; }
+program() { .venv/bin/python hack/installers/programs.py "$1"; }
 for needed in buildah skopeo docker-registry curl; do
     command -v $needed >/dev/null || { echo "release: $needed is missing. To fix: apt-get install $needed" >&2; exit 1; }
 done

@@ -40,7 +40,7 @@ def check(tag: str = "", root: Path = ROOT) -> None:
 def prepare(new: str) -> None:
     """Set the version everywhere, and move the changelog's unreleased entries under it."""
     write(new, ROOT)
-    run(sys.executable, "hack/manifests.py")
+    run(sys.executable, "hack/generators/manifests.py")
 
 
 def write(new: str, root: Path) -> None:

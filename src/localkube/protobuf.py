@@ -1,7 +1,7 @@
 """Objects as ``kubectl create`` sends them: Kubernetes' protobuf form, read only. Answers are JSON.
 
-The numbers of the fields are published with the types (``hack/pack_kubernetes_schema.py``). Go writes fields that are
-not set as zeros, where JSON leaves them out; they are left out here too, unless Go tells a zero from nothing.
+The numbers of the fields are published with the types (``hack/generators/pack_kubernetes_schema.py``). Go writes fields
+that are not set as zeros, where JSON leaves them out; they are left out here too, unless Go tells a zero from nothing.
 """
 
 from __future__ import annotations

@@ -28,7 +28,7 @@ X = "x-kubernetes-"
 
 @cache
 def published() -> dict[str, Any]:
-    """``version``, ``kinds`` and ``definitions`` as packed by ``hack/pack_kubernetes_schema.py``."""
+    """``version``, ``kinds`` and ``definitions`` as packed by ``hack/generators/pack_kubernetes_schema.py``."""
     packed = (files("localkube") / "published.json.gz").read_bytes()
     document: dict[str, Any] = msgspec.json.decode(gzip.decompress(packed))
     return document

@@ -38,7 +38,7 @@ def test_troubleshooting_lists_every_runbook_and_every_reason_that_needs_action(
 
 
 def test_the_site_starts_with_the_readme() -> None:
-    assert (DOCS / "index.md").read_text() == script("front_page").front_page(), "run hack/front_page.py"
+    assert (DOCS / "index.md").read_text() == script("front_page").front_page(), "run hack/generators/front_page.py"
 
 
 def test_decisions_are_numbered_consecutively_and_listed() -> None:

@@ -27,7 +27,7 @@ CHANGELOG = "# Changelog\n\nIntroduction.\n\n## Unreleased\n\n* [New](docs/a.md#
 @pytest.fixture
 def step(monkeypatch: pytest.MonkeyPatch) -> Iterator[Step]:
     """Import a module of hack/release. They import each other by bare names."""
-    monkeypatch.syspath_prepend(ROOT / "hack")
+    monkeypatch.syspath_prepend(ROOT / "hack/installers")
     monkeypatch.syspath_prepend(ROOT / "hack/release")
     for name in ("POSTGRESQL_SOURCE", "MAJORS", "PREVIEWS", "ARCHITECTURE"):
         monkeypatch.delenv(name, raising=False)

@@ -1,4 +1,4 @@
-"""Programs from conda-forge, without conda: the packages that a file of ``hack/lock_programs.py`` names, by SHA-256.
+"""Programs from conda-forge, without conda: the packages that ``hack/generators/lock_programs.py`` pins by SHA-256.
 
 A package is a zip file with two archives. ``pkg`` is unpacked without headers and manuals. ``info`` lists the files
 that contain the long build prefix, which is replaced with the real path. In binaries it is padded with zeros to keep

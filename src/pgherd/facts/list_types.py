@@ -1,4 +1,4 @@
-"""How server-side apply divides what pgherd writes into fields. Written by ``hack/list_types.py``.
+"""How server-side apply divides our objects into fields. Written by ``hack/generators/list_types.py``.
 
 Source: OpenAPI documents of Kubernetes 1.37, Apache-2.0. ``DEFINITIONS``: definition, field, type; a type
 is ``"atomic"`` (a map owned as a whole), the name of another definition, ``("set",)``, or ``("map", keys, item)`` with

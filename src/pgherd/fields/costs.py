@@ -1,7 +1,7 @@
 """Impact of changing a field or option (spec lifecycle 3.6, 3.7; spec objects 14.1 to 14.6).
 
-The table is ``costs.json``, which ``hack/change_costs.py`` computes with the planner's own comparison; a test fails
-when it is out of date. Unlisted paths affect no pod.
+The table is ``costs.json``, which ``hack/generators/change_costs.py`` computes with the planner's own comparison; a
+test fails when it is out of date. Unlisted paths affect no pod.
 """
 
 from __future__ import annotations

@@ -9,10 +9,13 @@ from types import ModuleType
 import pytest
 
 ROOT = Path(__file__).parents[3]
+FOLDERS = ("generators", "checks", "installers")
 
 
 def script(name: str) -> ModuleType:
-    spec = importlib.util.spec_from_file_location(name, ROOT / "hack" / f"{name}.py")
+    """Import the generator, check or installer of this name."""
+    (path,) = (path for folder in FOLDERS for path in (ROOT / "hack" / folder).glob(f"{name}.py"))
+    spec = importlib.util.spec_from_file_location(name, path)
     assert spec is not None
     assert spec.loader is not None
     module = importlib.util.module_from_spec(spec)
@@ -21,7 +24,7 @@ def script(name: str) -> ModuleType:
 
 
 def program(name: str) -> Path:
-    """Return a program of ``hack/programs.json``. Skip the test if it is neither installed nor downloadable."""
+    """Return a program of ``hack/installers/programs.json``. Skip the test if it is not available."""
     module = script("programs")
     try:
         there: Path = module.find(name)

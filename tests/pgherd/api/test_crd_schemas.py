@@ -36,7 +36,7 @@ def test_small_enough_for_client_side_apply(crd: dict[str, Any]) -> None:
 
 def test_packed_definitions_are_up_to_date() -> None:
     module = script("kubernetes_definitions")
-    assert module.packed() == module.TARGET.read_text(), "run hack/kubernetes_definitions.py"
+    assert module.packed() == module.TARGET.read_text(), "run hack/generators/kubernetes_definitions.py"
 
 
 def test_operation_status_declares_every_field_that_the_operator_writes() -> None:

@@ -181,4 +181,4 @@ def test_written_pages_are_up_to_date() -> None:
     """The documents are generated here instead of during collection, because that takes a second per worker."""
     documents = script("reference_docs").documents()
     old = [file for file, text in documents.items() if (ROOT / file).read_text() != text]
-    assert old == [], "run hack/reference_docs.py"
+    assert old == [], "run hack/generators/reference_docs.py"

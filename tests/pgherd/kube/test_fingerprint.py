@@ -181,7 +181,7 @@ def test_values_of_secrets_are_compared_as_such() -> None:
 
 def test_the_shipped_list_types_are_up_to_date(tmp_path: Path) -> None:
     root = Path(__file__).parents[3]
-    spec = importlib.util.spec_from_file_location("hack_list_types", root / "hack/list_types.py")
+    spec = importlib.util.spec_from_file_location("hack_list_types", root / "hack/generators/list_types.py")
     assert spec
     assert spec.loader
     script = importlib.util.module_from_spec(spec)

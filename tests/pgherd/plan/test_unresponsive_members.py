@@ -42,7 +42,7 @@ def test_a_member_knows_its_state_before_the_others() -> None:
 
 
 def test_a_replica_in_failsafe_mode_gets_no_switchover() -> None:
-    """It would leave the released lock alone for up to ``ttl``, and nobody could write."""
+    """It would leave the released lock alone for up to ``ttl``, and no client could write."""
     observed = make_cluster([LEADER, REPLICA]).observed
     leader, replica = observed.instances
     answer = {"state": "running", "role": "replica", "replication_state": "streaming"}

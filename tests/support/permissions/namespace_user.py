@@ -221,7 +221,9 @@ class People:
 def user_roles(release: str) -> list[dict[str, Any]]:
     """The chart's ClusterRoles for users."""
     program = helm()
-    assert program, "the users' roles are the chart's, and there is no helm. To fix: python hack/programs.py helm"
+    assert program, (
+        "the users' roles are the chart's, and there is no helm. To fix: python hack/installers/programs.py helm"
+    )
     values = f"fullnameOverride={release},rbac.createAggregateClusterRoles=true"
     chart = [str(ROOT / "charts/pgherd"), "--set", values, "--show-only", "templates/users.yaml"]
     done = subprocess.run([str(program), "template", release, *chart], capture_output=True, text=True, check=True)

@@ -90,7 +90,7 @@ def render(name: str, namespace: str, configuration: Mapping[str, Any], existing
     """
     program = helm()
     assert program, (
-        "the rights of the operator are the chart's, and there is no helm. To fix: python hack/programs.py helm"
+        "the operator's rights are the chart's, and there is no helm. To fix: python hack/installers/programs.py helm"
     )
     values = {"fullnameOverride": name, "existingConfiguration": existing, "configuration": configuration}
     command = [str(program), "template", name, str(ROOT / "charts/pgherd"), "-n", namespace, "--values", "-"]

@@ -27,7 +27,7 @@ CLUSTERS = "/apis/acid.zalan.do/v1/namespaces/default/postgresqls"
 
 @dataclass(frozen=True)
 class Script:
-    """``hack/install.py`` with only the given programs on its PATH."""
+    """``hack/installers/install.py`` with only the given programs on its PATH."""
 
     at: Audited
     programs: Path
@@ -40,7 +40,7 @@ class Script:
             "KUBECONFIG": str(self.at.server.kubeconfig),
             "INSTALL_TIMEOUT": "1s",
         }
-        command = [sys.executable, str(ROOT / "hack/install.py"), *words]
+        command = [sys.executable, str(ROOT / "hack/installers/install.py"), *words]
         done = subprocess.run(command, capture_output=True, text=True, env=environment, check=False, timeout=300)
         return done.returncode, done.stdout + done.stderr
 
@@ -176,7 +176,7 @@ def test_no_cluster(script: Script, tmp_path: Path) -> None:
         "HOME": str(tmp_path),
         "KUBECONFIG": str(tmp_path / "no"),
     }
-    command = [sys.executable, str(ROOT / "hack/install.py"), "install"]
+    command = [sys.executable, str(ROOT / "hack/installers/install.py"), "install"]
     done = subprocess.run(command, capture_output=True, text=True, env=environment, check=False, timeout=300)
     assert done.returncode == 1
     assert "no cluster answers" in done.stderr

@@ -19,7 +19,7 @@ from tests.system.chart.conftest import CHART, Helm
 def test_generated_files_are_up_to_date(helm_path: Path) -> None:
     module = script("manifests")
     for path, text in (module.files() | module.manifests()).items():
-        assert path.read_text() == text, "run hack/manifests.py"
+        assert path.read_text() == text, "run hack/generators/manifests.py"
 
 
 def test_plain_manifests_allow_both_places_of_patroni_s_state() -> None:

@@ -106,7 +106,7 @@ def test_only_rbac_refusals_count(tmp_path: Path) -> None:
 @pytest.fixture
 def account(tmp_path: Path) -> Account:
     if helm() is None:
-        pytest.skip("no helm. To fix: python hack/programs.py helm")
+        pytest.skip("no helm. To fix: python hack/installers/programs.py helm")
     from tests.support.kube.api_client import Api
 
     made: Granted = render("pgherd", "pgherd", {"enable_crd_registration": False}, "operator")

@@ -50,7 +50,7 @@ def test_packages_are_installed_after_another_apt_has_finished(tmp_path: Path) -
     environment = {**os.environ, "APT_CONFIG": str(tmp_path / "apt.conf")}
     with status.with_name("lock-frontend").open("w") as lock:
         fcntl.lockf(lock, fcntl.LOCK_EX)
-        command = [ROOT / "hack/apt_install.sh", "thing"]
+        command = [ROOT / "hack/installers/apt_install.sh", "thing"]
         with subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, text=True) as script:
             assert script.stdout
             said = script.stdout.readline()

@@ -1,7 +1,7 @@
 """Kubernetes objects inside our resources: containers, probes, affinities, volumes.
 
 They stay plain dicts, checked and pruned against the published definitions (``data/kubernetes.json``, packed by
-``hack/kubernetes_definitions.py``). A field marked with :class:`K8s` is decoded in one of two ways:
+``hack/generators/kubernetes_definitions.py``). A field marked with :class:`K8s` is decoded in one of two ways:
 
 * as an API server does with a structural schema: types, required keys, patterns are checked, unknown keys and nulls are
   dropped, declared defaults are filled in;

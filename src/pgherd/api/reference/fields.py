@@ -1,6 +1,7 @@
 """Schemas, names and defaults of all fields and options, taken from the models.
 
-``hack/reference_docs.py`` writes them to a file, from which :mod:`pgherd.fields.explanation` explains without models.
+``hack/generators/reference_docs.py`` writes them to a file, from which :mod:`pgherd.fields.explanation` explains
+without models.
 """
 
 from __future__ import annotations

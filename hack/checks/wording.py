@@ -12,7 +12,7 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parent.parent
+ROOT = Path(__file__).resolve().parents[2]
 
 REPLACEMENTS = {
     "anew": "again",
@@ -37,7 +37,7 @@ ALLOWED = re.compile(
 )
 
 SKIPPED = re.compile(
-    r"hack/wording\.py|tests/hack/test_wording\.py|.*/vendor/"
+    r"hack/checks/wording\.py|tests/hack/test_wording\.py|.*/vendor/"
     r"|.*(\.lock|programs\.json|requirements\.txt)$"
 )
 """This check itself, third-party files, and files of checksums."""

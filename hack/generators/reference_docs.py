@@ -2,7 +2,7 @@
 
 A test fails when a file is not what this script writes.
 
-    python hack/reference_docs.py
+    python hack/generators/reference_docs.py
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from pgherd.api.reference.docs import annotated_example, compatibility_page, jso
 from pgherd.api.reference.fields import fields, schemas
 from pgherd.fields.costs import costs
 
-ROOT = Path(__file__).parent.parent
+ROOT = Path(__file__).parents[2]
 COSTS = "src/pgherd/fields/costs.json"
 FIELDS = "src/pgherd/fields/fields.json"
 

@@ -10,7 +10,7 @@ from pgherd.plan.members.causes import RECREATE_POD, RESTART_POSTGRESQL, Cause
 PAGE = """\
 # When pods restart
 
-<!-- Generated from plan/members/causes.py and api/operation_kinds.py by hack/reference_docs.py. Do not edit. -->
+<!-- Generated from plan/members/causes.py and api/operation_kinds.py by reference_docs.py. Do not edit. -->
 
 This page lists every reason for which the operator recreates a database pod or restarts PostgreSQL.
 `pgherd plan --why` shows the reason before a change, and `pgherd why NAME` shows it afterwards.

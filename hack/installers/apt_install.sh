@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs Debian packages: hack/apt_install.sh PACKAGE... Waits up to ten minutes while another apt runs.
+# Installs Debian packages: hack/installers/apt_install.sh PACKAGE... Waits up to ten minutes while another apt runs.
 set -eu
 export DEBIAN_FRONTEND=noninteractive LC_ALL=C
 waited=0

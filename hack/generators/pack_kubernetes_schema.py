@@ -3,7 +3,7 @@
 Types come from ``kubernetes-validate`` (OpenAPI definitions), plurals, scope, verbs and subresources from
 ``lightkube-models``, numbers of fields in protobuf from the Go module ``k8s.io/api`` (this needs ``go``). Descriptions
 are left out, and so is every type that no served kind reaches. Run it again after a change of ``VERSION`` or of the
-kinds: ``python hack/pack_kubernetes_schema.py``.
+kinds: ``python hack/generators/pack_kubernetes_schema.py``.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from typing import Any, TypeGuard
 import kubernetes_validate
 
 VERSION = "1.34.0"
-TARGET = Path(__file__).parent.parent / "src/localkube/published.json.gz"
+TARGET = Path(__file__).parents[2] / "src/localkube/published.json.gz"
 KEPT = ("type", "format", "enum", "required", "default")
 SERVED = {
     "core_v1": "Namespace Pod Service Endpoints ConfigMap Secret ServiceAccount PersistentVolumeClaim PersistentVolume "

@@ -4,7 +4,7 @@ The definitions come from the development dependency kubernetes-validate (Kubern
 Apache-2.0) and are written to ``src/pgherd/api/data/kubernetes.json`` as structural schemas with ``$ref`` between
 them. Run it after raising :data:`RELEASE`; a test fails when the packed file is not what this script writes.
 
-    python hack/kubernetes_definitions.py
+    python hack/generators/kubernetes_definitions.py
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ ROOTS = (
     "core.v1.Volume",
     "meta.v1.LabelSelector",
 )
-TARGET = Path(__file__).parent.parent / "src/pgherd/api/data/kubernetes.json"
+TARGET = Path(__file__).parents[2] / "src/pgherd/api/data/kubernetes.json"
 QUANTITY = (
     r"^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$"
 )
@@ -118,7 +118,7 @@ def packed() -> str:
     for kind in ATOMIC:
         definitions[kind]["x-kubernetes-map-type"] = "atomic"
     document = {
-        "source": f"Kubernetes {RELEASE} OpenAPI definitions, Apache-2.0, shortened by hack/kubernetes_definitions.py",
+        "source": f"Kubernetes {RELEASE} OpenAPI definitions, Apache-2.0, shortened by kubernetes_definitions.py",
         "definitions": dict(sorted(definitions.items())),
     }
     return json.dumps(document, separators=(",", ":"), ensure_ascii=False) + "\n"

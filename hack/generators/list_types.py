@@ -5,7 +5,7 @@ Only what differs from the plain rule (enter maps, take lists and values as a wh
 versions disagree, the newest counts; run the script with ``--differences`` to see where (before 1.30 the lists with
 keys of a pod were declared by their merge keys alone). A test fails when the module is not what this script writes.
 
-    python hack/list_types.py [--differences]
+    python hack/generators/list_types.py [--differences]
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from pprint import pformat
 from typing import Any
 
 OLDEST, NEWEST = 27, 37
-TARGET = Path(__file__).parent.parent / "src/pgherd/facts/list_types.py"
+TARGET = Path(__file__).parents[2] / "src/pgherd/facts/list_types.py"
 API = "io.k8s.api."
 METADATA = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"
 WRITTEN = {
@@ -44,7 +44,7 @@ KEY_DEFAULTS = {
     ("ServicePort", "protocol"): "TCP",
     ("LocalObjectReference", "name"): "",
 }
-HEADER = '''"""How server-side apply divides what pgherd writes into fields. Written by ``hack/list_types.py``.
+HEADER = '''"""How server-side apply divides our objects into fields. Written by ``hack/generators/list_types.py``.
 
 Source: OpenAPI documents of Kubernetes 1.{newest}, Apache-2.0. ``DEFINITIONS``: definition, field, type; a type
 is ``"atomic"`` (a map owned as a whole), the name of another definition, ``("set",)``, or ``("map", keys, item)`` with

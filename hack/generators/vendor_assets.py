@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Fetch third-party browser assets exactly as published.
 
-    python3 hack/vendor_assets.py                the versions in list.json
-    python3 hack/vendor_assets.py NAME=VERSION   another version; updates the checksums in list.json
+    python3 hack/generators/vendor_assets.py                the versions in list.json
+    python3 hack/generators/vendor_assets.py NAME=VERSION   another version; updates the checksums in list.json
 
 This script needs npm. pgherd itself does not.
 """
@@ -17,7 +17,7 @@ import tarfile
 import tempfile
 from pathlib import Path
 
-FOLDER = Path(__file__).resolve().parents[1] / "src/pgherd/ui/static/vendor"
+FOLDER = Path(__file__).resolve().parents[2] / "src/pgherd/ui/static/vendor"
 LIST = FOLDER / "list.json"
 
 

@@ -5,8 +5,8 @@ If Helm is installed, the chart is installed as release `pgherd`. Otherwise the 
 removal use the same method as the installation. Uninstalling only stops the operator. The CRDs, all clusters and the
 objects that their pods need are kept.
 
-    python3 hack/install.py install [further arguments for helm upgrade]
-    python3 hack/install.py uninstall
+    python3 hack/installers/install.py install [further arguments for helm upgrade]
+    python3 hack/installers/install.py uninstall
 
 INSTALL_TIMEOUT (300s) is how long to wait for the operator to be ready.
 """
@@ -23,8 +23,8 @@ from pathlib import Path
 
 import programs
 
-HERE = Path(__file__).resolve().parent
-ROOT = HERE.parent
+ROOT = Path(__file__).resolve().parents[2]
+KUBERNETES = ROOT / "hack/kubernetes"
 CHART = ROOT / "charts/pgherd"
 MANIFESTS = ROOT / "manifests"
 NAME = "pgherd"
@@ -38,7 +38,7 @@ def main(words: list[str]) -> int:
         return 2
     if "KUBECONFIG" not in os.environ and local_cluster_runs():
         say("into the cluster of `make kubernetes`")
-        command = [sys.executable, str(HERE / "kubernetes"), "enter", sys.executable, __file__, *words]
+        command = [sys.executable, str(KUBERNETES), "enter", sys.executable, __file__, *words]
         return subprocess.run(command, env={**os.environ, ENTERED: "1"}, check=False).returncode
     if not shutil.which("kubectl"):
         raise SystemExit("install: kubectl is not on the path. To fix: install it, version 1.27 or newer")
@@ -139,7 +139,7 @@ def is_helm_4(program: Path) -> bool:
 def local_cluster_runs() -> bool:
     if os.geteuid():
         return False
-    command = [sys.executable, str(HERE / "kubernetes"), "enter", "true"]
+    command = [sys.executable, str(KUBERNETES), "enter", "true"]
     return subprocess.run(command, capture_output=True, check=False).returncode == 0
 
 

@@ -4,11 +4,11 @@
 # ///
 """Pins the newest matching conda-forge packages of each program, with their SHA-256.
 
-    .venv/bin/uv run --script hack/lock_programs.py
+    .venv/bin/uv run --script hack/generators/lock_programs.py
 
 If the channel lacks a program for an architecture, the previous entry is kept. Without an entry,
-``localkube.node.packages`` and ``hack/programs.py`` search elsewhere. ``CONDA_CHANNEL_ALIAS`` selects a mirror, which
-is not recorded.
+``localkube.node.packages`` and ``hack/installers/programs.py`` search elsewhere. ``CONDA_CHANNEL_ALIAS`` selects a
+mirror, which is not recorded.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from pathlib import Path
 from rattler import BuildString, Channel, GenericVirtualPackage, PackageName, RepoDataRecord, Version, solve
 from rattler.exceptions import SolverError
 
-ROOT = Path(__file__).resolve().parents[1]
+ROOT = Path(__file__).resolve().parents[2]
 MACHINES = {"x86_64": "linux-64", "aarch64": "linux-aarch64"}
 FILES = {
     # docs/develop/decisions/020-programs.md says why not 14 to 16, and when 17 can follow.
@@ -33,7 +33,7 @@ FILES = {
         "patchelf": "patchelf",
         "etcd": "etcd",
     },
-    "hack/programs.json": {
+    "hack/installers/programs.json": {
         "helm": "kubernetes-helm=4.1",
         "kubectl": "kubernetes-client=1.34",
         "shellcheck": "shellcheck",

@@ -1,6 +1,6 @@
 """Programs for checks and tests: the conda-forge builds pinned in ``programs.json``, downloaded once per user.
 
-.venv/bin/python hack/programs.py helm        prints the path, downloading where needed
+.venv/bin/python hack/installers/programs.py helm        prints the path, downloading where needed
 """
 
 from __future__ import annotations
