@@ -1,4 +1,4 @@
-"""Decides which tables can be published, for imports, exports, logical upgrades and their ways back.
+"""Decides which tables can be published.
 
 A publisher rejects UPDATE and DELETE on a published table without a usable replica identity. A subscriber stops at a
 change whose row it cannot find.
@@ -13,12 +13,12 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
-from typing import Any, LiteralString
+from typing import LiteralString
 
 import psycopg
 from psycopg import errors, sql
 
-Session = psycopg.Connection[Any]
+from pgherd_instance.replication import Session
 
 # PostgreSQL 10 has neither indnkeyatts nor attgenerated, so they are read as JSON.
 UNIDENTIFIED: LiteralString = """

@@ -1,7 +1,7 @@
-"""Disables the subscriptions in copied or restored data, before any server can start their workers.
+"""Creates and drops subscriptions, and disables those in copied or restored data before their workers can start.
 
 A subscription names a slot on its publisher, which sends each change only once. A copy that used the slot would take
-changes from the original, and ``DROP SUBSCRIPTION`` in the copy would drop the slot. So a copy also forgets the slot.
+changes from the original, and ``DROP SUBSCRIPTION`` in the copy would drop the slot. So a copy loses the slot's name.
 
 The names are recorded in a setting of the database ``postgres``, where the operator reads them for the status. Unlike a
 file, the setting reaches replicas, backups and upgraded data.
@@ -23,6 +23,7 @@ from psycopg.rows import dict_row
 from pgherd_instance.postgres.data_directory import major_of, recorded_limits
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.replay import NO_WORKERS, PORT, private_server
+from pgherd_instance.replication import Session
 from pgherd_instance.system.errors import InstanceError
 
 logger = logging.getLogger(__name__)
@@ -38,7 +39,37 @@ WHERE earlier.oid = s.oid AND s.oid <> ALL (%(spared)s::oid[])
   AND (s.subenabled OR NOT %(own)s AND s.subslotname IS NOT NULL)
 RETURNING d.datname AS database, s.subname AS name, earlier.subslotname AS slot
 """
-Server = psycopg.Connection[dict[str, Any]]
+CREATE = """
+CREATE SUBSCRIPTION {} CONNECTION {} PUBLICATION {} WITH (enabled = false, create_slot = false, {})
+"""
+DROP = ("ALTER SUBSCRIPTION {} DISABLE", "ALTER SUBSCRIPTION {} SET (slot_name = NONE)", "DROP SUBSCRIPTION {}")
+OF_DATABASE = """
+SELECT subname::text, subenabled FROM pg_subscription
+WHERE subdbid = (SELECT oid FROM pg_database WHERE datname = current_database())
+"""
+
+
+def create(session: Session, name: str, publisher: str, publication: str, **options: str | bool) -> None:
+    """Create a disabled subscription to an existing slot. This proves that the server reaches ``publisher``."""
+    listed = sql.SQL(", ").join(sql.SQL("{} = {}").format(sql.Identifier(key), value) for key, value in options.items())
+    session.execute(sql.SQL(CREATE).format(sql.Identifier(name), publisher, sql.Identifier(publication), listed))
+
+
+def of_database(session: Session) -> dict[str, bool]:
+    """Return the subscriptions of the session's database, with True for those that are enabled."""
+    return dict(session.execute(OF_DATABASE).fetchall())
+
+
+def enable(session: Session, name: str) -> None:
+    """Enable the subscription, if it exists and is disabled."""
+    if of_database(session).get(name) is False:
+        session.execute(sql.SQL("ALTER SUBSCRIPTION {} ENABLE").format(sql.Identifier(name)))
+
+
+def drop(session: Session, name: str) -> None:
+    """Drop the subscription if it exists. Its slot stays, so the publisher may be unreachable."""
+    for statement in DROP if name in of_database(session) else ():
+        session.execute(sql.SQL(statement).format(sql.Identifier(name)))
 
 
 def disable_in(layout: InstanceLayout, data: Path, *, own_slots: bool = False, libraries: str = "") -> None:
@@ -74,7 +105,7 @@ def disable(conninfo: str, *, own_slots: bool = False, spared: Collection[int] =
         logger.warning("subscription %(name)s of database %(database)s is disabled; it used the slot %(slot)s", one)
 
 
-def _record(server: Server, disabled: list[dict[str, Any]]) -> None:
+def _record(server: psycopg.Connection[dict[str, Any]], disabled: list[dict[str, Any]]) -> None:
     """Add to the record. The data may have one already if it is a copy of a copy."""
     row = server.execute("SELECT current_setting(%s, true) AS earlier", (RECORD,)).fetchone()
     try:

@@ -6,7 +6,6 @@ swapped, it serves again after any failure.
 
 from __future__ import annotations
 
-import time
 from pathlib import Path
 
 import psycopg
@@ -19,17 +18,9 @@ from pgherd_instance.postgres.data_directory import recorded_limits
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.replay import private_server
 from pgherd_instance.system.errors import InstanceError
-from pgherd_instance.system.lock import SLOTS
 
 TIMEOUT = 30.0
 """Seconds allowed for the last changes. The lag was small, and clients are waiting."""
-POLL_INTERVAL = 0.02
-PREPARED = "SELECT gid FROM pg_catalog.pg_prepared_xacts LIMIT 1"
-MARK = "SELECT pg_catalog.pg_logical_emit_message(true, 'pgherd', 'the last change')"
-CAUGHT_UP = """
-SELECT pg_catalog.count(*) FROM pg_catalog.pg_replication_slots
-WHERE pg_catalog.starts_with(slot_name, %s) AND confirmed_flush_lsn >= %s::pg_lsn AND active
-"""
 PUBLISHER_SETTINGS = {
     "port": PORT,
     # Enough for all slots that exist in the data directory.
@@ -55,7 +46,7 @@ def complete(layout: InstanceLayout, entry: Journal) -> str:
                 new = private_conninfo(layout, socket_of_new)
                 subscriber.Monitor(new, source, "the pod's log").keep_running()
                 publisher.require_complete(source)
-                _await_last_change(source, len(databases))
+                publisher.await_last_change(source, TIMEOUT)
                 subscriber.take_sequences(new, source)
                 subscriber.end(new)
                 if int(entry.target) > int(entry.source):
@@ -69,23 +60,3 @@ def complete(layout: InstanceLayout, entry: Journal) -> str:
 def origin(layout: InstanceLayout, entry: Journal) -> Path:
     """Return the directory of the data that takes over."""
     return layout.beside(entry.beside) if entry.beside else layout.new
-
-
-def _await_last_change(source: str, databases: int) -> None:
-    """Wait until every database's slot confirms a position after the last commit.
-
-    The new server has then flushed all commits. A missing slot counts as unconfirmed.
-    """
-    with publisher.connected(source, "postgres") as server:
-        if prepared := server.execute(PREPARED).fetchone():
-            # Its changes replicate only at commit, and the client was promised that it can commit.
-            raise InstanceError(f"transaction {prepared[0]} is prepared, and only the previous version can commit it")
-        server.execute(MARK)
-        end = publisher.position(source).lsn
-        deadline = time.monotonic() + TIMEOUT
-        while True:
-            if server.execute(CAUGHT_UP, (SLOTS, end)).fetchone() == (databases,):
-                return
-            if time.monotonic() > deadline:
-                raise InstanceError(f"timed out after {TIMEOUT:.0f} s")
-            time.sleep(POLL_INTERVAL)

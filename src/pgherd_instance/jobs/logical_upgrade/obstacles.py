@@ -11,8 +11,9 @@ from collections.abc import Iterator
 from psycopg import sql
 
 from pgherd_instance.jobs.logical_upgrade import publisher
-from pgherd_instance.jobs.logical_upgrade.publisher import NAME, Server, connected
+from pgherd_instance.jobs.logical_upgrade.publisher import NAME, connected
 from pgherd_instance.postgres.obstacles import Obstacle, in_database
+from pgherd_instance.replication import Session, limits
 from pgherd_instance.system.lock import SLOTS
 
 IN_PLACE = "upgrade in place: pgherd upgrade without --strategy"
@@ -30,15 +31,6 @@ SELECT n.nspname, c.relname
 FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON n.oid = c.relnamespace
 WHERE c.relkind = 'r' AND c.relpersistence = 'u' AND n.nspname <> %s ORDER BY 1, 2
 """
-LARGE_OBJECTS = "SELECT count(*) FROM pg_catalog.pg_largeobject_metadata"
-ALWAYS = """
-SELECT n.nspname, c.relname, t.tgname
-FROM pg_catalog.pg_trigger AS t JOIN pg_catalog.pg_class AS c ON c.oid = t.tgrelid
-JOIN pg_catalog.pg_namespace AS n ON n.oid = c.relnamespace
-WHERE t.tgenabled IN ('A', 'R') AND NOT t.tgisinternal ORDER BY 1, 2, 3
-"""
-# These extensions store data in ways that a publication does not cover.
-FOREIGN_STORES = "SELECT extname FROM pg_catalog.pg_extension WHERE extname IN ('citus', 'timescaledb') ORDER BY 1"
 
 
 def find(conninfo: str) -> Iterator[Obstacle]:
@@ -51,9 +43,9 @@ def find(conninfo: str) -> Iterator[Obstacle]:
             yield from _of_database(server, database)
 
 
-def _of_the_server(server: Server, databases: int) -> Iterator[Obstacle]:
-    limits = ["max_replication_slots", "max_wal_senders", "wal_level"]
-    settings = {str(name): str(value) for name, value in server.execute(SETTING, (limits,)).fetchall()}
+def _of_the_server(server: Session, databases: int) -> Iterator[Obstacle]:
+    names = ["max_replication_slots", "max_wal_senders", "wal_level"]
+    settings = {str(name): str(value) for name, value in server.execute(SETTING, (names,)).fetchall()}
     if settings["wal_level"] != "logical":
         yield Obstacle(
             f"wal_level is {settings['wal_level']}",
@@ -61,7 +53,7 @@ def _of_the_server(server: Server, databases: int) -> Iterator[Obstacle]:
         )
     row = server.execute(USED_SLOTS, (SLOTS,)).fetchone()
     needed = databases + 1 + SPARE + int(row[0] if row else 0)
-    for name in limits[:2]:
+    for name in names[:2]:
         if int(settings[name]) < needed:
             yield Obstacle(
                 f"{name} is {settings[name]}, and {needed} are needed for {databases} databases",
@@ -73,7 +65,7 @@ def _of_the_server(server: Server, databases: int) -> Iterator[Obstacle]:
         yield Obstacle(f"the subscription {name} would be lost", f"drop it, or {IN_PLACE}")
 
 
-def _of_database(server: Server, database: str) -> Iterator[Obstacle]:
+def _of_database(server: Session, database: str) -> Iterator[Obstacle]:
     yield from publisher.try_publishing(server, database)
     for schema, table in server.execute(UNLOGGED, (NAME,)).fetchall():
         logged = sql.SQL("ALTER TABLE {} SET LOGGED").format(sql.Identifier(str(schema), str(table)))
@@ -81,16 +73,13 @@ def _of_database(server: Server, database: str) -> Iterator[Obstacle]:
             f"the unlogged table {schema}.{table} of database {database} would be empty",
             f"{in_database(database, logged.as_string(server))}, or {IN_PLACE}",
         )
-    row = server.execute(LARGE_OBJECTS).fetchone()
-    if row is not None and row[0]:
-        yield Obstacle(f"changes to {row[0]} large objects of database {database} would not be replicated", IN_PLACE)
-    for schema, table, trigger in server.execute(ALWAYS).fetchall():
-        change = sql.SQL("ALTER TABLE {} ENABLE TRIGGER {}").format(
-            sql.Identifier(str(schema), str(table)), sql.Identifier(str(trigger))
-        )
+    if count := limits.count_large_objects(server):
+        yield Obstacle(f"changes to {count} large objects of database {database} would not be replicated", IN_PLACE)
+    for trigger, change in limits.firing_triggers(server):
         yield Obstacle(
-            f"the trigger {trigger} of {schema}.{table} in database {database} would fire for replicated rows, too",
-            f"{in_database(database, change.as_string(server))}, or {IN_PLACE}",
+            f"the trigger {trigger} in database {database} would fire for replicated rows, too",
+            f"{in_database(database, change)}, or {IN_PLACE}",
         )
-    for (extension,) in server.execute(FOREIGN_STORES).fetchall():
-        yield Obstacle(f"logical replication does not support the tables of {extension} in {database}", IN_PLACE)
+    for extension in limits.extensions(server):
+        if extension in limits.UNSUPPORTED_EXTENSIONS:
+            yield Obstacle(f"logical replication does not support the tables of {extension} in {database}", IN_PLACE)

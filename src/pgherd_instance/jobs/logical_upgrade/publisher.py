@@ -12,17 +12,17 @@ rollback. It stops publishing in the same transaction, so that a new table witho
 from __future__ import annotations
 
 import contextlib
-import time
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime
-from typing import Any, LiteralString, NamedTuple
+from typing import LiteralString, NamedTuple
 
 import psycopg
 from psycopg import sql
 from psycopg.conninfo import make_conninfo
 
 from pgherd_instance.postgres.obstacles import Obstacle, in_database
-from pgherd_instance.replication import publishable
+from pgherd_instance.replication import Session, catch_up, limits, publishable
+from pgherd_instance.replication.slots import Slots, create_slot
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.lock import SLOTS
 
@@ -34,31 +34,11 @@ DATABASES = """
 SELECT datname, oid::bigint FROM pg_catalog.pg_database
 WHERE datallowconn AND datname <> 'template1' ORDER BY datname
 """
-LOGICAL_SLOT = "SELECT lsn::text FROM pg_catalog.pg_create_logical_replication_slot(%s, 'pgoutput')"
 # The copy needs a record after its recovery target. A commit with content is flushed at once.
 FLUSHED_RECORD = "SELECT pg_catalog.pg_logical_emit_message(true, 'pgherd', 'the copy ends here')"
-OUR_SLOTS = (
-    "SELECT slot_name, database FROM pg_catalog.pg_replication_slots WHERE pg_catalog.starts_with(slot_name, %s)"
-)
-END_SENDERS = """
-SELECT pg_catalog.count(pg_catalog.pg_terminate_backend(active_pid)) FROM pg_catalog.pg_replication_slots
-WHERE active AND pg_catalog.starts_with(slot_name, %s)
-"""
-DROP_SLOTS = """
-SELECT pg_catalog.pg_drop_replication_slot(slot_name) FROM pg_catalog.pg_replication_slots
-WHERE pg_catalog.starts_with(slot_name, %s)
-"""
-POLL_INTERVAL = 0.02
-BEHIND = """
-SELECT pg_catalog.max(pg_catalog.pg_wal_lsn_diff(pg_catalog.pg_current_wal_lsn(), confirmed_flush_lsn))::bigint,
-       pg_catalog.bool_and(active)
-FROM pg_catalog.pg_replication_slots WHERE slot_type = 'logical' AND pg_catalog.starts_with(slot_name, %s)
-"""
-POSITION = "SELECT pg_catalog.pg_current_wal_flush_lsn()::text, pg_catalog.pg_postmaster_start_time()"
-CONFIRMED = """
-SELECT FROM pg_catalog.pg_replication_slots
-WHERE pg_catalog.starts_with(slot_name, %s) AND database = %s AND confirmed_flush_lsn >= %s::pg_lsn
-"""
+POSITION = "SELECT (pg_current_wal_flush_lsn() - '0/0')::bigint, pg_postmaster_start_time()"
+LAST_MARK = "SELECT pg_catalog.pg_logical_emit_message(true, 'pgherd', 'the last change')"
+PREPARED = "SELECT gid FROM pg_catalog.pg_prepared_xacts LIMIT 1"
 # The rows of postgres_log are the server's log files, and are never updated.
 TABLES = """
 SELECT c.oid FROM pg_catalog.pg_class AS c WHERE c.relkind = 'r' AND c.relpersistence = 'p' AND c.oid >= 16384
@@ -131,7 +111,7 @@ WATCH: tuple[LiteralString, ...] = (
     "CREATE EVENT TRIGGER {name} ON ddl_command_end EXECUTE FUNCTION {name}.watch()",
     "CREATE EVENT TRIGGER {drop} ON sql_drop EXECUTE FUNCTION {name}.watch()",
 )
-FORGET: tuple[LiteralString, ...] = (
+DROP: tuple[LiteralString, ...] = (
     "DROP EVENT TRIGGER IF EXISTS {name}",
     "DROP EVENT TRIGGER IF EXISTS {drop}",
     "DROP SCHEMA IF EXISTS {name} CASCADE",
@@ -152,25 +132,17 @@ NAMES = {
     "unidentified": sql.SQL(publishable.UNIDENTIFIED),
     "tables": sql.SQL(TABLES),
 }
-SEQUENCES = """
-SELECT n.nspname, c.relname FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON n.oid = c.relnamespace
-WHERE c.relkind = 'S' AND c.relpersistence <> 't' ORDER BY 1, 2
-"""
-LARGE_OBJECTS = "SELECT EXISTS (SELECT FROM pg_catalog.pg_largeobject_metadata)"
-BATCH_SIZE = 500
-"""Number of sequences read per statement."""
-Server = psycopg.Connection[tuple[Any, ...]]
 
 
 class Position(NamedTuple):
-    """The end of the publisher's WAL at some moment, and when that server process started."""
+    """The end of the publisher's WAL in bytes, and when that server process started."""
 
-    lsn: str
+    lsn: int
     server_start: datetime
 
 
 @contextlib.contextmanager
-def connected(conninfo: str, database: str) -> Iterator[Server]:
+def connected(conninfo: str, database: str) -> Iterator[Session]:
     """Connect as superuser with a short lock timeout. The session can clean up even in a read-only database."""
     options = "-c search_path=pg_catalog -c lock_timeout=5s -c statement_timeout=0 -c client_min_messages=warning"
     options += " -c default_transaction_read_only=off"
@@ -187,23 +159,26 @@ def databases(conninfo: str) -> Mapping[str, int]:
 def slots(conninfo: str) -> Mapping[str, str]:
     """Return the slot name for each database."""
     with connected(conninfo, "postgres") as server:
-        found = server.execute(OUR_SLOTS, (SLOTS,)).fetchall()
-    return {str(database): str(slot) for slot, database in found if database is not None}
+        return {slot.database: slot.name for slot in _own_slots(server).read() if slot.database is not None}
 
 
-def try_publishing(server: Server, database: str) -> list[Obstacle]:
+def _own_slots(server: Session) -> Slots:
+    return Slots(server, f"^{SLOTS}")
+
+
+def try_publishing(server: Session, database: str) -> list[Obstacle]:
     """Return the tables that :func:`publish` would refuse. Nothing changes."""
     with server.transaction(force_rollback=True):
         server.execute("SET LOCAL session_replication_role = replica")  # turns off event triggers
         return _publish_all(server, database, f"{NAME}_trial")
 
 
-def _publish_all(server: Server, database: str, name: str) -> list[Obstacle]:
+def _publish_all(server: Session, database: str, name: str) -> list[Obstacle]:
     publishing = sql.SQL("CREATE PUBLICATION {} FOR ALL TABLES").format(sql.Identifier(name))
     return _obstacles(publishable.attempt(server, publishing, _tables(server)), database)
 
 
-def _tables(server: Server) -> list[int]:
+def _tables(server: Session) -> list[int]:
     return [oid for (oid,) in server.execute(TABLES).fetchall()]
 
 
@@ -234,48 +209,43 @@ def publish(conninfo: str, *, holds: bool) -> str:
                 _refuse(_publish_all(server, database, NAME))
                 for statement in (*SCHEMA, REFUSE if holds else NOTE, *WATCH):
                     server.execute(sql.SQL(statement).format(**NAMES))
-            row = server.execute(LOGICAL_SLOT, (f"{SLOTS}{oid}",)).fetchone()
+            start = create_slot(server, f"{SLOTS}{oid}")
             # The slot has waited for transactions whose DDL ran before the event trigger took effect.
             _refuse(_obstacles(publishable.problems(server, _tables(server)), database))
-            assert row is not None
-            start = str(row[0])
     with connected(conninfo, "postgres") as server:
         server.execute(FLUSHED_RECORD)
     return start
 
 
 def withdraw(conninfo: str) -> None:
-    """Undo :func:`publish`. Idempotent. The slots must no longer be in use."""
+    """Undo :func:`publish`. Idempotent."""
     with connected(conninfo, "postgres") as server:
-        # A WAL sender exits shortly after its client.
-        while server.execute(END_SENDERS, (SLOTS,)).fetchone() != (0,):
-            time.sleep(POLL_INTERVAL)
-        server.execute(DROP_SLOTS, (SLOTS,))
+        _own_slots(server).drop()
         is_replica = server.execute("SELECT pg_catalog.pg_is_in_recovery()").fetchone() != (False,)
     # A replica cannot drop the objects. They are cleaned up at its promotion.
     for database in () if is_replica else databases(conninfo):
-        forget(conninfo, database)
+        with connected(conninfo, database) as server:
+            drop_objects(server)
 
 
-def forget(conninfo: str, database: str) -> None:
+def drop_objects(server: Session) -> None:
     """Drop the objects that :func:`publish` created, in one database or a copy of it."""
-    with connected(conninfo, database) as server:
-        for statement in FORGET:
-            server.execute(sql.SQL(statement).format(**NAMES))
+    for statement in DROP:
+        server.execute(sql.SQL(statement).format(**NAMES))
 
 
-def forget_abandoned(server: Server) -> None:
+def drop_abandoned(server: Session) -> None:
     """Drop those objects if their slots are gone, as after a failover or a restore."""
     if server.execute(ABANDONED, (NAME, SLOTS)).fetchone() == (True,):
-        for statement in FORGET:
-            server.execute(sql.SQL(statement).format(**NAMES))
+        drop_objects(server)
 
 
 def behind(conninfo: str) -> tuple[int, bool]:
     """Return (lag of the slowest subscription in bytes, True if all are connected)."""
     with connected(conninfo, "postgres") as server:
-        row = server.execute(BEHIND, (SLOTS,)).fetchone()
-    return (int(row[0] or 0), bool(row[1])) if row else (0, False)
+        own = _own_slots(server)
+        senders = [slot.sender for slot in own.read() if slot.database is not None]
+        return max(own.lag().values(), default=0), bool(senders) and all(senders)
 
 
 def position(conninfo: str) -> Position:
@@ -287,7 +257,24 @@ def position(conninfo: str) -> Position:
 def is_pending(conninfo: str, database: str, target: Position) -> bool:
     """True until the subscription of this database has confirmed all changes before ``target``."""
     with connected(conninfo, "postgres") as server:
-        return not server.execute(CONFIRMED, (SLOTS, database, target.lsn)).rowcount
+        return all(slot.database != database for slot in _own_slots(server).confirming(target.lsn))
+
+
+def await_last_change(conninfo: str, seconds: float) -> None:
+    """Wait until every database's slot confirms a position after the last commit. Raises InstanceError.
+
+    The subscriber has then flushed all commits. A missing slot counts as unconfirmed.
+    """
+    with connected(conninfo, "postgres") as server:
+        if prepared := server.execute(PREPARED).fetchone():
+            # Its changes replicate only at commit, and the client was promised that it can commit.
+            raise InstanceError(f"transaction {prepared[0]} is prepared, and only the previous version can commit it")
+        server.execute(LAST_MARK)
+        end, expected, own = position(conninfo).lsn, databases(conninfo).keys(), _own_slots(server)
+        if not catch_up.within(
+            seconds, lambda: expected == {one.database for one in own.confirming(end) if one.sender}
+        ):
+            raise InstanceError(f"timed out after {seconds:.0f} s")
 
 
 def require_complete(conninfo: str) -> None:
@@ -310,25 +297,5 @@ def require_complete(conninfo: str) -> None:
                 raise InstanceError(f"a table has changed in database {database}")
     for database in databases(conninfo):
         with connected(conninfo, database) as server:
-            if server.execute(LARGE_OBJECTS).fetchone() == (True,):
+            if limits.count_large_objects(server):
                 raise InstanceError(f"large objects were created in database {database} and cannot be replicated")
-
-
-def sequences(conninfo: str, database: str) -> list[tuple[str, int, bool]]:
-    """Return (qualified name, ``last_value``, ``is_called``) for each sequence."""
-    with connected(conninfo, database) as server:
-        names = [sql.Identifier(str(schema), str(name)) for schema, name in server.execute(SEQUENCES).fetchall()]
-        return sequence_values(server, names)
-
-
-def sequence_values(server: Server, names: Sequence[sql.Identifier]) -> list[tuple[str, int, bool]]:
-    """Return the same for the given sequences."""
-    values: list[tuple[str, int, bool]] = []
-    for begin in range(0, len(names), BATCH_SIZE):
-        parts = [
-            sql.SQL("SELECT {}, last_value, is_called FROM {}").format(name.as_string(server), name)
-            for name in names[begin : begin + BATCH_SIZE]
-        ]
-        rows = server.execute(sql.SQL(" UNION ALL ").join(parts)).fetchall()
-        values += [(str(name), int(value), bool(called)) for name, value, called in rows]
-    return values

@@ -15,34 +15,24 @@ from pgherd_instance.jobs.logical_upgrade import publisher
 from pgherd_instance.jobs.logical_upgrade.publisher import NAME, connected
 from pgherd_instance.postgres.data_directory import recorded_limits
 from pgherd_instance.postgres.programs import InstanceLayout
+from pgherd_instance.replication import sequences, subscriptions
 from pgherd_instance.system.errors import InstanceError
 
 PORT = "5433"
 """Differs from the primary's port, because replicas reach both servers at the same address."""
-SUBSCRIBE = """
-CREATE SUBSCRIPTION {name} CONNECTION {publisher} PUBLICATION {name}
-WITH (enabled = false, create_slot = false, copy_data = false, slot_name = {slot}{options})
-"""
-ORIGIN = """
-SELECT 'pg_' || s.oid FROM pg_catalog.pg_subscription AS s JOIN pg_catalog.pg_database AS d ON d.oid = s.subdbid
+ADVANCE = """
+SELECT pg_catalog.pg_replication_origin_advance('pg_' || s.oid, %s::pg_lsn)
+FROM pg_catalog.pg_subscription AS s JOIN pg_catalog.pg_database AS d ON d.oid = s.subdbid
 WHERE s.subname = %s AND d.datname = pg_catalog.current_database()
 """
-ADVANCE = "SELECT pg_catalog.pg_replication_origin_advance(%s, %s::pg_lsn)"
 DISABLED = """
 SELECT d.datname FROM pg_catalog.pg_subscription AS s JOIN pg_catalog.pg_database AS d ON d.oid = s.subdbid
 WHERE s.subname = %s AND NOT s.subenabled
 """
-ENABLE = sql.SQL("ALTER SUBSCRIPTION {} ENABLE").format(sql.Identifier(NAME))
-END = (
-    "ALTER SUBSCRIPTION {name} DISABLE",
-    "ALTER SUBSCRIPTION {name} SET (slot_name = NONE)",
-    "DROP SUBSCRIPTION {name}",
-)
-SET_SEQUENCES = """
-SELECT pg_catalog.count(pg_catalog.setval(name::regclass, value, called))
-FROM unnest(%s::text[], %s::bigint[], %s::bool[]) AS s (name, value, called)
+SEQUENCES = """
+SELECT n.nspname, c.relname FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON n.oid = c.relnamespace
+WHERE c.relkind = 'S' AND c.relpersistence <> 't' ORDER BY 1, 2
 """
-SET_KNOWN_SEQUENCES = f"{SET_SEQUENCES} WHERE pg_catalog.to_regclass(name) IS NOT NULL"
 
 
 def settings(layout: InstanceLayout, databases: int, version: str) -> Mapping[str, str]:
@@ -70,23 +60,18 @@ def subscribe(conninfo: str, source: str, position: str, version: int) -> None:
 
     The subscriber must already contain all commits before ``position``.
     """
-    options = sql.SQL(", disable_on_error = true" if version >= 15 else "")
+    options = {"disable_on_error": True} if version >= 15 else {}
     for database, slot in publisher.slots(source).items():
-        publisher.forget(conninfo, database)
-        # The primary's address and password are in the subscriber's environment.
-        text = make_conninfo(dbname=database, application_name=NAME)
-        statement = sql.SQL(SUBSCRIBE).format(
-            name=sql.Identifier(NAME), publisher=sql.Literal(text), slot=sql.Literal(slot), options=options
-        )
-        with connected(conninfo, database) as server, server.transaction():
-            row = server.execute(ORIGIN, (NAME,)).fetchone()
-            if row is not None:  # created by an earlier attempt
+        with connected(conninfo, database) as server:
+            publisher.drop_objects(server)
+            if NAME in subscriptions.of_database(server):  # created by an earlier attempt
                 continue
-            server.execute(statement)
-            row = server.execute(ORIGIN, (NAME,)).fetchone()
-            assert row is not None
-            server.execute(ADVANCE, (row[0], position))
-            server.execute(ENABLE)
+            # The primary's address and password are in the subscriber's environment.
+            text = make_conninfo(dbname=database, application_name=NAME)
+            with server.transaction():
+                subscriptions.create(server, NAME, text, NAME, slot_name=slot, copy_data=False, **options)
+                server.execute(ADVANCE, (position, NAME))
+                subscriptions.enable(server, NAME)
 
 
 def _require_databases(conninfo: str, source: str) -> None:
@@ -136,25 +121,14 @@ class Monitor:
             )
         self._retries[database] = now
         with connected(self._conninfo, database) as server:
-            server.execute(ENABLE)
+            subscriptions.enable(server, NAME)
 
 
 def end(conninfo: str) -> None:
     """Drop the subscriptions, but not their slots."""
     for database in publisher.databases(conninfo):
         with connected(conninfo, database) as server:
-            forget(server)
-
-
-def forget(server: publisher.Server) -> None:
-    """Drop the subscription of this database, if it has one.
-
-    A rollback after replication has ended brings back data that still has it. In a primary, it would connect to its own
-    server and take changes from the slot of the next upgrade.
-    """
-    if server.execute(ORIGIN, (NAME,)).fetchone() is not None:
-        for statement in END:
-            server.execute(sql.SQL(statement).format(name=sql.Identifier(NAME)))
+            subscriptions.drop(server, NAME)
 
 
 def take_sequences(conninfo: str, source: str, *, only_shared: bool = False) -> None:
@@ -162,8 +136,8 @@ def take_sequences(conninfo: str, source: str, *, only_shared: bool = False) -> 
 
     ``only_shared`` skips the databases and sequences that only one of the servers has.
     """
-    databases, statement = publisher.databases(conninfo).keys(), SET_KNOWN_SEQUENCES if only_shared else SET_SEQUENCES
+    databases = publisher.databases(conninfo).keys()
     for database in databases & publisher.databases(source).keys() if only_shared else databases:
-        values = publisher.sequences(source, database)
-        with connected(conninfo, database) as server:
-            server.execute(statement, [list(column) for column in zip(*values, strict=True)] or [[], [], []])
+        with connected(source, database) as ahead, connected(conninfo, database) as behind:
+            names = [sql.Identifier(*parts) for parts in ahead.execute(SEQUENCES).fetchall()]
+            sequences.copy(ahead, behind, names, skip_missing=only_shared)

@@ -8,12 +8,12 @@ import psycopg
 from psycopg import sql
 
 from pgarchive.progress import readable
-from pgherd_instance.jobs.logical_upgrade.obstacles import ALWAYS, LARGE_OBJECTS
 from pgherd_instance.jobs.transfer import direct, tables
 from pgherd_instance.jobs.transfer.request import PREFIX, Request
 from pgherd_instance.jobs.transfer.sides import Database, Link
 from pgherd_instance.jobs.transfer.tables import Table
 from pgherd_instance.postgres.obstacles import Obstacle, in_database
+from pgherd_instance.replication import limits
 
 Finding = Obstacle | str
 """A string is a note."""
@@ -49,8 +49,6 @@ CONSUMERS = """
 SELECT slot_name FROM pg_replication_slots
 WHERE database = current_database() AND strpos(slot_name, %s) <> 1 AND slot_name !~ '_sync_'
 """
-EXTENSIONS = "SELECT extname FROM pg_extension ORDER BY 1"
-UNSUPPORTED = ("citus", "timescaledb")
 
 
 def find(request: Request, link: Link) -> Iterator[Finding]:
@@ -65,17 +63,13 @@ def of_source(request: Request, source: Database) -> Iterator[Finding]:
     counts = f"{len(sizes)} tables, {len(tables.sequences(source))} sequences, {readable(sum(sizes.values()))}"
     yield f"database {source.name}: {counts}"
     yield from _of_rights(source, found)
-    for (name,) in source.run(EXTENSIONS).fetchall():
-        if name in UNSUPPORTED:
+    for name in limits.extensions(source.session):
+        if name in limits.UNSUPPORTED_EXTENSIONS:
             yield Obstacle(f"the tables of the extension {name} cannot be moved", "use its own migration tools")
         elif not tables.is_transferred(name) and name not in tables.MONITORING:
             yield f"the extension {name} belongs to the service and is left out"
-    for schema, table, trigger in source.session.execute(ALWAYS).fetchall():
-        change = sql.SQL("ALTER TABLE {} ENABLE TRIGGER {}").format(
-            sql.Identifier(schema, table), sql.Identifier(trigger)
-        )
-        problem = f"the trigger {trigger} of {schema}.{table} would fire for copied rows, too"
-        yield Obstacle(problem, in_database(source.name, change.as_string()))
+    for trigger, change in limits.firing_triggers(source.session):
+        yield Obstacle(f"the trigger {trigger} would fire for copied rows, too", in_database(source.name, change))
     for (name,) in source.run(SUBSCRIPTIONS, source.server.name).fetchall():
         disable = sql.SQL("ALTER SUBSCRIPTION {} DISABLE").format(sql.Identifier(name)).as_string()
         yield Obstacle(
@@ -128,8 +122,8 @@ def _of_target(link: Link) -> Iterator[Finding]:
 def _of_extensions(link: Link) -> Iterator[Finding]:
     source, server = link.source, link.target.server
     available = {name for (name,) in server.rows("SELECT name FROM pg_available_extensions")}
-    for (name,) in source.run(EXTENSIONS).fetchall():
-        if not tables.is_transferred(name) or name in UNSUPPORTED:
+    for name in limits.extensions(source.session):
+        if not tables.is_transferred(name) or name in limits.UNSUPPORTED_EXTENSIONS:
             continue
         drop = in_database(source.name, sql.SQL("DROP EXTENSION {}").format(sql.Identifier(name)).as_string())
         if name not in available:
@@ -165,7 +159,7 @@ def _of_unreplicated(source: Database, found: Sequence[Table], sizes: dict[str, 
         problem = f"the table {table.name} ({readable(size)}) is copied during the switch, because {table.unreplicated}"
         fix = f"{in_database(source.name, table.fix)}; or {DUMP}" if table.fix else DUMP
         yield Obstacle(f"{problem}, and that takes too long", fix) if size > direct.SMALL else problem
-    if count := source.session.execute(LARGE_OBJECTS).fetchall()[0][0]:
+    if count := limits.count_large_objects(source.session):
         size = source.value("SELECT pg_table_size('pg_largeobject')")
         problem = f"{count} large objects ({readable(size)}) are copied during the switch"
         yield Obstacle(f"{problem}, and that takes too long", DUMP) if size > direct.SMALL else problem

@@ -12,11 +12,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 from psycopg import errors, sql
 
-from pgherd_instance.jobs.logical_upgrade import publisher
-from pgherd_instance.jobs.logical_upgrade.subscriber import SET_SEQUENCES
 from pgherd_instance.jobs.transfer import tables
 from pgherd_instance.jobs.transfer.sides import SETTINGS, Database, Link, first_line
 from pgherd_instance.jobs.transfer.tables import Table
+from pgherd_instance.replication import sequences
 from pgherd_instance.system.errors import InstanceError
 
 JOBS = 4
@@ -73,8 +72,7 @@ def _copy_table(link: Link, table: Table) -> None:
 
 
 def copy_sequences(link: Link) -> None:
-    if values := publisher.sequence_values(link.source.session, tables.sequences(link.source)):
-        link.target.session.execute(SET_SEQUENCES, [list(column) for column in zip(*values, strict=True)])
+    sequences.copy(link.source.session, link.target.session, tables.sequences(link.source))
 
 
 def copy_large_objects(link: Link) -> None:

@@ -160,7 +160,7 @@ class Follower:
         if not replication.subscription(link.target):
             self._say(self._report("copy", "waiting for the source's running transactions to end"))
             replication.publish(link)
-            replication.create_slot(link)
+            replication.replace_slot(link)
             replication.subscribe(self._transfer, link, copy=True)
             self._is_connected = True
         self._connect()
@@ -179,7 +179,7 @@ class Follower:
         unfinished = [table for table in replicated if not subscribed.get(table.name)]
         if link.target.get("timeline") != (timeline := compare.timeline(link.target)):
             # The copy of a table may depend on a slot that the previous primary has already dropped.
-            replication.disconnect(link.source)
+            replication.slots(link.source).disconnect()
             replication.withdraw(link.source, unfinished)
             link.target.put("failed over", "true")
             link.target.put("timeline", timeline)

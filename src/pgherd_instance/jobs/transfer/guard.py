@@ -59,20 +59,22 @@ class Guard:
 
 def backlog(link: Link) -> int:
     """Return the bytes of retained WAL that waiting can free: the lag, or that of the oldest copy of a table."""
-    copies = (retained or 0 for slot, _, retained in replication.slots(link.source) if replication.is_of_copy(slot))
+    retained = replication.slots(link.source).retained()
+    copies = (size for slot, size in retained.items() if replication.is_of_copy(slot))
     return max([replication.lag(link), *copies])
 
 
 def protect(source: Database, limit: int) -> None:
     if not source.has_state():
         return
-    for slot, _, retained in replication.slots(source):
-        if (retained or 0) > limit:
+    slots = replication.slots(source)
+    for slot, retained in slots.retained().items():
+        if retained > limit:
             is_of_copy = replication.is_of_copy(slot)
             try:
                 source.put(COPY_EXCEEDED if is_of_copy else EXCEEDED, str(limit))
             finally:  # a full disk may refuse the record
-                replication.drop_slots(source, slot if is_of_copy else "")
+                (replication.named_slot(source, slot) if is_of_copy else slots).drop()
     published = [oid for (oid,) in source.run(PUBLISHED, source.server.name).fetchall()]
     for problem in publishable.problems(source.session, published):
         source.run("ALTER PUBLICATION {name} DROP TABLE ONLY {table}", table=sql.Identifier(*problem.parts))

@@ -7,27 +7,22 @@ clone of this cluster cannot consume the slot's changes.
 from __future__ import annotations
 
 import contextlib
-import os
+import re
 import secrets
-import time
 import zlib
 from collections.abc import Iterator, Sequence
 
 from psycopg import errors, sql
 from psycopg.conninfo import make_conninfo
 
-from pgherd_instance.jobs.logical_upgrade.subscriber import END
 from pgherd_instance.jobs.transfer import tables
 from pgherd_instance.jobs.transfer.sides import Database, Link, Server, Transfer
 from pgherd_instance.jobs.transfer.tables import Table
-from pgherd_instance.replication import publishable
+from pgherd_instance.replication import catch_up, publishable, subscriptions
+from pgherd_instance.replication.slots import Slots, create_slot
+from pgherd_instance.system import whole_files
 from pgherd_instance.system.errors import InstanceError
 
-HERE = "(SELECT oid FROM pg_database WHERE datname = current_database())"
-SUBSCRIBE = """
-CREATE SUBSCRIPTION {it} CONNECTION {publisher} PUBLICATION {name}
-WITH (enabled = false, create_slot = false, copy_data = {copy}, slot_name = {slot})
-"""
 # Older servers do not let every user read the OID in pg_subscription.
 SUBSCRIBED = """
 SELECT n.nspname, c.relname, r.srsubstate = 'r' FROM pg_subscription_rel r JOIN pg_class c ON c.oid = r.srrelid
@@ -36,12 +31,6 @@ WHERE r.srsubid IN (SELECT subid FROM pg_stat_subscription WHERE subname = %s) A
 """
 PUBLISHED = "SELECT schemaname, tablename FROM pg_publication_tables WHERE pubname = %s AND schemaname <> %s"
 APPLY_WORKER = "SELECT max(pid) FROM pg_stat_subscription WHERE subname = %s AND relid IS NULL"
-SLOT = "SELECT restart_lsn IS NOT NULL FROM pg_replication_slots WHERE slot_name = %s"
-# Each table that is being copied has a slot too, named after the subscriber's system identifier.
-SLOTS = """
-SELECT slot_name::text, active_pid, pg_wal_lsn_diff(pg_current_wal_lsn(), restart_lsn)::bigint FROM pg_replication_slots
-WHERE database = current_database() AND (strpos(slot_name, %s) = 1 OR slot_name ~ ('^pg_\\d+_sync_\\d+_' || %s || '$'))
-"""
 MARK = "INSERT INTO {name}.marks AS m VALUES (1, 1) ON CONFLICT (id) DO UPDATE SET mark = m.mark + 1 RETURNING mark"
 # Dropping a table, which is frequent for temporary ones, leaves the keys of the others alone.
 WITHDRAW = """
@@ -60,7 +49,6 @@ END $$"""
 READ_ALL_SINCE = 14
 """The first version with the role ``pg_read_all_data``."""
 ON_DDL = "CREATE EVENT TRIGGER {name} ON ddl_command_end EXECUTE PROCEDURE {name}.withdraw()"
-RELEASED_WITHIN = 30.0
 POLL_INTERVAL = 0.01
 
 
@@ -72,10 +60,7 @@ def name_of(link: Link) -> str:
 def store_password(transfer: Transfer) -> None:
     """Write the password file for this cluster's subscriptions."""
     escaped = transfer.remote.libpq["password"].replace("\\", "\\\\").replace(":", "\\:")
-    aside = transfer.directory / "pgpass.new"
-    with os.fdopen(os.open(aside, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w") as file:
-        file.write(f"*:*:*:*:{escaped}\n")
-    aside.replace(transfer.directory / "pgpass")
+    whole_files.write(transfer.directory / "pgpass", f"*:*:*:*:{escaped}\n", 0o600)
 
 
 def publish(link: Link) -> None:
@@ -124,27 +109,29 @@ def withdraw(source: Database, unwanted: Sequence[Table]) -> None:
 
 def has_slot(link: Link) -> bool:
     """True if the slot exists and still has its WAL."""
-    return bool(link.source.value(SLOT, name_of(link)))
+    return any(slot.restart for slot in named_slot(link.source, name_of(link)).read())
 
 
-def create_slot(link: Link, seconds: int = 0) -> None:
-    """Create the slot. This waits for all running write transactions of the server; ``seconds`` limits the wait."""
+def replace_slot(link: Link, seconds: int = 0) -> None:
+    """Create a new slot. This waits for all running write transactions of the server; ``seconds`` limits the wait."""
     link.source.put("subscriber", str(link.target.value("SELECT system_identifier FROM pg_control_system()")))
-    drop_slots(link.source)
+    slots(link.source).drop()
     with link.source.session.transaction():
         link.source.run("SELECT set_config('lock_timeout', %s, true)", f"{seconds}s")
-        link.source.run("SELECT pg_create_logical_replication_slot(%s, 'pgoutput')", name_of(link))
+        create_slot(link.source.session, name_of(link))
 
 
-def slots(source: Database) -> list[tuple[str, int | None, int | None]]:
-    """Return (name, process, retained bytes) for this transfer's slots in the database."""
-    return source.run(SLOTS, source.server.name, source.get("subscriber") or "none").fetchall()
+def slots(source: Database) -> Slots:
+    """Return this transfer's slots in the database.
+
+    Each table that is being copied has one too, named after the subscriber's system identifier.
+    """
+    of_copies = rf"pg_\d+_sync_\d+_{source.get('subscriber') or 'none'}$"
+    return Slots(source.session, f"^({re.escape(source.server.name)}|{of_copies})", of_database=True)
 
 
-def disconnect(source: Database) -> None:
-    """End the WAL senders. Those of a failed subscriber would hold their slots until a timeout."""
-    for _, pid, _ in slots(source):
-        source.run("SELECT pg_terminate_backend(%s::int)", pid)
+def named_slot(source: Database, name: str) -> Slots:
+    return Slots(source.session, f"^{re.escape(name)}$")
 
 
 def is_of_copy(slot: str) -> bool:
@@ -152,38 +139,21 @@ def is_of_copy(slot: str) -> bool:
     return "_sync_" in slot
 
 
-def drop_slots(source: Database, only: str = "") -> None:
-    """Drop all slots, or the named one."""
-    deadline = time.monotonic() + RELEASED_WITHIN
-    while present := [slot for slot in slots(source) if only in ("", slot[0])]:
-        for _, pid, _ in present:
-            source.run("SELECT pg_terminate_backend(%s::int)", pid)
-        try:
-            with contextlib.suppress(errors.UndefinedObject):
-                source.run("SELECT pg_drop_replication_slot(%s)", present[0][0])
-        except errors.ObjectInUse:
-            if time.monotonic() > deadline:
-                raise
-            time.sleep(POLL_INTERVAL)
-
-
 def unpublish(source: Database) -> None:
     """Drop the slots and the publication."""
-    drop_slots(source)
+    slots(source).drop()
     source.run("DROP PUBLICATION IF EXISTS {name}; DROP FUNCTION IF EXISTS {name}.withdraw() CASCADE")
 
 
 def subscription(target: Database) -> str:
     """Return the name of the database's subscription; empty if it has none."""
-    query = "SELECT subname FROM pg_subscription WHERE strpos(subname, %s) = 1 AND subdbid = {here}"
-    return str(target.value(query, target.server.name, here=sql.SQL(HERE)) or "")
+    return next((name for name in subscriptions.of_database(target.session) if name.startswith(target.server.name)), "")
 
 
 def subscribe(transfer: Transfer, link: Link, *, copy: bool) -> None:
     """Create a disabled subscription. This proves that the target reaches the source."""
-    name, publisher = name_of(link), sql.Literal(_publisher(transfer, link.source))
-    parts = {"it": sql.Identifier(name), "publisher": publisher, "copy": sql.Literal(copy), "slot": sql.Literal(name)}
-    link.target.run(SUBSCRIBE, **parts)
+    name, publisher = name_of(link), _publisher(transfer, link.source)
+    subscriptions.create(link.target.session, name, publisher, link.target.server.name, slot_name=name, copy_data=copy)
 
 
 def reconnect(transfer: Transfer, link: Link) -> None:
@@ -194,13 +164,11 @@ def reconnect(transfer: Transfer, link: Link) -> None:
 
 
 def enable(link: Link) -> None:
-    query = "SELECT subenabled FROM pg_subscription WHERE subname = %s"
-    if link.target.value(query, name_of(link)) is False:
-        link.target.run("ALTER SUBSCRIPTION {it} ENABLE", it=sql.Identifier(name_of(link)))
+    subscriptions.enable(link.target.session, name_of(link))
 
 
 def refresh(link: Link) -> None:
-    """Start copying the tables that were published, and forget those that were withdrawn."""
+    """Start copying the tables that were published, and stop applying those that were withdrawn."""
     with patiently(link.target):
         link.target.run("ALTER SUBSCRIPTION {it} REFRESH PUBLICATION", it=sql.Identifier(name_of(link)))
 
@@ -209,8 +177,7 @@ def unsubscribe(target: Database) -> None:
     """Drop the subscription, but not its slot."""
     if name := subscription(target):
         with patiently(target):
-            for statement in END:
-                target.session.execute(sql.SQL(statement).format(name=sql.Identifier(name)))
+            subscriptions.drop(target.session, name)
 
 
 def subscribed(link: Link) -> dict[str, bool]:
@@ -236,8 +203,7 @@ def failed_copies(link: Link) -> int:
 
 def lag(link: Link) -> int:
     """Return the bytes of the source's WAL that the target has not confirmed."""
-    query = "SELECT pg_wal_lsn_diff(pg_current_wal_lsn(), confirmed_flush_lsn) FROM pg_replication_slots"
-    return int(link.source.value(query + " WHERE slot_name = %s", name_of(link)) or 0)
+    return sum(named_slot(link.source, name_of(link)).lag().values())
 
 
 def catches_up(link: Link, seconds: float) -> bool:
@@ -246,12 +212,7 @@ def catches_up(link: Link, seconds: float) -> bool:
     Changes are applied in commit order, so the arrival of a new mark proves it.
     """
     mark = link.source.value(MARK)
-    deadline = time.monotonic() + seconds
-    while (link.target.value("SELECT mark FROM {name}.marks") or 0) < mark:
-        if time.monotonic() > deadline:
-            return False
-        time.sleep(POLL_INTERVAL)
-    return True
+    return catch_up.within(seconds, lambda: (link.target.value("SELECT mark FROM {name}.marks") or 0) >= mark)
 
 
 @contextlib.contextmanager

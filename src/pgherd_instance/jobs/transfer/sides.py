@@ -18,8 +18,8 @@ import psycopg
 from psycopg import sql
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
-from pgherd_instance.jobs.logical_upgrade.publisher import Server as Session
 from pgherd_instance.jobs.transfer.request import Request
+from pgherd_instance.replication import Session
 from pgherd_instance.system.errors import InstanceError
 
 # These override the settings of the role and the database. Both sides must print values in the same way.

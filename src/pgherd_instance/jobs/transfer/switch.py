@@ -17,6 +17,7 @@ from pgherd_instance.jobs.transfer import compare, definitions, direct, fence, g
 from pgherd_instance.jobs.transfer.definitions import Definitions
 from pgherd_instance.jobs.transfer.follow import Follower, create_late
 from pgherd_instance.jobs.transfer.sides import Database, Link, Transfer
+from pgherd_instance.replication import catch_up
 from pgherd_instance.system.errors import InstanceError
 
 SWITCHED, RETURNED = "switched", "returned"
@@ -76,7 +77,7 @@ def forward(transfer: Transfer, followers: Sequence[Follower]) -> float:
                 direct.refresh_views(link)
         for link in links if request.way_back else ():
             link.target.put("definitions", definitions.checksum(baselines[link.target.name].of(link.target)))
-            replication.create_slot(link.back, SLOT_WITHIN)
+            replication.replace_slot(link.back, SLOT_WITHIN)
     links[0].target.put("stage", SWITCHED)
     _await_replicas(links[0].target)
     return began
@@ -202,9 +203,8 @@ def _require_current(link: Link) -> None:
 def _await_replicas(side: Database) -> None:
     """Give this cluster's replicas time to receive a fence or a decision, so that a failover does not undo it."""
     if side.server.is_local:
-        position, deadline = side.value("SELECT pg_current_wal_lsn()::text"), time.monotonic() + REPLICAS_WITHIN
-        while side.value(BEHIND, position) and time.monotonic() < deadline:
-            time.sleep(replication.POLL_INTERVAL)
+        position = side.value("SELECT pg_current_wal_lsn()::text")
+        catch_up.within(REPLICAS_WITHIN, lambda: not side.value(BEHIND, position))
 
 
 def _copy_the_rest(link: Link, *, replicates: bool) -> None:
