@@ -25,9 +25,9 @@ from pgherd.desired.pods.security import container_security, pod_security
 from pgherd.desired.pods.store import FILE_VARIABLES
 from pgherd.desired.version import desired_version, may_upgrade, upgrade_target
 from pgherd.facts.extensions import VARIABLE
-from pgherd.facts.needs import Needs
 from pgherd.facts.template_check import UNCHECKED
 from pgherd.facts.volume_layout import VolumeLayout
+from pgjobs.image_needs import NEEDS_VARIABLE, Needs
 
 CONTAINER = "check"
 NAME_SUFFIX = r"-(check|extensions)-[0-9a-f]{8}(-mount|-copy)?"
@@ -137,7 +137,7 @@ def _variables(ctx: Context, needs: Needs) -> Environment:
     )
     own = [
         variable("PGHERD_LIBRARIES", own_libraries(ctx)),
-        variable("PGHERD_NEEDS", compact_json([asdict(need) for need in needs.entries])),
+        variable(NEEDS_VARIABLE, compact_json([asdict(need) for need in needs.entries])),
         variable("PGHERD_FILES", "\n".join(" ".join(line.split()) for line in files)),
         variable("PGVERSION", max(_majors(ctx), key=int, default="")),
     ]

@@ -21,7 +21,6 @@ from pgherd.facts.key import Key
 from pgherd.facts.logins import PendingLogin
 from pgherd.facts.members import PatroniCluster, patroni_major
 from pgherd.facts.named_objects import NamedObjects
-from pgherd.facts.needs import Needs
 from pgherd.facts.operations import PostgresOperation
 from pgherd.facts.pods import Pod
 from pgherd.facts.poolers import LABEL, Gate, RunningPooler, gates_of, running_poolers
@@ -35,6 +34,7 @@ from pgherd.facts.temporary_clone import is_temporary_clone
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import View, fields
 from pgherd.facts.workloads import Deployment, StatefulSet
+from pgjobs.image_needs import Needs
 
 Children = Mapping[str, Mapping[str, View]]
 """Kind → name → view, of one cluster."""

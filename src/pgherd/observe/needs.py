@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from pgherd.errors import DatabaseError, Unreachable
-from pgherd.facts.needs import Needs
 from pgherd.facts.unknown import Unknown
 from pgherd.postgres.connection import Address
 from pgherd.postgres.needs import read_needs
+from pgjobs.image_needs import Needs
 
 
 async def observe_needs(addresses: Sequence[Address]) -> Needs | Unknown:

@@ -9,9 +9,9 @@ import msgspec
 from pgherd.desired.advice.notice import Notice
 from pgherd.desired.context import Context
 from pgherd.errors import Fault
-from pgherd.facts.needs import MISSING_FILES
 from pgherd.facts.observed import Observed
 from pgherd.facts.template_check import OVERRIDE, RECORD, REQUIRE, SKIP, Outcome
+from pgjobs.image_needs import MISSING_FILES
 
 LACKING = "the image lacks files that the data needs"
 

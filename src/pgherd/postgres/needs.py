@@ -10,9 +10,9 @@ from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 
 from pgherd.errors import DatabaseError
-from pgherd.facts.needs import Need, Needs
 from pgherd.postgres.connection import Address, Connection, connect, fetch
 from pgherd.postgres.extension_uses import DATABASES, LOADED, RUNNING
+from pgjobs.image_needs import Need, Needs
 
 OF_THE_IMAGE = frozenset(
     {"file_fdw", "pg_auth_mon", "pg_cron", "pg_mon", "pg_stat_kcache", "pg_stat_statements", "set_user"}

@@ -2,7 +2,7 @@
 
 It runs in a pod of its own. The startup code of a member builds Patroni's configuration. An empty server of each major
 version then starts with the libraries of that configuration, and tries ``spec.extensions``. The first major version is
-that of the data, and also tries what the data needs (:mod:`pgherd_instance.postgres.needs`).
+that of the data, and also tries what the data needs (:mod:`pgherd_instance.postgres.image_trials`).
 
 The termination message has the reason for a failure, or warnings after a success. The operator shows it in the
 cluster's status.
@@ -26,9 +26,9 @@ from psycopg import sql
 from pgherd_instance.config.configuration import configure
 from pgherd_instance.config.environment import Environment, parse
 from pgherd_instance.config.extension_images import Extension, declared
-from pgherd_instance.postgres import needs
+from pgherd_instance.postgres import image_trials
 from pgherd_instance.postgres.combine import combine
-from pgherd_instance.postgres.needs import Server
+from pgherd_instance.postgres.image_trials import Server
 from pgherd_instance.supervisor import contract_files, entry
 from pgherd_instance.system import termination_log, user
 from pgherd_instance.system.errors import InstanceError
@@ -81,7 +81,8 @@ def check(environment: Environment, majors: Sequence[str]) -> list[str]:
         with _server(paths, major, ",".join(filter(None, (preloaded, variables.get(LIBRARIES))))) as connect:
             try:
                 if not position:
-                    unmet = {needs.problem(need, connect): need.optional for need in needs.read(variables)}
+                    needs = image_trials.read_needs(variables)
+                    unmet = {image_trials.problem(need, connect): need.optional for need in needs}
                 for extension in extensions:
                     _try(connect, extension, major)
             except psycopg.Error as error:
@@ -101,7 +102,7 @@ def _try(connect: Callable[..., Server], extension: Extension, major: str) -> No
         for library in sorted(extension.libraries(major).glob("*.so")):
             if b"Pg_magic_func" in library.read_bytes():  # the others are libraries that modules need
                 with connect("template1") as server:
-                    needs.load(server, library.name)
+                    image_trials.load(server, library.name)
     except psycopg.Error as error:
         reason = termination_log.one_line((error.diag.message_primary or str(error), error.diag.message_detail or ""))
         raise InstanceError(f"extension {extension.name} fails on PostgreSQL {major}: {reason}") from None

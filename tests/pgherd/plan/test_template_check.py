@@ -11,7 +11,6 @@ import msgspec
 import pytest
 
 from pgherd.client.recovery.restore import beside
-from pgherd.facts.needs import MISSING_FILES, Need, Needs
 from pgherd.facts.template_check import OVERRIDE, RECORD
 from pgherd.facts.unknown import Unknown
 from pgherd.forecast.effects import take_effect
@@ -22,6 +21,7 @@ from pgherd.plan.comparison.template import images
 from pgherd.plan.image_notices import image_notices
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import PatchObject
+from pgjobs.image_needs import MISSING_FILES, Need, Needs
 from tests.pgherd.desired.contexts import manifest
 from tests.pgherd.plan.test_extensions import (
     CHECK,

@@ -28,7 +28,6 @@ from pgherd.facts import decoding, fingerprint
 from pgherd.facts.instances import ROLLING_UPDATE_FLAG, TEMPLATE_DIGEST
 from pgherd.facts.key import Key
 from pgherd.facts.members import HEALTHY_STATES, Member, MemberRole, MemberStatus, PatroniCluster, PendingChange
-from pgherd.facts.needs import Needs
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.reads import READS
@@ -47,6 +46,7 @@ from pgherd.plan.databases.secrets import without_content
 from pgherd.plan.deletion.tear_down import FINALIZER
 from pgherd.plan.plan import Plan
 from pgherd.plan.planner import plan_cluster
+from pgjobs.image_needs import Needs
 from tests.pgherd.desired.contexts import configuration
 from tests.pgherd.desired.contexts import manifest as resource_manifest
 from tests.pgherd.desired.golden.files import PASSWORD

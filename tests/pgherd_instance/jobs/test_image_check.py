@@ -15,12 +15,12 @@ import pytest
 from localkube.node.environment import expand
 from localkube.node.sandbox import probe
 from pgherd.desired.template_check import desired_check
-from pgherd.facts.needs import Need, Needs
 from pgherd.postgres.needs import OF_THE_IMAGE, read_needs
 from pgherd_instance.config.extension_images import Extension
 from pgherd_instance.jobs.bootstrap import post_init
 from pgherd_instance.postgres.combine import combine
 from pgherd_instance.system.paths import Paths
+from pgjobs.image_needs import Need, Needs
 from tests.pgherd.desired.contexts import context, manifest
 from tests.pgherd_instance.jobs.bootstrap.test_post_init import rows
 from tests.support.servers.extension_images import NAME, write_image

@@ -15,7 +15,6 @@ from datetime import datetime, timedelta
 
 from pgherd.desired.context import Context
 from pgherd.desired.template_check import NAME_SUFFIX, desired_check
-from pgherd.facts.needs import Needs
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.pods import Pod
 from pgherd.facts.template_check import OVERRIDE, RECORD, REQUIRE, SKIP, Outcome, Record
@@ -26,6 +25,7 @@ from pgherd.plan.comparison.template_check import EXTENSIONS, candidate
 from pgherd.plan.members.discovery import refused_moves
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import PatchObject, Step, Wait
+from pgjobs.image_needs import Needs
 
 RECHECK = 30.0
 PATIENCE = timedelta(minutes=3)

@@ -14,11 +14,11 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 import psycopg
 
 from pgherd_instance.postgres import connection
-from pgherd_instance.postgres.needs import UNLOADABLE, Server, load
+from pgherd_instance.postgres.image_trials import UNLOADABLE, Server, load
+from pgjobs.image_needs import MISSING_FILES
 
 logger = logging.getLogger(__name__)
 
-ANNOTATION = "pgherd.io/missing-files"
 MOST = 20
 """Maximum number of entries in the annotation. The log has all."""
 _EXTENSIONS = """
@@ -69,5 +69,5 @@ def publish(missing: Mapping[str, Sequence[str]]) -> None:
     # Imported on demand: it takes half a second, and normally nothing is missing.
     from pgherd_instance.dcs.client import Dcs
 
-    Dcs(connection.patroni()).annotate(ANNOTATION, dict(list(missing.items())[:MOST]))
+    Dcs(connection.patroni()).annotate(MISSING_FILES, dict(list(missing.items())[:MOST]))
     published.touch()

@@ -1,21 +1,20 @@
 """Tries on an empty server what a cluster's data needs: extension versions, libraries and locales.
 
-The operator reads the needs from the running primary, and passes them in :data:`VARIABLE`.
+The operator reads the needs from the running primary, and passes them in a variable.
 """
 
 from __future__ import annotations
 
-import json
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
 
+import msgspec
 import psycopg
 from psycopg import sql
 
 from pgherd_instance.config.machine import has_locale
 from pgherd_instance.system.errors import ConfigurationError
+from pgjobs.image_needs import NEEDS_VARIABLE, Need
 
-VARIABLE = "PGHERD_NEEDS"
 UNLOADABLE = ("could not load library", "incompatible library", "could not access file")
 """Errors of ``LOAD`` that mean a broken library. A sound one may refuse, for example because it must be preloaded."""
 _VERSION = """
@@ -28,32 +27,12 @@ FROM pg_available_extensions() AS e WHERE e.name = %(name)s
 Server = psycopg.Connection[tuple[object, ...]]
 
 
-@dataclass(frozen=True)
-class Need:
-    """``kind`` is ``extension``, ``library``, ``locale`` or ``collation provider``. ``user`` names what needs it.
-
-    The cluster works without an ``optional`` one.
-    """
-
-    kind: str
-    name: str
-    user: str
-    version: str = ""
-    optional: bool = False
-
-    def __str__(self) -> str:
-        return f"{self.user} needs the {self.kind} {self.name} {self.version}".rstrip()
-
-
-def read(variables: Mapping[str, str]) -> tuple[Need, ...]:
+def read_needs(variables: Mapping[str, str]) -> tuple[Need, ...]:
     """Return the needs. Raises ConfigurationError if the variable is malformed."""
     try:
-        return tuple(
-            Need(one["kind"], one["name"], one["user"], one.get("version", ""), one.get("optional", False))
-            for one in json.loads(variables.get(VARIABLE) or "[]")
-        )
-    except (ValueError, TypeError, KeyError):
-        raise ConfigurationError(VARIABLE, "is not a list of needs", "remove it from spec.env") from None
+        return msgspec.json.decode(variables.get(NEEDS_VARIABLE) or "[]", type=tuple[Need, ...])
+    except msgspec.MsgspecError:
+        raise ConfigurationError(NEEDS_VARIABLE, "is not a list of needs", "remove it from spec.env") from None
 
 
 def problem(need: Need, connect: Callable[[], Server]) -> str:

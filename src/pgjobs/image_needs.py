@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+NEEDS_VARIABLE = "PGHERD_NEEDS"
+"""Variable of the pod that tries an image: a JSON list of :class:`Need`."""
 MISSING_FILES = "pgherd.io/missing-files"
 """Annotation that a primary puts on its pod: database → the extensions and libraries that its image lacks, as JSON."""
 
