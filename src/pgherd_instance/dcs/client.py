@@ -22,8 +22,6 @@ logger = logging.getLogger(__name__)
 
 REPORT = "pgherd.io/upgrade"
 """Pod annotation with the progress of the member's upgrade, as JSON."""
-PREVIOUS_DATA = "pgherd.io/former-data"
-"""Pod annotation with the version and system identifier of the previous data that the member keeps, as JSON."""
 PAUSE = 0.5
 TRIES = 10
 
@@ -108,12 +106,17 @@ class Dcs:
                 wait()
         self._writes.publish()
 
-    def forget_position(self) -> None:
-        """See :func:`forget_position`."""
-        forget_position(self._writes)
+    def reset_after_switch(self, *, swapped: bool) -> None:
+        """Clear the state of the abandoned data, which would keep the cluster's data from getting a leader.
 
-    def forget_synchronous(self) -> None:
-        """Clear the list of synchronous replicas. It describes the replaced data, and bars all unlisted members."""
+        The list of synchronous replicas bars all other members. Only a member that has ``swapped`` in previous data
+        clears it. For any other member, the list may still name the replicas that have all commits.
+        """
+        forget_position(self._writes)
+        if swapped:
+            self._clear_synchronous()
+
+    def _clear_synchronous(self) -> None:
         for _ in range(TRIES):
             sync = self.read().sync
             if sync.is_empty:
@@ -128,22 +131,6 @@ class Dcs:
     def report(self, text: Mapping[str, str]) -> None:
         """Publish the progress of the upgrade."""
         self.annotate(REPORT, text)
-
-    def report_previous_data(
-        self, version: str, identifier: str, state: str = "", *, spare: bool = False, superseded: bool = False
-    ) -> None:
-        """Publish the previous data that this member keeps for a rollback. An empty ``version`` means none.
-
-        ``spare`` means that a rollback uses another member's copy. ``state`` is the state of replication to the
-        previous version (:mod:`pgherd_instance.jobs.logical_upgrade.rollback`). ``superseded`` means that the data has
-        no unique rows (:mod:`pgherd_instance.generations.superseded`).
-        """
-        text = {"version": version, "identifier": identifier, **({"state": state} if state else {})}
-        if spare:
-            text["spare"] = "true"
-        if superseded:
-            text["superseded"] = "true"
-        self.annotate(PREVIOUS_DATA, text if version else None)
 
     def annotate(self, name: str, text: Mapping[str, object] | None) -> None:
         """Annotate the pod, if there is one. A failure only hides progress, so it is just logged."""

@@ -1,1 +1,7 @@
-"""The data on a volume: which generations exist, and how a member switches between them."""
+"""The data on the volume. A *generation* is the data with one system identifier, and a *switch* replaces one.
+
+* :mod:`history` is the record in each data directory, and :mod:`previous` the data that is kept for a rollback.
+* :mod:`switch` swaps the primary's data and commits that in the DCS. :mod:`join` follows the DCS on all members. Both
+  resume from the :mod:`journal` after a crash.
+* :mod:`released` translates all this from and to the files of released pods.
+"""

@@ -2,13 +2,13 @@
 
 The first matching case applies:
 
-* This pod has kept complete data with that identifier, and swaps it in. This is a rollback. The member becomes the
-  leader, because no other member has that data.
+* This member has previous data with that identifier, and swaps it in. This is a rollback, or the end of a restore
+  without a server. The member becomes the leader, because no other member has that data.
 * The leader was upgraded, and this member stopped at the same checkpoint. The new data is built from hard links and the
   leader's snapshot. The keeper does not do this, because writes through the links would corrupt the data that it keeps.
 * The local data is an ancestor or descendant of the leader's, so the member copies the leader. If there is space, it
   keeps data that a rollback needs, or that contains the writes after a rolled-back upgrade.
-* A restore replaced the data while no server was running. The member keeps its data as a spare and copies the leader.
+* The leader's record asks every member to keep this data. The member keeps it as a spare and copies the leader.
 * The data belongs to another cluster. It is left untouched, and the member does not start.
 
 Without a leader nothing is touched either, because the local data may be the only copy.
@@ -29,17 +29,17 @@ from typing import Any
 import psycopg
 from patroni.dcs import Cluster
 
+from pgarchive.history import Generation, SwitchKind
 from pgarchive.names import parse_lsn
 from pgherd_instance.dcs.client import Dcs, wait
-from pgherd_instance.generations import journal, lineage, returns, snapshot, superseded
-from pgherd_instance.generations.journal import Journal, Phase
-from pgherd_instance.generations.replaced import FILE, Replaced
+from pgherd_instance.generations import history, journal, previous, returns, snapshot
+from pgherd_instance.generations.history import Record
+from pgherd_instance.generations.journal import Journal, Kind, Phase
 from pgherd_instance.postgres.data_directory import CONTROL, control, delete_data, identifier, major_of
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.system import disk_space, whole_files
 from pgherd_instance.system.errors import ConfigurationError
-from pgherd_instance.system.lock import CATCHES_UP, COPY, FOLLOWS
-from pgherd_instance.system.volume import is_spare, kept
+from pgherd_instance.system.lock import COPY
 
 logger = logging.getLogger(__name__)
 
@@ -74,46 +74,60 @@ class Leader:
         return b"".join(iter(_Remote(self, name).piece, b""))
 
 
-def follow(layout: InstanceLayout, store: Dcs) -> None:
+def follow(layout: InstanceLayout, dcs: Dcs) -> None:
     """Return once the local data matches the DCS, or is gone so that Patroni copies the leader.
 
     :raises ConfigurationError: the data belongs to another cluster.
     """
-    waits = False
+    awaited = ""
     while True:
-        cluster = store.read()
+        cluster = dcs.read()
         desired, own = cluster.initialize or "", identifier(layout, layout.data)
-        if takes_copy(layout, desired, own):
+        if takes_copy(layout, dcs, desired, own):
             return
         if not desired.isdigit() or own in ("", desired):
-            if waits:
-                store.forget_position()
+            if awaited:
+                _stop_waiting(layout, dcs, awaited, is_rollback=own == desired)
             return
-        returning = (directory for directory in kept(layout) if not is_spare(directory))
-        previous = next((directory for directory in returning if identifier(layout, directory) == desired), None)
-        if previous is not None:
-            _swap_in_kept(layout, store, previous)
+        if (directory := previous.find(layout, desired)) is not None:
+            # Data that has never served was prepared by a restore.
+            has_served = desired in Record.read(layout.data).identifiers
+            returns.note(layout, directory)
+            _swap_in(layout, dcs, SwitchKind.ROLLBACK if has_served else SwitchKind.RESTORE, directory)
             return
         leader = _leader(layout, cluster, desired)
         if leader is not None:
             with leader.server:
-                _join(layout, store, own, leader)
+                _join(layout, dcs, own, leader)
             return
-        if not waits:
-            logger.warning("the local system identifier differs from the cluster's; waiting for its leader")
-            # If the leader and the new data are lost, the user can roll back to this data.
-            store.report_previous_data(major_of(layout.data), own)
-            if cluster.leader and cluster.leader.name == store.name and desired in lineage.read(layout.data):
-                # This leader was killed during a rollback, before it could clear the position of the abandoned data.
-                store.forget_position()
-        waits = True
+        if not awaited:
+            _begin_waiting(layout, dcs, cluster)
+        awaited = desired
         wait()
 
 
-def takes_copy(layout: InstanceLayout, desired: str, own: str) -> bool:
+def _begin_waiting(layout: InstanceLayout, dcs: Dcs, cluster: Cluster) -> None:
+    logger.warning("the local system identifier differs from the cluster's; waiting for its leader")
+    # If the leader and the new data are lost, the user can roll back to this data.
+    dcs.annotate(previous.ANNOTATION, previous.describe(layout, layout.data))
+    has_lock = cluster.leader and cluster.leader.name == dcs.name
+    if has_lock and cluster.initialize in Record.read(layout.data).identifiers:
+        # This leader was killed during a rollback, before it could clear the position of the abandoned data.
+        dcs.reset_after_switch(swapped=False)
+
+
+def _stop_waiting(layout: InstanceLayout, dcs: Dcs, awaited: str, *, is_rollback: bool) -> None:
+    """Start on the local data after all. This member never saw the ``awaited`` data, so its version is unknown."""
+    if is_rollback:
+        own = _generation(layout, layout.data)
+        history.record_switch(SwitchKind.ROLLBACK, Generation(awaited, 0), own, layout.data, layout.data)
+    dcs.reset_after_switch(swapped=False)
+
+
+def takes_copy(layout: InstanceLayout, dcs: Dcs, desired: str, own: str) -> bool:
     """Swap in the copy from :mod:`pgherd_instance.jobs.logical_upgrade.replica_copies` if it matches, and return True.
 
-    A copy that does not match is removed. While the DCS has no identifier, both directories are kept.
+    A copy that does not match is deleted. While the DCS has no identifier, both directories are kept.
     """
     note = layout.directory / COPY
     if not note.exists() or not desired.isdigit():
@@ -121,45 +135,28 @@ def takes_copy(layout: InstanceLayout, desired: str, own: str) -> bool:
     copy = layout.beside(note.read_text())
     fits = own != desired and identifier(layout, copy) == desired
     if fits:
-        logger.info("switching to the local copy of PostgreSQL %s", major_of(copy))
-        lineage.write(copy, (*lineage.read(layout.data), own, desired))
-        _exchange(layout, Journal(Phase.EXCHANGE, major_of(layout.data), major_of(copy)), copy, layout.old)
+        _swap_in(layout, dcs, SwitchKind.LOGICAL, copy)
     else:
         delete_data(copy)
     note.unlink()
     return fits
 
 
-def report_kept_data(layout: InstanceLayout, store: Dcs, state: str = "") -> None:
-    """Annotate the pod with the previous data that it keeps. A new pod on the same volume must repeat this.
-
-    ``state`` is the state of replication to the previous version.
-    """
-    previous = min(kept(layout), key=is_spare, default=None)
-    if not state and (layout.directory / FOLLOWS).exists():
-        # Replication to the previous version starts shortly after this.
-        state = CATCHES_UP
-    report = (major_of(previous), identifier(layout, previous), state) if previous else ("", "")
-    store.report_previous_data(
-        *report,
-        spare=previous is not None and is_spare(previous),
-        superseded=all(map(superseded.is_recorded, kept(layout))),
-    )
+def _swap_in(layout: InstanceLayout, dcs: Dcs, kind: SwitchKind, directory: Path) -> None:
+    """Record the switch to complete local data, and swap it in. Only an upgrade leaves no previous data."""
+    source, target = _generation(layout, layout.data), _generation(layout, directory)
+    if kind is SwitchKind.LOGICAL:
+        logger.info("switching to the local copy of PostgreSQL %s", target.major)
+        aside = layout.old
+    else:
+        logger.warning("switching to the kept data of PostgreSQL %s", target.major)
+        aside = layout.previous(source.identifier)
+    history.record_switch(kind, source, target, layout.data, directory)
+    _exchange(layout, dcs, directory, aside)
 
 
-def _swap_in_kept(layout: InstanceLayout, store: Dcs, directory: Path) -> None:
-    """Swap in the kept data, and clear the DCS state that would keep this member from becoming the leader."""
-    current, previous = major_of(layout.data), major_of(directory)
-    logger.warning("switching to the kept data of PostgreSQL %s", previous)
-    own = identifier(layout, layout.data)
-    lineage.write(directory, (*lineage.read(layout.data), *lineage.read(directory), own, identifier(layout, directory)))
-    returns.note(layout, directory)
-    # After a restore, both have the same version, so the name needs the identifier.
-    aside = layout.kept(own if current == previous else current)
-    _exchange(layout, Journal(Phase.EXCHANGE, current, previous), directory, aside)
-    store.forget_position()
-    store.forget_synchronous()
-    report_kept_data(layout, store)
+def _generation(layout: InstanceLayout, data: Path) -> Generation:
+    return Generation(identifier(layout, data), int(major_of(data) or 0))
 
 
 def _leader(layout: InstanceLayout, cluster: Cluster, desired: str) -> Leader | None:
@@ -183,73 +180,66 @@ def _leader(layout: InstanceLayout, cluster: Cluster, desired: str) -> Leader | 
     return Leader(server, str(row[0]), str(row[1]), int(row[2])) if row else None
 
 
-def _join(layout: InstanceLayout, store: Dcs, own: str, leader: Leader) -> None:
-    if own not in leader.read(lineage.FILE).decode().split():
+def _join(layout: InstanceLayout, dcs: Dcs, own: str, leader: Leader) -> None:
+    record = Record.load(leader.whole)
+    if own not in record.identifiers:
         raise ConfigurationError(
             str(layout.data),
             "belongs to another cluster and was left untouched",
             "delete the volume if it is no longer needed",
         )
-    replaced = Replaced.parse(leader.whole(FILE).decode())
-    if replaced is not None and replaced.identifier == own and not layout.spare(own).exists():
-        _keep_replaced(layout, own, leader)
+    has_space = disk_space.measure(layout.root).has_space_for(leader.size + WAL)
+    if record.replaces == own and not (spare := layout.previous(own, spare=True)).exists():
+        if not has_space:
+            # It may have rows that no other member has, so it is never deleted here.
+            raise ConfigurationError(
+                str(layout.data),
+                "was replaced by a restore, and the volume has no space for the restored data next to it",
+                "increase spec.volume.size, or run pgherd restore NAME --back",
+            )
+        _keep(layout, spare)
         return
     current = major_of(layout.data)
-    entry = Journal(Phase.EXCHANGE, current, leader.major)
     described = leader.whole(f"../{layout.directory.name}/{snapshot.LINKS}")
     description: Mapping[str, Any] = json.loads(described) if described else {}
-    fits = bool(description) and description["identifiers"][0] == own
-    is_rollback = int(current) > int(leader.major)
-    keeps = is_rollback or (fits and description["keeper"] == store.name)
-    if keeps and disk_space.measure(layout.root).has_space_for(leader.size + WAL):
-        logger.warning("keeping the data of PostgreSQL %s; copying the leader", current)
-        for directory in kept(layout):
-            delete_data(directory)
-        is_superseded = not is_rollback and _is_replica_up_to(layout, description["checkpoint"])
-        layout.data.rename(layout.kept(current))
-        whole_files.sync(layout.root)
-        if is_superseded:
-            superseded.record(layout.kept(current))
-        return
-    if (
-        fits
-        and not is_rollback
-        and _stopped_at(layout, description["checkpoint"])
-        and _build(layout, leader, description)
-    ):
-        _exchange(layout, entry, layout.new, layout.old)
+    is_rolled_back = int(current) > int(leader.major)
+    is_upgraded = not is_rolled_back and bool(description) and description["identifiers"][0] == own
+    if has_space and (is_rolled_back or (is_upgraded and description["keeper"] == dcs.name)):
+        previous.delete_all(layout)
+        is_carried = is_upgraded and _is_replica_up_to(layout, description["checkpoint"])
+        _keep(layout, layout.previous(own))
+        if is_carried:
+            previous.record_no_unique_rows(layout.previous(own))
+    elif is_upgraded and _stopped_at(layout, description["checkpoint"]) and _build(layout, leader, description):
+        _exchange(layout, dcs, layout.new, layout.old)
         logger.info("joined PostgreSQL %s with hard links to the files of PostgreSQL %s", leader.major, current)
-        return
-    logger.warning("cannot reuse the data of PostgreSQL %s; copying the leader", current)
-    # Its hard links would keep the old files' space allocated.
-    delete_data(layout.new)
-    delete_data(layout.old)
-    layout.data.rename(layout.old)
-    delete_data(layout.old)
+    else:
+        logger.warning("cannot reuse the data of PostgreSQL %s; copying the leader", current)
+        # Its hard links would keep the old files' space allocated.
+        delete_data(layout.new)
+        delete_data(layout.old)
+        layout.data.rename(layout.old)
+        delete_data(layout.old)
 
 
-def _keep_replaced(layout: InstanceLayout, own: str, leader: Leader) -> None:
-    """Keep the local data as a spare. It may have rows that no other member has, so it is never deleted here."""
-    if not disk_space.measure(layout.root).has_space_for(leader.size + WAL):
-        raise ConfigurationError(
-            str(layout.data),
-            "was replaced by a restore, and the volume has no space for the restored data next to it",
-            "increase spec.volume.size, or run pgherd restore NAME --back",
-        )
-    logger.warning("keeping the replaced data; copying the leader")
-    layout.data.rename(layout.spare(own))
+def _keep(layout: InstanceLayout, directory: Path) -> None:
+    logger.warning("keeping the data of PostgreSQL %s; copying the leader", major_of(layout.data))
+    layout.data.rename(directory)
     whole_files.sync(layout.root)
 
 
-def _exchange(layout: InstanceLayout, entry: Journal, origin: Path, aside: Path) -> None:
-    complete_exchange(layout, journal.write(layout, entry.exchange(origin, aside)))
+def _exchange(layout: InstanceLayout, dcs: Dcs, origin: Path, aside: Path) -> None:
+    entry = Journal(Phase.EXCHANGE, major_of(layout.data), major_of(origin), Kind.JOIN)
+    complete_exchange(layout, dcs, journal.write(layout, entry.exchange(origin, aside)))
 
 
-def complete_exchange(layout: InstanceLayout, entry: Journal) -> None:
-    """Complete a follower's directory swap, which may have begun before a pod restart."""
+def complete_exchange(layout: InstanceLayout, dcs: Dcs, entry: Journal) -> None:
+    """Complete this member's directory swap, which may have begun before a pod restart."""
     journal.exchange(layout, entry)
     if layout.old.name in entry.folders:
         delete_data(layout.old)
+    else:
+        dcs.reset_after_switch(swapped=True)
     journal.write(layout, entry.at(Phase.DONE))
 
 

@@ -1,6 +1,6 @@
-"""The journal of an upgrade. Each phase is recorded before it begins, so recovery from a crash is unambiguous.
+"""The journal of a switch. Each phase is recorded before it begins, so recovery from a crash is unambiguous.
 
-Before :attr:`Phase.LINKED` is recorded, recovery returns to the old version. After that, it continues to the new one.
+Before :attr:`Phase.LINKED` is recorded, recovery returns to the old data. After that, it continues to the new.
 """
 
 from __future__ import annotations
@@ -12,10 +12,22 @@ from datetime import UTC, datetime
 from enum import StrEnum
 from pathlib import Path
 
-from pgherd_instance.generations import superseded
+from pgherd_instance.generations import released
 from pgherd_instance.postgres.data_directory import delete_data
 from pgherd_instance.system.volume import VolumeLayout
 from pgherd_instance.system.whole_files import sync, write_durably
+
+
+class Kind(StrEnum):
+    """The primary makes all kinds of switch but the last, and commits them in the DCS."""
+
+    IN_PLACE = "in_place"
+    LOGICAL = "logical"
+    RESTORE = "restore"
+    ROLLBACK = "rollback"
+    """The rollback of a logical upgrade, which loses no rows."""
+    JOIN = "join"
+    """The DCS already names the other data, and this member only swaps it in (:mod:`join`)."""
 
 
 class Phase(StrEnum):
@@ -26,7 +38,7 @@ class Phase(StrEnum):
     STOP = "stop"
     """The old server stops, and the main program is re-executed."""
     LINK = "link"
-    """``pg_upgrade`` works on both directories."""
+    """The new data is being completed, for example by ``pg_upgrade``."""
     LINKED = "linked"
     """The new data is complete."""
     EXCHANGE = "exchange"
@@ -41,13 +53,9 @@ class Phase(StrEnum):
     FAILED = "failed"
 
 
-UNFINISHED = frozenset(Phase) - {Phase.FINISH, Phase.DONE, Phase.FAILED}
-"""Phases in which the data directory must not be started as it is."""
-
-
 @dataclass(frozen=True)
 class Journal:
-    """State of an upgrade or in-place restore. The field names are the keys of a JSON file on the volume.
+    """State of a switch. Its file must keep exactly the keys that :mod:`released` pods know.
 
     ``source`` and ``target`` are major versions, and ``identifiers`` their system identifiers. ``checkpoint`` is where
     the old primary stopped. ``keeper`` is the replica that keeps the old data. ``folders`` are the directories to swap.
@@ -56,6 +64,7 @@ class Journal:
     phase: Phase
     source: str
     target: str
+    kind: Kind = Kind.IN_PLACE
     identifiers: tuple[str, ...] = ()
     checkpoint: str = ""
     members: int = 1
@@ -70,8 +79,6 @@ class Journal:
     """Timeline on which the restored data continues."""
     beside: str = ""
     """Name of the directory that takes over; empty for ``VolumeLayout.new``."""
-    logical: bool = False
-    """True for an upgrade by logical replication (:mod:`pgherd_instance.jobs.logical_upgrade`)."""
 
     def report(self, phase: str, message: str) -> dict[str, str]:
         """Build a report. ``phase``: ``check``, ``ready`` (awaits approval), ``stop``, ``run``, ``done``,
@@ -80,8 +87,9 @@ class Journal:
         now = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
         return {**known, "phase": phase, "message": message, "at": now}
 
-    def stopped_at(self, checkpoint: str) -> Journal:
-        return replace(self, phase=Phase.LINK, checkpoint=checkpoint)
+    def origin(self, layout: VolumeLayout) -> Path:
+        """Return the directory of the data that takes over."""
+        return layout.beside(self.beside) if self.beside else layout.new
 
     def exchange(self, origin: Path, aside: Path) -> Journal:
         """Return the entry for a swap: the data directory moves to ``aside``, and ``origin`` takes its place."""
@@ -96,13 +104,19 @@ class Journal:
 
 
 def read(layout: VolumeLayout) -> Journal | None:
-    """Return the journal, or None if this member never took part in an upgrade."""
+    """Return the journal, or None if this member never took part in a switch."""
     try:
-        written = json.loads(_file(layout).read_text())
+        written = released.journal_fields(json.loads(_file(layout).read_text()))
     except OSError:
         return None
     lists = {name: tuple(written[name]) for name in ("identifiers", "folders")}
-    return Journal(**{**written, **lists, "phase": Phase(written["phase"])})
+    return Journal(**{**written, **lists, "phase": Phase(written["phase"]), "kind": Kind(written["kind"])})
+
+
+def unfinished(layout: VolumeLayout) -> Journal | None:
+    """Return the journal if the data directory must not be started as it is."""
+    entry = read(layout)
+    return None if entry is None or entry.phase in (Phase.FINISH, Phase.DONE, Phase.FAILED) else entry
 
 
 def age(layout: VolumeLayout) -> float:
@@ -112,7 +126,7 @@ def age(layout: VolumeLayout) -> float:
 
 def write(layout: VolumeLayout, journal: Journal) -> Journal:
     """Write the journal durably."""
-    write_durably(_file(layout), json.dumps(asdict(journal)))
+    write_durably(_file(layout), json.dumps(released.journal_document(asdict(journal))))
     return journal
 
 
@@ -120,8 +134,6 @@ def exchange(layout: VolumeLayout, entry: Journal) -> None:
     """Swap the directories in the journal. Safe to repeat after a crash."""
     origin, aside = (layout.beside(name) for name in entry.folders)
     if origin.exists():
-        (origin / superseded.FILE).unlink(missing_ok=True)
-        sync(origin)
         # A pod that starts as root between the two renames creates an empty data directory.
         if layout.data.exists() and any(layout.data.iterdir()):
             delete_data(aside)

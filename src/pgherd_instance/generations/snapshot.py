@@ -26,19 +26,18 @@ LINKS, FILES = "links.json", "files.tar"
 LEFT_OUT = frozenset({"pg_upgrade_output.d", "postmaster.opts", "postmaster.pid"})
 
 
-def make(layout: VolumeLayout, entry: Journal) -> None:
+def write(layout: VolumeLayout, entry: Journal) -> None:
     """Write the snapshot, before ``layout.new`` is swapped in.
 
     If space is short or there are tablespaces, which cannot be linked, nothing is written and replicas take a full
     copy.
     """
-    forget(layout)
     if tablespaces.exist(layout.data):
         return
     try:
         _write(layout, entry)
     except OSError as error:
-        forget(layout)
+        delete(layout)
         logger.warning("replicas will copy everything: %s", error)
 
 
@@ -64,7 +63,7 @@ def _write(layout: VolumeLayout, entry: Journal) -> None:
     whole_files.write_durably(layout.directory / LINKS, json.dumps(description))
 
 
-def forget(layout: VolumeLayout) -> None:
+def delete(layout: VolumeLayout) -> None:
     for name in (LINKS, FILES):
         (layout.directory / name).unlink(missing_ok=True)
 

@@ -1,144 +1,109 @@
 """The primary's steps between stopping the old server and starting the new one.
 
 Runs in the main program before Patroni, while nothing else in the pod runs. Each phase is recorded before it begins, so
-a restarted pod resumes here. It returns to the old version if ``pg_upgrade`` had not finished, and otherwise continues.
+a restarted pod resumes here. It returns to the old data if the new data was not complete, and otherwise continues.
+This module swaps the directories and commits. The job that prepared the switch supplies all other :class:`Steps`.
 
 If the pod was down or cut off from the DCS for long, the other members may have been resumed on the old data. They have
-then accepted writes, so every phase returns to the old version.
+then accepted writes, so every phase returns to the old data.
 """
 
 from __future__ import annotations
 
 import logging
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, replace
+from pathlib import Path
 from typing import Any
 
+from pgarchive.history import Generation, SwitchKind
 from pgherd_instance.dcs.client import Dcs
-from pgherd_instance.generations import journal, lineage, snapshot, superseded
-from pgherd_instance.generations.join import complete_exchange, follow, report_kept_data
-from pgherd_instance.generations.journal import Journal, Phase
-from pgherd_instance.jobs.logical_upgrade import handover, rollback
-from pgherd_instance.jobs.restore import restore_in_place
-from pgherd_instance.jobs.upgrade.new_cluster import altered
-from pgherd_instance.postgres.data_directory import CONTROL, control, delete_data
-from pgherd_instance.postgres.pg_upgrade import error_message, pg_upgrade
+from pgherd_instance.generations import history, join, journal, previous, snapshot
+from pgherd_instance.generations.journal import Journal, Kind, Phase
+from pgherd_instance.postgres.data_directory import control
 from pgherd_instance.postgres.programs import InstanceLayout
-from pgherd_instance.system import tablespaces
+from pgherd_instance.system.errors import InstanceError
 
 logger = logging.getLogger(__name__)
 
 RESUMED_MEANWHILE = "the cluster was resumed in the meantime and continues with its previous data"
 
 
-def resume(layout: InstanceLayout, store: Dcs, entry: Journal) -> None:
+@dataclass(frozen=True)
+class Steps:
+    """What one kind of switch does while no server runs."""
+
+    complete: Callable[[InstanceLayout, Journal], None]
+    """Completes the new data. Raises InstanceError. It is never repeated: after a crash, the switch is aborted."""
+    before_swap: Callable[[InstanceLayout, Journal], Path]
+    """Returns the directory to which the old data moves. The new data has its record by now. May be repeated."""
+    abort: Callable[[InstanceLayout, Journal], None]
+    """Undoes all other steps, however far they got. No client has written to the new data. May be repeated."""
+
+
+def settle_data(layout: InstanceLayout, configuration: Mapping[str, Any], kinds: Mapping[Kind, Steps]) -> None:
+    """Resume an interrupted switch, then follow the DCS. See :class:`Dcs` for ``configuration``."""
+    dcs, entry = Dcs(configuration, reports=True), journal.unfinished(layout)
+    if entry is not None and entry.kind is Kind.JOIN:
+        join.complete_exchange(layout, dcs, entry)
+    elif entry is not None:
+        resume(layout, dcs, entry, kinds[entry.kind])
+    join.follow(layout, dcs)
+    previous.report(layout, dcs)
+
+
+def resume(layout: InstanceLayout, dcs: Dcs, entry: Journal, steps: Steps) -> None:
     """Continue from the journal's phase until the data directory holds complete old or new data."""
-    if entry.phase in (Phase.PAUSE, Phase.LINK):
-        _abort(layout, store, entry, "the pod stopped before the new data was complete")
-        return
+    reason = "the pod stopped before the new data was complete"
     if entry.phase is Phase.STOP:
-        reason = _objection(layout, store, entry)
-        if not reason:
-            entry, reason = _complete(layout, entry)
-        if reason:
-            _abort(layout, store, entry, reason)
-            return
+        try:
+            checkpoint = _require_clean_stop(layout, dcs, entry)
+            entry = journal.write(layout, replace(entry, phase=Phase.LINK, checkpoint=checkpoint))
+            steps.complete(layout, entry)
+            entry = journal.write(layout, entry.at(Phase.LINKED))
+        except InstanceError as error:
+            reason = str(error)
     if entry.phase is Phase.LINKED:
-        origin = handover.origin(layout, entry)
-        lineage.write(origin, (*lineage.read(layout.data), *entry.identifiers))
-        if entry.moment or entry.logical:
-            snapshot.forget(layout)
-        elif entry.members > 1:
-            snapshot.make(layout, entry)
-        # Restored or copied data shares no hard links with the old data, which therefore allows a rollback.
-        aside = layout.kept(entry.identifiers[0]) if entry.moment else layout.old
-        if entry.logical:
-            aside = layout.kept(entry.source)
-        if entry.beside:
-            rollback.forget(layout)
-        entry = journal.write(layout, entry.exchange(origin, aside))
+        source, target = map(Generation, entry.identifiers, (int(entry.source), int(entry.target)))
+        history.record_switch(SwitchKind(entry.kind), source, target, layout.data, entry.origin(layout))
+        snapshot.delete(layout)
+        entry = journal.write(layout, entry.exchange(entry.origin(layout), steps.before_swap(layout, entry)))
     if entry.phase is Phase.EXCHANGE:
-        if not entry.identifiers:
-            complete_exchange(layout, entry)
-            return
         journal.exchange(layout, entry)
-        if entry.logical and not entry.beside:
-            superseded.record(layout.kept(entry.source))
         entry = journal.write(layout, entry.at(Phase.ANNOUNCE))
     if entry.phase is Phase.ANNOUNCE:
-        if store.identify(*entry.identifiers):
-            store.pause(paused=False)
-            journal.write(layout, entry.at(Phase.FINISH))
-            store.report(entry.report("run", "starting the new server"))
+        if _commit(layout, dcs, entry):
             return
         entry = journal.write(layout, entry.exchange_back(RESUMED_MEANWHILE))
     if entry.phase is Phase.RETURN:
         journal.exchange(layout, entry)
-        snapshot.forget(layout)
-        _abort(layout, store, entry, entry.message)
-
-
-def _objection(layout: InstanceLayout, store: Dcs, entry: Journal) -> str:
-    """Return why the switch must not continue: an unclean shutdown, or another possible leader. Else return ''."""
-    state = control(layout, layout.data).get("Database cluster state")
-    if state != "shut down":
-        return f"the server did not shut down cleanly (cluster state: {state})"
-    return "" if store.waits_for_this_member(store.read(), entry.identifiers[0]) else RESUMED_MEANWHILE
-
-
-def _complete(layout: InstanceLayout, entry: Journal) -> tuple[Journal, str]:
-    """Complete the new data. Return (journal entry, error message or '')."""
-    if entry.logical:
-        entry = journal.write(layout, entry.at(Phase.LINK))
-        reason = handover.complete(layout, entry)
-        return (entry, reason) if reason else (journal.write(layout, entry.at(Phase.LINKED)), "")
-    return _begin_timeline(layout, entry) if entry.moment else _link(layout, entry)
-
-
-def _link(layout: InstanceLayout, entry: Journal) -> tuple[Journal, str]:
-    """Run ``pg_upgrade``. Return (journal entry, error message or '')."""
-    checkpoint = control(layout, layout.data)["Latest checkpoint location"]
-    entry = journal.write(layout, entry.stopped_at(checkpoint))
-    (layout.new / "postgresql.auto.conf").write_text("".join(f"{line}\n" for line in altered(layout, entry.target)))
-    logger.info("pg_upgrade begins: PostgreSQL %s → %s", entry.source, entry.target)
-    done = pg_upgrade(layout, entry.source, entry.target)
-    if done.returncode:
-        return entry, error_message(done)
-    logger.info("pg_upgrade has finished")
-    return journal.write(layout, entry.at(Phase.LINKED)), ""
-
-
-def _begin_timeline(layout: InstanceLayout, entry: Journal) -> tuple[Journal, str]:
-    """Start the timeline of restored data. Return (journal entry, error message or '')."""
-    entry = journal.write(layout, entry.at(Phase.LINK))
-    if reason := restore_in_place.begin_timeline(layout, entry):
-        return entry, reason
-    return journal.write(layout, entry.at(Phase.LINKED)), ""
-
-
-def _abort(layout: InstanceLayout, store: Dcs, entry: Journal, reason: str) -> None:
-    """Return to the old data.
-
-    No client has written through the new version, so it is enough to undo ``pg_upgrade``'s renaming of the control file
-    (see PostgreSQL's documentation).
-    """
+        snapshot.delete(layout)
+        reason = entry.message
     logger.error("keeping the data of PostgreSQL %s: %s", entry.source, reason)
-    marked = layout.data / f"{CONTROL}.old"
-    if marked.exists():
-        marked.replace(layout.data / CONTROL)
-    delete_data(layout.new)
-    if entry.logical and not entry.beside:
-        rollback.forget(layout)
-    if entry.target != entry.source:
-        tablespaces.remove(layout.data, entry.target)
-    store.pause(paused=False)
+    steps.abort(layout, entry)
+    dcs.pause(paused=False)
     journal.write(layout, entry.at(Phase.FAILED, reason))
-    store.report(entry.report("failed", reason))
+    dcs.report(entry.report("failed", reason))
 
 
-def settle_data(layout: InstanceLayout, configuration: Mapping[str, Any], interrupted: Journal | None) -> None:
-    """Resume an interrupted operation, then follow the DCS. See :class:`Dcs` for ``configuration``."""
-    store = Dcs(configuration, reports=True)
-    if interrupted is not None:
-        resume(layout, store, interrupted)
-    follow(layout, store)
-    report_kept_data(layout, store)
+def _require_clean_stop(layout: InstanceLayout, dcs: Dcs, entry: Journal) -> str:
+    """Return the shutdown checkpoint. Raises InstanceError if there is none, or if another member may be the leader."""
+    stopped = control(layout, layout.data)
+    if (state := stopped.get("Database cluster state")) != "shut down":
+        raise InstanceError(f"the server did not shut down cleanly (cluster state: {state})")
+    if not dcs.waits_for_this_member(dcs.read(), entry.identifiers[0]):
+        raise InstanceError(RESUMED_MEANWHILE)
+    return stopped["Latest checkpoint location"]
+
+
+def _commit(layout: InstanceLayout, dcs: Dcs, entry: Journal) -> bool:
+    """Write the new identifier to the DCS. Return False if the cluster did not wait for this member."""
+    if not dcs.identify(*entry.identifiers):
+        return False
+    dcs.pause(paused=False)
+    journal.write(layout, entry.at(Phase.FINISH))
+    # Only now, because until this phase the old data can still be swapped back.
+    if entry.kind is Kind.LOGICAL:
+        previous.record_no_unique_rows(layout.beside(entry.folders[1]))
+    dcs.report(entry.report("run", "starting the new server"))
+    return True

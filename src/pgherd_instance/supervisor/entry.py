@@ -17,14 +17,12 @@ from pgherd_instance.config.environment import Environment, parse, with_secret_f
 from pgherd_instance.config.machine import Machine
 from pgherd_instance.config.patroni_environment import patroni_environment
 from pgherd_instance.generations import journal
-from pgherd_instance.generations.journal import UNFINISHED
 from pgherd_instance.jobs.log_shipping import settings as log_settings
 from pgherd_instance.postgres import combine, postmaster
 from pgherd_instance.postgres.data_directory import delete_new_data
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.supervisor import certificates, contract_files, pause
 from pgherd_instance.system import imports, reexec, user, volume_lock
-from pgherd_instance.system.volume import kept
 
 logger = logging.getLogger(__name__)
 
@@ -90,24 +88,24 @@ def main(_: Sequence[str]) -> int:
 
 
 def settle(environment: Environment) -> bool:
-    """Resume an interrupted upgrade, or follow the leader's. Return True if there was anything to do.
+    """Resume an interrupted switch, or follow the leader's. Return True if there was anything to do.
 
     Exits the process on a stop signal.
     """
     layout = InstanceLayout.of(environment)
-    entry = journal.read(layout)
-    interrupted = entry is not None and entry.phase in UNFINISHED
+    interrupted = journal.unfinished(layout) is not None
     if not interrupted:
         delete_new_data(layout)
     moved = os.environ.pop(reexec.MOVED, "")
-    if not (interrupted or moved or kept(layout)):
+    if not (interrupted or moved or layout.all_previous() or layout.standby.exists()):
         return False
     os.environ.clear()
     os.environ.update(patroni_environment(environment, bin_dir="/usr/bin"))
     with imports.fast():
         from pgherd_instance.generations.switch import settle_data
+        from pgherd_instance.jobs.switch_kinds import KINDS
 
-    settle_data(layout, membership(environment), entry if interrupted else None)
+    settle_data(layout, membership(environment), KINDS)
     return True
 
 

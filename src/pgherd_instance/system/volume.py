@@ -10,9 +10,9 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from pgherd_instance.system.errors import InstanceError
-
-SPARE = "spare"
+HISTORY = "pgherd.history"
+"""The record in a data directory (:mod:`pgherd_instance.generations.history`)."""
+SPARE = "spare_"
 
 
 class VolumeLayout:
@@ -40,13 +40,26 @@ class VolumeLayout:
         """The swapped-out directory. It can be deleted, because its files are hard links shared with the new data."""
         return self.data.with_name(f"{self.data.name}_old")
 
-    def kept(self, major: str) -> Path:
-        """Return the directory for complete data of another version, which shares no hard links."""
-        return self.data.with_name(f"{self.data.name}_{major}")
+    def previous(self, identifier: str, *, spare: bool = False) -> Path:
+        """Return the directory for previous data, which is complete and shares no hard links.
 
-    def spare(self, identifier: str) -> Path:
-        """Return the directory for complete data of which another member has an equal or newer copy."""
-        return self.kept(f"{SPARE}_{identifier}")
+        Another member has an equal or newer copy of a ``spare``. The name says so, because one rename must both keep
+        the data and prevent that it is swapped in, also by a released pod.
+        """
+        return self.beside(f"{self.data.name}_{SPARE if spare else ''}{identifier}")
+
+    def all_previous(self) -> list[Path]:
+        """Return all directories with previous data, including spares."""
+        directories = self.root.glob(f"{self.data.name}_*")
+        return [directory for directory in directories if directory.name.rpartition("_")[2].isdigit()]
+
+    def is_spare(self, directory: Path) -> bool:
+        return directory.name.startswith(f"{self.data.name}_{SPARE}")
+
+    @property
+    def standby(self) -> Path:
+        """The directory in which a replica copies the new version before the switch of a logical upgrade."""
+        return self.beside(f"{self.data.name}_standby")
 
     @property
     def directory(self) -> Path:
@@ -117,22 +130,3 @@ class VolumeLayout:
     def samples(self) -> Path:
         """The directory with the sampler's history."""
         return self.beside("insight")
-
-
-def kept(layout: VolumeLayout) -> list[Path]:
-    """Return all directories with kept data, including spares."""
-    directories = layout.root.glob(f"{layout.data.name}_*")
-    return [directory for directory in directories if directory.name.rpartition("_")[2].isdigit()]
-
-
-def is_spare(directory: Path) -> bool:
-    """Return True for data that is never swapped in automatically, because another member also has it."""
-    return directory.name.split("_")[-2] == SPARE
-
-
-def require_none_kept(layout: VolumeLayout) -> None:
-    """Raise InstanceError if previous data is kept here. It would be overwritten, and a rollback may need it."""
-    if kept(layout):
-        raise InstanceError(
-            "this member still keeps previous data. To fix: confirm or undo the last upgrade or restore"
-        )

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from pgherd_instance.config.environment import Role
+from pgherd_instance.dcs.client import Dcs
 from pgherd_instance.generations import journal, snapshot
 from pgherd_instance.generations.join import complete_exchange
 from pgherd_instance.generations.journal import Journal, Phase
@@ -29,7 +30,7 @@ def fill(folder: Path) -> Path:
 
 def test_an_interrupted_swap_keeps_the_previous_data(layout: InstanceLayout) -> None:
     """The pod then starts as root and creates the missing data folder."""
-    aside, origin = fill(layout.kept("7")), fill(layout.new)
+    aside, origin = fill(layout.previous("7")), fill(layout.new)
     layout.data.mkdir()
     journal.exchange(layout, Journal(Phase.EXCHANGE, "18", "18").exchange(origin, aside))
     assert (layout.data / "name").read_text() == origin.name
@@ -42,7 +43,7 @@ def test_a_replica_that_died_after_its_exchange_keeps_no_links(layout: InstanceL
     entry = Journal(Phase.EXCHANGE, "17", "18").exchange(origin, layout.old)
     journal.exchange(layout, entry)
     assert (layout.old / "name").read_text() == previous.name
-    complete_exchange(layout, entry)
+    complete_exchange(layout, Dcs({"name": "demo-1"}), entry)
     assert not layout.old.exists()
     assert (layout.data / "name").read_text() == origin.name
 
@@ -55,7 +56,7 @@ def test_an_upgraded_primary_serves_though_there_is_no_space_for_its_snapshot(la
     limits = resource.getrlimit(resource.RLIMIT_FSIZE)
     resource.setrlimit(resource.RLIMIT_FSIZE, (1 << 16, limits[1]))
     try:
-        snapshot.make(layout, Journal(Phase.LINKED, "17", "18"))
+        snapshot.write(layout, Journal(Phase.LINKED, "17", "18"))
     finally:
         resource.setrlimit(resource.RLIMIT_FSIZE, limits)
     assert not any(layout.directory.iterdir())

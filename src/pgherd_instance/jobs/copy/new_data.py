@@ -14,6 +14,7 @@ import shutil
 from pathlib import Path
 
 from pgarchive.ownership import notes
+from pgherd_instance.generations import history
 from pgherd_instance.system import tablespaces, whole_files
 from pgherd_instance.system.volume import VolumeLayout
 
@@ -27,6 +28,7 @@ def complete(data: Path) -> None:
     """Replace the empty data directory with the staging directory, and note if it begins a new cluster."""
     if bootstrap_marker(data).exists():
         notes.note_new_data(staging(data))
+        history.begin(staging(data))
     staging(data).rename(data)
     whole_files.sync(data.parent)
     bootstrap_marker(data).unlink(missing_ok=True)

@@ -9,6 +9,7 @@ import argparse
 import time
 
 from pgherd_instance.dcs.client import Dcs
+from pgherd_instance.generations import previous
 from pgherd_instance.generations.journal import Journal
 from pgherd_instance.jobs.logical_upgrade import preparation, publisher, rollback
 from pgherd_instance.jobs.reporter import Reporter
@@ -18,7 +19,6 @@ from pgherd_instance.postgres import postmaster
 from pgherd_instance.postgres.data_directory import delete_data
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.system import lock, tablespaces
-from pgherd_instance.system.volume import require_none_kept
 
 CATCH_UP_TIMEOUT = 120.0
 GO = "go"
@@ -37,7 +37,7 @@ def upgrade(layout: InstanceLayout, store: Dcs, request: Journal, options: argpa
         raise checks.Refused("a logical upgrade does not support tablespaces. To fix: upgrade in place")
     if not options.check:
         # The operator deletes the data from before the last upgrade once the check has passed.
-        require_none_kept(layout)
+        previous.require_none(layout)
     checks.check(layout, store, request, only=True)
     delete_data(layout.new)
     if options.check:

@@ -10,11 +10,12 @@ from pathlib import Path
 
 import psycopg
 
-from pgherd_instance.generations.journal import Journal
+from pgherd_instance.generations.journal import Journal, Kind
+from pgherd_instance.generations.switch import Steps
 from pgherd_instance.jobs.logical_upgrade import publisher, rollback, subscriber
 from pgherd_instance.jobs.logical_upgrade.preparation import private_conninfo, subscriber_server
 from pgherd_instance.jobs.logical_upgrade.subscriber import PORT
-from pgherd_instance.postgres.data_directory import recorded_limits
+from pgherd_instance.postgres.data_directory import delete_data, recorded_limits
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.replay import private_server
 from pgherd_instance.system.errors import InstanceError
@@ -31,8 +32,8 @@ PUBLISHER_SETTINGS = {
 }
 
 
-def complete(layout: InstanceLayout, entry: Journal) -> str:
-    """Run the handover. Return the reason if it failed, else ''."""
+def complete(layout: InstanceLayout, entry: Journal) -> None:
+    """Run the handover, for an upgrade or its rollback. Raises InstanceError."""
     previous = Path(layout.program(entry.source, "postgres")).parent
     try:
         with private_server(
@@ -42,21 +43,36 @@ def complete(layout: InstanceLayout, entry: Journal) -> str:
             databases = publisher.databases(source)
             reached = {**layout.environment(), "PGHOST": socket, "PGPORT": PORT, "PGUSER": layout.superuser.name}
             settings = subscriber.settings(layout, len(databases), entry.target)
-            with subscriber_server(layout, origin(layout, entry), reached, settings) as socket_of_new:
+            with subscriber_server(layout, entry.origin(layout), reached, settings) as socket_of_new:
                 new = private_conninfo(layout, socket_of_new)
                 subscriber.Monitor(new, source, "the pod's log").keep_running()
                 publisher.require_complete(source)
                 publisher.await_last_change(source, TIMEOUT)
                 subscriber.take_sequences(new, source)
                 subscriber.end(new)
-                if int(entry.target) > int(entry.source):
+                if entry.kind is Kind.LOGICAL:
                     position = publisher.publish(new, holds=False)
-                    rollback.write(layout, rollback.Note(layout.kept(entry.source).name, position))
+                    rollback.write(layout, rollback.Note(layout.previous(entry.identifiers[0]).name, position))
     except (InstanceError, psycopg.Error) as error:
-        return f"the last changes did not reach the new version: {str(error).strip()}"
-    return ""
+        raise InstanceError(f"the last changes did not reach the new version: {str(error).strip()}") from None
 
 
-def origin(layout: InstanceLayout, entry: Journal) -> Path:
-    """Return the directory of the data that takes over."""
-    return layout.beside(entry.beside) if entry.beside else layout.new
+def _before_upgrade(layout: InstanceLayout, entry: Journal) -> Path:
+    """Move the old data to where the replication to it expects it."""
+    note = rollback.read(layout)
+    return layout.beside(note.folder) if note else layout.previous(entry.identifiers[0])
+
+
+def _abort_upgrade(layout: InstanceLayout, _: Journal) -> None:
+    delete_data(layout.new)
+    rollback.delete_note(layout)
+
+
+def _before_rollback(layout: InstanceLayout, entry: Journal) -> Path:
+    rollback.delete_note(layout)
+    return layout.previous(entry.identifiers[0])
+
+
+UPGRADE = Steps(complete, _before_upgrade, _abort_upgrade)
+ROLLBACK = Steps(complete, _before_rollback, abort=lambda *_: None)
+"""An aborted rollback leaves the previous data in its directory, where the replication to it resumes."""

@@ -14,6 +14,7 @@ from urllib.parse import urlsplit
 from psycopg.conninfo import make_conninfo
 
 from pgherd_instance.dcs.client import Dcs
+from pgherd_instance.generations import previous
 from pgherd_instance.generations.journal import Journal
 from pgherd_instance.jobs.copy import basebackup
 from pgherd_instance.jobs.logical_upgrade import publisher, subscriber
@@ -28,7 +29,6 @@ from pgherd_instance.postgres.replay import private_server
 from pgherd_instance.system import whole_files
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.lock import COPY
-from pgherd_instance.system.volume import require_none_kept
 
 PAUSE = 1.0
 DISCONNECT_TIMEOUT = 600.0
@@ -38,10 +38,10 @@ RECEIVES = "SELECT count(*) FROM pg_catalog.pg_stat_wal_receiver WHERE status = 
 
 def follow_copy(layout: InstanceLayout, store: Dcs, request: Journal, _: argparse.Namespace) -> None:
     """Run the standby until the switch or until cancelled. Raises InstanceError if the copy fails."""
-    reporter, directory, note = Reporter(store, request), layout.kept(request.target), layout.directory / COPY
+    reporter, directory, note = Reporter(store, request), layout.standby, layout.directory / COPY
     if note.exists():  # left by a crashed run
-        delete_data(directory)
-    require_none_kept(layout)
+        delete_data(layout.beside(note.read_text()))
+    previous.require_none(layout)
     local = make_conninfo(**connection.local())
     if lacking := checks.check_disk_space(layout, local, copies=True):
         raise checks.Refused(*lacking)

@@ -4,8 +4,9 @@ At the switch, both servers have the same rows. The new one creates slots, and a
 where they begin. From then on the supervisor keeps :func:`main` running, which starts the old server privately as a
 subscriber.
 
-Replication stops (:func:`give_up`) if a table definition changes, the volume fills up, or another member becomes the
-leader, because slots exist on one server only. The old data then stays unchanged until the user confirms the upgrade.
+Replication stops (:func:`end_replication`) if a table definition changes, the volume fills up, or another member
+becomes the leader, because slots exist on one server only. The old data then stays unchanged until the user confirms
+the upgrade.
 
 Logical replication omits sequences, and a sequence that is behind its table causes duplicate keys. So they are copied
 regularly, and once more after the last change.
@@ -24,7 +25,7 @@ import psycopg
 from psycopg.conninfo import make_conninfo
 
 from pgherd_instance.dcs.client import Dcs
-from pgherd_instance.generations.join import report_kept_data
+from pgherd_instance.generations import previous
 from pgherd_instance.jobs.logical_upgrade import publisher, subscriber
 from pgherd_instance.jobs.logical_upgrade.preparation import as_superuser, private_conninfo, subscriber_server
 from pgherd_instance.postgres import connection, postmaster
@@ -60,8 +61,7 @@ def read(layout: InstanceLayout) -> Note | None:
         return None
 
 
-def forget(layout: InstanceLayout) -> None:
-    """Remove the note."""
+def delete_note(layout: InstanceLayout) -> None:
     _file(layout).unlink(missing_ok=True)
 
 
@@ -72,13 +72,13 @@ def _file(layout: InstanceLayout) -> Path:
 def main(_: Sequence[str]) -> int:
     """Replicate until that becomes impossible or the pod stops. Return the exit status."""
     patroni = connection.patroni()
-    layout, store = InstanceLayout.configured(patroni), Dcs(patroni)
+    layout, dcs = InstanceLayout.configured(patroni), Dcs(patroni)
     note = read(layout)
     if note is None or lock.excludes_replication(layout.directory):
         return 0
     try:
         try:
-            reason = _follow(layout, store, note)
+            reason = _follow(layout, dcs, note)
         except InstanceError as error:
             if lock.excludes_replication(layout.directory):
                 return 0
@@ -90,16 +90,16 @@ def main(_: Sequence[str]) -> int:
         # The server may be starting or stopping. The supervisor retries.
         logger.info("replication to the previous version is interrupted: %s", str(error).strip())
         return 1
-    give_up(layout)
+    end_replication(layout)
     logger.warning("replication to the previous version has ended: %s", reason)
-    report_kept_data(layout, store, reason)
+    previous.report(layout, dcs, reason)
     return 0
 
 
-def _follow(layout: InstanceLayout, store: Dcs, note: Note) -> str:
+def _follow(layout: InstanceLayout, dcs: Dcs, note: Note) -> str:
     """Replicate for as long as possible, and return the reason for stopping."""
     primary, data = make_conninfo(**connection.local()), layout.beside(note.folder)
-    if other := _other_leader(store):
+    if other := _other_leader(dcs):
         return other
     if not _accepts_writes(primary):
         raise psycopg.OperationalError("the server is being promoted")
@@ -107,19 +107,19 @@ def _follow(layout: InstanceLayout, store: Dcs, note: Note) -> str:
     version = major_of(data)
     settings = subscriber.settings(layout, len(publisher.slots(primary)), version)
     with subscriber_server(layout, data, as_superuser(layout), settings) as socket:
-        previous = private_conninfo(layout, socket)
-        publisher.withdraw(previous)
-        subscriber.subscribe(previous, primary, note.position, int(version))
-        report_kept_data(layout, store, lock.FOLLOWING)
-        monitor = subscriber.Monitor(previous, primary, "the pod's log")
+        old = private_conninfo(layout, socket)
+        publisher.withdraw(old)
+        subscriber.subscribe(old, primary, note.position, int(version))
+        previous.report(layout, dcs, lock.FOLLOWING)
+        monitor = subscriber.Monitor(old, primary, "the pod's log")
         while True:
             publisher.require_complete(primary)
             monitor.keep_running()
-            if other := _other_leader(store):
+            if other := _other_leader(dcs):
                 return other
             if not disk_space.measure(data.parent).has_space_for(0):
                 return "the volume is almost full"
-            _take_sequences(previous, primary)
+            _take_sequences(old, primary)
             time.sleep(RETRY_PAUSE if monitor.is_retrying else PAUSE)
 
 
@@ -137,21 +137,21 @@ def _take_last_sequences(layout: InstanceLayout, note: Note) -> None:
         logger.warning("the sequences of the previous version may be behind its tables: %s", error)
 
 
-def _take_sequences(previous: str, current: str) -> None:
+def _take_sequences(old: str, current: str) -> None:
     try:
-        subscriber.take_sequences(previous, current, only_shared=True)
+        subscriber.take_sequences(old, current, only_shared=True)
     except (psycopg.DataError, psycopg.ProgrammingError) as error:
         # A sequence was altered or dropped in the new version.
         logger.warning("the sequences of the previous version may be behind its tables: %s", error)
 
 
-def _other_leader(store: Dcs) -> str:
+def _other_leader(dcs: Dcs) -> str:
     """Return a message if another member is the leader. Without a leader, this member may still become it.
 
     The message names this member, because the leader may have changed several times since it lost the lead.
     """
-    leader = store.read().leader
-    return f"{store.name} lost the lead" if leader and leader.name not in ("", store.name) else ""
+    leader = dcs.read().leader
+    return f"{dcs.name} lost the lead" if leader and leader.name not in ("", dcs.name) else ""
 
 
 def _accepts_writes(conninfo: str) -> bool:
@@ -159,9 +159,9 @@ def _accepts_writes(conninfo: str) -> bool:
         return server.execute(IS_REPLICA).fetchone() == (False,)
 
 
-def give_up(layout: InstanceLayout) -> None:
+def end_replication(layout: InstanceLayout) -> None:
     """Stop replicating to the old version. The supervisor drops the slots."""
     note = read(layout)
-    forget(layout)
+    delete_note(layout)
     if note is not None:
         postmaster.stop(layout.beside(note.folder), gently=True)

@@ -1,12 +1,4 @@
-"""Point-in-time recovery that replaces a cluster's own data.
-
-The data is restored from the archive while the running server serves clients. It gets a new system identifier and is
-then swapped in like upgraded data (:mod:`switch`). So the DCS decides which data is valid, no replica with the previous
-data can take over, and a rollback is a single write.
-
-The restored data starts a timeline without ancestors (:mod:`timelines`), beyond the end of the previous WAL. It
-overwrites nothing in the archive, so every point in time before and after the restore stays recoverable.
-"""
+"""Restores the archive next to the current data, and supplies the steps of the switch to it."""
 
 from __future__ import annotations
 
@@ -19,6 +11,7 @@ from datetime import datetime
 from pathlib import Path
 
 from google_crc32c import value as crc32c
+from psycopg.conninfo import make_conninfo
 
 from pgarchive import data_size, environment, recovery, restore, target_search
 from pgarchive.archive import Archive, open_archive, read_contents
@@ -27,10 +20,11 @@ from pgarchive.errors import ArchiveError
 from pgarchive.names import parse_lsn
 from pgarchive.ownership.guard import require_owner
 from pgherd_instance.config.archive_settings import FROM_ARCHIVE
-from pgherd_instance.generations import timelines, versions
+from pgherd_instance.generations import previous, timelines, versions
 from pgherd_instance.generations.journal import Journal
+from pgherd_instance.generations.switch import Steps
 from pgherd_instance.jobs.copy.clone import RESTORE_COMMAND
-from pgherd_instance.postgres import connection
+from pgherd_instance.postgres import connection, passwords
 from pgherd_instance.postgres.data_directory import CONTROL, control, delete_data
 from pgherd_instance.postgres.headroom import Headroom, NoHeadroom
 from pgherd_instance.postgres.programs import InstanceLayout
@@ -38,7 +32,6 @@ from pgherd_instance.postgres.replay import replay, reporting_progress
 from pgherd_instance.replication import subscriptions
 from pgherd_instance.system import disk_space, tablespaces
 from pgherd_instance.system.errors import InstanceError
-from pgherd_instance.system.volume import require_none_kept
 
 logger = logging.getLogger(__name__)
 
@@ -87,16 +80,25 @@ def _restore(
         replay(layout.new, connection.programs(), settings, {**os.environ, **variables})
 
 
-def begin_timeline(layout: InstanceLayout, entry: Journal) -> str:
-    """Start the new timeline after the old server has stopped. Return the reason if that fails, else ''."""
+def complete(layout: InstanceLayout, entry: Journal) -> None:
+    """Start the new timeline after the old server has stopped. Raises InstanceError."""
     current = control(layout, layout.data)
     first = parse_lsn(current["Latest checkpoint's REDO location"]) // int(current["Bytes per WAL segment"]) + 2
-    try:
-        timelines.begin(layout, layout.new, entry.target, entry.timeline, first)
-        timelines.start_once(layout, layout.new, entry.target)
-    except InstanceError as error:
-        return str(error)
-    return ""
+    timelines.begin(layout, layout.new, entry.target, entry.timeline, first)
+    timelines.start_once(layout, layout.new, entry.target)
+
+
+STEPS = Steps(
+    complete,
+    before_swap=lambda layout, entry: layout.previous(entry.identifiers[0]),
+    abort=lambda layout, _: delete_data(layout.new),
+)
+
+
+def finish(entry: Journal) -> str:
+    """Set the pods' passwords in the restored server, which may have older ones. Return the final message."""
+    passwords.keep(make_conninfo(**connection.local()), connection.roles())
+    return f"restored to {entry.moment}"
 
 
 def _find(layout: InstanceLayout, target_time: str) -> tuple[dict[str, str], Archive, tuple[Choice, Target]]:
@@ -104,7 +106,7 @@ def _find(layout: InstanceLayout, target_time: str) -> tuple[dict[str, str], Arc
     section = connection.patroni()["postgresql"].get(FROM_ARCHIVE)
     if section is None:
         raise InstanceError("this cluster has no archive")
-    require_none_kept(layout)
+    previous.require_none(layout)
     target = Target(time=datetime.fromisoformat(target_time))
     try:
         variables = dict(environment.read(Path(section["environment"])))

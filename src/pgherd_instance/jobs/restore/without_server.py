@@ -1,29 +1,30 @@
 """Prepares an in-place restore while no server of the cluster is running.
 
-The servers cannot be shut down cleanly, and no member is known to have all rows. So this program swaps nothing. It
-stores the restored data like data that is kept for a rollback (:mod:`follow`), and the operator writes its identifier
-to the DCS. This member then becomes the leader, and every member keeps its previous data.
+The servers cannot be shut down cleanly, so this program swaps nothing.
 
 Invariant: the current data is untouched until the DCS has the new identifier. After that it is only renamed.
 """
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
-from pathlib import Path
 
 from pgarchive.archiver.disk import request_backup
+from pgarchive.names import Segment, parse_lsn
 from pgarchive.progress import listening
 from pgherd_instance.dcs.client import Dcs
-from pgherd_instance.generations.join import report_kept_data
+from pgherd_instance.generations import previous
+from pgherd_instance.generations.history import Record
 from pgherd_instance.generations.journal import Journal
-from pgherd_instance.generations.replaced import Replaced, end_of_wal
 from pgherd_instance.jobs.restore import restore_in_place
 from pgherd_instance.jobs.upgrade.checks import Refused
-from pgherd_instance.postgres.data_directory import identifier
-from pgherd_instance.postgres.programs import InstanceLayout
+from pgherd_instance.postgres.data_directory import control, identifier, major_of
+from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.system import whole_files
-from pgherd_instance.system.volume import kept
+
+_END = re.compile(r"statistics between \S+ and ([0-9A-F]+/[0-9A-F]+)")
+_MISSING = re.compile(r'could not find file "([0-9A-F]{24})"')
 
 
 def prepare(layout: InstanceLayout, store: Dcs, request: Journal, *, only_check: bool) -> None:
@@ -33,13 +34,14 @@ def prepare(layout: InstanceLayout, store: Dcs, request: Journal, *, only_check:
     if not current:
         reason = "the control file of the current data is unreadable, so the restore could not be undone"
         raise Refused(f"{reason}. To fix: restore into a new cluster")
-    if not only_check and any(_is_prepared(directory, current, request.moment) for directory in kept(layout)):
+    records = map(Record.read, layout.all_previous())
+    if not only_check and any((one.replaces, one.target_time) == (current, request.moment) for one in records):
         # The pod stopped before it could report this.
         _report_ready(layout, store, request)
         return
     found = restore_in_place.check(layout, request.moment)
     if only_check:
-        timeline, position = end_of_wal(layout)
+        timeline, position = _end_of_wal(layout)
         done = request.report("done", f"all checks passed: {found}")
         store.report({**done, "wal": f"{timeline:08X}{position:016X}"})
         return
@@ -47,23 +49,33 @@ def prepare(layout: InstanceLayout, store: Dcs, request: Journal, *, only_check:
     store.report(request.report("check", beside))
     with listening(lambda line: store.report(request.report("check", f"{beside}: {line}"))):
         timeline = restore_in_place.make(layout, request.moment)
-    if reason := restore_in_place.begin_timeline(layout, replace(request, timeline=timeline)):
-        raise Refused(reason)
-    Replaced(current, request.moment).write(layout.new)
-    prepared = layout.kept(identifier(layout, layout.new))
+    restore_in_place.complete(layout, replace(request, timeline=timeline))
+    replace(Record.read(layout.data), replaces=current, target_time=request.moment).write(layout.new)
+    prepared = layout.previous(identifier(layout, layout.new))
     layout.new.rename(prepared)
     whole_files.sync(prepared.parent)
     _report_ready(layout, store, request)
 
 
-def _is_prepared(directory: Path, current: str, target_time: str) -> bool:
-    replaced = Replaced.read(directory)
-    return replaced is not None and (replaced.identifier, replaced.moment) == (current, target_time)
+def _end_of_wal(layout: InstanceLayout) -> tuple[int, int]:
+    """Return (timeline, byte position) of the end of the local WAL. No server may be running."""
+    known = control(layout, layout.data)
+    timeline = max(int(known["Latest checkpoint's TimeLineID"]), int(known["Min recovery ending loc's timeline"]))
+    program, begin = layout.program(major_of(layout.data), "pg_waldump"), known["Latest checkpoint's REDO location"]
+    wal = str(layout.data / "pg_wal")
+    read = run(layout, [program, "--stats", "--path", wal, "--timeline", str(timeline), "--start", begin])
+    positions = [parse_lsn(known[name]) for name in ("Latest checkpoint location", "Minimum recovery ending location")]
+    if end := _END.search(read.stdout):
+        positions.append(parse_lsn(end[1]))
+    if missing := _MISSING.search(read.stderr):
+        # If the last record ends exactly at a segment boundary, pg_waldump prints no statistics.
+        positions.append(Segment.parse(missing[1], int(known["Bytes per WAL segment"])).start)
+    return timeline, max(positions)
 
 
 def _report_ready(layout: InstanceLayout, store: Dcs, request: Journal) -> None:
     request_backup(layout.data, f"the cluster is being restored to {request.moment}")
-    report_kept_data(layout, store)
+    previous.report(layout, store)
     store.report(request.report("ready", f"the data of {request.moment} is ready"))
 
 

@@ -2,19 +2,16 @@
 
 Invariant: **the system identifier in the DCS decides which data the members serve.** ``pg_upgrade`` creates a new
 identifier. An upgrade is committed by writing it to the DCS, and rolled back by writing the old one again. A member
-whose identifier differs from the DCS swaps its data before PostgreSQL starts (:mod:`follow`).
+whose identifier differs from the DCS swaps its data before PostgreSQL starts (:mod:`join`).
 
 The steps:
 
 1. :mod:`prepare` runs all checks and creates the new data directory while the primary serves clients.
 2. :mod:`stop` pauses Patroni to prevent a failover, and asks the supervisor to re-execute the main program.
-3. :mod:`switch` runs there while nothing else does. It calls ``pg_upgrade --link`` and swaps the directories. After a
-   crash, the same code resumes from the :mod:`journal`.
+3. :mod:`switch` runs there while nothing else does. It calls ``pg_upgrade --link`` (:mod:`in_place`) and swaps the
+   directories. After a crash, the same code resumes from the :mod:`journal`.
 4. The new identifier is written to the DCS, Patroni starts the new server, and clients reconnect.
 5. Replicas see the new identifier and stop. They build the new data from hard links to their own files, and copy only
    the few other files (:mod:`snapshot`). One replica, the keeper, keeps its old data and takes a full copy instead.
 6. :mod:`finish` updates extensions and statistics.
-
-A :mod:`restore_in_place` takes the same steps, with data from an earlier point in time instead of a newer version. If
-no server is running, it takes the steps of a rollback (:mod:`without_server`).
 """

@@ -12,7 +12,7 @@ from psycopg.conninfo import make_conninfo
 from pgherd_instance.config.environment import parse
 from pgherd_instance.config.extension_images import declared
 from pgherd_instance.dcs.client import Dcs, is_paused
-from pgherd_instance.generations.journal import Journal
+from pgherd_instance.generations.journal import Journal, Kind
 from pgherd_instance.jobs.logical_upgrade import obstacles as logical_obstacles
 from pgherd_instance.jobs.upgrade import own_extensions, slots
 from pgherd_instance.jobs.upgrade.new_cluster import make
@@ -47,11 +47,11 @@ def check(layout: InstanceLayout, store: Dcs, request: Journal, *, only: bool) -
     if own_extensions.drop(conninfo, Path(share) / "extension"):
         (layout.directory / own_extensions.NOTE).touch()
     problems = [*map(str, obstacles.find(conninfo, request.target, Path(share) / "extension"))]
-    if request.logical:
+    if request.kind is Kind.LOGICAL:
         problems += map(str, logical_obstacles.find(conninfo))
     else:
         problems += map(str, slots.find(conninfo, request.source, store.permanent_slots()))
-    problems += check_disk_space(layout, conninfo, copies=request.logical)
+    problems += check_disk_space(layout, conninfo, copies=request.kind is Kind.LOGICAL)
     # Continue despite problems, so that pg_upgrade's findings are reported together with ours.
     make(layout, request.target, conninfo)
     checked = pg_upgrade(layout, request.source, request.target, check=True)

@@ -16,9 +16,9 @@ from psycopg import sql
 from psycopg.conninfo import make_conninfo
 
 from pgherd_instance.generations import journal
-from pgherd_instance.generations.journal import Journal, Phase
+from pgherd_instance.generations.journal import Journal, Kind, Phase
 from pgherd_instance.jobs.bootstrap.post_init import UPDATED_HERE
-from pgherd_instance.postgres import connection, passwords, statistics
+from pgherd_instance.postgres import connection, statistics
 from pgherd_instance.postgres.data_directory import delete_data
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.restarts import repeat_after_restart
@@ -60,17 +60,17 @@ def _finish() -> bool:
     entry = journal.read(layout)
     if entry is None or entry.phase is not Phase.FINISH:
         return True
-    server = connection.local()
-    if entry.moment:
-        # The restored data may have older passwords than the pods.
-        passwords.keep(make_conninfo(**server), connection.roles())
-        _end(layout, entry, f"restored to {entry.moment}", patroni)
+    if entry.kind is Kind.RESTORE:
+        # Imported on demand: the role change callback imports this module, and needs nothing of the archive.
+        from pgherd_instance.jobs.restore import restore_in_place
+
+        _end(layout, entry, restore_in_place.finish(entry), patroni)
         return True
-    errors = _update_extensions(make_conninfo(**server))
-    if not entry.logical:  # a logical upgrade collects them before the switch
+    errors = _update_extensions(make_conninfo(**connection.local()))
+    if entry.kind is Kind.IN_PLACE:  # a logical upgrade collects them before the switch
         errors += _update_statistics(entry.target)
     delete_data(layout.old)
-    since = "again, with all writes since the upgrade" if entry.beside else "after the upgrade"
+    since = "again, with all writes since the upgrade" if entry.kind is Kind.ROLLBACK else "after the upgrade"
     message = "; ".join([f"PostgreSQL {entry.target} is running {since}", *errors])
     _end(layout, entry, message, patroni)
     return True

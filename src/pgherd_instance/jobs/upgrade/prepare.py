@@ -20,9 +20,8 @@ import psycopg
 
 from pgarchive.progress import listening
 from pgherd_instance.dcs.client import Dcs
-from pgherd_instance.generations import journal
-from pgherd_instance.generations.join import report_kept_data
-from pgherd_instance.generations.journal import Journal, Phase
+from pgherd_instance.generations import journal, previous
+from pgherd_instance.generations.journal import Journal, Kind, Phase
 from pgherd_instance.jobs.logical_upgrade import begin, preparation, replica_copies, rollback
 from pgherd_instance.jobs.restore import restore_in_place, without_server
 from pgherd_instance.jobs.upgrade import checks, own_extensions
@@ -32,7 +31,6 @@ from pgherd_instance.postgres.data_directory import delete_data, major_of
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.system import lock
 from pgherd_instance.system.errors import InstanceError
-from pgherd_instance.system.volume import kept, require_none_kept
 
 logger = logging.getLogger(__name__)
 
@@ -108,24 +106,24 @@ def _request(layout: InstanceLayout, options: argparse.Namespace) -> tuple[Journ
         raise InstanceError("PGVERSION is not a major version")
     request = Journal(Phase.PAUSE, source, target, members=options.members, operation=os.environ.get(OPERATION, ""))
     if options.past:
-        return replace(request, target=source, moment=options.past), _restore
+        return replace(request, kind=Kind.RESTORE, target=source, moment=options.past), _restore
     if options.back:
         note = rollback.read(layout)
         if note is None:
             return replace(request, target=source), None
-        previous = major_of(layout.beside(note.folder))
-        return replace(request, target=previous, logical=True, beside=note.folder), begin.roll_back
+        major = major_of(layout.beside(note.folder))
+        return replace(request, kind=Kind.ROLLBACK, target=major, beside=note.folder), begin.roll_back
     if int(target) <= int(source):
         return request, None
     if options.copy:
         return request, replica_copies.follow_copy
-    return (replace(request, logical=True), begin.upgrade) if options.logical else (request, _in_place)
+    return (replace(request, kind=Kind.LOGICAL), begin.upgrade) if options.logical else (request, _in_place)
 
 
 def _in_place(layout: InstanceLayout, store: Dcs, request: Journal, options: argparse.Namespace) -> None:
     # pg_upgrade would find the slots of the last logical upgrade unconsumed, but only after the server has stopped.
     if not options.check and rollback.read(layout) is not None:
-        require_none_kept(layout)
+        previous.require_none(layout)
     preparation.forget_abandoned(layout)
     checks.check(layout, store, request, only=options.check)
     keeper, reason = ("", "rollback is disabled") if options.no_way_back else checks.keeper(layout, store)
@@ -156,10 +154,9 @@ def _restore(layout: InstanceLayout, store: Dcs, request: Journal, options: argp
 
 
 def _confirm(layout: InstanceLayout, store: Dcs) -> int:
-    rollback.give_up(layout)
-    for directory in kept(layout):
-        delete_data(directory)
-    report_kept_data(layout, store)
+    rollback.end_replication(layout)
+    previous.delete_all(layout)
+    previous.report(layout, store)
     return 0
 
 

@@ -13,8 +13,7 @@ from psycopg.conninfo import make_conninfo
 
 from pgherd_instance.dcs.client import Dcs
 from pgherd_instance.generations import journal
-from pgherd_instance.generations.journal import Journal, Phase
-from pgherd_instance.jobs.logical_upgrade import handover
+from pgherd_instance.generations.journal import Journal, Kind, Phase
 from pgherd_instance.jobs.upgrade import slots
 from pgherd_instance.jobs.upgrade.checks import Refused
 from pgherd_instance.postgres import connection
@@ -32,12 +31,8 @@ def stop_the_server(layout: InstanceLayout, store: Dcs, request: Journal, *, wai
 
     With ``waits``, first wait for the caller to pause the poolers and create :data:`HELD`.
     """
-    started = replace(
-        request,
-        identifiers=tuple(
-            identifier(layout, directory) for directory in (layout.data, handover.origin(layout, request))
-        ),
-    )
+    identifiers = identifier(layout, layout.data), identifier(layout, request.origin(layout))
+    started = replace(request, identifiers=identifiers)
     journal.write(layout, started)
     store.report(request.report("run", "stopping the server"))
     try:
@@ -49,7 +44,7 @@ def stop_the_server(layout: InstanceLayout, store: Dcs, request: Journal, *, wai
                 _wait_for_poolers(layout, store, request)
             # A second checkpoint shortens the shutdown checkpoint, during which clients wait.
             server.execute("CHECKPOINT")
-        if not (request.moment or request.logical):
+        if request.kind is Kind.IN_PLACE:
             slots.skip_empty_transactions(make_conninfo(**connection.local()), request.source)
         journal.write(layout, started.at(Phase.STOP))
         os.kill(_main_program(layout), signal.SIGUSR1)

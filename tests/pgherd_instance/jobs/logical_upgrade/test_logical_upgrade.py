@@ -17,11 +17,13 @@ import pytest
 
 from localkube.node import limited_volumes
 from pgherd_instance.config.environment import Role
+from pgherd_instance.dcs.client import Dcs
 from pgherd_instance.generations.join import takes_copy
 from pgherd_instance.jobs.upgrade.stop import HELD
 from pgherd_instance.postgres import postmaster
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.system.lock import COPY
+from pgherd_instance.system.volume import VolumeLayout
 from tests.pgherd_instance.jobs.upgrade.test_upgrade import (
     DEATHS,
     SOURCE,
@@ -102,7 +104,8 @@ def interrupt_the_previous_version(pod: Pod) -> None:
     wait("PostgreSQL gives up", lambda: "has been disabled because of an error" in pod.log()[logged:], pod)
     for follower in pod.running("follow-upgrade"):
         os.kill(follower, signal.SIGKILL)
-    postmaster.stop(pod.data.with_name(f"data_{SOURCE}"), gently=True)
+    (directory,) = VolumeLayout(pod.data).all_previous()
+    postmaster.stop(directory, gently=True)
 
 
 def follow_and_take_over(pods: Pods, made: list[Pod]) -> None:
@@ -123,11 +126,11 @@ def follow_and_take_over(pods: Pods, made: list[Pod]) -> None:
 def test_data_stays_while_the_dcs_has_no_identifier(tmp_path: Path) -> None:
     """An incomplete copy has no identifier either, and must not replace the data."""
     layout = InstanceLayout(tmp_path / "data", tmp_path, Role("postgres", ""))
-    for folder in (layout.data, layout.kept("18"), layout.directory):
+    for folder in (layout.data, layout.standby, layout.directory):
         folder.mkdir()
     (layout.data / "rows").touch()
-    (layout.directory / COPY).write_text("data_18")
-    assert not takes_copy(layout, "", "7")
+    (layout.directory / COPY).write_text(layout.standby.name)
+    assert not takes_copy(layout, Dcs({"name": "demo-1"}), "", "7")
     assert (layout.data / "rows").exists()
 
 
@@ -175,8 +178,8 @@ def test_a_new_version_follows_and_takes_over(pods: Pods, again: bool) -> None:
     is_sound(first, SOURCE)
     wait("the replica follows", lambda: follows(second, SOURCE), *made)
     wait("nothing of it is left", lambda: first.sql("SELECT count(*) FROM pg_publication") == "0", first)
-    kept = first.data.with_name(f"data_{TARGET}")
-    assert kept.exists()
+    (kept,) = VolumeLayout(first.data).all_previous()
+    assert (kept / "PG_VERSION").read_text().strip() == str(TARGET)
     for pod in made:
         upgrade(pod, 2, "--confirm")
     assert not kept.exists()

@@ -159,7 +159,8 @@ def test_upgrade_and_rollback(pods: Pods) -> None:
         wait(f"{replica.name} follows", lambda replica=replica: follows(replica, SOURCE), *made)
     is_sound(third, SOURCE)
     assert third.sql("SELECT count(*) FROM before WHERE word LIKE '%!'") == "0"
-    assert (first.data.with_name(f"data_{TARGET}") / "PG_VERSION").read_text().strip() == str(TARGET)
+    newer = first.data.with_name(f"data_{report(pods, first, 'former-data')['identifier']}")
+    assert (newer / "PG_VERSION").read_text().strip() == str(TARGET)
 
     for pod in made:
         upgrade(pod, 3, "--confirm")

@@ -1,0 +1,95 @@
+"""The record in each data directory: the cluster's generations of data, and the switches between them.
+
+Invariant: data gets its record before it is swapped in, and so before it accepts writes. The record continues that of
+the data that served until then. So a switch that was aborted leaves no trace in the data that serves.
+
+A base backup, ``pg_rewind`` and the :mod:`snapshot` of an upgrade copy the record from the leader. A replica from the
+archive has the record of its backup, and a member that was down may lack switches too. The archive merges them all.
+"""
+
+from __future__ import annotations
+
+import json
+import logging
+import struct
+from collections.abc import Callable
+from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any
+
+from pgarchive.history import Generation, History, SwitchKind
+from pgherd_instance.generations import released
+from pgherd_instance.postgres.data_directory import CONTROL, major_of
+from pgherd_instance.system.volume import HISTORY
+from pgherd_instance.system.whole_files import write_durably
+
+logger = logging.getLogger(__name__)
+
+UPGRADES = (SwitchKind.IN_PLACE, SwitchKind.LOGICAL)
+"""The kinds of switch that carry all rows into the new data."""
+_KEYS = ("identifiers", "replaces", "target_time", "has_unique_rows")
+
+
+@dataclass(frozen=True)
+class Record:
+    """The last switch of ``history`` leads to the generation of this data."""
+
+    history: History = field(default_factory=History)
+    identifiers: tuple[str, ...] = ()
+    """All system identifiers of the cluster, including those from before its history was recorded. A member gives up
+    its data for the leader's only if the leader has its identifier here."""
+    replaces: str = ""
+    """The identifier of the data that every member keeps, because any of them may have its latest rows."""
+    target_time: str = ""
+    """The target of the restore that replaced that data."""
+    has_unique_rows: bool = True
+    """False only in previous data whose rows an upgrade carried into the current data."""
+
+    @classmethod
+    def load(cls, read_file: Callable[[str], bytes]) -> Record:
+        """``read_file`` returns a file of the data directory, or nothing if it is missing."""
+        document: dict[str, Any] = {}
+        history = History()
+        try:
+            if text := read_file(HISTORY):
+                history, document = History.from_json(text), json.loads(text)
+        except ValueError as error:
+            logger.warning("%s is damaged, so the earlier switches of this data are unknown: %s", HISTORY, error)
+        fields = released.record_fields(read_file, {key: document[key] for key in _KEYS if key in document})
+        return cls(history, tuple(dict.fromkeys(fields.pop("identifiers", ()))), **fields)
+
+    @classmethod
+    def read(cls, data: Path) -> Record:
+        """Read the record of a local directory."""
+        return cls.load(lambda name: (data / name).read_bytes() if (data / name).exists() else b"")
+
+    def write(self, data: Path) -> None:
+        """Write the record durably."""
+        document = {**self.history.document, **{key: getattr(self, key) for key in _KEYS}}
+        write_durably(data / HISTORY, json.dumps(document))
+        if self.has_unique_rows:
+            released.write_files(data, self.identifiers, self.replaces, self.target_time)
+        else:
+            released.delete_identifiers(data)
+
+
+def read(data: Path) -> History:
+    """Return the history that a data directory knows; empty if it predates these records."""
+    return Record.read(data).history
+
+
+def begin(data: Path) -> None:
+    """Give the first data of a cluster its record. That of a clone or a standby cluster replaces its source's."""
+    (identifier,) = struct.unpack_from("=Q", (data / CONTROL).read_bytes())
+    generation = Generation(str(identifier), int(major_of(data)))
+    released.delete_files(data)
+    Record(History.begin(generation, datetime.now(UTC)), (generation.identifier,)).write(data)
+
+
+def record_switch(kind: SwitchKind, source: Generation, target: Generation, current: Path, origin: Path) -> None:
+    """Record in the directory ``origin`` that it takes over from ``current``. No server may run on either."""
+    left, entered = Record.read(current), Record.read(origin)
+    history = left.history.after(kind, source, target, datetime.now(UTC), leaves_unique_rows=kind not in UPGRADES)
+    identifiers = dict.fromkeys((*left.identifiers, *entered.identifiers, source.identifier, target.identifier))
+    replace(entered, history=history, identifiers=tuple(identifiers), has_unique_rows=True).write(origin)

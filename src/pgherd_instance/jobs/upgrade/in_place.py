@@ -1,0 +1,47 @@
+"""The steps of an in-place upgrade while no server runs."""
+
+from __future__ import annotations
+
+import logging
+from pathlib import Path
+
+from pgherd_instance.generations import snapshot
+from pgherd_instance.generations.journal import Journal
+from pgherd_instance.generations.switch import Steps
+from pgherd_instance.jobs.upgrade.new_cluster import altered
+from pgherd_instance.postgres.data_directory import CONTROL, delete_data
+from pgherd_instance.postgres.pg_upgrade import error_message, pg_upgrade
+from pgherd_instance.postgres.programs import InstanceLayout
+from pgherd_instance.system import tablespaces
+from pgherd_instance.system.errors import InstanceError
+
+logger = logging.getLogger(__name__)
+
+
+def complete(layout: InstanceLayout, entry: Journal) -> None:
+    """Run ``pg_upgrade --link``. Raises InstanceError."""
+    (layout.new / "postgresql.auto.conf").write_text("".join(f"{line}\n" for line in altered(layout, entry.target)))
+    logger.info("pg_upgrade begins: PostgreSQL %s → %s", entry.source, entry.target)
+    done = pg_upgrade(layout, entry.source, entry.target)
+    if done.returncode:
+        raise InstanceError(error_message(done))
+    logger.info("pg_upgrade has finished")
+
+
+def before_swap(layout: InstanceLayout, entry: Journal) -> Path:
+    """Write the snapshot for the replicas. The old data allows no rollback, because it shares its files."""
+    if entry.members > 1:
+        snapshot.write(layout, entry)
+    return layout.old
+
+
+def abort(layout: InstanceLayout, entry: Journal) -> None:
+    """Undo ``pg_upgrade``. Its documentation says that restoring the name of the control file is enough."""
+    renamed = layout.data / f"{CONTROL}.old"
+    if renamed.exists():
+        renamed.replace(layout.data / CONTROL)
+    delete_data(layout.new)
+    tablespaces.remove(layout.data, entry.target)
+
+
+STEPS = Steps(complete, before_swap, abort)
