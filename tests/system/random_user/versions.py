@@ -10,22 +10,20 @@ from pathlib import Path
 
 import yaml
 
+from tests.support.host.releases import RELEASES, unpack
 from tests.support.platform.localkube_platform import LocalkubePlatform
 from tests.support.platform.platforms import eventually
 
-RELEASE = "30bddb0"
+RELEASE = RELEASES[0]
 ROOT = Path(__file__).parents[3]
 CHECKOUT = ROOT / "src"
 
 
 def release(directory: Path) -> Path:
     """Unpack the source of the release from Git, and return its directory."""
-    archive = subprocess.run(["git", "archive", RELEASE, "src"], cwd=ROOT, capture_output=True, check=True).stdout
-    directory.mkdir(parents=True, exist_ok=True)
-    subprocess.run(["tar", "-x", "-C", directory], input=archive, check=True)
-    _adapt_localkube(directory / "src")
-    subprocess.run([sys.executable, "-m", "compileall", "-qq", directory], check=True)
-    return directory / "src"
+    source = unpack(RELEASE, directory)
+    _adapt_localkube(source)
+    return source
 
 
 def _adapt_localkube(source: Path) -> None:
