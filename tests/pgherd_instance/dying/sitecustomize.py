@@ -9,7 +9,10 @@ import signal
 
 when, _, phase = os.environ.get("PGHERD_TEST_DEATH", "").partition(":")
 if phase:
-    from pgherd_instance.generations import journal
+    try:
+        from pgherd_instance.generations import journal
+    except ImportError:  # a released commit
+        from pgherd_instance.upgrade import journal
 
     write = journal.write
 

@@ -15,7 +15,7 @@ from pgherd_instance.generations import timelines
 from pgherd_instance.jobs.copy import clone
 from pgherd_instance.system.supervision import PATRONI_YML
 from tests.pgherd_instance.jobs.restore.restores import archived, spoiled
-from tests.pgherd_instance.jobs.upgrade.test_upgrade import archives
+from tests.pgherd_instance.jobs.upgrade.upgrades import archives
 from tests.pgherd_instance.pods import Pods, wait
 
 

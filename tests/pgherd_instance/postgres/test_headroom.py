@@ -17,7 +17,7 @@ from pgherd_instance.system import disk_space
 from tests.pgarchive.cgroups import container
 from tests.pgherd_instance import api_server
 from tests.pgherd_instance.jobs.restore.restores import MAJOR, restore_to
-from tests.pgherd_instance.jobs.upgrade.test_upgrade import archives, report
+from tests.pgherd_instance.jobs.upgrade.upgrades import archives, report
 from tests.pgherd_instance.pods import Pod, Pods, running, wait
 from tests.pgherd_instance.small_disks import small_disk
 

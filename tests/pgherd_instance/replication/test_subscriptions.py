@@ -14,7 +14,7 @@ import pytest
 from psycopg.conninfo import make_conninfo
 
 from tests.pgherd_instance.api_server import ApiServer
-from tests.pgherd_instance.jobs.upgrade.test_upgrade import report, upgrade
+from tests.pgherd_instance.jobs.upgrade.upgrades import report, upgrade
 from tests.pgherd_instance.pods import DCS, INITDB, Pod, Pods, running, wait
 from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, Server, binaries, running_server
 

@@ -22,7 +22,7 @@ from pgherd_instance.jobs.backup import integrity
 from pgherd_instance.jobs.backup.evidence import Evidence
 from tests.pgarchive.timelines import full_backup
 from tests.pgherd_instance import api_server
-from tests.pgherd_instance.jobs.upgrade.test_upgrade import archives
+from tests.pgherd_instance.jobs.upgrade.upgrades import archives
 from tests.pgherd_instance.pods import Pod, Pods, running, wait
 from tests.pgherd_instance.small_disks import small_disk
 

@@ -24,8 +24,9 @@ from pgherd_instance.postgres import postmaster
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.system.lock import COPY
 from pgherd_instance.system.volume import VolumeLayout
-from tests.pgherd_instance.jobs.upgrade.test_upgrade import (
+from tests.pgherd_instance.jobs.upgrade.upgrades import (
     DEATHS,
+    LOGICAL,
     SOURCE,
     TARGET,
     archives,
@@ -45,10 +46,6 @@ from tests.support.servers.postgresql_server import binaries
 pytestmark = [pytest.mark.cluster, pytest.mark.usefixtures("with_sampler")]
 
 STARTED = "SELECT pg_postmaster_start_time()"
-CONFIGURATION = {
-    "postgresql": {},
-    "bootstrap": {"initdb": INITDB, "dcs": {**DCS, "postgresql": {"parameters": {"wal_level": "logical"}}}},
-}
 
 
 class Writer:
@@ -137,7 +134,7 @@ def test_data_stays_while_the_dcs_has_no_identifier(tmp_path: Path) -> None:
 @pytest.mark.parametrize("again", [False, pytest.param(True, marks=pytest.mark.long)], ids=["once", "twice"])
 def test_a_new_version_follows_and_takes_over(pods: Pods, again: bool) -> None:
     scope = "beside-twice" if again else "beside"
-    made = cluster(pods, scope, 2, **pods.archive(scope), SPILO_CONFIGURATION=json.dumps(CONFIGURATION))
+    made = cluster(pods, scope, 2, **pods.archive(scope), SPILO_CONFIGURATION=json.dumps(LOGICAL))
     first, second = made
     first.sql(
         "CREATE TABLE written (id serial PRIMARY KEY)",
@@ -217,7 +214,7 @@ def check_a_change_that_cannot_be_applied(pods: Pods, pod: Pod) -> None:
 @pytest.mark.parametrize("when", ["before", pytest.param("during", marks=pytest.mark.long)])
 def test_a_rollback_loses_no_row_after_the_publication_was_dropped(pods: Pods, when: str) -> None:
     """Another member drops it while it leads. PostgreSQL 18 then skips all changes, and the slots still advance."""
-    (pod,) = cluster(pods, f"dropped-{when}", 1, SPILO_CONFIGURATION=json.dumps(CONFIGURATION))
+    (pod,) = cluster(pods, f"dropped-{when}", 1, SPILO_CONFIGURATION=json.dumps(LOGICAL))
     pod.sql("DROP TABLE scratch")
     assert upgrade(pod, 1, "--logical") == ""
     wait("the previous version follows", lambda: report(pods, pod, "former-data").get("state") == "follows", pod)
@@ -246,7 +243,7 @@ def test_a_rollback_loses_no_row_after_the_publication_was_dropped(pods: Pods, w
 
 def test_a_preparation_that_dies_leaves_nothing(pods: Pods) -> None:
     """DDL is rejected during the preparation. Afterwards it works again, and no slot retains WAL."""
-    (pod,) = cluster(pods, "dies", 1, SPILO_CONFIGURATION=json.dumps(CONFIGURATION))
+    (pod,) = cluster(pods, "dies", 1, SPILO_CONFIGURATION=json.dumps(LOGICAL))
     pod.sql("DROP TABLE scratch")
     conninfo = f"host={pod.address} user=postgres dbname=postgres"
     with psycopg.connect(conninfo, password=pod.variables["PGPASSWORD_SUPERUSER"]) as session:
@@ -304,7 +301,7 @@ def test_the_upgrade_is_abandoned_when_the_volume_fills(pods: Pods) -> None:
     """The upgrade waits for its maintenance window, and its copy takes half of the volume."""
     if os.geteuid():
         pytest.skip("a volume of its own size has to be mounted: run as root")
-    pod = pods.make("gives-0", SOURCE, SPILO_CONFIGURATION=json.dumps(CONFIGURATION))
+    pod = pods.make("gives-0", SOURCE, SPILO_CONFIGURATION=json.dumps(LOGICAL))
     (pod.root / f"usr/lib/postgresql/{TARGET}").symlink_to(binaries(TARGET))
     volume = pod.root / "home/postgres/pgdata"
     limited_volumes.provide(volume, 2000 << 20)
@@ -328,7 +325,7 @@ def test_the_upgrade_is_abandoned_when_the_volume_fills(pods: Pods) -> None:
 @pytest.mark.parametrize("death", DEATHS)
 def test_death(pods: Pods, death: str) -> None:
     name = f"logical-{death.replace(':', '-')}"
-    (pod,) = cluster(pods, name, 1, SPILO_CONFIGURATION=json.dumps(CONFIGURATION))
+    (pod,) = cluster(pods, name, 1, SPILO_CONFIGURATION=json.dumps(LOGICAL))
     pod.sql("DROP TABLE scratch")
     survives(pod, death, "--logical")
 
@@ -336,7 +333,7 @@ def test_death(pods: Pods, death: str) -> None:
 @pytest.mark.long
 @pytest.mark.parametrize(("source", "target"), [(12, 13), (12, 18), (13, 18)])
 def test_the_oldest_versions_are_upgraded_and_take_back_the_newer_rows(pods: Pods, source: int, target: int) -> None:
-    (pod,) = cluster(pods, f"old{source}x{target}", 1, source, target, SPILO_CONFIGURATION=json.dumps(CONFIGURATION))
+    (pod,) = cluster(pods, f"old{source}x{target}", 1, source, target, SPILO_CONFIGURATION=json.dumps(LOGICAL))
     pod.sql("DROP TABLE scratch")
     assert upgrade(pod, 1, "--logical", target=target) == ""
     wait("the previous version follows", lambda: report(pods, pod, "former-data").get("state") == "follows", pod)

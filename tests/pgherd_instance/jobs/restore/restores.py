@@ -7,15 +7,15 @@ from pathlib import Path
 
 from pgarchive.archive import backups, open_archive
 from pgherd_instance.config.wal_environment import BUCKETS_DIRECTORY
-from tests.pgherd_instance.jobs.upgrade.test_upgrade import archives
+from tests.pgherd_instance.jobs.upgrade.upgrades import archives
 from tests.pgherd_instance.pods import Pod, Pods, wait
 
 MAJOR = 18
 
 
-def archived(pods: Pods, scope: str, members: int) -> tuple[list[Pod], Mapping[str, str]]:
+def archived(pods: Pods, scope: str, members: int, **variables: str) -> tuple[list[Pod], Mapping[str, str]]:
     """Return members that have a base backup, and the variables of their archive."""
-    variables = {**pods.archive(scope), "KUBERNETES_USE_CONFIGMAPS": "true"}
+    variables = {**pods.archive(scope), "KUBERNETES_USE_CONFIGMAPS": "true", **variables}
     made = [pods.make(f"{scope}-{number}", MAJOR, **variables) for number in range(members)]
     for pod in made:
         pod.start()
@@ -39,3 +39,19 @@ def spoiled(pod: Pod) -> str:
 def restore_to(pod: Pod, moment: str, members: int = 1, *options: str) -> None:
     program = f"{pod.root}/scripts/inplace_upgrade.py"
     pod.run(f"PGVERSION={MAJOR}", "python3", program, str(members), "--past", moment, *options)
+
+
+def rows(pod: Pod) -> str:
+    return pod.sql("SELECT count(*) FROM kept")
+
+
+def damage(data: Path) -> None:
+    """Damage the data so that no server starts."""
+    with (data / "postgresql.auto.conf").open("a") as file:
+        file.write("shared_preload_libraries = 'no_such_library'\n")
+
+
+def name_data(pods: Pods, scope: str, identifier: str) -> None:
+    """Record the data's identifier as the operator does."""
+    body = {"metadata": {"annotations": {"initialize": identifier}}}
+    pods.api.call("PATCH", f"configmaps/{scope}-config", body)

@@ -10,9 +10,9 @@ import pytest
 
 from pgarchive.archive import open_archive, read_contents
 from pgarchive.choose import Target, all_windows, choose
-from tests.pgherd_instance.jobs.restore.restores import MAJOR, archived, restore_to, spoiled
-from tests.pgherd_instance.jobs.upgrade.test_upgrade import archives, dying, everything, report, restarted
-from tests.pgherd_instance.pods import Pod, Pods, wait
+from tests.pgherd_instance.jobs.restore.restores import MAJOR, archived, damage, name_data, restore_to, rows, spoiled
+from tests.pgherd_instance.jobs.upgrade.upgrades import archives, dying, everything, report, restarted
+from tests.pgherd_instance.pods import Pods, wait
 
 pytestmark = [pytest.mark.cluster, pytest.mark.usefixtures("with_sampler")]
 
@@ -21,10 +21,6 @@ RETURNS = {"after:link", "before:linked"}
 DEATHS = [
     f"{when}:{phase}" for phase in ("link", "linked", "exchange", "announce", "finish") for when in ("before", "after")
 ]
-
-
-def rows(pod: Pod) -> str:
-    return pod.sql("SELECT count(*) FROM kept")
 
 
 def test_restore_and_rollback(pods: Pods) -> None:
@@ -144,20 +140,8 @@ def synchronous(pods: Pods, scope: str) -> str:
     return str(annotations.get("sync_standby"))
 
 
-def damage(data: Path) -> None:
-    """Damage the data so that no server starts."""
-    with (data / "postgresql.auto.conf").open("a") as file:
-        file.write("shared_preload_libraries = 'no_such_library'\n")
-
-
 def repair(data: Path) -> None:
     (data / "postgresql.auto.conf").write_text("")
-
-
-def name_data(pods: Pods, scope: str, identifier: str) -> None:
-    """Record the data's identifier as the operator does."""
-    body = {"metadata": {"annotations": {"initialize": identifier}}}
-    pods.api.call("PATCH", f"configmaps/{scope}-config", body)
 
 
 @everything

@@ -7,8 +7,8 @@ import re
 
 import pytest
 
-from tests.pgherd_instance.jobs.upgrade.test_upgrade import DCS, INITDB, cluster
-from tests.pgherd_instance.pods import PATIENCE, Pods, wait
+from tests.pgherd_instance.jobs.upgrade.upgrades import cluster
+from tests.pgherd_instance.pods import DCS, INITDB, PATIENCE, Pods, wait
 
 pytestmark = pytest.mark.cluster
 
