@@ -179,6 +179,13 @@ def test_a_replaced_image_must_allow_the_rollback_of_an_upgrade(image: str, majo
     assert step.pods[0]["spec"]["containers"][0]["args"] == majors
 
 
+def test_the_image_need_not_allow_a_return_to_a_version_that_was_rolled_back() -> None:
+    rolled_back = LEADER.but(annotations={"pgherd.io/former-data": '{"version": "19", "identifier": "7"}'})
+    made = world({"extensions": [RUM | {"image": "rum:2"}]}, rolled_back, was={"extensions": [RUM]})
+    (step,) = (step for step in plan_cluster(made.cluster).effects if isinstance(step, CheckTemplate))
+    assert step.pods[0]["spec"]["containers"][0]["args"] == ["18"]
+
+
 def test_an_upgrade_waits_for_the_extensions_and_both_versions_are_checked() -> None:
     made = world(IVM | {"postgresql": {"version": "18"}}, was={"postgresql": {"version": "17"}})
     made.observed = replace(made.observed, children={**made.observed.children, "PostgresOperation": {}})

@@ -199,7 +199,7 @@ def _rollback_version(observed: Observed, ctx: Context, present: Delivered | Non
     if stay and present.image == postgres_image(ctx):
         return ""
     kept = filter(None, map(previous_data, observed.instances))
-    return next((one.version for one in kept if one.is_older_than(observed.server_version)), "")
+    return next((one.version for one in kept if one.precedes_upgrade(observed.server_version)), "")
 
 
 def _with_software(ctx: Context, image: str, extensions: tuple[Extension, ...]) -> Context:
