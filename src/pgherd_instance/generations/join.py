@@ -149,7 +149,7 @@ def _swap_in(layout: InstanceLayout, dcs: Dcs, kind: SwitchKind, directory: Path
         logger.info("switching to the local copy of PostgreSQL %s", target.major)
         aside = layout.old
     else:
-        logger.warning("switching to the kept data of PostgreSQL %s", target.major)
+        logger.warning("switching to the previous data of PostgreSQL %s", target.major)
         aside = layout.previous(source.identifier)
     history.record_switch(kind, source, target, layout.data, directory)
     _exchange(layout, dcs, directory, aside)

@@ -120,7 +120,7 @@ def test_the_kept_data_survives_a_leader_that_notices_the_rollback_late(pods: Po
     pods.api.call("PATCH", f"configmaps/{name}-config", {"metadata": {"annotations": {"initialize": identifier}}})
 
     def since_the_swap() -> str:
-        return second.log().partition("switching to the kept data")[2]
+        return second.log().partition("switching to the previous data")[2]
 
     wait("the keeper has decided", lambda: re.search("keeping the local data|Removing data", since_the_swap()), *made)
     # A leader that was stopped within its loop publishes this when it continues, after the keeper has cleared it.
