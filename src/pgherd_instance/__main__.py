@@ -18,6 +18,7 @@ COMMANDS = {
     "configure": "pgherd_instance.supervisor.entry:show",
     "scripts": "pgherd_instance.supervisor.contract_files:main",
     "job": "pgherd_instance.jobs.main:main",
+    "publish-reports": "pgherd_instance.jobs.main:publish_reports",
     "post-init": "pgherd_instance.jobs.bootstrap.post_init:main",
     "on-role-change": "pgherd_instance.jobs.callbacks:on_role_change",
     "checkpoint": "pgherd_instance.postgres.checkpoint:main",
@@ -30,8 +31,8 @@ COMMANDS = {
     "clone-from-primary": "pgherd_instance.jobs.copy.clone:from_primary",
     "from-archive": "pgherd_instance.jobs.copy.from_archive:main",
     "begin-timeline": "pgherd_instance.generations.timelines:main",
-    "upgrade": "pgherd_instance.jobs.upgrade.prepare:main",
-    "name-data": "pgherd_instance.jobs.restore.name_data:main",
+    "upgrade": "pgherd_instance.jobs.released_commands:upgrade",
+    "name-data": "pgherd_instance.jobs.released_commands:name_data",
     "finish-upgrade": "pgherd_instance.jobs.upgrade.finish:main",
     "follow-upgrade": "pgherd_instance.jobs.logical_upgrade.rollback:main",
     "forget-upgrade": "pgherd_instance.jobs.logical_upgrade.preparation:clean_up",
@@ -44,7 +45,7 @@ COMMANDS = {
     "ship-logs": "pgherd_instance.jobs.log_shipping.main:main",
     "sampler": "pgherd_instance.sampler.main:main",
     "slow": "pgherd_instance.sampler.slow:main",
-    "transfer": "pgherd_instance.jobs.transfer.main:main",
+    "transfer": "pgherd_instance.jobs.released_commands:transfer",
 }
 FATAL_COMMANDS = (
     "run", "clone-from-archive", "clone-from-primary", "from-archive", "post-init", "check-image", "check-extensions",

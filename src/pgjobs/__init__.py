@@ -114,3 +114,9 @@ def group_of(kind: str) -> str:
 def annotation_of(kind: str) -> str:
     """Return the pod annotation with the last report of this kind of job."""
     return f"pgherd.io/{group_of(kind)}"
+
+
+def transfer_request(kind: str, arguments: dict[str, Any]) -> Request:
+    """Return the request for an import or export. Its ``stage`` refines the goal, and its ``token`` is the id."""
+    goal = {"follow": Goal.PREPARE, "end": Goal.CANCEL}.get(arguments.get("stage", "follow"), Goal.SWITCH)
+    return Request(kind=kind, id=arguments.get("token", ""), goal=goal, arguments=arguments)

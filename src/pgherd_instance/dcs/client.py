@@ -20,8 +20,6 @@ from pgherd_instance.system import signals
 
 logger = logging.getLogger(__name__)
 
-REPORT = "pgherd.io/upgrade"
-"""Pod annotation with the progress of the member's upgrade, as JSON."""
 PAUSE = 0.5
 TRIES = 10
 
@@ -127,10 +125,6 @@ class Dcs:
             except Exception as error:  # as above
                 logger.warning("cannot clear the list of synchronous replicas in the DCS: %s", error)
             wait()
-
-    def report(self, text: Mapping[str, str]) -> None:
-        """Publish the progress of the upgrade."""
-        self.annotate(REPORT, text)
 
     def annotate(self, name: str, text: Mapping[str, object] | None) -> None:
         """Annotate the pod, if there is one. A failure only hides progress, so it is just logged."""

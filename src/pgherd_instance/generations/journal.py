@@ -6,9 +6,7 @@ Before :attr:`Phase.LINKED` is recorded, recovery returns to the old data. After
 from __future__ import annotations
 
 import json
-import time
 from dataclasses import asdict, dataclass, replace
-from datetime import UTC, datetime
 from enum import StrEnum
 from pathlib import Path
 
@@ -80,13 +78,6 @@ class Journal:
     beside: str = ""
     """Name of the directory that takes over; empty for ``VolumeLayout.new``."""
 
-    def report(self, phase: str, message: str) -> dict[str, str]:
-        """Build a report. ``phase``: ``check``, ``ready`` (awaits approval), ``stop``, ``run``, ``done``,
-        ``failed``."""
-        known = {"operation": self.operation, "from": self.source, "to": self.target}
-        now = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
-        return {**known, "phase": phase, "message": message, "at": now}
-
     def origin(self, layout: VolumeLayout) -> Path:
         """Return the directory of the data that takes over."""
         return layout.beside(self.beside) if self.beside else layout.new
@@ -117,11 +108,6 @@ def unfinished(layout: VolumeLayout) -> Journal | None:
     """Return the journal if the data directory must not be started as it is."""
     entry = read(layout)
     return None if entry is None or entry.phase in (Phase.FINISH, Phase.DONE, Phase.FAILED) else entry
-
-
-def age(layout: VolumeLayout) -> float:
-    """Return the seconds since the last phase began."""
-    return time.time() - _file(layout).stat().st_mtime
 
 
 def write(layout: VolumeLayout, journal: Journal) -> Journal:

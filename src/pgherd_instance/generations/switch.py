@@ -16,8 +16,10 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
+import pgjobs
 from pgarchive.history import Generation, SwitchKind
 from pgherd_instance.dcs.client import Dcs
+from pgherd_instance.dcs.reports import report_switch
 from pgherd_instance.generations import history, join, journal, previous, snapshot
 from pgherd_instance.generations.journal import Journal, Kind, Phase
 from pgherd_instance.postgres.data_directory import control
@@ -83,7 +85,7 @@ def resume(layout: InstanceLayout, dcs: Dcs, entry: Journal, steps: Steps) -> No
     steps.abort(layout, entry)
     dcs.pause(paused=False)
     journal.write(layout, entry.at(Phase.FAILED, reason))
-    dcs.report(entry.report("failed", reason))
+    report_switch(layout, dcs, entry.operation, pgjobs.Phase.FAILED, reason)
 
 
 def _require_clean_stop(layout: InstanceLayout, dcs: Dcs, entry: Journal) -> str:
@@ -105,5 +107,5 @@ def _commit(layout: InstanceLayout, dcs: Dcs, entry: Journal) -> bool:
     # Only now, because until this phase the old data can still be swapped back.
     if entry.kind is Kind.LOGICAL:
         previous.record_no_unique_rows(layout.beside(entry.folders[1]))
-    dcs.report(entry.report("run", "starting the new server"))
+    report_switch(layout, dcs, entry.operation, pgjobs.Phase.RUN, "starting the new server")
     return True

@@ -10,15 +10,30 @@ from typing import Any
 
 import msgspec
 
+import pgjobs
+from pgherd_instance.dcs import reports
+from pgherd_instance.jobs import runner
 from pgherd_instance.postgres import connection
 from pgherd_instance.system import imports
 from pgherd_instance.system.errors import InstanceError
-from pgjobs import NAME_DATA, Answer, Request
+from pgjobs import Answer, Request
 
 QUERIES = {
-    NAME_DATA: "jobs.restore.name_data:answer",
+    pgjobs.NAME_DATA: "jobs.restore.name_data:answer",
+    pgjobs.DELETE_PREVIOUS_DATA: "jobs.upgrade.job:delete_previous_data",
+    pgjobs.CHECK_TRANSFER: "jobs.transfer.main:check_servers",
+    pgjobs.COMPARE_TRANSFER: "jobs.transfer.main:compare_tables",
+    pgjobs.ABANDON_TRANSFER: "jobs.transfer.main:abandon",
 }
 """Kind → function that takes the request and returns what JSON can hold. It raises InstanceError for the caller."""
+JOBS = {
+    pgjobs.UPGRADE: "jobs.upgrade.job:JOB",
+    pgjobs.COPY: "jobs.upgrade.job:JOB",
+    pgjobs.ROLLBACK: "jobs.logical_upgrade.begin:ROLLBACK",
+    pgjobs.RESTORE: "jobs.restore.job:JOB",
+    pgjobs.TRANSFER: "jobs.transfer.main:JOB",
+}
+"""Kind → its :class:`~pgherd_instance.jobs.runner.JobType`. The result of a request is True if it had an effect."""
 
 
 def main(_: Sequence[str]) -> int:
@@ -33,7 +48,7 @@ def _answer(line: str) -> Answer:
         request = msgspec.json.decode(line, type=Request)
     except msgspec.MsgspecError:
         return Answer(error="standard input must be one line of JSON with the keys kind, id, goal and arguments")
-    if request.kind not in QUERIES:
+    if request.kind not in QUERIES | JOBS:
         return Answer(error=f"the image does not know the request {request.kind}", is_unknown=True)
     try:
         return Answer(result=handle(request))
@@ -44,10 +59,21 @@ def _answer(line: str) -> Answer:
 def handle(request: Request) -> object:
     """Return the result of a request. Raises InstanceError."""
     become_owner()
-    return _load(QUERIES[request.kind])(request)
+    if request.kind in QUERIES:
+        return load(QUERIES[request.kind])(request)
+    job = runner.Job(request)
+    return runner.submit(job, load(JOBS[request.kind])) if request.arguments else runner.change_goal(job)
 
 
-def _load(name: str) -> Any:
+def publish_reports(_: Sequence[str]) -> int:
+    """Publish the stored reports on a new pod."""
+    job = runner.Job(Request(kind=pgjobs.UPGRADE))
+    for kind in reports.kinds(job.layout):
+        reports.publish_again(job.layout, job.dcs, kind)
+    return 0
+
+
+def load(name: str) -> Any:
     """Import on demand, because some requests arrive while clients wait."""
     module, _, attribute = name.partition(":")
     with imports.fast():

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 import os
+import subprocess
 import sys
 from collections.abc import Sequence
 from dataclasses import replace
@@ -16,6 +17,7 @@ from pgherd_instance.config.configuration import Configured, configure, membersh
 from pgherd_instance.config.environment import Environment, parse, with_secret_files
 from pgherd_instance.config.machine import Machine
 from pgherd_instance.config.patroni_environment import patroni_environment
+from pgherd_instance.dcs import reports
 from pgherd_instance.generations import journal
 from pgherd_instance.jobs.log_shipping import settings as log_settings
 from pgherd_instance.postgres import combine, postmaster
@@ -23,6 +25,7 @@ from pgherd_instance.postgres.data_directory import delete_new_data
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.supervisor import certificates, contract_files, pause
 from pgherd_instance.system import imports, reexec, user, volume_lock
+from pgherd_instance.system.volume import VolumeLayout
 
 logger = logging.getLogger(__name__)
 
@@ -125,6 +128,7 @@ def become_supervisor(environment: Environment, configured: Configured) -> NoRet
     if pause.forget(paths.data):
         logger.warning("removed pause from Patroni's cached configuration; the setting in the DCS applies")
     archive = contract_files.write_archives(environment, configured.bin_dir)
+    is_new_pod = not paths.patroni_yml.exists()
     file = contract_files.write_patroni_yml(environment, configured.patroni)
     logger.info("starting Patroni for member %s of cluster %s", environment.name, environment.scope)
     supervisor = [sys.executable, "-m", "pgherd_instance.supervise", str(paths.data), str(file)]
@@ -136,4 +140,7 @@ def become_supervisor(environment: Environment, configured: Configured) -> NoRet
         **archive,
         **log_settings.prepare(environment),
     }
+    if is_new_pod and reports.kinds(VolumeLayout(paths.data)):
+        # In the background, because PostgreSQL must not wait for the API server.
+        subprocess.Popen([sys.executable, "-m", "pgherd_instance", "publish-reports"], env=variables)
     os.execve(sys.executable, [*supervisor, *watched], variables)

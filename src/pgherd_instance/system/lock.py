@@ -1,11 +1,10 @@
-"""The lock that allows one upgrade per member at a time, and the marker files of the upgrade directory."""
+"""The lock that allows one job at a time in a directory, and the marker files of the upgrade directory."""
 
 from __future__ import annotations
 
 import contextlib
 import fcntl
 import os
-import signal
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -32,42 +31,48 @@ TRIES = 5
 
 @contextlib.contextmanager
 def held(directory: Path) -> Iterator[bool]:
-    """Hold the lock of the upgrade directory. Yields False if another program has it."""
+    """Hold the lock of a directory. Yields False if another program has it."""
     directory.mkdir(mode=0o700, exist_ok=True)
     with (directory / "lock").open("a") as file:
         acquired = any(_take(file, fcntl.LOCK_EX) for _ in range(TRIES))
         if acquired:
-            file.truncate(0)
-            file.write(str(os.getpid()))
-            file.flush()
+            hand_to(directory, os.getpid())
         yield acquired
 
 
+def hand_to(directory: Path, pid: int) -> None:
+    """Record the process that holds the lock. A forked child inherits it."""
+    (directory / "lock").write_text(str(pid))
+
+
+def holder(directory: Path) -> int:
+    """Return the PID of the last process that took the lock."""
+    return int((directory / "lock").read_text())
+
+
+def await_release(directory: Path, *, seconds: float) -> None:
+    deadline = time.monotonic() + seconds
+    while is_held(directory) and time.monotonic() < deadline:
+        time.sleep(0.05)
+
+
 @contextlib.contextmanager
-def awaiting_replication(directory: Path) -> Iterator[None]:
+def locked(path: Path) -> Iterator[None]:
+    """Wait for the lock of a file, and hold it."""
+    path.parent.mkdir(mode=0o700, exist_ok=True)
+    with path.open("a") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        yield
+
+
+def awaiting_replication(directory: Path) -> contextlib.AbstractContextManager[None]:
     """Let the replication to the old version start although the caller holds the lock."""
-    with (directory / AWAITED).open("a") as file:
-        fcntl.flock(file, fcntl.LOCK_EX)
-        yield
-
-
-@contextlib.contextmanager
-def finishing(directory: Path) -> Iterator[None]:
-    """Wait for an earlier run of the last step. That run survives a restart, and each promotion starts another."""
-    with (directory / FINISHING).open("a") as file:
-        fcntl.flock(file, fcntl.LOCK_EX)
-        yield
+    return locked(directory / AWAITED)
 
 
 def excludes_replication(directory: Path) -> bool:
     """Return True while the lock holder may use the old data. A rollback stops the old server to take it over."""
     return is_held(directory) and not _is_locked(directory / AWAITED)
-
-
-def cancel_holder(directory: Path) -> None:
-    """Ask the lock holder to cancel and clean up."""
-    if is_held(directory):
-        os.kill(int((directory / "lock").read_text()), signal.SIGTERM)
 
 
 def _take(file: IO[str], kind: int) -> bool:
@@ -85,7 +90,7 @@ def needs_slots(directory: Path) -> bool:
 
 
 def is_held(directory: Path) -> bool:
-    """Return True if a program is preparing an upgrade."""
+    """Return True if a job is running."""
     return _is_locked(directory / "lock")
 
 

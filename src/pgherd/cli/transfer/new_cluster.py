@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import json
 import math
 import secrets
 import shlex
@@ -77,7 +76,7 @@ async def create(session: Session, name: str, options: TransferOptions, url: Sec
     route = partial(Route.of, "import", session.namespace, name, url)
     request |= {"url": url.reveal(), "logins": [login for one in apps for login in logins(one, route({}))]}
     try:
-        source = await asyncio.to_thread(survey.run, Request.parse(json.dumps(request)))
+        source = await asyncio.to_thread(survey.run, Request.of(request))
     except InstanceError as error:
         if "password authentication failed" in str(error):
             raise PgherdError(f"{error}. To fix: correct the user or the password") from None

@@ -1,72 +1,66 @@
-"""Starts a logical upgrade or its rollback for ``/scripts/inplace_upgrade.py``.
+"""Prepares a logical upgrade, or its rollback.
 
 If either raises InstanceError, the current version keeps serving.
 """
 
 from __future__ import annotations
 
-import argparse
 import time
+from dataclasses import replace
 
-from pgherd_instance.dcs.client import Dcs
 from pgherd_instance.generations import previous
-from pgherd_instance.generations.journal import Journal
+from pgherd_instance.generations.journal import Journal, Kind
 from pgherd_instance.jobs.logical_upgrade import preparation, publisher, rollback
-from pgherd_instance.jobs.reporter import Reporter
+from pgherd_instance.jobs.runner import Job
 from pgherd_instance.jobs.upgrade import checks
+from pgherd_instance.jobs.upgrade.prepare import job_type
 from pgherd_instance.jobs.upgrade.stop import stop_the_server
 from pgherd_instance.postgres import postmaster
-from pgherd_instance.postgres.data_directory import delete_data
-from pgherd_instance.postgres.programs import InstanceLayout
+from pgherd_instance.postgres.data_directory import delete_data, major_of
 from pgherd_instance.system import lock, tablespaces
+from pgjobs import Goal, Phase
 
 CATCH_UP_TIMEOUT = 120.0
-GO = "go"
-"""Marker file in the upgrade directory: the new version may take over."""
 
 
-def approve(layout: InstanceLayout) -> None:
-    """Allow a waiting upgrade to continue."""
-    (layout.directory / GO).touch()
-
-
-def upgrade(layout: InstanceLayout, store: Dcs, request: Journal, options: argparse.Namespace) -> None:
-    """Replicate to the new version and switch to it. With ``options.wait``, wait for ``--go`` before switching."""
+def upgrade(job: Job, request: Journal) -> None:
+    """Replicate to the new version, and switch to it once the job's goal allows that."""
+    layout, dcs = job.layout, job.dcs
     if tablespaces.exist(layout.data):
         # The copy would share the tablespace directories, and removing it would remove the primary's files.
         raise checks.Refused("a logical upgrade does not support tablespaces. To fix: upgrade in place")
-    if not options.check:
+    if not job.only_checks:
         # The operator deletes the data from before the last upgrade once the check has passed.
         previous.require_none(layout)
-    checks.check(layout, store, request, only=True)
+    checks.check(layout, dcs, request, only=True)
     delete_data(layout.new)
-    if options.check:
-        store.report(request.report("done", "all checks passed; the previous version will replicate from the new one"))
+    if job.only_checks:
+        job.say(Phase.DONE, "all checks passed; the previous version will replicate from the new one")
         return
-    (layout.directory / GO).unlink(missing_ok=True)
-    reporter = Reporter(store, request)
 
     def may_end() -> bool:
-        reporter.say("ready", f"PostgreSQL {request.target} has caught up and can take over")
-        return not options.wait or (layout.directory / GO).exists()
+        job.say(Phase.READY, f"PostgreSQL {request.target} has caught up and can take over")
+        return job.may_reach(Goal.PAUSE)
 
     source = preparation.Source.here(request.source)
-    preparation.prepare(layout, source, request.target, lambda text: reporter.say("check", text), may_end)
-    reporter.end()
+    preparation.prepare(layout, source, request.target, lambda text: job.say(Phase.CHECK, text), may_end)
     try:
-        checks.require_leader(store)
-        stop_the_server(layout, store, request, waits=options.wait)
+        checks.require_leader(dcs)
+        stop_the_server(job, request)
     except BaseException:
         preparation.forget(layout, source)
         raise
 
 
-def roll_back(layout: InstanceLayout, store: Dcs, request: Journal, options: argparse.Namespace) -> None:
+def _roll_back(job: Job, request: Journal) -> None:
     """Let the previous version apply the last changes and take over."""
-    checks.require_leader(store)
-    store.report(
-        request.report("check", "the previous version is applying the last changes; the database is available")
-    )
+    layout = job.layout
+    if (note := rollback.read(layout)) is None:
+        job.say(Phase.DONE, f"already on PostgreSQL {request.source}")
+        return
+    request = replace(request, target=major_of(layout.beside(note.folder)), kind=Kind.ROLLBACK, beside=note.folder)
+    checks.require_leader(job.dcs)
+    job.say(Phase.CHECK, "the previous version is applying the last changes; the database is available")
     deadline = time.monotonic() + CATCH_UP_TIMEOUT
 
     def limited(_: str) -> None:
@@ -84,4 +78,7 @@ def roll_back(layout: InstanceLayout, store: Dcs, request: Journal, options: arg
     # The handover checks this again, but by then the clients are disconnected.
     publisher.require_complete(source.conninfo)
     postmaster.stop(layout.beside(request.beside), gently=True)
-    stop_the_server(layout, store, request, waits=options.wait)
+    stop_the_server(job, request)
+
+
+ROLLBACK = job_type(_roll_back)

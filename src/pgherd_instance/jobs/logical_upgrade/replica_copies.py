@@ -6,7 +6,6 @@ pod only has to swap the two directories (:mod:`pgherd_instance.generations.join
 
 from __future__ import annotations
 
-import argparse
 import time
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -15,12 +14,11 @@ from psycopg.conninfo import make_conninfo
 
 from pgherd_instance.dcs.client import Dcs
 from pgherd_instance.generations import previous
-from pgherd_instance.generations.journal import Journal
 from pgherd_instance.jobs.copy import basebackup
 from pgherd_instance.jobs.logical_upgrade import publisher, subscriber
 from pgherd_instance.jobs.logical_upgrade.preparation import disk_space_guard, private_conninfo
 from pgherd_instance.jobs.logical_upgrade.subscriber import PORT
-from pgherd_instance.jobs.reporter import Reporter
+from pgherd_instance.jobs.runner import Job
 from pgherd_instance.jobs.upgrade import checks
 from pgherd_instance.postgres import connection
 from pgherd_instance.postgres.data_directory import delete_data
@@ -29,6 +27,7 @@ from pgherd_instance.postgres.replay import private_server
 from pgherd_instance.system import whole_files
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.lock import COPY
+from pgjobs import Phase
 
 PAUSE = 1.0
 DISCONNECT_TIMEOUT = 600.0
@@ -36,9 +35,10 @@ DISCONNECT_TIMEOUT = 600.0
 RECEIVES = "SELECT count(*) FROM pg_catalog.pg_stat_wal_receiver WHERE status = 'streaming'"
 
 
-def follow_copy(layout: InstanceLayout, store: Dcs, request: Journal, _: argparse.Namespace) -> None:
+def follow_copy(job: Job, version: str) -> None:
     """Run the standby until the switch or until cancelled. Raises InstanceError if the copy fails."""
-    reporter, directory, note = Reporter(store, request), layout.standby, layout.directory / COPY
+    layout = job.layout
+    directory, note = layout.standby, layout.directory / COPY
     if note.exists():  # left by a crashed run
         delete_data(layout.beside(note.read_text()))
     previous.require_none(layout)
@@ -46,31 +46,31 @@ def follow_copy(layout: InstanceLayout, store: Dcs, request: Journal, _: argpars
     if lacking := checks.check_disk_space(layout, local, copies=True):
         raise checks.Refused(*lacking)
     whole_files.write_durably(note, directory.name)
-    reporter.say("check", f"copying PostgreSQL {request.target} next to the current data")
+    job.say(Phase.CHECK, f"copying PostgreSQL {version} next to the current data")
     replication = connection.roles()[-1]
     environment = {**layout.environment(), "PGPASSWORD": replication.password}
     try:
-        source = f"host={_leader(store)} port={PORT} user={replication.name} sslmode=require"
+        source = f"host={_leader(job.dcs)} port={PORT} user={replication.name} sslmode=require"
         with disk_space_guard(layout):
-            _copy(layout, request.target, directory, source, environment)
+            _copy(layout, version, directory, source, environment)
             (directory / "standby.signal").touch(mode=0o600)
             settings = {
-                **subscriber.settings(layout, len(publisher.databases(local)), request.target),
+                **subscriber.settings(layout, len(publisher.databases(local)), version),
                 "hot_standby": "on",
                 "primary_conninfo": source,
             }
-            programs = Path(layout.program(request.target, "postgres")).parent
+            programs = Path(layout.program(version, "postgres")).parent
             with private_server(directory, programs, settings, environment) as socket:
-                _stay(private_conninfo(layout, socket), reporter, request.target)
+                _stay(private_conninfo(layout, socket), job, version)
     finally:
         delete_data(directory)
         note.unlink(missing_ok=True)
 
 
-def _leader(store: Dcs) -> str:
-    leader = store.read().leader
+def _leader(dcs: Dcs) -> str:
+    leader = dcs.read().leader
     host = urlsplit(leader.member.conn_url).hostname if leader and leader.member.conn_url else None
-    if host is None or leader is None or leader.name == store.name:
+    if host is None or leader is None or leader.name == dcs.name:
         raise checks.Refused("there is no leader to copy")
     return str(host)
 
@@ -80,12 +80,12 @@ def _copy(layout: InstanceLayout, version: str, directory: Path, source: str, en
     basebackup.run(command, environment)
 
 
-def _stay(conninfo: str, reporter: Reporter, version: str) -> None:
+def _stay(conninfo: str, job: Job, version: str) -> None:
     received = time.monotonic()
     while time.monotonic() < received + DISCONNECT_TIMEOUT:
         with publisher.connected(conninfo, "postgres") as server:
             if server.execute(RECEIVES).fetchone() != (0,):
                 received = time.monotonic()
-                reporter.say("ready", f"a standby of PostgreSQL {version} is streaming")
+                job.say(Phase.READY, f"a standby of PostgreSQL {version} is streaming")
         time.sleep(PAUSE)
     raise InstanceError("the server of the new version is unreachable")

@@ -1,4 +1,4 @@
-"""``name-data IDENTIFIER``: makes the data with this system identifier the cluster's data, for a rollback.
+"""The query ``name-data``: makes the data with a system identifier the cluster's data, for a rollback.
 
 The operator runs this in a pod if it cannot write to the store itself. It needs only the container's variables, because
 Patroni does not run while a member waits for its data.
@@ -7,7 +7,7 @@ Patroni does not run while a member waits for its data.
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import Any
 
 from pgherd_instance.config.configuration import membership
@@ -22,24 +22,20 @@ PATIENCE = 12.0
 
 
 def answer(request: Request) -> None:
-    main([str(request.arguments.get("identifier", ""))])
-
-
-def main(arguments: Sequence[str]) -> int:
-    """Raises InstanceError if the identifier may not have been written."""
-    if len(arguments) != 1 or not arguments[0].isdecimal():
+    """Raises InstanceError if the argument ``identifier`` may not have been written."""
+    identifier = str(request.arguments.get("identifier"))
+    if not identifier.isdecimal():
         raise InstanceError("name-data needs one argument: a system identifier, as pg_controldata prints it")
     environment = parse(with_secret_files(os.environ))
     os.environ.clear()
     os.environ.update(patroni_environment(environment, bin_dir="/usr/bin"))
     try:
-        writes = in_background(lambda: _write(membership(environment), arguments[0])).result(PATIENCE)
+        writes = in_background(lambda: _write(membership(environment), identifier)).result(PATIENCE)
     except TimeoutError:
         raise InstanceError(f"cannot write the system identifier: no answer from the DCS in {PATIENCE:.0f} s") from None
     except Exception as error:  # each DCS has its own errors
         raise InstanceError(f"cannot write the system identifier to the DCS: {error}") from None
     writes.publish()
-    return 0
 
 
 def _write(configuration: Mapping[str, Any], identifier: str) -> Writes:

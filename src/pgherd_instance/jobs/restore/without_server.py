@@ -18,43 +18,45 @@ from pgherd_instance.generations import previous
 from pgherd_instance.generations.history import Record
 from pgherd_instance.generations.journal import Journal
 from pgherd_instance.jobs.restore import restore_in_place
+from pgherd_instance.jobs.runner import Job
 from pgherd_instance.jobs.upgrade.checks import Refused
 from pgherd_instance.postgres.data_directory import control, identifier, major_of
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.system import whole_files
+from pgjobs import Phase
 
 _END = re.compile(r"statistics between \S+ and ([0-9A-F]+/[0-9A-F]+)")
 _MISSING = re.compile(r'could not find file "([0-9A-F]{24})"')
 
 
-def prepare(layout: InstanceLayout, store: Dcs, request: Journal, *, only_check: bool) -> None:
+def prepare(job: Job, request: Journal) -> None:
     """Restore next to the current data. Raises InstanceError, in which case nothing has changed."""
-    _require_no_primary(store)
+    layout = job.layout
+    _require_no_primary(job.dcs)
     current = identifier(layout, layout.data)
     if not current:
         reason = "the control file of the current data is unreadable, so the restore could not be undone"
         raise Refused(f"{reason}. To fix: restore into a new cluster")
     records = map(Record.read, layout.all_previous())
-    if not only_check and any((one.replaces, one.target_time) == (current, request.moment) for one in records):
+    if not job.only_checks and any((one.replaces, one.target_time) == (current, request.moment) for one in records):
         # The pod stopped before it could report this.
-        _report_ready(layout, store, request)
+        _report_ready(job, request.moment)
         return
     found = restore_in_place.check(layout, request.moment)
-    if only_check:
+    if job.only_checks:
         timeline, position = _end_of_wal(layout)
-        done = request.report("done", f"all checks passed: {found}")
-        store.report({**done, "wal": f"{timeline:08X}{position:016X}"})
+        job.say(Phase.DONE, f"all checks passed: {found}", wal=f"{timeline:08X}{position:016X}")
         return
     beside = "no server is running; restoring next to the current data"
-    store.report(request.report("check", beside))
-    with listening(lambda line: store.report(request.report("check", f"{beside}: {line}"))):
+    job.say(Phase.CHECK, beside)
+    with listening(lambda line: job.say(Phase.CHECK, f"{beside}: {line}")):
         timeline = restore_in_place.make(layout, request.moment)
     restore_in_place.complete(layout, replace(request, timeline=timeline))
     replace(Record.read(layout.data), replaces=current, target_time=request.moment).write(layout.new)
     prepared = layout.previous(identifier(layout, layout.new))
     layout.new.rename(prepared)
     whole_files.sync(prepared.parent)
-    _report_ready(layout, store, request)
+    _report_ready(job, request.moment)
 
 
 def _end_of_wal(layout: InstanceLayout) -> tuple[int, int]:
@@ -73,10 +75,10 @@ def _end_of_wal(layout: InstanceLayout) -> tuple[int, int]:
     return timeline, max(positions)
 
 
-def _report_ready(layout: InstanceLayout, store: Dcs, request: Journal) -> None:
-    request_backup(layout.data, f"the cluster is being restored to {request.moment}")
-    previous.report(layout, store)
-    store.report(request.report("ready", f"the data of {request.moment} is ready"))
+def _report_ready(job: Job, target_time: str) -> None:
+    request_backup(job.layout.data, f"the cluster is being restored to {target_time}")
+    previous.report(job.layout, job.dcs)
+    job.say(Phase.READY, f"the data of {target_time} is ready")
 
 
 def _require_no_primary(store: Dcs) -> None:

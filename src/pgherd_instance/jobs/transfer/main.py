@@ -1,79 +1,62 @@
-"""``transfer check|compare|start|abandon``, with a :class:`Request` as JSON on standard input.
-
-``check`` and ``compare`` print their result as JSON. ``start`` leaves a worker running in the background, which reports
-in an annotation of the pod. It does nothing if a worker has the same request, and replaces a worker with another one.
-``abandon`` stops the worker and frees the other server before the cluster is deleted.
-"""
+"""The job ``transfer``, and the queries that check, compare or abandon one. Their arguments are a :class:`Request`."""
 
 from __future__ import annotations
 
 import contextlib
 import dataclasses
-import hashlib
-import json
-import logging
 import os
-import signal
-import subprocess
-import sys
-import threading
-import time
-from collections.abc import Sequence
-from datetime import UTC, datetime
-from pathlib import Path
+from collections.abc import Callable
 
+import msgspec
 import psycopg
 from psycopg.conninfo import make_conninfo
 
-from pgherd_instance.dcs.client import Dcs
+import pgjobs
+from pgherd_instance.jobs import runner
 from pgherd_instance.jobs.bootstrap import post_init
+from pgherd_instance.jobs.runner import Job, JobType
 from pgherd_instance.jobs.transfer import check, cleanup, compare, replication, switch, tables
 from pgherd_instance.jobs.transfer.follow import Report
 from pgherd_instance.jobs.transfer.request import Request
 from pgherd_instance.jobs.transfer.sides import Server, Transfer, first_line
 from pgherd_instance.jobs.transfer.worker import Worker
 from pgherd_instance.postgres import connection
-from pgherd_instance.system import lock
+from pgherd_instance.system import whole_files
 from pgherd_instance.system.errors import InstanceError
+from pgjobs import Phase
 
-logger = logging.getLogger(__name__)
-
-REPORT = "pgherd.io/transfer"
-AT_MOST_EVERY, AT_LEAST_EVERY = 3.0, 15.0
-"""Seconds between two reports. The operator starts the worker again if they stop."""
 LONGEST_MESSAGE = 1500
 
 
-def main(arguments: Sequence[str]) -> int:
-    """Run one of the modes. Return the exit status."""
-    text = sys.stdin.read()
-    request, mode = Request.parse(text), arguments[0] if arguments else ""
-    _become_owner()
-    directory = connection.patroni_file().with_name("transfer")
-    if mode == "start":
-        _start(text, directory)
-    elif mode == "work":
-        _work(request, directory)
-    elif mode in ("check", "compare", "abandon"):
+def _query(ask: Callable[[Job], object]) -> Callable[[pgjobs.Request], object]:
+    def answer(request: pgjobs.Request) -> object:
         try:
-            sys.stdout.write(json.dumps(_once(mode, request, directory)))
+            return ask(Job(msgspec.structs.replace(request, kind=pgjobs.TRANSFER)))
         except psycopg.Error as error:
             raise InstanceError(first_line(error)) from None
-    else:
-        raise InstanceError("usage: transfer check|compare|start|abandon")
-    return 0
+
+    return answer
 
 
-def _once(mode: str, request: Request, directory: Path) -> dict[str, object]:
-    if mode == "abandon":
-        # The Secret may have been deleted together with the cluster.
-        if not request.url and (directory / "url").is_file():
-            request = dataclasses.replace(request, url=(directory / "url").read_text())
-        _stop(directory)
-        cleanup.abandon(_transfer(request, directory))
-        return {}
-    transfer = _transfer(request, directory, f"{request.name}_{mode}")
-    return dataclasses.asdict(check.run(transfer)) if mode == "check" else {"tables": compared(transfer)}
+@_query
+def check_servers(job: Job) -> object:
+    return dataclasses.asdict(check.run(_transfer(job, "check")))
+
+
+@_query
+def compare_tables(job: Job) -> object:
+    return {"tables": compared(_transfer(job, "compare"))}
+
+
+@_query
+def abandon(job: Job) -> object:
+    """Stop the worker and free the other server, before the cluster is deleted."""
+    # The Secret may have been deleted together with the cluster.
+    if not job.request.arguments.get("url") and (job.directory / "url").is_file():
+        job.request.arguments["url"] = (job.directory / "url").read_text()
+    runner.kill(job)
+    cleanup.abandon(_transfer(job))
+    return {}
 
 
 def compared(transfer: Transfer) -> list[dict[str, object]]:
@@ -93,58 +76,23 @@ def compared(transfer: Transfer) -> list[dict[str, object]]:
     return results
 
 
-def _become_owner() -> None:
-    """Leave root, as which ``kubectl exec`` may run. PostgreSQL must be able to read the password file."""
-    owner = connection.patroni_file().stat()
-    if os.geteuid() == 0 and owner.st_uid != 0:
-        os.setgroups([])
-        os.setgid(owner.st_gid)
-        os.setuid(owner.st_uid)
-        os.environ["HOME"] = str(connection.patroni_file().parent)
-
-
-def _transfer(request: Request, directory: Path, application: str = "") -> Transfer:
-    programs = connection.programs()
+def _transfer(job: Job, query: str = "") -> Transfer:
+    """Raises InstanceError if the URL is invalid. The sessions of a ``query`` get their own name."""
+    request, programs = Request.of(job.request.arguments), connection.programs()
+    application = f"{request.name}_{query}" if query else ""
     _, over_network = connection.replication()
     address = {key: over_network[key] for key in ("host", "port")}
     local = Server(
         connection.local(), request.name, programs, is_local=True, application=application, for_clients=address
     )
-    return Transfer(request, local, Server.of_url(request, programs, application), directory)
+    return Transfer(request, local, Server.of_url(request, programs, application), job.directory)
 
 
-def _start(text: str, directory: Path) -> None:
-    _transfer(Request.parse(text), directory)  # reports an invalid URL to the caller
-    digest, record = hashlib.sha256(text.encode()).hexdigest(), directory / "request"
-    if lock.is_held(directory) and record.is_file() and record.read_text() == digest:
-        return
-    _stop(directory)
-    directory.mkdir(mode=0o700, exist_ok=True)
-    record.write_text(digest)
-    with (directory / "log").open("ab") as log:
-        command = [sys.executable, "-m", "pgherd_instance", "transfer", "work"]
-        worker = subprocess.Popen(
-            command, stdin=subprocess.PIPE, stdout=log, stderr=log, start_new_session=True, cwd="/"
-        )
-    assert worker.stdin is not None
-    worker.stdin.write(text.encode())
-    worker.stdin.close()
-    # Until the worker has the lock, another request would start a second one.
-    while worker.poll() is None and not lock.is_held(directory):
-        time.sleep(0.1)
+def _work(job: Job) -> None:
+    transfer, directory = _transfer(job), job.directory
 
-
-def _stop(directory: Path) -> None:
-    """Kill the worker, which is safe at any point. Its group includes pg_dump and psql."""
-    if lock.is_held(directory):
-        with contextlib.suppress(ProcessLookupError, ValueError):
-            os.killpg(int((directory / "lock").read_text()), signal.SIGKILL)
-        while lock.is_held(directory):
-            time.sleep(replication.POLL_INTERVAL)
-
-
-def _work(request: Request, directory: Path) -> None:
-    transfer = _transfer(request, directory)
+    def say(report: Report) -> None:
+        job.say(Phase(report.phase), report.message[:LONGEST_MESSAGE], moved=report.moved)
 
     def prepare() -> None:
         post_init.run(os.environ.get("HUMAN_ROLE") or "zalandos", make_conninfo("", **connection.local()))
@@ -153,21 +101,13 @@ def _work(request: Request, directory: Path) -> None:
         # The operator starts the next worker with the Secret's current password.
         return "authentication failed" not in report.message and _is_primary(transfer.local)
 
-    with lock.held(directory) as is_ours:
-        if not is_ours:
-            return
-        reporter = _Reporter(Dcs(connection.patroni()), request.token)
-        try:
-            replication.store_password(transfer)
-            (directory / "url").touch(0o600)
-            (directory / "url").write_text(request.url)
-            Worker(transfer, reporter.say, prepare).run(goes_on)
-        except Exception as error:
-            reporter.say(Report("interrupted", f"unexpected {type(error).__name__}; see {directory}/log in the pod"))
-            raise
-        finally:
-            for name in ("pgpass", "url"):
-                (directory / name).unlink(missing_ok=True)
+    try:
+        replication.store_password(transfer)
+        whole_files.write(directory / "url", transfer.request.url, 0o600)
+        Worker(transfer, say, prepare).run(goes_on)
+    finally:
+        for name in ("pgpass", "url"):
+            (directory / name).unlink(missing_ok=True)
 
 
 def _is_primary(local: Server) -> bool:
@@ -178,33 +118,4 @@ def _is_primary(local: Server) -> bool:
         return False
 
 
-class _Reporter:
-    """Publishes the latest report: a new phase at once, and otherwise at a limited rate."""
-
-    def __init__(self, store: Dcs, token: str) -> None:
-        self._store, self._token = store, token
-        self._latest = self._written = Report("", "")
-        self._written_at = 0.0
-        self._lock = threading.Lock()
-        self.say(Report("start", "checking both servers"))
-        threading.Thread(target=self._repeat, name="reports", daemon=True).start()
-
-    def say(self, report: Report) -> None:
-        with self._lock:
-            self._latest = report
-            if (report.phase, report.moved) != (self._written.phase, self._written.moved):
-                self._write()
-
-    def _repeat(self) -> None:
-        while True:
-            time.sleep(AT_MOST_EVERY)
-            with self._lock:
-                if self._latest != self._written or time.monotonic() > self._written_at + AT_LEAST_EVERY:
-                    self._write()
-
-    def _write(self) -> None:
-        self._written, self._written_at = self._latest, time.monotonic()
-        phase, message, moved = self._latest
-        at = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
-        report = {"token": self._token, "phase": phase, "message": message[:LONGEST_MESSAGE], "moved": moved, "at": at}
-        self._store.annotate(REPORT, report)
+JOB = JobType(_work, (Phase.START, "checking both servers"), Phase.INTERRUPTED, validate=_transfer, is_replaceable=True)

@@ -1,10 +1,10 @@
-"""The request that the operator or the command line sends on standard input."""
+"""The arguments of the requests for an import or export."""
 
 from __future__ import annotations
 
-import json
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, fields
+from typing import Any
 
 from pgherd_instance.system.errors import InstanceError
 
@@ -14,7 +14,6 @@ class Request:
     """An import or an export.
 
     * ``id`` makes slots and schemas unique, because several clusters may import the same database.
-    * ``token`` identifies this version of the request in reports.
     * ``url`` connects to the other server and contains its password.
     * ``databases`` are names or ``SOURCE=TARGET``. The default is the database in the URL of a source, or else all.
     * ``stage`` is ``follow``, ``switch``, ``back``, ``confirm``, or ``end`` after the manifest's section was removed.
@@ -25,7 +24,6 @@ class Request:
 
     id: str
     url: str = field(repr=False)
-    token: str = ""
     direction: str = "import"
     databases: tuple[str, ...] = ()
     method: str = "logical"
@@ -37,14 +35,13 @@ class Request:
     way_back: bool = False
 
     @classmethod
-    def parse(cls, text: str) -> Request:
-        """Read JSON. Keys from a newer operator are ignored. Raises InstanceError, which never quotes the text."""
+    def of(cls, given: Mapping[str, Any]) -> Request:
+        """Keys from a newer operator are ignored. Raises InstanceError, which never quotes a value."""
         try:
-            given = json.loads(text)
             known = {one.name: given[one.name] for one in fields(cls) if one.name in given}
             return cls(**{**known, "databases": tuple(known.get("databases", ()))})
-        except (ValueError, TypeError):
-            raise InstanceError("standard input must be a JSON object with the keys id and url") from None
+        except TypeError:
+            raise InstanceError("the request must be a JSON object with the keys id and url") from None
 
     @property
     def name(self) -> str:

@@ -15,6 +15,8 @@ import psycopg
 from psycopg import sql
 from psycopg.conninfo import make_conninfo
 
+import pgjobs
+from pgherd_instance.dcs.reports import report_switch
 from pgherd_instance.generations import journal
 from pgherd_instance.generations.journal import Journal, Kind, Phase
 from pgherd_instance.jobs.bootstrap.post_init import UPDATED_HERE
@@ -49,7 +51,8 @@ def main(_: Sequence[str]) -> int:
     layout = InstanceLayout.configured(connection.patroni())
     if not is_due(layout):
         return 0
-    with lock.finishing(layout.directory):
+    # An earlier run survives a restart, and each promotion starts another.
+    with lock.locked(layout.directory / lock.FINISHING):
         return 0 if repeat_after_restart(make_conninfo(**connection.local()), _finish) else 1
 
 
@@ -83,7 +86,7 @@ def _end(layout: InstanceLayout, entry: Journal, message: str, patroni: Mapping[
 
     _ask_for_a_backup(layout)
     journal.write(layout, entry.at(Phase.DONE, message))
-    Dcs(patroni).report(entry.report("done", message))
+    report_switch(layout, Dcs(patroni), entry.operation, pgjobs.Phase.DONE, message)
 
 
 def _update_extensions(conninfo: str) -> list[str]:

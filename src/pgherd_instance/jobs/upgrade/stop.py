@@ -11,37 +11,40 @@ from pathlib import Path
 import psycopg
 from psycopg.conninfo import make_conninfo
 
+import pgjobs
 from pgherd_instance.dcs.client import Dcs
 from pgherd_instance.generations import journal
 from pgherd_instance.generations.journal import Journal, Kind, Phase
+from pgherd_instance.jobs.runner import Job
 from pgherd_instance.jobs.upgrade import slots
 from pgherd_instance.jobs.upgrade.checks import Refused
 from pgherd_instance.postgres import connection
 from pgherd_instance.postgres.data_directory import identifier
 from pgherd_instance.postgres.programs import InstanceLayout
+from pgjobs import Goal
 
 PAUSED_WITHIN = 60.0
-HELD = "held"
-"""Marker file in the upgrade directory: the poolers have paused their clients."""
 HELD_WITHIN = 20.0
+"""Seconds to wait for the poolers to pause their clients. The caller may have died."""
 
 
-def stop_the_server(layout: InstanceLayout, store: Dcs, request: Journal, *, waits: bool = False) -> None:
-    """Pause Patroni and request the stop. The downtime begins when this returns.
-
-    With ``waits``, first wait for the caller to pause the poolers and create :data:`HELD`.
-    """
+def stop_the_server(job: Job, request: Journal) -> None:
+    """Pause Patroni and request the stop, each as soon as the job's goal allows. Then the downtime begins."""
+    layout, dcs = job.layout, job.dcs
+    while not job.may_reach(Goal.PAUSE):
+        job.say(pgjobs.Phase.READY, "ready to switch")
+        time.sleep(0.1)
     identifiers = identifier(layout, layout.data), identifier(layout, request.origin(layout))
     started = replace(request, identifiers=identifiers)
     journal.write(layout, started)
-    store.report(request.report("run", "stopping the server"))
+    job.say(pgjobs.Phase.RUN, "stopping the server")
     try:
         with psycopg.connect(make_conninfo(**connection.local()), autocommit=True) as server:
             server.execute("CHECKPOINT")
-            store.pause(paused=True)
-            _wait_until_all_paused(store)
-            if waits:
-                _wait_for_poolers(layout, store, request)
+            dcs.pause(paused=True)
+            _wait_until_all_paused(dcs)
+            if not job.may_reach(Goal.SWITCH):
+                _wait_for_poolers(job)
             # A second checkpoint shortens the shutdown checkpoint, during which clients wait.
             server.execute("CHECKPOINT")
         if request.kind is Kind.IN_PLACE:
@@ -50,25 +53,22 @@ def stop_the_server(layout: InstanceLayout, store: Dcs, request: Journal, *, wai
         os.kill(_main_program(layout), signal.SIGUSR1)
     except BaseException as error:
         journal.write(layout, started.at(Phase.FAILED, str(error)))
-        store.pause(paused=False)
+        dcs.pause(paused=False)
         raise
 
 
-def _wait_for_poolers(layout: InstanceLayout, store: Dcs, request: Journal) -> None:
-    """Wait for :data:`HELD`, with a timeout because the caller may have died."""
-    held = layout.directory / HELD
-    held.unlink(missing_ok=True)
-    store.report(request.report("stop", "ready; the server stops as soon as the poolers have paused their clients"))
+def _wait_for_poolers(job: Job) -> None:
+    job.say(pgjobs.Phase.STOP, "ready; the server stops as soon as the poolers have paused their clients")
     deadline = time.monotonic() + HELD_WITHIN
-    while not held.exists() and time.monotonic() < deadline:
+    while not job.may_reach(Goal.SWITCH) and time.monotonic() < deadline:
         time.sleep(0.02)
 
 
-def _wait_until_all_paused(store: Dcs) -> None:
+def _wait_until_all_paused(dcs: Dcs) -> None:
     """Wait until every member reports the pause. One that has not seen it would take over."""
     deadline = time.monotonic() + PAUSED_WITHIN
     while time.monotonic() < deadline:
-        members = store.read().members
+        members = dcs.read().members
         if all(member.data.get("pause") for member in members):
             return
         time.sleep(0.1)

@@ -1,0 +1,35 @@
+"""The job ``restore``. Its arguments are the target ``time``, the number of ``members``, and ``no_server``."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from pgarchive.progress import listening
+from pgherd_instance.generations.journal import Journal, Kind
+from pgherd_instance.jobs.restore import restore_in_place, without_server
+from pgherd_instance.jobs.runner import Job
+from pgherd_instance.jobs.upgrade import checks
+from pgherd_instance.jobs.upgrade.prepare import job_type
+from pgherd_instance.jobs.upgrade.stop import stop_the_server
+from pgjobs import Phase
+
+
+def _restore(job: Job, entry: Journal) -> None:
+    entry = replace(entry, kind=Kind.RESTORE, moment=job.request.arguments["time"])
+    if job.request.arguments.get("no_server"):
+        without_server.prepare(job, entry)
+        return
+    checks.require_leader(job.dcs)
+    found = restore_in_place.check(job.layout, entry.moment)
+    if job.only_checks:
+        job.say(Phase.DONE, f"all checks passed: {found}")
+        return
+    beside = "restoring next to the current data, which stays available"
+    job.say(Phase.CHECK, beside)
+    with listening(lambda line: job.say(Phase.CHECK, f"{beside}: {line}")):
+        timeline = restore_in_place.make(job.layout, entry.moment)
+    checks.require_leader(job.dcs)
+    stop_the_server(job, replace(entry, timeline=timeline))
+
+
+JOB = job_type(_restore)

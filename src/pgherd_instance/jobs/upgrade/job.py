@@ -1,0 +1,60 @@
+"""The job ``upgrade``, and the request that deletes the previous data afterwards.
+
+Its arguments are the target ``version``, the number of ``members``, ``logical``, and ``rollback``: a replica keeps the
+previous data.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from pgherd_instance.generations import previous
+from pgherd_instance.generations.journal import Journal, Kind
+from pgherd_instance.jobs.logical_upgrade import begin, preparation, replica_copies, rollback
+from pgherd_instance.jobs.runner import Job
+from pgherd_instance.jobs.upgrade import checks
+from pgherd_instance.jobs.upgrade.prepare import job_type
+from pgherd_instance.jobs.upgrade.stop import stop_the_server
+from pgherd_instance.postgres.data_directory import delete_data
+from pgherd_instance.system.errors import InstanceError
+from pgjobs import COPY, Phase, Request
+
+
+def _upgrade(job: Job, entry: Journal) -> None:
+    entry = replace(entry, target=str(job.request.arguments.get("version")))
+    if not entry.target.isdecimal():
+        raise InstanceError("arguments.version is not a major version")
+    if int(entry.target) <= int(entry.source):
+        job.say(Phase.DONE, f"already on PostgreSQL {entry.source}")
+    elif job.request.kind == COPY:
+        replica_copies.follow_copy(job, entry.target)
+    elif job.request.arguments.get("logical"):
+        begin.upgrade(job, replace(entry, kind=Kind.LOGICAL))
+    else:
+        _in_place(job, entry)
+
+
+def _in_place(job: Job, entry: Journal) -> None:
+    layout, keeps = job.layout, job.request.arguments.get("rollback", True)
+    # pg_upgrade would find the slots of the last logical upgrade unconsumed, but only after the server has stopped.
+    if not job.only_checks and rollback.read(layout) is not None:
+        previous.require_none(layout)
+    preparation.forget_abandoned(layout)
+    checks.check(layout, job.dcs, entry, only=job.only_checks)
+    keeper, reason = checks.keeper(layout, job.dcs) if keeps else ("", "rollback is disabled")
+    if job.only_checks:
+        delete_data(layout.new)
+        reason = f": {reason}" if reason else ""
+        job.say(Phase.DONE, f"all checks passed; {keeper or 'no member'} will keep the previous data{reason}")
+        return
+    stop_the_server(job, replace(entry, keeper=keeper))
+
+
+def delete_previous_data(request: Request) -> None:
+    job = Job(request)
+    rollback.end_replication(job.layout)
+    previous.delete_all(job.layout)
+    previous.report(job.layout, job.dcs)
+
+
+JOB = job_type(_upgrade)

@@ -1,0 +1,47 @@
+"""The reports of the releases before this protocol. Their pods write them, and their operators and commands read them.
+
+A released report has ``operation`` or ``token`` instead of an id, no goal, and its result at the top level. A pod adds
+these keys to each report, so both kinds of readers understand it.
+"""
+
+from __future__ import annotations
+
+import json
+from typing import Any
+
+import msgspec
+
+from pgjobs import TRANSFER, Goal, Report
+
+FIRST = "-first"
+"""Suffix that tells the report of a check from that of the work after it."""
+RESULTS = ("wal", "moved")
+
+
+def name_of(job: str, goal: Goal | None) -> str:
+    """Return the released name of a job. An operation's job has the id ``NAME/UID``, and releases used its name."""
+    name, has_uid, _ = job.partition("/")
+    return f"{name}{FIRST}" if has_uid and goal is Goal.CHECK else name
+
+
+def encode(kind: str, report: Report) -> dict[str, Any]:
+    """Return the content of the annotation."""
+    name = {"token" if kind == TRANSFER else "operation": name_of(report.id, report.goal)}
+    return {**report.result, **name, **msgspec.to_builtins(report)}
+
+
+def decode(text: str) -> Report | None:
+    """Read an annotation of any release. None if it is empty or invalid."""
+    try:
+        given = json.loads(text)
+        result = {key: given[key] for key in RESULTS if key in given}
+        return msgspec.convert({"id": given.get("operation", given.get("token")), "result": result, **given}, Report)
+    except (ValueError, TypeError, AttributeError, msgspec.MsgspecError):
+        return None
+
+
+def is_about(report: Report, job: str, *, check: bool) -> bool:
+    """True if the report belongs to the job's check, or else to its work."""
+    if check and report.id == name_of(job, Goal.CHECK):
+        return True
+    return report.id in (job, name_of(job, None)) and (report.goal is None or (report.goal is Goal.CHECK) == check)
