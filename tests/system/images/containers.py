@@ -78,8 +78,8 @@ def outdated(root: Path, name: str) -> str:
     pooler = (ROOT / "src/pgherd_pooler").glob("*.py") if image == "pooler" else ()
     pairs = {file: root / "usr/lib/pgherd/pgherd_pooler" / file.name for file in pooler}
     for package in {
-        "postgres": ("pgherd_instance", "pgarchive", "pgdiagnosis"),
-        "operator": ("pgherd", "pgdiagnosis"),
+        "postgres": ("pgherd_instance", "pgarchive", "pgdiagnosis", "pgjobs"),
+        "operator": ("pgherd", "pgdiagnosis", "pgjobs"),
     }.get(image, ()):
         source = ROOT / "src" / package
         there = root / "opt/pgherd/lib/python3.13/site-packages" / package

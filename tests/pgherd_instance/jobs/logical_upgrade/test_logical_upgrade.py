@@ -19,7 +19,6 @@ from localkube.node import limited_volumes
 from pgherd_instance.config.environment import Role
 from pgherd_instance.dcs.client import Dcs
 from pgherd_instance.generations.join import takes_copy
-from pgherd_instance.jobs.upgrade.stop import HELD
 from pgherd_instance.postgres import postmaster
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.system.lock import COPY
@@ -117,7 +116,7 @@ def follow_and_take_over(pods: Pods, made: list[Pod]) -> None:
     assert upgrade(first, 2, "--go") == ""
     # The operator creates this file once the poolers have paused. Without it, the server stops only after a timeout.
     wait("it waits for the poolers", lambda: report(pods, first)["phase"] not in ("check", "ready", "run"), *made)
-    first.run("touch", str(first.data.with_name("upgrade") / HELD))
+    first.run("touch", str(first.data.with_name("upgrade") / "held"))
 
 
 def test_data_stays_while_the_dcs_has_no_identifier(tmp_path: Path) -> None:
@@ -230,7 +229,7 @@ def test_a_rollback_loses_no_row_after_the_publication_was_dropped(pods: Pods, w
         back = pod.begin("python3", f"{pod.root}/scripts/inplace_upgrade.py", "1", "--back", "--wait")
         wait("it waits for the poolers", lambda: report(pods, pod)["phase"] == "stop", pod)
         pod.sql(*skip_a_row)
-        pod.run("touch", str(pod.data.with_name("upgrade") / HELD))
+        pod.run("touch", str(pod.data.with_name("upgrade") / "held"))
         back.wait(PATIENCE)
     os.kill(follower, signal.SIGKILL)
     wait("a version serves", lambda: report(pods, pod)["phase"] in ("done", "failed") and pod.is_primary(), pod)
