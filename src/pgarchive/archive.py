@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
+from functools import cached_property, partial
 
-from pgarchive import absence, sentinel
-from pgarchive.absence import Absence
+from pgarchive import sentinel, switches
 from pgarchive.codec import Codec, codec_of, split_name
 from pgarchive.contents import Contents, segment_size_of
 from pgarchive.errors import Damaged, Missing
@@ -24,8 +24,10 @@ from pgarchive.names import (
     is_segment,
 )
 from pgarchive.ownership.guard import open_guarded
+from pgarchive.ownership.record import version_in, without_version
 from pgarchive.sentinel import Backup
-from pgarchive.store import PATIENCE, Store, StoredObject
+from pgarchive.store import PATIENCE, Store, StoredObject, open_store
+from pgarchive.unrecorded import complete_history
 from pgarchive.wal import WalArchive
 
 REQUESTS_AT_ONCE = 8
@@ -33,8 +35,17 @@ REQUESTS_AT_ONCE = 8
 
 @dataclass(frozen=True)
 class Archive:
+    """``major`` is the version whose directory this is, or 0. ``open_parent`` opens the directory above that one."""
+
     store: Store
     codec: Codec
+    major: int = 0
+    open_parent: Callable[[], Store] | None = None
+
+    @cached_property
+    def stores(self) -> tuple[Store, ...]:
+        """The archive's store, and then the one above a version's directory, which most programs never open."""
+        return (self.store, self.open_parent()) if self.open_parent else (self.store,)
 
     @property
     def wal(self) -> WalArchive:
@@ -50,7 +61,9 @@ def open_archive(variables: Mapping[str, str], patience: float = PATIENCE) -> Ar
 
     ``patience`` is the number of seconds to retry while the store is unavailable.
     """
-    return Archive(open_guarded(variables, patience), codec_of(variables))
+    major = version_in(variables)
+    open_parent = partial(open_store, without_version(variables), patience) if major else None
+    return Archive(open_guarded(variables, patience), codec_of(variables), major, open_parent)
 
 
 def backups(archive: Archive) -> tuple[Backup, ...]:
@@ -78,19 +91,18 @@ def _backup(archive: Archive, stored: StoredObject) -> Backup | None:
         raise Damaged(f"{stored.name}: {error}") from None
 
 
-def absences(archive: Archive) -> tuple[Absence, ...]:
-    """The recorded absences, oldest first. Raises Unavailable."""
-    stored = archive.store.listing(absence.DIRECTORY).objects
-    return absence.parse(one.name.removeprefix(f"{absence.DIRECTORY}/") for one in stored)
-
-
-def record_absence(archive: Archive, absent: Absence) -> None:
-    """Raises Unavailable."""
-    archive.store.write(f"{absence.DIRECTORY}/{absent}", [b"The data was set aside between these two times.\n"])
-
-
 def read_contents(archive: Archive) -> Contents:
-    """List the archive's backups, segments, timelines and absences. Raises Unavailable, Damaged."""
+    """List the archive's backups, segments and timelines, and read its history. Raises Unavailable, Damaged.
+
+    A switch to another major version that was not recorded may be missing; :mod:`pgarchive.catalog` finds it.
+    """
+    contents = list_contents(archive)
+    evidence = [(contents, switches.read_unrecorded(archive.store))]
+    return replace(contents, history=complete_history(switches.read(archive.stores), evidence))
+
+
+def list_contents(archive: Archive) -> Contents:
+    """Like :func:`read_contents`, without the history."""
     found = backups(archive)
     size = segment_size_of(found)
     segments: dict[Segment, datetime] = {}
@@ -103,4 +115,4 @@ def read_contents(archive: Archive) -> Contents:
                 segments[Segment.parse(plain, size)] = stored.modified
         elif is_history(plain) and (timeline := archive.wal.timeline(int(plain.partition(".")[0], 16))):
             timelines[timeline.number] = timeline
-    return Contents(found, segments, timelines, size, absences(archive))
+    return Contents(found, segments, timelines, size, archive.major)

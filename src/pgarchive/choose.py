@@ -8,13 +8,17 @@ would notice only after hours.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 
-from pgarchive.contents import Contents, Run
+from pgarchive.contents import Branch, Contents, Run
+from pgarchive.history import TICK
+from pgarchive.locate import LATEST, Refusal, locate, periods
 from pgarchive.names import Timeline, format_lsn
 from pgarchive.sentinel import Backup
+
+NO_BACKUP_YET = Refusal("the cluster's latest data has no backup yet", "name a time, or wait for that backup")
 
 
 @dataclass(frozen=True)
@@ -68,6 +72,11 @@ class Impossible:
 
     reason: str
     nearest: Target | None = None
+    fix: str = field(default="", compare=False)
+
+    def __str__(self) -> str:
+        fix = f". To fix: {self.fix}" if self.fix else ""
+        return self.reason + fix + (f"; the nearest possible target is {self.nearest}" if self.nearest else "")
 
 
 @dataclass(frozen=True)
@@ -87,30 +96,43 @@ class Window:
 def choose(contents: Contents, target: Target) -> Choice | Impossible:
     """Return the newest backup that can reach the target, with its chain.
 
-    A target time may belong to an earlier history, from before the cluster's data was replaced. A history whose
-    data was set aside at that time is used only if the target names its timeline.
+    Only the generation that served at the target is searched, unless the target names a timeline.
     """
     if not contents.backups:
         return Impossible("the archive has no backup")
     if target.timeline not in (None, 1, *contents.timelines, *(backup.timeline for backup in contents.backups)):
         return Impossible(f"the archive knows no timeline {target.timeline}", _nearest(contents, Target()))
-    timelines = contents.histories if target.time is not None else (contents.newest_timeline,)
     if target.timeline is not None:
-        timelines = (contents.timeline(target.timeline),)
-    choices = (_on(contents, timeline, target) for timeline in timelines if not _is_absent(contents, timeline, target))
-    found = next((choice for choice in choices if choice is not None), None)
-    return found or Impossible(_reason(contents, timelines[0], target), _nearest(contents, target))
+        timeline, backups = contents.timeline(target.timeline), contents.backups
+    elif isinstance(branch := _branch_at(contents, target), Branch):
+        timeline, backups = branch.timeline, branch.backups
+    else:
+        return Impossible(branch.reason, _nearest(contents, target), branch.fix)
+    found = _on(contents, timeline, backups, target)
+    return found or Impossible(_reason(contents, timeline, target), _nearest(contents, target))
 
 
-def _is_absent(contents: Contents, timeline: Timeline, target: Target) -> bool:
-    if target.time is None or target.timeline is not None:
-        return False
-    return any(absence.start < target.time < absence.end for absence in contents.absences_of(timeline))
+def _branch_at(contents: Contents, target: Target) -> Branch | Refusal:
+    """Return the backups of the generation that served at the target, or the reason why there are none."""
+    if target.time is None:
+        return contents.current_branch or NO_BACKUP_YET
+    generation = locate(contents.history, target.time)
+    if isinstance(generation, Refusal):
+        return generation
+    branches = contents.branches_of(generation)
+    begun = [branch for branch in branches if branch.backups[0].finished <= target.time]
+    if begun:
+        return begun[-1]
+    if not any(backup.finished <= target.time for backup in contents.backups):
+        return Refusal(f"no backup was finished before {target}", "choose a later time")
+    data = f"other data, of PostgreSQL {generation.major}" if generation.major else "other data"
+    reason = f"at {target}, the cluster had {data}, and this archive has no earlier backup of it"
+    return Refusal(reason, "choose another time")
 
 
-def _on(contents: Contents, timeline: Timeline, target: Target) -> Choice | None:
+def _on(contents: Contents, timeline: Timeline, backups: Iterable[Backup], target: Target) -> Choice | None:
     runs = contents.runs(timeline)
-    for backup in sorted(contents.backups, key=lambda backup: (backup.finish_lsn, backup.finished), reverse=True):
+    for backup in sorted(backups, key=lambda backup: (backup.finish_lsn, backup.finished), reverse=True):
         chain = contents.chain(backup)
         run = contents.run_of(backup, runs)
         if not chain or run is None or not timeline.includes(backup.timeline, backup.finish_lsn):
@@ -147,36 +169,38 @@ def windows(contents: Contents, timeline: Timeline) -> Sequence[Window]:
 
 
 def all_windows(contents: Contents) -> Sequence[Window]:
-    """Return the windows of all histories, oldest first.
-
-    Where they overlap, the most recently written history wins, as in :func:`choose`.
-    """
-    found: list[Window] = []
-    for timeline in contents.histories:
-        served = (part for window in windows(contents, timeline) for part in _served(contents, timeline, window))
-        parts = (_beside(window, found) for window in served if window.start <= window.end)
-        found += [part for part in parts if part.start <= part.end]
-    return tuple(sorted(found, key=lambda window: window.start))
-
-
-def _served(contents: Contents, timeline: Timeline, window: Window) -> Iterator[Window]:
-    """Split a window at the absences of its history. A part may end before it starts."""
-    for absence in contents.absences_of(timeline):
-        yield replace(window, end=min(window.end, absence.start))
-        window = replace(window, start=max(window.start, absence.end))
-    yield window
+    """Return the times that :func:`choose` accepts, oldest first: each generation's windows while it served."""
+    found = []
+    for branch in contents.branches:
+        own, branches = branch.generation.identifier, contents.branches_of(branch.generation)
+        following = branches[branches.index(branch) + 1 :]
+        replaced = following[0].backups[0].finished - TICK if following else LATEST
+        served = _served(contents, own)
+        for window in windows(replace(contents, backups=branch.backups), branch.timeline):
+            found += [
+                replace(window, start=max(window.start, start), end=min(window.end, end, replaced))
+                for start, end in served
+            ]
+    return tuple(sorted((window for window in found if window.start <= window.end), key=lambda window: window.start))
 
 
-def _beside(window: Window, others: Sequence[Window]) -> Window:
-    """Trim the overlap with ``others``. If nothing remains, the result ends before it starts."""
-    start = max((other.end for other in others if other.start <= window.start <= other.end), default=window.start)
-    end = min((other.start for other in others if other.start <= window.end <= other.end), default=window.end)
-    return replace(window, start=start, end=end)
+def _served(contents: Contents, identifier: str) -> list[tuple[datetime, datetime]]:
+    """Return the times at which a generation served. Adjacent periods are joined."""
+    found: list[tuple[datetime, datetime]] = []
+    for period in periods(contents.history):
+        if period.generation.identifier == identifier:
+            is_adjacent = bool(found) and found[-1][1] + TICK == period.start
+            found.append((found.pop()[0] if is_adjacent else period.start, period.end))
+    return found
+
+
+def nearest_time(possible: Iterable[Window], time: datetime, timeline: int | None = None) -> Target | None:
+    """Return the bound of a window that is closest to ``time``, or None if there is no window."""
+    bounds = [bound for window in possible for bound in (window.start, window.end)]
+    return Target(time=min(bounds, key=lambda bound: abs(bound - time)), timeline=timeline) if bounds else None
 
 
 def _reason(contents: Contents, timeline: Timeline, target: Target) -> str:
-    if _is_absent(contents, timeline, target):
-        return f"at {target}, the cluster had other data, which was rolled back later and has no backup for that time"
     possible = windows(contents, timeline)
     if not possible:
         return f"no backup on timeline {timeline.number} has all its WAL and all backups that it is based on"
@@ -204,9 +228,7 @@ def _nearest(contents: Contents, target: Target) -> Target | None:
     if not possible:
         return None
     if target.time is not None:
-        desired = target.time
-        times = [timestamp for window in possible for timestamp in (window.start, window.end)]
-        return Target(time=min(times, key=lambda timestamp: abs(timestamp - desired)), timeline=number)
+        return nearest_time(possible, target.time, number)
     if target.lsn is not None:
         position = target.lsn
         limits = [limit for window in possible for limit in (window.start_lsn, window.end_lsn - 1)]

@@ -12,7 +12,8 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from functools import cached_property
 
-from pgarchive.absence import Absence, agreed
+from pgarchive.history import Generation, History
+from pgarchive.locate import periods
 from pgarchive.names import SEGMENT_SIZE, BackupName, Segment, Timeline
 from pgarchive.sentinel import Backup
 
@@ -35,51 +36,82 @@ class Run:
 
 
 @dataclass(frozen=True)
+class Branch:
+    """A generation's backups, oldest first, and the latest timeline that is related to them.
+
+    A generation has several branches if a cluster was cloned from the same source again, under the same prefix.
+    """
+
+    generation: Generation
+    timeline: Timeline
+    backups: tuple[Backup, ...]
+
+
+@dataclass(frozen=True)
 class Contents:
     """``segments`` maps complete segments to their upload time. ``timelines`` are those with a history file.
 
-    ``segment_size`` is in bytes; see ``segment_size_of``.
+    ``segment_size`` is in bytes; see ``segment_size_of``. ``major`` is the version whose directory this is, or 0.
     """
 
     backups: tuple[Backup, ...]
     segments: Mapping[Segment, datetime] = field(default_factory=dict)
     timelines: Mapping[int, Timeline] = field(default_factory=dict)
     segment_size: int = SEGMENT_SIZE
-    absences: tuple[Absence, ...] = ()
+    major: int = 0
+    history: History = field(default_factory=History)
 
     @cached_property
     def by_name(self) -> Mapping[str, Backup]:
         return {backup.name: backup for backup in self.backups}
 
-    @property
-    def newest_timeline(self) -> Timeline:
-        return self.histories[0]
-
     @cached_property
-    def histories(self) -> tuple[Timeline, ...]:
-        """The latest timeline of each unrelated history, most recently written first.
-
-        There are several if the cluster's data was replaced.
-        """
+    def latest_timelines(self) -> tuple[Timeline, ...]:
+        """The latest of each set of related timelines, highest first. New data starts a set of its own."""
         found: list[Timeline] = []
         for number in sorted({*self.timelines, *(backup.timeline for backup in self.backups)} or {1}, reverse=True):
             timeline = self.timeline(number)
             if not any(timeline.numbers & other.numbers for other in found):
                 found.append(timeline)
-        return tuple(sorted(found, key=self._written, reverse=True))
+        return tuple(found)
 
-    def _written(self, timeline: Timeline) -> float:
-        """Return when the last segment of this timeline or its ancestors was stored."""
-        times = (time.timestamp() for segment, time in self.segments.items() if segment.timeline in timeline.numbers)
-        return max(times, default=0.0)
+    @cached_property
+    def branches(self) -> tuple[Branch, ...]:
+        """The backups by generation and timeline, in the order of their first backup."""
+        found = []
+        for timeline in self.latest_timelines:
+            related = [one for one in self.backups if self.timeline(one.timeline).numbers & timeline.numbers]
+            # WAL-E stores no identifier. Its backups belong to the data that was backed up next.
+            known = next((str(backup.system_identifier) for backup in related if backup.system_identifier), "")
+            grouped: dict[str, list[Backup]] = {}
+            for backup in related:
+                identifier = str(backup.system_identifier or known or related[0].finished.isoformat())
+                grouped.setdefault(identifier, []).append(backup)
+            found += [Branch(Generation(key, own[-1].major), timeline, tuple(own)) for key, own in grouped.items()]
+        return tuple(sorted(found, key=lambda branch: branch.backups[0].finished))
+
+    def branches_of(self, generation: Generation) -> Sequence[Branch]:
+        """Return the generation's branches, oldest first; none if it has no backup here."""
+        return [branch for branch in self.branches if branch.generation.identifier == generation.identifier]
+
+    @cached_property
+    def current_branch(self) -> Branch | None:
+        """The branch of the last generation that wrote to this directory. None if that one has no backup yet."""
+        for period in reversed(periods(self.history)):
+            if branches := self.branches_of(period.generation):
+                return branches[-1]
+            if self.major in (0, period.generation.major):
+                break
+        return None
+
+    @property
+    def newest_timeline(self) -> Timeline:
+        """The timeline of :attr:`current_branch`, or else the highest one."""
+        return self.current_branch.timeline if self.current_branch else self.latest_timelines[0]
 
     def timeline(self, number: int) -> Timeline:
         """Return the timeline with its ancestors, if the archive has its history file."""
         return self.timelines.get(number, Timeline(number))
-
-    def absences_of(self, timeline: Timeline) -> Sequence[Absence]:
-        """Return the absences of this timeline's history, oldest first."""
-        return agreed([absence for absence in self.absences if absence.timeline in timeline.numbers])
 
     def chain(self, backup: Backup) -> tuple[Backup, ...] | None:
         """Return the backups needed to restore this one, the full backup first; None if one is missing."""

@@ -59,13 +59,15 @@ def expire(contents: Contents, policy: Policy, now: datetime, unsound: Collectio
 
 
 def restorable(contents: Contents) -> Sequence[Backup]:
-    """Return the restorable, non-permanent backups on the current history, newest first."""
-    timeline = contents.newest_timeline
+    """Return the restorable, non-permanent backups of the current generation, newest first."""
+    if contents.current_branch is None:
+        return ()
+    timeline = contents.current_branch.timeline
     runs = contents.runs(timeline)
     return sorted(
         (
             backup
-            for backup in contents.backups
+            for backup in contents.current_branch.backups
             if not backup.permanent
             and contents.chain(backup)
             and contents.run_of(backup, runs)

@@ -2,26 +2,23 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from datetime import datetime, timedelta
 from itertools import pairwise
-from pathlib import Path
 
 import pytest
 
-from pgarchive import absence
-from pgarchive.absence import Absence
-from pgarchive.archive import absences, open_archive, record_absence
 from pgarchive.choose import Choice, Impossible, Target, all_windows, choose, windows
 from pgarchive.contents import Contents
+from pgarchive.history import TICK, Generation, History, SwitchKind
 from pgarchive.names import SEGMENT_SIZE
-from tests.pgarchive.timelines import contents, full_backup, increment_on, time_of
+from tests.pgarchive.timelines import DATA, absence, contents, full_backup, increment_on, time_of, with_history
 
 FIRST = full_backup(10)
 SECOND = increment_on(FIRST, 20)
 THIRD = increment_on(SECOND, 30)
 WHOLE = contents([FIRST, SECOND, THIRD], range(5, 40))
 HOUR = timedelta(hours=1)
+RESTORED = Generation("7720170718221850288", 17)
 Hours = list[tuple[int, int]]
 
 
@@ -112,9 +109,10 @@ def test_an_empty_archive_is_refused() -> None:
     assert refused(contents([], range(5)), Target()) == Impossible("the archive has no backup")
 
 
-def test_a_time_before_the_data_was_swapped_is_still_restorable() -> None:
+@pytest.mark.parametrize("generation", [RESTORED, DATA], ids=["restored", "cloned from the same source again"])
+def test_a_time_before_the_data_was_swapped_is_still_restorable(generation: Generation) -> None:
     """Timeline 2 starts a new history: its history file names no ancestor."""
-    after = full_backup(40, timeline=2)
+    after = full_backup(40, timeline=2, generation=generation)
     archive = contents([FIRST, SECOND, after], range(5, 35), {2: range(37, 50)}, t2="# new history\n")
     assert chosen(archive, Target(time=time_of(45))) == [after.name]
     assert chosen(archive, Target(time=time_of(15))) == [FIRST.name]
@@ -130,7 +128,7 @@ def test_an_abandoned_timeline_is_not_a_separate_history() -> None:
     assert isinstance(choose(archive, Target(time=time_of(30))), Impossible)
 
 
-GIVEN_UP = full_backup(21, timeline=2)
+GIVEN_UP = full_backup(21, timeline=2, generation=RESTORED)
 ROLLED_BACK = contents([FIRST, GIVEN_UP], range(5, 40), {2: range(20, 26)}, t2="# new history\n")
 """Timeline 2 served from 19 to 26. Then the cluster returned to the data of timeline 1."""
 
@@ -139,13 +137,26 @@ def spans(archive: Contents) -> list[tuple[datetime, datetime]]:
     return [(window.start, window.end) for window in all_windows(archive)]
 
 
-def test_if_two_histories_contain_a_time_the_later_one_is_used() -> None:
-    assert chosen(ROLLED_BACK, Target(time=time_of(24))) == [FIRST.name]
-    assert spans(ROLLED_BACK) == [(FIRST.finished, time_of(39))]
+def test_a_rollback_without_a_record_is_found_by_the_wal_after_it() -> None:
+    assert chosen(ROLLED_BACK, Target(time=time_of(24))) == [GIVEN_UP.name]
+    assert chosen(ROLLED_BACK, Target(time=time_of(27))) == chosen(ROLLED_BACK, Target()) == [FIRST.name]
 
 
-def test_data_that_was_set_aside_does_not_answer_for_that_time() -> None:
-    archive = replace(ROLLED_BACK, absences=(Absence(1, time_of(19), time_of(26)),))
+RECORDED = (
+    History()
+    .after(SwitchKind.RESTORE, DATA, RESTORED, time_of(19) + TICK)
+    .after(SwitchKind.ROLLBACK, RESTORED, DATA, time_of(26))
+)
+
+
+@pytest.mark.parametrize(
+    "archive",
+    [
+        pytest.param(with_history(ROLLED_BACK, RECORDED), id="switches"),
+        pytest.param(with_history(ROLLED_BACK, absences=[absence(1, time_of(19), time_of(26))]), id="absence"),
+    ],
+)
+def test_previous_data_does_not_answer_for_the_time_before_its_rollback(archive: Contents) -> None:
     assert spans(archive) == [
         (FIRST.finished, time_of(19)),
         (GIVEN_UP.finished, time_of(25)),
@@ -154,7 +165,7 @@ def test_data_that_was_set_aside_does_not_answer_for_that_time() -> None:
     answers = {hour: chosen(archive, Target(time=time_of(hour))) for hour in (19, 24, 26)}
     assert answers == {19: [FIRST.name], 24: [GIVEN_UP.name], 26: [FIRST.name]}
     before_its_backup = refused(archive, Target(time=time_of(20)))
-    assert "rolled back" in before_its_backup.reason
+    assert "the cluster had other data" in before_its_backup.reason
     assert before_its_backup.nearest == Target(time=GIVEN_UP.finished)
     assert chosen(archive, Target(time=time_of(24), timeline=1)) == [FIRST.name]
 
@@ -168,17 +179,18 @@ def test_data_that_was_set_aside_does_not_answer_for_that_time() -> None:
     ],
 )
 def test_a_stale_member_does_not_hide_restorable_times(recorded: Hours, absent: Hours) -> None:
-    archive = replace(WHOLE, absences=tuple(Absence(1, time_of(start), time_of(end)) for start, end in recorded))
+    archive = with_history(WHOLE, absences=[absence(1, time_of(start), time_of(end)) for start, end in recorded])
     gaps = [(previous[1], later[0]) for previous, later in pairwise(spans(archive))]
     assert gaps == [(time_of(start), time_of(end)) for start, end in absent]
 
 
-def test_absences_are_read_back_and_other_objects_are_skipped(tmp_path: Path) -> None:
-    archive = open_archive({"WALG_FILE_PREFIX": str(tmp_path)})
-    assert absences(archive) == ()
-    early, late = Absence(65537, time_of(1), time_of(2) + timedelta(microseconds=1)), Absence(1, time_of(3), time_of(4))
-    for one in (late, early, late):
-        record_absence(archive, one)
-    for name in ("README", "00000001_now_later", "00000001_20260101T030000.000000Z"):
-        archive.store.write(f"{absence.DIRECTORY}/{name}", [b""])
-    assert absences(archive) == (early, late)
+def test_other_objects_among_the_absences_are_skipped() -> None:
+    names = ["README", "00000001_now_later", "00000001_20260101T130000.000000Z", absence(7, time_of(12), time_of(14))]
+    assert spans(with_history(WHOLE, absences=names)) == spans(WHOLE)
+
+
+def test_the_end_of_the_archive_is_refused_until_new_data_has_a_backup() -> None:
+    archive = contents([FIRST], range(5, 20), {2: range(20, 22)}, t2="# new history\n")
+    recorded = with_history(archive, History().after(SwitchKind.RESTORE, DATA, RESTORED, time_of(19)))
+    for each in (archive, recorded):
+        assert "has no backup yet" in refused(each, Target()).reason

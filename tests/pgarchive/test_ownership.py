@@ -13,12 +13,12 @@ from pathlib import Path
 
 import pytest
 
-from pgarchive import restore
+from pgarchive import restore, switches
 from pgarchive.__main__ import main
-from pgarchive.absence import Absence
-from pgarchive.archive import backups, open_archive, read_contents, record_absence
+from pgarchive.archive import backups, open_archive, read_contents
 from pgarchive.archiver.disk import BACKUP_REQUEST, STATE, Volume
 from pgarchive.archiver.service import Service
+from pgarchive.history import Generation, History
 from pgarchive.ownership import notes, record
 from pgarchive.ownership.guard import NotOwner, require_owner
 from pgarchive.ownership.record import Cluster
@@ -97,7 +97,8 @@ def test_a_newcomer_changes_nothing(variables: Variables, pod: Pod) -> None:
         lambda: push(second, "000000020000000000000001"),
         lambda: archive.store.write("basebackups_005/base_x/proof.json", [b"{}"]),
         lambda: archive.store.delete(before),
-        lambda: record_absence(archive, Absence(1, now, now)),
+        lambda: switches.upload(archive.stores, History.begin(Generation("1", 18), now)),
+        lambda: switches.upload_unrecorded(archive.store, ["noted"]),
     ]
     for change in changes:
         with pytest.raises(NotOwner, match=f"belongs to the cluster {PROD}.*To fix"):

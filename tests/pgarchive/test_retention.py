@@ -16,7 +16,7 @@ from pgarchive.removal import remove
 from pgarchive.retention import Deletion, Policy, expire, garbage, keep, restorable
 from pgarchive.sentinel import Backup
 from pgarchive.store import Store
-from tests.pgarchive.timelines import contents, full_backup, increment_on, time_of
+from tests.pgarchive.timelines import contents, full_backup, increment_on, time_of, with_history
 
 SPACING = 4
 """Hours between two backups."""
@@ -39,10 +39,11 @@ def archives(draw: st.DrawFn) -> Contents:
 
 
 def after(archive: Contents, deletion: Deletion) -> Contents:
-    return Contents(
+    left = Contents(
         tuple(backup for backup in archive.backups if backup.name not in deletion.backups),
         {segment: time for segment, time in archive.segments.items() if segment not in deletion.segments},
     )
+    return with_history(left)
 
 
 def reachable(archive: Contents, number: int) -> bool:

@@ -2,25 +2,30 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
 from pgarchive.contents import Contents
+from pgarchive.history import Generation, History
 from pgarchive.names import SEGMENT_SIZE, BackupName, Segment, Timeline
 from pgarchive.sentinel import Backup, Parent
+from pgarchive.unrecorded import complete_history
 
 BEGIN = datetime(2026, 1, 1, tzinfo=UTC)
 HOURS = 24
+DATA = Generation("7720170718221850287", 17)
 
 
-def time_of(number: int) -> datetime:
+def time_of(number: float) -> datetime:
     """Return the time at which this segment was archived."""
     return BEGIN + timedelta(hours=number)
 
 
-def full_backup(number: int, *, timeline: int = 1, permanent: bool = False) -> Backup:
+def full_backup(number: int, *, timeline: int = 1, permanent: bool = False, generation: Generation = DATA) -> Backup:
     """Return a backup that starts at the beginning of a segment and ends within it."""
-    return _backup(BackupName(str(Segment(timeline, number))), number, None, permanent)
+    backup = _backup(BackupName(str(Segment(timeline, number))), number, None, permanent)
+    return replace(backup, system_identifier=int(generation.identifier), server_version=generation.major * 10000 + 11)
 
 
 def increment_on(parent: Backup, number: int, *, permanent: bool = False) -> Backup:
@@ -43,7 +48,7 @@ def _backup(name: BackupName, number: int, parent: Parent | None, permanent: boo
         started=finished - timedelta(minutes=5),
         finished=finished,
         server_version=170011,
-        system_identifier=7720170718221850287,
+        system_identifier=int(DATA.identifier),
         parent=parent,
         permanent=permanent,
     )
@@ -55,8 +60,19 @@ def contents(
     """``numbers`` are segments of timeline 1, ``more`` those of others; ``timelines`` as ``t2="1\\t0/3000000"``."""
     segments = [Segment(1, number) for number in numbers]
     segments += [Segment(timeline, number) for timeline, present in (more or {}).items() for number in present]
-    return Contents(
+    listed = Contents(
         tuple(sorted(backups, key=lambda backup: backup.finished)),
         {segment: time_of(segment.number) for segment in segments},
         {int(name[1:]): Timeline.parse(int(name[1:]), history) for name, history in timelines.items()},
     )
+    return with_history(listed)
+
+
+def with_history(listed: Contents, recorded: History | None = None, absences: Collection[str] = ()) -> Contents:
+    """Return the contents as they are read from an archive with these records."""
+    return replace(listed, history=complete_history(recorded or History(), [(listed, absences)]))
+
+
+def absence(timeline: int, start: datetime, end: datetime) -> str:
+    """Return the name with which release 01e084f5 records a rollback."""
+    return f"{timeline:08X}_{start:%Y%m%dT%H%M%S.%fZ}_{end:%Y%m%dT%H%M%S.%fZ}"

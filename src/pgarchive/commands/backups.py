@@ -104,8 +104,7 @@ def restore(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
     archive = open_archive(variables)
     answer = target_search.find(archive, read_contents(archive), target_of(options))
     if isinstance(answer, Impossible):
-        nearest = f"; the nearest possible target is {answer.nearest}" if answer.nearest else ""
-        sys.stderr.write(f"pgarchive: {answer.reason}{nearest}\n")
+        sys.stderr.write(f"pgarchive: {answer}\n")
         return REFUSED
     choice, target = answer
     sys.stdout.write(f"{' + '.join(backup.name for backup in choice.chain)}, then WAL up to {target}\n")
@@ -214,7 +213,7 @@ def show_windows(options: argparse.Namespace, variables: Mapping[str, str]) -> i
 
     possible = _windows(open_archive(variables, SHORT_PATIENCE), options.timeline)
     if options.json:
-        json.dump([_limits(window) for window in possible], sys.stdout, indent=2)
+        json.dump([describe_window(window) for window in possible], sys.stdout, indent=2)
         sys.stdout.write("\n")
     elif not possible:
         sys.stdout.write("no point in time can be restored\n")
@@ -224,13 +223,8 @@ def show_windows(options: argparse.Namespace, variables: Mapping[str, str]) -> i
     return 0
 
 
-def limits(archive: Archive) -> list[Mapping[str, str]]:
-    """Describe the recovery windows for JSON output."""
-    return [_limits(window) for window in _windows(archive, None)]
-
-
 def _windows(archive: Archive, timeline: int | None) -> Sequence[Window]:
-    """Return the recovery windows of one timeline, or of all histories."""
+    """Return the recovery windows of one timeline, or of all generations."""
     from pgarchive.archive import read_contents
     from pgarchive.choose import all_windows, windows
 
@@ -238,7 +232,8 @@ def _windows(archive: Archive, timeline: int | None) -> Sequence[Window]:
     return all_windows(contents) if timeline is None else windows(contents, contents.timeline(timeline))
 
 
-def _limits(window: Window) -> Mapping[str, str]:
+def describe_window(window: Window) -> Mapping[str, str]:
+    """Describe a recovery window for JSON output."""
     from pgarchive.names import format_lsn
 
     return {

@@ -19,7 +19,7 @@ from pgarchive.errors import Damaged, Missing
 from pgarchive.names import BACKUP_DIRECTORY, WAL_DIRECTORY, is_segment
 from pgarchive.ownership import notes
 from pgarchive.ownership.guard import Standing
-from pgarchive.ownership.record import Cluster, without_version
+from pgarchive.ownership.record import Cluster, with_version, without_version
 from pgarchive.store import SHORT_PATIENCE, Store, open_store
 from pgarchive.wal import system_identifier
 
@@ -49,11 +49,10 @@ def standing(cluster: Cluster, data: Path, variables: Mapping[str, str], root: S
 def _archives(variables: Mapping[str, str], root: Store) -> Iterator[Archive]:
     """Yield the archive in ``root`` and those of its versions."""
     codec, above = codec_of(variables), without_version(variables)
-    versions = [name.strip("/") for name in root.listing("").directories if name.strip("/").isdecimal()]
+    versions = [int(name) for name in root.listing("").directories if name.isdecimal()]
     yield Archive(root, codec)
     for version in versions if str(root).endswith("/wal") else ():
-        below = {name: f"{value.rstrip('/')}/{version}" for name, value in above.items() if name.endswith("_PREFIX")}
-        yield Archive(open_store({**above, **below}, SHORT_PATIENCE), codec)
+        yield Archive(open_store(with_version(above, version), SHORT_PATIENCE), codec)
 
 
 def _has_content(store: Store) -> bool:

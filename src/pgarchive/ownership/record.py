@@ -83,6 +83,20 @@ def without_version(variables: Mapping[str, str]) -> Mapping[str, str]:
     }
 
 
+def with_version(variables: Mapping[str, str], major: int) -> Mapping[str, str]:
+    """Return the variables for a version's directory. Only a prefix that ends in ``/wal`` has such directories."""
+    return {
+        name: re.sub(r"/wal/*$", f"/wal/{major}", value) if _PREFIX.fullmatch(name) else value
+        for name, value in variables.items()
+    }
+
+
+def version_in(variables: Mapping[str, str]) -> int:
+    """Return the major version whose directory the prefix names, or 0."""
+    found = (re.search(r"/wal/(\d+)/?$", value) for name, value in variables.items() if _PREFIX.fullmatch(name))
+    return next((int(match[1]) for match in found if match), 0)
+
+
 def read(store: Store) -> Record | None:
     """Return the record, or None if there is none. Raises Unavailable, Damaged."""
     try:

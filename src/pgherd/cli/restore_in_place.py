@@ -11,7 +11,7 @@ from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.operations import perform
 from pgherd.cli.operator_delay import reporting_delays
 from pgherd.cli.restore import startable
-from pgherd.client.recovery.archive import ArchiveContent, archive_content
+from pgherd.client.recovery.archive import ArchiveContent, archive_content, locate_archive
 from pgherd.client.recovery.expiry import local_time
 from pgherd.client.recovery.newest_wal import restorable_with
 from pgherd.client.recovery.restore import require
@@ -73,7 +73,7 @@ async def _has_primary(session: Session, name: str) -> bool:
 
 def require_current_version(now: ArchiveContent, name: str, timestamp: datetime) -> None:
     """Raise PgherdError for a time before an upgrade or before a rollback, which the current archive lacks."""
-    if (then := now.at(timestamp)) is not now:
+    if (then := locate_archive(now, timestamp)) is not now:
         # The version is unknown until the current archive has its first backup.
         current = now.major or "its current version"
         fix = "restore it to a new cluster, without --in-place"

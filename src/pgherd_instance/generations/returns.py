@@ -1,4 +1,4 @@
-"""Tells the archive that data has returned after it was set aside (:mod:`pgarchive.absence`).
+"""Tells the archive that data has returned after it was set aside (:mod:`pgarchive.unrecorded`).
 
 A rollback must not wait for the archive. It leaves a note in the data directory, and the backup program records it.
 """
@@ -8,9 +8,8 @@ from __future__ import annotations
 from datetime import UTC, datetime
 from pathlib import Path
 
-from pgarchive import absence
-from pgarchive.absence import Absence
-from pgarchive.archive import Archive, record_absence
+from pgarchive import switches
+from pgarchive.archive import Archive
 from pgarchive.names import is_segment
 from pgherd_instance.postgres.data_directory import control
 from pgherd_instance.postgres.programs import InstanceLayout
@@ -23,19 +22,19 @@ def note(layout: InstanceLayout, data: Path) -> None:
     timeline = int(control(layout, data)["Latest checkpoint's TimeLineID"])
     now = datetime.now(UTC)
     writes = (file.stat().st_mtime for file in (data / "pg_wal").iterdir() if is_segment(file.name))
-    absent = Absence(timeline, datetime.fromtimestamp(max(writes, default=now.timestamp()), UTC), now)
+    start = datetime.fromtimestamp(max(writes, default=now.timestamp()), UTC)
+    absent = f"{timeline:08X}_{start:%Y%m%dT%H%M%S.%fZ}_{now:%Y%m%dT%H%M%S.%fZ}"
     whole_files.write_durably(data / RETURNED, "".join(f"{one}\n" for one in (*_unrecorded(data), absent)))
 
 
 def record(archive: Archive, data: Path) -> None:
     """Move the notes to the archive. Raises Unavailable."""
-    for absent in _unrecorded(data):
-        record_absence(archive, absent)
+    switches.upload_unrecorded(archive.store, _unrecorded(data))
     (data / RETURNED).unlink(missing_ok=True)
 
 
-def _unrecorded(data: Path) -> tuple[Absence, ...]:
+def _unrecorded(data: Path) -> list[str]:
     try:
-        return absence.parse((data / RETURNED).read_text().split())
+        return (data / RETURNED).read_text().split()
     except FileNotFoundError:
-        return ()
+        return []

@@ -1,15 +1,17 @@
 from __future__ import annotations
 
 import time
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
 import pytest
 from psycopg.conninfo import conninfo_to_dict
 
+from pgarchive.history import Generation, History, SwitchKind
 from pgherd.cli.backups import remarks
 from pgherd.cli.restore_in_place import require_current_version
 from pgherd.client.queries import conninfo
-from pgherd.client.recovery.archive import ArchiveContent, Window, as_windows
+from pgherd.client.recovery.archive import ArchiveContent, Window, as_windows, locate_archive
 from pgherd.client.recovery.lost_database import longer, renamed
 from pgherd.client.recovery.newest_wal import reaches
 from pgherd.client.recovery.restore import (
@@ -201,8 +203,12 @@ def test_the_newer_version_has_the_time_between_an_upgrade_and_its_rollback() ->
         return ArchiveContent([{"serverVersion": major * 10000}], [window], others=others)
 
     current = archive(17, 3, 12, archive(18, 6, 9), archive(16, 1, 2))
-    majors = {hour: current.at(TARGET_TIME.replace(hour=hour)).major for hour in (0, 1, 4, 7, 11, 13)}
+    majors = {hour: locate_archive(current, TARGET_TIME.replace(hour=hour)).major for hour in (0, 1, 4, 7, 11, 13)}
     assert majors == {0: 17, 1: 16, 4: 17, 7: 18, 11: 17, 13: 17}
+    old, new = Generation("1", 17), Generation("2", 18)
+    upgraded = History().after(SwitchKind.LOGICAL, old, new, TARGET_TIME.replace(hour=5))
+    reported = replace(current, history=upgraded.after(SwitchKind.ROLLBACK, new, old, TARGET_TIME.replace(hour=7)))
+    assert [locate_archive(reported, TARGET_TIME.replace(hour=hour)).major for hour in (4, 5, 8)] == [17, 18, 17]
 
 
 def test_the_cost_of_a_temporary_clone_is_shown_first() -> None:

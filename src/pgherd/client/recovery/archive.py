@@ -13,6 +13,9 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
+from pgarchive.history import Generation, History
+from pgarchive.locate import Period, locate
+from pgarchive.unrecorded import history_of_windows
 from pgherd.api.conditions import ConditionType, Reason
 from pgherd.client.objects import conditions_of
 from pgherd.client.recovery import walg
@@ -51,8 +54,8 @@ class ArchiveContent:
 
     ``backups`` are sorted oldest first. WAL is missing between ``windows``, which are None if unknown. ``uid`` is the
     value for ``spec.clone.uid``. Each major version has its own archive; ``others`` are those that the cluster does
-    not write to now, newest data first. ``location`` is None if the image does not report it. ``foreign`` names the
-    owner if that is another cluster.
+    not write to now, newest data first. ``location`` and ``history`` are None if the image does not report them.
+    ``foreign`` names the owner if that is another cluster.
     """
 
     backups: Sequence[Mapping[str, Any]]
@@ -61,23 +64,26 @@ class ArchiveContent:
     others: Sequence[ArchiveContent] = ()
     location: Location | None = None
     foreign: str = ""
+    history: History | None = None
 
     @property
     def major(self) -> int:
         """The highest major version of its backups; 0 if unknown."""
         return max((int(backup.get("serverVersion") or 0) // 10000 for backup in self.backups), default=0)
 
-    def covers(self, timestamp: datetime) -> bool:
-        return any(window.covers(timestamp) for window in self.windows or ())
 
-    def at(self, timestamp: datetime) -> ArchiveContent:
-        """Return the archive with the data of that time, or this one if none has it.
-
-        Two cover the time before a rollback that is not recorded (``pgarchive.absence``). The newer version's then has
-        the clients' writes.
-        """
-        covering = (content for content in (self, *self.others) if content.covers(timestamp))
-        return max(covering, key=lambda content: content.major, default=self)
+def locate_archive(current: ArchiveContent, timestamp: datetime) -> ArchiveContent:
+    """Return the archive of the major version that ran at that time, or ``current`` if no other one did."""
+    history = current.history or history_of_windows(
+        [
+            Period(Generation(str(content.major), content.major), window.start, window.end)
+            for content in (current, *current.others)
+            for window in content.windows or ()
+        ]
+    )
+    located = locate(history, timestamp)
+    major = located.major if isinstance(located, Generation) else current.major
+    return next((content for content in current.others if content.major == major), current)
 
 
 class NoProgram(PgherdError):
@@ -130,8 +136,11 @@ async def archive_location(session: Session, name: str) -> Location | None:
 
 
 def _with_others(current: ArchiveContent, archives: Sequence[Archive]) -> ArchiveContent:
-    others = (content for content in map(content_of, archives) if content.windows and content.major != current.major)
-    return replace(current, others=tuple(others))
+    contents = [content_of(archive) for archive in archives]
+    others = tuple(content for content in contents if content.windows and content.major != current.major)
+    # With the evidence of all versions, a window may be shorter than its own directory suggests.
+    same = next((content for content in contents if content.history and content.major == current.major), current)
+    return replace(current, windows=same.windows, others=others, history=contents[0].history if contents else None)
 
 
 async def _of_all_versions(session: Session, pod: str) -> Sequence[Archive]:
@@ -150,7 +159,9 @@ def content_of(archive: Archive) -> ArchiveContent:
     """Parse an entry of ``read-archive``."""
     location = Location(**archive["location"]) if "location" in archive else None
     foreign = "{namespace}/{name}".format(**archive["owner"]) if archive.get("foreign") else ""
-    return ArchiveContent(archive["backups"], as_windows(archive["windows"]), archive["uid"], (), location, foreign)
+    history = History.parse(archive["history"]) if "history" in archive else None
+    windows = as_windows(archive["windows"])
+    return ArchiveContent(archive["backups"], windows, archive["uid"], (), location, foreign, history)
 
 
 async def restorable(session: Session, name: str) -> Sequence[Window]:

@@ -31,8 +31,8 @@ _OF_THE_SERVER = frozenset({"SPILO_CONFIGURATION", "PGPASSWORD_SUPERUSER", "PGPA
 _PLACEMENT = ("serviceAccountName", "tolerations", "nodeSelector", "imagePullSecrets", "securityContext")
 
 Archive = Mapping[str, Any]
-"""``uid``, ``major``, ``backups`` and ``windows``, as the program prints them. Newer images add ``owner``, ``foreign``
-and ``location``."""
+"""``uid``, ``major``, ``backups`` and ``windows``, as the program prints them. Newer images add ``owner``, ``foreign``,
+``location`` and ``history``."""
 
 
 async def read_archives(session: Session, name: str, *, deleted: bool = False) -> Sequence[Archive]:

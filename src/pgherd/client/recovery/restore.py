@@ -17,6 +17,7 @@ from pgherd.client.recovery.archive import (
     Window,
     archive_content,
     archive_location,
+    locate_archive,
     require_no_conflict,
 )
 from pgherd.client.recovery.location import Location, clone_sections, with_own_archive
@@ -117,10 +118,10 @@ async def archive_to_restore(session: Session, name: str, timestamp: datetime) -
     It also raises if the archive is another cluster's: the restore would succeed, with that cluster's data.
     """
     await require_no_conflict(session, name)
-    windows = await restorable_with(session, name, timestamp)
-    content = (await archive_content(session, name)).at(timestamp)
-    if not content.covers(timestamp):
-        require(timestamp, with_other_versions(windows, content))
+    await restorable_with(session, name, timestamp)
+    current = await archive_content(session, name)
+    require(timestamp, with_other_versions(current.windows or (), current))
+    content = locate_archive(current, timestamp)
     return replace(content, location=await archive_location(session, name) or content.location)
 
 

@@ -9,7 +9,7 @@ from typing import Any
 
 from pgherd.api.manifest.names import name_of_copy
 from pgherd.client.manifests.yaml_text import dump
-from pgherd.client.recovery.archive import ArchiveContent, Window
+from pgherd.client.recovery.archive import ArchiveContent, Window, locate_archive
 from pgherd.client.recovery.restore import (
     archive_to_restore,
     require,
@@ -46,7 +46,7 @@ async def recovery(request: PageRequest) -> Page:
         return Page("recovery.html", {**content, "problem": str(error)}, request.key)
     if archive.windows is None:
         return Page("recovery.html", {**content, "problem": _of_walg(request, archive)}, request.key)
-    return Page("recovery.html", {**content, **_choice(request, archive, conditions)}, request.key)
+    return Page("recovery.html", {**content, **_view(request, archive, conditions)}, request.key)
 
 
 def _of_walg(request: PageRequest, archive: ArchiveContent) -> str:
@@ -56,7 +56,7 @@ def _of_walg(request: PageRequest, archive: ArchiveContent) -> str:
     return f"{found}. The restorable time range is unknown; only pgherd's own image reports it."
 
 
-def _choice(request: PageRequest, current: ArchiveContent, conditions: Mapping[str, Any]) -> dict[str, Any]:
+def _view(request: PageRequest, current: ArchiveContent, conditions: Mapping[str, Any]) -> dict[str, Any]:
     """Build the view model for the time in the URL, or for the latest restorable time.
 
     The page shows the archive of the major version that ran at that time.
@@ -65,7 +65,7 @@ def _choice(request: PageRequest, current: ArchiveContent, conditions: Mapping[s
     chosen, refusal = _requested_time(request)
     works = all(conditions.get(kind, {}).get("status") == "True" for kind in ("Ready", "Archiving"))
     archives = [content for content in (current, *current.others) if content.windows]
-    archive = current.at(chosen) if chosen else current
+    archive = locate_archive(current, chosen) if chosen else current
     archive = archive if archive.windows or not archives else archives[0]
     stored, until_now = archive.windows or (), works and archive is current
     windows = with_newest(stored, clock.now) if until_now else stored

@@ -2,7 +2,7 @@
 
 The last line of output is JSON with one entry per archive, newest data first. ``--deleted`` lists the archives of all
 clusters that ever had this name; each ``uid`` has its own. ``owner`` is the recorded cluster or null, and
-``foreign`` is true if the record does not name this pod's namespace and name.
+``foreign`` is true if the record does not name this pod's namespace and name. ``history`` is that of the whole cluster.
 """
 
 from __future__ import annotations
@@ -17,9 +17,11 @@ from dataclasses import replace
 from datetime import datetime
 from typing import Any
 
-from pgarchive.archive import open_archive
+from pgarchive.catalog import Directory, read_catalog
+from pgarchive.choose import all_windows
 from pgarchive.commands import backups
 from pgarchive.errors import ArchiveError, Damaged, Refused
+from pgarchive.locate import periods
 from pgarchive.ownership import record
 from pgarchive.store import open_store
 from pgherd_instance.config import machine, wal_environment
@@ -43,36 +45,41 @@ def main(arguments: Sequence[str]) -> int:
         user.drop_root(environment.paths, COMMAND)
     try:
         suffixes = _suffixes(environment) if options.deleted else [environment.variables.get(UID, "")]
-        found = [content for suffix in suffixes for content in _contents(environment, suffix)]
+        found = [entry for suffix in suffixes for entry in _entries(environment, suffix)]
     except ArchiveError as error:
         raise InstanceError(str(error)) from None
-    sys.stdout.write(f"\n{json.dumps(sorted(found, key=newest, reverse=True))}\n")
+    found.sort(key=lambda entry: entry[0], reverse=True)
+    sys.stdout.write(f"\n{json.dumps([entry for _, entry in found])}\n")
     return 0
 
 
-def newest(content: Mapping[str, Any]) -> datetime:
-    """Return the latest restorable time. Backup times would mislead after the rollback of an upgrade."""
-    ends = [window["end"] for window in content["windows"]] or [content["backups"][-1]["finished"]]
-    return max(map(datetime.fromisoformat, ends))
-
-
-def _contents(environment: Environment, suffix: str) -> Iterator[Mapping[str, Any]]:
-    """Yield one entry for each major version that has a base backup."""
-    given = {**environment.variables, UID: suffix}
-    environment, seen = replace(environment, variables=given), set()
+def _entries(environment: Environment, suffix: str) -> Iterator[tuple[datetime, Mapping[str, Any]]]:
+    """Yield (time of its last use, entry) for each major version that has a base backup."""
+    environment = replace(environment, variables={**environment.variables, UID: suffix})
+    places: dict[str, tuple[str, Mapping[str, str]]] = {}
     for major in machine.installations(environment.paths):
         variables = wal_environment.variables(environment, wal_environment.OWN, major)
         if not variables:
             raise InstanceError("no archive is configured")
-        # One prefix may serve all versions.
-        place = str(open_store(variables))
-        if place in seen or not wal_environment.has_directory(variables):
-            continue
-        seen.add(place)
-        archive = open_archive(variables)
-        if found := backups.described(archive):
-            content = {"uid": suffix.strip("/"), "major": major, "backups": found, "windows": backups.limits(archive)}
-            yield {**content, **_ownership(environment, variables), "location": _location(environment, variables)}
+        if wal_environment.has_directory(variables):
+            # One prefix may serve all versions.
+            places.setdefault(str(open_store(variables)), (major, variables))
+    catalog = read_catalog(variables for _, variables in places.values())
+    if catalog.problems:
+        raise catalog.problems[0]
+    for (major, variables), directory in zip(places.values(), catalog.directories, strict=True):
+        if found := directory.contents.backups and backups.described(directory.archive):
+            windows = [backups.describe_window(window) for window in all_windows(directory.contents)]
+            entry = {"uid": suffix.strip("/"), "major": major, "backups": found, "windows": windows}
+            about = {"location": _location(environment, variables), "history": catalog.history.document}
+            yield _last_use(directory), {**entry, **_ownership(environment, variables), **about}
+
+
+def _last_use(directory: Directory) -> datetime:
+    """Return the time of the newest backup, or of a later rollback to its data."""
+    contents = directory.contents
+    starts = (period.start for period in periods(contents.history) if contents.branches_of(period.generation))
+    return max([contents.backups[-1].finished, *starts])
 
 
 def _ownership(environment: Environment, variables: Mapping[str, str]) -> Mapping[str, Any]:

@@ -19,12 +19,12 @@ from pathlib import Path
 
 import psycopg
 
-from pgarchive import environment, progress, recovery, target_search
+from pgarchive import environment, progress, recovery
 from pgarchive import restore as restoring
-from pgarchive.archive import Archive, open_archive, read_contents
-from pgarchive.choose import Choice, Impossible, Target
+from pgarchive.catalog import Found, directories_of, read_catalog
+from pgarchive.choose import Impossible, Target
 from pgarchive.errors import ArchiveError
-from pgherd_instance.generations import timelines, versions
+from pgherd_instance.generations import timelines
 from pgherd_instance.jobs.copy import basebackup, copy_progress
 from pgherd_instance.jobs.copy.clone_source import refuse_other_namespace
 from pgherd_instance.jobs.copy.copied_data import Copy
@@ -35,8 +35,6 @@ from pgherd_instance.system.errors import ConfigurationError, InstanceError
 
 logger = logging.getLogger(__name__)
 
-OLDEST = 10
-"""Oldest major version whose archive is searched. Earlier major versions had two-part numbers."""
 RESTORE_COMMAND = f"{shlex.quote(sys.executable)} -m pgarchive wal-fetch %f %p"
 
 
@@ -100,8 +98,8 @@ def from_archive(arguments: Sequence[str]) -> int:
     try:
         given = environment.enter(options.environment)
         refuse_other_namespace(given)
-        _refuse_newer_version(given, target)
-        variables, archive, choice, limit = _find(given, target)
+        found = _find_source(given, target)
+        directory, choice, limit = found.directory, found.choice, found.limit
         logger.info("restoring %s, then WAL up to %s", ", ".join(backup.name for backup in choice.chain), limit)
         if not options.dry_run:
             copy = Copy.beginning(connection.patroni(), options.datadir)
@@ -110,9 +108,9 @@ def from_archive(arguments: Sequence[str]) -> int:
                 # Left by an earlier attempt. The marker makes the restore empty its tablespaces too.
                 (copy.layout.data / restoring.MARK).touch()
             with copy_progress.reporting(options.datadir, f"restoring {choice.chain[-1].name}"):
-                restoring.restore(archive, choice.chain, copy.layout.data, restoring.Options())
+                restoring.restore(directory.archive, choice.chain, copy.layout.data, restoring.Options())
                 progress.say(f"replaying the WAL up to {limit}")
-                source = {**without_archives(os.environ), **variables}
+                source = {**without_archives(os.environ), **directory.variables}
                 with reporting_progress(copy.layout.data, choice):
                     copy.end_recovery(recovery.settings(choice, limit, RESTORE_COMMAND), source)
             copy.complete()
@@ -138,27 +136,13 @@ def _time(text: str) -> datetime | None:
     return time
 
 
-def _refuse_newer_version(variables: Mapping[str, str], target: Target) -> None:
-    """Raise ConfigurationError if the source ran a higher major version than this pod at the target time."""
-    if target.time is not None and target.timeline is None and (major := versions.newer_at(variables, target)):
-        problem = f"is {connection.major()}, but the source ran PostgreSQL {major} at {target}"
-        raise ConfigurationError("spec.postgresql.version", problem, f'set it to "{major}"')
-
-
-def _find(variables: Mapping[str, str], target: Target) -> tuple[Mapping[str, str], Archive, Choice, Target]:
-    """Find the archive that covers the target. An upgraded source has one for each major version.
-
-    Returns (its variables, the archive, the backups to restore, the recovery target for the server).
-    """
-    refusal: Impossible | None = None
-    for candidate in (*versions.directories(variables, range(int(connection.major()), OLDEST - 1, -1)), variables):
-        archive = open_archive(candidate)
-        contents = read_contents(archive)
-        answer = target_search.find(archive, contents, target)
-        if not isinstance(answer, Impossible):
-            return candidate, archive, *answer
-        if refusal is None or (contents.backups and not refusal.nearest):
-            refusal = answer
-    assert refusal is not None
-    nearest = f"; the nearest possible target is {refusal.nearest}" if refusal.nearest else ""
-    raise InstanceError(f"cannot create the clone: {refusal.reason}{nearest}")
+def _find_source(variables: Mapping[str, str], target: Target) -> Found:
+    """Raise InstanceError if the target cannot be restored, or only with a higher major version than this pod's."""
+    major = int(connection.major())
+    found = read_catalog(directories_of(variables, major)).within(variables).find(target)
+    if isinstance(found, Impossible):
+        raise InstanceError(f"cannot create the clone: {found}")
+    if (source := found.choice.chain[-1].major) > major:
+        problem = f"is {major}, but the source ran PostgreSQL {source} at {target}"
+        raise ConfigurationError("spec.postgresql.version", problem, f'set it to "{source}"')
+    return found

@@ -13,14 +13,17 @@ from pathlib import Path
 from google_crc32c import value as crc32c
 from psycopg.conninfo import make_conninfo
 
-from pgarchive import data_size, environment, recovery, restore, target_search
-from pgarchive.archive import Archive, open_archive, read_contents
-from pgarchive.choose import Choice, Impossible, Target
+from pgarchive import data_size, environment, recovery, restore
+from pgarchive.archive import open_archive
+from pgarchive.catalog import Found, directories_of, read_catalog
+from pgarchive.choose import Impossible, Target
 from pgarchive.errors import ArchiveError
+from pgarchive.history import Generation
+from pgarchive.locate import Refusal, locate
 from pgarchive.names import parse_lsn
 from pgarchive.ownership.guard import require_owner
 from pgherd_instance.config.archive_settings import FROM_ARCHIVE
-from pgherd_instance.generations import previous, timelines, versions
+from pgherd_instance.generations import previous, timelines
 from pgherd_instance.generations.journal import Journal
 from pgherd_instance.generations.switch import Steps
 from pgherd_instance.jobs.copy.clone import RESTORE_COMMAND
@@ -43,7 +46,7 @@ SMALLEST, LARGEST = 200, 600
 
 def check(layout: InstanceLayout, target_time: str) -> str:
     """Describe what would be restored. Raises InstanceError if the restore is impossible."""
-    _, _, (choice, _) = _find(layout, target_time)
+    choice = _find(layout, target_time).choice
     return f"{choice.chain[-1].name} and the WAL after it reach that time, and the volume has enough space"
 
 
@@ -52,10 +55,10 @@ def make(layout: InstanceLayout, target_time: str) -> int:
 
     Raises InstanceError, in which case the current data is unchanged.
     """
-    variables, archive, (choice, limit) = _find(layout, target_time)
+    found = _find(layout, target_time)
     delete_data(layout.new)
     try:
-        _restore(layout, archive, (choice, limit), variables)
+        _restore(layout, found)
     except NoHeadroom as error:
         raise InstanceError(f"the restore was stopped to protect the running database: {error}") from None
     except ArchiveError as error:
@@ -67,17 +70,15 @@ def make(layout: InstanceLayout, target_time: str) -> int:
         shutil.copy2(dynamic, layout.new)
     _assign_identifier(layout.new)
     current = int(control(layout, layout.data)["Latest checkpoint's TimeLineID"])
-    return timelines.after(max(current, timelines.newest(archive)))
+    return timelines.after(max(current, timelines.newest(found.directory.archive)))
 
 
-def _restore(
-    layout: InstanceLayout, archive: Archive, answer: tuple[Choice, Target], variables: dict[str, str]
-) -> None:
-    headroom, (choice, limit) = Headroom(layout.root), answer
-    restore.restore(archive, choice.chain, layout.new, headroom.restore_options())
-    settings = {**headroom.server_settings(), **recovery.settings(choice, limit, RESTORE_COMMAND)}
+def _restore(layout: InstanceLayout, found: Found) -> None:
+    headroom, choice = Headroom(layout.root), found.choice
+    restore.restore(found.directory.archive, choice.chain, layout.new, headroom.restore_options())
+    settings = {**headroom.server_settings(), **recovery.settings(choice, found.limit, RESTORE_COMMAND)}
     with headroom.watching(layout.new), reporting_progress(layout.new, choice):
-        replay(layout.new, connection.programs(), settings, {**os.environ, **variables})
+        replay(layout.new, connection.programs(), settings, {**os.environ, **found.directory.variables})
 
 
 def complete(layout: InstanceLayout, entry: Journal) -> None:
@@ -101,8 +102,8 @@ def finish(entry: Journal) -> str:
     return f"restored to {entry.moment}"
 
 
-def _find(layout: InstanceLayout, target_time: str) -> tuple[dict[str, str], Archive, tuple[Choice, Target]]:
-    """Return (the archive's variables, the archive, the backups and recovery target)."""
+def _find(layout: InstanceLayout, target_time: str) -> Found:
+    """Return the backups and the recovery target. Raises InstanceError if this cluster cannot be restored to them."""
     section = connection.patroni()["postgresql"].get(FROM_ARCHIVE)
     if section is None:
         raise InstanceError("this cluster has no archive")
@@ -110,24 +111,29 @@ def _find(layout: InstanceLayout, target_time: str) -> tuple[dict[str, str], Arc
     target = Target(time=datetime.fromisoformat(target_time))
     try:
         variables = dict(environment.read(Path(section["environment"])))
-        archive = open_archive(variables)
-        require_owner(archive.store)
-        answer = target_search.find(archive, read_contents(archive), target)
+        require_owner(open_archive(variables).store)
+        catalog = read_catalog(directories_of(variables))
+        _require_current_version(locate(catalog.history, target.time))
+        found = catalog.within(variables).find(target)
     except ArchiveError as error:
         raise InstanceError(str(error)) from None
-    if newer := versions.newer_at(versions.without_version(variables), target):
-        fix = "restore into a new cluster"
-        raise InstanceError(f"at that time, the cluster ran PostgreSQL {newer}, which was rolled back. To fix: {fix}")
-    if isinstance(answer, Impossible):
-        nearest = f"; the nearest possible target is {answer.nearest}" if answer.nearest else ""
-        raise InstanceError(f"{answer.reason}{nearest}")
-    newest = answer[0].chain[-1]
+    if isinstance(found, Impossible):
+        raise InstanceError(str(found))
+    newest = found.choice.chain[-1]
     if newest.tablespaces or tablespaces.exist(layout.data):
         raise InstanceError("an in-place restore does not support tablespaces. To fix: restore into a new cluster")
     headroom, volume = Headroom(layout.root), disk_space.measure(layout.root)
-    headroom.require_disk(int(data_size.of_chain(answer[0].chain).likely(volume.size - volume.free) * SPACE_FACTOR))
+    headroom.require_disk(int(data_size.of_chain(found.choice.chain).likely(volume.size - volume.free) * SPACE_FACTOR))
     headroom.server_settings()
-    return variables, archive, answer
+    return found
+
+
+def _require_current_version(located: Generation | Refusal) -> None:
+    current = int(connection.major())
+    if isinstance(located, Generation) and located.major not in (0, current):
+        since = "was rolled back" if located.major > current else "was upgraded"
+        problem = f"at that time, the cluster ran PostgreSQL {located.major}, which {since}"
+        raise InstanceError(f"{problem}. To fix: restore into a new cluster")
 
 
 def _assign_identifier(data: Path) -> None:

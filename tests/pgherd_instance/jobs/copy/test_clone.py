@@ -90,7 +90,8 @@ def test_a_time_before_a_rollback_is_not_restored_in_place(tmp_path: Path) -> No
     layout, time = InstanceLayout.configured(patroni), "2026-12-17T07:25:22+00:00"
     with pytest.raises(InstanceError, match=r"ran PostgreSQL 17, which was rolled back\. To fix: restore into a new"):
         restore_in_place.check(layout, time)
-    (tmp_path / "wal/17").unlink()
+    (tmp_path / "env/WALG_FILE_PREFIX").write_text(f"{tmp_path}/wal/17")
+    (tmp_path / "patroni.yml").write_text(yaml.safe_dump(patroni).replace("postgresql/16", "postgresql/17"))
     assert "reach that time" in restore_in_place.check(layout, time)
 
 

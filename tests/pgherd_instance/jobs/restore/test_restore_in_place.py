@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import signal
+from collections.abc import Mapping
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -10,6 +11,7 @@ import pytest
 
 from pgarchive.archive import open_archive, read_contents
 from pgarchive.choose import Target, all_windows, choose
+from pgarchive.history import Switch, SwitchKind
 from tests.pgherd_instance.jobs.restore.restores import MAJOR, archived, damage, name_data, restore_to, rows, spoiled
 from tests.pgherd_instance.jobs.upgrade.upgrades import archives, dying, everything, report, restarted
 from tests.pgherd_instance.pods import Pods, wait
@@ -21,6 +23,10 @@ RETURNS = {"after:link", "before:linked"}
 DEATHS = [
     f"{when}:{phase}" for phase in ("link", "linked", "exchange", "announce", "finish") for when in ("before", "after")
 ]
+
+
+def rollbacks(place: Mapping[str, str]) -> list[Switch]:
+    return [one for one in read_contents(open_archive(place)).history.switches if one.kind is SwitchKind.ROLLBACK]
 
 
 def test_restore_and_rollback(pods: Pods) -> None:
@@ -50,7 +56,7 @@ def test_restore_and_rollback(pods: Pods) -> None:
         wait(f"the other data serve: {expected}", lambda x=expected: first.is_primary() and rows(first) == x, *both)
         wait("the replica follows", lambda x=expected: second.is_streaming() and rows(second) == x, *both)
     archives(first)
-    wait("both rollbacks are recorded", lambda: len(read_contents(open_archive(place)).absences) == 2, first)
+    wait("both rollbacks are recorded", lambda: len(rollbacks(place)) == 2, first)
     for time, identifier in served:
         choice = choose(read_contents(open_archive(place)), Target(time=time))
         assert str(choice.chain[-1].system_identifier) == identifier, "the data of that time is restored"
