@@ -32,7 +32,7 @@ from patroni.dcs import Cluster
 from pgarchive.history import Generation, SwitchKind
 from pgarchive.names import parse_lsn
 from pgherd_instance.dcs.client import Dcs, wait
-from pgherd_instance.generations import history, journal, previous, returns, snapshot
+from pgherd_instance.generations import history, journal, previous, snapshot
 from pgherd_instance.generations.history import Record
 from pgherd_instance.generations.journal import Journal, Kind, Phase
 from pgherd_instance.postgres.data_directory import CONTROL, control, delete_data, identifier, major_of
@@ -92,7 +92,6 @@ def follow(layout: InstanceLayout, dcs: Dcs) -> None:
         if (directory := previous.find(layout, desired)) is not None:
             # Data that has never served was prepared by a restore.
             has_served = desired in Record.read(layout.data).identifiers
-            returns.note(layout, directory)
             _swap_in(layout, dcs, SwitchKind.ROLLBACK if has_served else SwitchKind.RESTORE, directory)
             return
         leader = _leader(layout, cluster, desired)

@@ -6,6 +6,7 @@ volume after the image was set back.
 * ``pgherd.identifiers`` lists all system identifiers of the cluster. A released member does not join a leader whose
   list lacks its own. A release writes the list into every directory that it swaps in.
 * ``pgherd.replaced`` (01e084f5) names the data that a restore replaced while no server was running.
+* ``pgherd.returned`` (01e084f5) has the names of a rollback's records that the archive still lacks. It is only read.
 * ``journal.json`` has no key for the kind, and a release does not start if it has an unknown one.
 * Previous data is named after its major version or its identifier. Both match today's pattern, and a release finds
   today's directories by the identifier in their control file.
@@ -55,6 +56,13 @@ def delete_files(data: Path) -> None:
     """Delete the files that a copy has inherited from another cluster."""
     for name in (IDENTIFIERS, REPLACED, RETURNED):
         (data / name).unlink(missing_ok=True)
+
+
+def upload_rollbacks(data: Path, upload: Callable[[list[str]], None]) -> None:
+    """Pass the names in ``pgherd.returned`` to ``upload``, and delete the file if that succeeds."""
+    if (file := data / RETURNED).exists():
+        upload(file.read_text().split())
+        file.unlink()
 
 
 def journal_fields(document: Mapping[str, Any]) -> dict[str, Any]:

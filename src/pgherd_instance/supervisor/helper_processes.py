@@ -17,7 +17,7 @@ from pathlib import Path
 from pgherd_instance.sampler.files import is_enabled
 from pgherd_instance.system import children, lock, supervision
 from pgherd_instance.system.signals import bound_to_this
-from pgherd_instance.system.volume import VolumeLayout
+from pgherd_instance.system.volume import HISTORY, VolumeLayout
 
 logger = logging.getLogger(__name__)
 
@@ -75,9 +75,9 @@ def of_this_pod(layout: VolumeLayout) -> list[Helper]:
 
 
 def _base_backup(layout: VolumeLayout, variables: Path) -> list[str]:
-    """Due on schedule, or after the archiver, a user or a rollback has written a marker file."""
+    """Due on schedule, or after the archiver, a user or a switch of the data has written its file."""
     next_run = supervision.next_run_file(variables)
-    if not _claim_run(next_run, layout.backup_needed, layout.backup_request, layout.data / supervision.RETURNED):
+    if not _claim_run(next_run, layout.backup_needed, layout.backup_request, layout.data / HISTORY):
         return []
     return [POD, "base-backup", "--environment", str(variables), "--next", str(next_run)]
 

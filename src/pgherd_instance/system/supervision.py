@@ -17,8 +17,6 @@ ARCHIVER_SOCKET = "PGHERD_ARCHIVER_SOCKET"
 """Variable with the archiver's socket. Unset without an archive."""
 LOG_ENVIRONMENT = "PGHERD_LOG_ENVIRONMENT"
 """Variable that points to the directory with the variables of log shipping. Unset without a bucket for logs."""
-RETURNED = "pgherd.returned"
-"""File in the data directory with the notes of :mod:`pgherd_instance.generations.returns`. It starts a backup check."""
 RETRY = 60
 """Seconds until a scheduled program runs again after a failure."""
 

@@ -3,6 +3,7 @@
 In every pod, the supervisor starts this program at the time that its last run scheduled. The program keeps no other
 state: a backup is due if the archive has none since the last scheduled time. This also covers new clusters and
 scheduled times at which no pod was running. The primary also takes one if the archive has a gap (``continuity``).
+Each run also uploads the switches that its data has recorded, so that a rollback never waits for the archive.
 
 One member takes the backup. To spare the primary, this is a replica with little lag. Asynchronous replicas come first
 and names break ties, so all pods choose the same one. If it does not start in time, the primary takes the backup.
@@ -23,6 +24,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from enum import Enum
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -30,7 +32,7 @@ from cronsim import CronSim, CronSimError
 from psycopg import pq
 from psycopg.conninfo import make_conninfo
 
-from pgarchive import backup, environment, numbers, proof, removal, retention, server
+from pgarchive import backup, environment, numbers, proof, removal, retention, server, switches
 from pgarchive.archive import Archive, open_archive, read_contents
 from pgarchive.archiver.disk import request_backup
 from pgarchive.backup import NotArchived
@@ -39,7 +41,7 @@ from pgarchive.errors import ArchiveError, ConfigurationError
 from pgarchive.names import BACKUP_DIRECTORY, SENTINEL_SUFFIX
 from pgarchive.ownership.guard import NotOwner, require_owner
 from pgherd_instance.config.environment import is_on
-from pgherd_instance.generations import returns
+from pgherd_instance.generations import history, released
 from pgherd_instance.jobs.backup import archive_status, continuity
 from pgherd_instance.jobs.backup.backup_attempts import Delayed, attempt
 from pgherd_instance.postgres import connection
@@ -146,7 +148,8 @@ def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> dateti
         unarchived, is_checked = continuity.unarchived_wal(connection.data()), True
     except server.ServerError:
         unarchived, is_checked = None, False
-    returns.record(archive, connection.data())
+    switches.upload(archive.stores, history.read(connection.data()))
+    released.upload_rollbacks(connection.data(), partial(switches.upload_unrecorded, archive.store))
     contents = read_contents(archive)
     duty = duty_of(
         connection.member_name(), members, variables.get("WALG_BACKUP_FROM_REPLICA"), first=not contents.backups

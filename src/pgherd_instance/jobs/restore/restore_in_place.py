@@ -23,7 +23,7 @@ from pgarchive.locate import Refusal, locate
 from pgarchive.names import parse_lsn
 from pgarchive.ownership.guard import require_owner
 from pgherd_instance.config.archive_settings import FROM_ARCHIVE
-from pgherd_instance.generations import previous, timelines
+from pgherd_instance.generations import history, previous, timelines
 from pgherd_instance.generations.journal import Journal
 from pgherd_instance.generations.switch import Steps
 from pgherd_instance.jobs.copy.clone import RESTORE_COMMAND
@@ -112,7 +112,7 @@ def _find(layout: InstanceLayout, target_time: str) -> Found:
     try:
         variables = dict(environment.read(Path(section["environment"])))
         require_owner(open_archive(variables).store)
-        catalog = read_catalog(directories_of(variables))
+        catalog = read_catalog(directories_of(variables), history.read(layout.data))
         _require_current_version(locate(catalog.history, target.time))
         found = catalog.within(variables).find(target)
     except ArchiveError as error:
