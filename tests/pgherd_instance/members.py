@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from tests.pgherd_instance.pods import Pod, wait
+from pathlib import Path
+
+from tests.pgherd_instance.pods import Pod, Pods, wait
 
 
 def wal_receiver(pod: Pod) -> int:
@@ -14,3 +16,27 @@ def waits_for_copy(pod: Pod) -> str:
     members = pod.patroni("cluster").get("members", [])
     tags = {member["name"]: member.get("tags", {}) for member in members}
     return str(tags.get(pod.name, {}).get("waits_for_copy"))
+
+
+def two_members(pods: Pods, scope: str, major: int, **variables: str) -> tuple[Pod, Pod]:
+    first, second = (pods.make(f"{scope}-{number}", major, **variables) for number in (0, 1))
+    first.start()
+    second.start()
+    for pod in (first, second):
+        wait(
+            f"{pod.name} runs",
+            lambda pod=pod: pod.is_primary() or pod.is_streaming(),
+            first,
+            second,
+        )
+    return (first, second) if first.is_primary() else (second, first)
+
+
+def role_label(pods: Pods, pod: Pod) -> str:
+    return str(pods.api.call("GET", f"pods/{pod.name}")["metadata"]["labels"].get("spilo-role"))
+
+
+def patroni_process(pod: Pod) -> int:
+    assert pod.process is not None
+    children = Path(f"/proc/{pod.process.pid}/task/{pod.process.pid}/children").read_text().split()
+    return next(pid for pid in map(int, children) if pid in pod.running("pgherd_instance.patroni"))

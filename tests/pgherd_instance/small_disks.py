@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
+
+from tests.pgherd_instance.pods import Pod
 
 
 @contextlib.contextmanager
@@ -19,3 +22,12 @@ def small_disk(folder: Path, mebibytes: int) -> Iterator[bool]:
     finally:
         if mounted.returncode == 0:
             subprocess.run(["umount", "--lazy", str(folder)], check=True)
+
+
+def fill(pod: Pod, leaving: int) -> Path:
+    """Fill the volume until only this much space is free."""
+    file = pod.root / "home/postgres/pgdata/filled-by-a-test"
+    folder = os.statvfs(file.parent)
+    with file.open("ab") as filled:
+        os.posix_fallocate(filled.fileno(), filled.tell(), folder.f_bavail * folder.f_frsize - leaving)
+    return file

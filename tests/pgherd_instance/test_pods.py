@@ -15,6 +15,7 @@ import pytest
 
 from pgherd.facts.secret import Secret
 from pgherd.patroni.login import api_password
+from tests.pgherd_instance.members import patroni_process, role_label, two_members
 from tests.pgherd_instance.pods import DCS, PATIENCE, Pod, Pods, reap, wait
 
 pytestmark = pytest.mark.cluster
@@ -36,24 +37,6 @@ UTF8
 on
 8
 ending log output to stderr"""
-
-
-def two_members(pods: Pods, scope: str, major: int, **variables: str) -> tuple[Pod, Pod]:
-    first, second = (pods.make(f"{scope}-{number}", major, **variables) for number in (0, 1))
-    first.start()
-    second.start()
-    for pod in (first, second):
-        wait(
-            f"{pod.name} runs",
-            lambda pod=pod: pod.is_primary() or pod.is_streaming(),
-            first,
-            second,
-        )
-    return (first, second) if first.is_primary() else (second, first)
-
-
-def role_label(pods: Pods, pod: Pod) -> str:
-    return str(pods.api.call("GET", f"pods/{pod.name}")["metadata"]["labels"].get("spilo-role"))
 
 
 def schema(pod: Pod) -> list[str]:
@@ -260,12 +243,6 @@ def reused_pid(pod: Pod, lock_file: Path) -> Iterator[None]:
         lock_file.write_text(f"{other.pid}\n{pod.data}\n1700000000\n5432\n")
         pod.sandbox.own(lock_file)
         yield
-
-
-def patroni_process(pod: Pod) -> int:
-    assert pod.process is not None
-    children = Path(f"/proc/{pod.process.pid}/task/{pod.process.pid}/children").read_text().split()
-    return next(pid for pid in map(int, children) if pid in pod.running("pgherd_instance.patroni"))
 
 
 def test_a_deep_directory_a_changed_certificate_and_settings_of_the_user(pods: Pods) -> None:

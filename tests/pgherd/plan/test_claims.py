@@ -6,16 +6,8 @@ from typing import Any
 
 import pytest
 
+from tests.pgherd.plan.claims import claim
 from tests.pgherd.plan.worlds import LEADER, REPLICA, lines, plan
-
-
-def claim(name: str, size: str) -> dict[str, Any]:
-    return {
-        "apiVersion": "v1",
-        "kind": "PersistentVolumeClaim",
-        "metadata": {"name": name, "labels": {"cluster-name": "acid-demo"}},
-        "spec": {"resources": {"requests": {"storage": size}}},
-    }
 
 
 def claims(size: str, *live: str, **around: Any) -> list[str]:

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from pgherd.plan.steps import Apply
-from tests.pgherd.plan.test_claims import claim
+from tests.pgherd.plan.claims import claim
 from tests.pgherd.plan.worlds import LEADER, STARTING, lines, plan
 
 WAITS = "wait (members with existing data start first)"

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from tests.pgherd.plan.test_claims import claim
+from tests.pgherd.plan.claims import claim
 from tests.pgherd.plan.worlds import LEADER, TERMINATING, effects, lines, plan
 
 RESOURCE = {"creationTimestamp": "2026-03-02T11:00:00Z"}

@@ -23,7 +23,7 @@ from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import PatchObject
 from pgjobs.image_needs import MISSING_FILES, Need, Needs
 from tests.pgherd.desired.contexts import manifest
-from tests.pgherd.plan.test_extensions import (
+from tests.pgherd.plan.template_checks import (
     CHECK,
     CHECKING,
     DELETE,

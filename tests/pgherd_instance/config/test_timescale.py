@@ -16,8 +16,8 @@ from pgherd_instance.config.extension_images import Extension
 from pgherd_instance.jobs.bootstrap import post_init
 from pgherd_instance.postgres.combine import combine
 from pgherd_instance.system.paths import Paths
-from tests.pgherd_instance.jobs.bootstrap.test_post_init import conninfo, rows
-from tests.pgherd_instance.jobs.test_image_check import check
+from tests.pgherd_instance.image_checks import check
+from tests.pgherd_instance.queries import conninfo, rows
 from tests.support.servers.postgresql_server import Server, running_server
 from tests.support.servers.timescale import CURRENT, MAJOR, PREVIOUS, without_timescale, write_timescale
 

@@ -6,7 +6,6 @@ import os
 import subprocess
 from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -14,6 +13,7 @@ import pytest
 from localkube.node import limited_volumes
 from pgherd_instance.system.disk_space import MEBIBYTE, Growth, Volume, tag
 from tests.pgherd_instance.pods import Pod, Pods, wait
+from tests.pgherd_instance.small_disks import fill
 
 NOON = datetime(2026, 3, 2, 12, tzinfo=UTC)
 GIGABYTES = 1000 * MEBIBYTE
@@ -94,15 +94,6 @@ def write(pod: Pod, *begin: str) -> str:
     except subprocess.CalledProcessError as refused:
         return str(refused.stderr)
     return ""
-
-
-def fill(pod: Pod, leaving: int) -> Path:
-    """Fill the volume until only this much space is free."""
-    file = pod.root / "home/postgres/pgdata/filled-by-a-test"
-    folder = os.statvfs(file.parent)
-    with file.open("ab") as filled:
-        os.posix_fallocate(filled.fileno(), filled.tell(), folder.f_bavail * folder.f_frsize - leaving)
-    return file
 
 
 def said(pod: Pod) -> dict[str, Any]:

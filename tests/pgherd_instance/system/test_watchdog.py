@@ -18,9 +18,9 @@ import psycopg
 import pytest
 
 from pgherd_instance.system.watchdog import NEVER, Deadline
+from tests.pgherd_instance.members import patroni_process, two_members
 from tests.pgherd_instance.patroni_here import Supervisor, Watchdog, WatchdogConfig
 from tests.pgherd_instance.pods import DCS, Pod, Pods, wait
-from tests.pgherd_instance.test_pods import patroni_process, two_members
 
 SETTINGS = {"ttl": 30, "loop_wait": 10, "watchdog": {"safety_margin": 3}}
 

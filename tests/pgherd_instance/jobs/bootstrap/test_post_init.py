@@ -6,16 +6,15 @@ from collections.abc import Iterator
 
 import psycopg
 import pytest
-from psycopg.conninfo import make_conninfo
 
 from localkube.node.packages import MAJORS
 from pgherd_instance.jobs.bootstrap import post_init
 from pgherd_instance.system.errors import InstanceError
+from tests.pgherd_instance.queries import PEOPLE, conninfo, rows
 from tests.support.servers.postgresql_server import Server, running_server
 
 pytestmark = pytest.mark.xdist_group("instance-post-init")
 
-PEOPLE = "our 'people\" {0}"
 STATE = """
 SELECT oid::text || proname || proacl::text || prosrc FROM pg_proc
     WHERE pronamespace::regnamespace::text ~ '_helpers|_management'
@@ -31,19 +30,6 @@ def server(request: pytest.FixtureRequest) -> Iterator[Server]:
     settings = {"shared_preload_libraries": "pg_stat_statements", "log_filename": "postgresql-%u.log"}
     with running_server(request.param, settings) as server:
         yield server
-
-
-def conninfo(server: Server, database: str = "postgres") -> str:
-    address = server.address(database)
-    return make_conninfo(
-        host=address.host, port=address.port, user=address.user, password=address.password.reveal(), dbname=database
-    )
-
-
-def rows(server: Server, query: str, database: str = "postgres") -> list[tuple[object, ...]]:
-    with psycopg.connect(conninfo(server, database), autocommit=True) as connection:
-        cursor = connection.execute(query.encode())
-        return cursor.fetchall() if cursor.description else []
 
 
 def test_a_second_run_changes_nothing_and_new_databases_inherit(server: Server) -> None:

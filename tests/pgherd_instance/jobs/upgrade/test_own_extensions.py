@@ -7,7 +7,7 @@ from pathlib import Path
 from pgherd_instance.jobs.bootstrap import post_init
 from pgherd_instance.jobs.upgrade import own_extensions
 from pgherd_instance.postgres import obstacles
-from tests.pgherd_instance.jobs.bootstrap.test_post_init import PEOPLE, conninfo, rows
+from tests.pgherd_instance.queries import PEOPLE, conninfo, rows
 from tests.support.servers.postgresql_server import running_server
 
 INSTALLED = "SELECT extname FROM pg_extension WHERE extname IN ('pg_stat_statements', 'file_fdw', 'amcheck') ORDER BY 1"

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from pgherd_instance.postgres.postmaster import children
+from tests.pgherd_instance.members import two_members
 from tests.pgherd_instance.pods import Pod, Pods, wait
-from tests.pgherd_instance.test_pods import two_members
 from tests.support.host.system_processes import command_lines, signal_all
 
 pytestmark = pytest.mark.cluster

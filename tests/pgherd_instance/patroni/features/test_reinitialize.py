@@ -8,10 +8,9 @@ import signal
 
 import pytest
 
-from tests.pgherd_instance.members import waits_for_copy, wal_receiver
+from tests.pgherd_instance.members import two_members, waits_for_copy, wal_receiver
 from tests.pgherd_instance.pods import Pod, Pods, wait
 from tests.pgherd_instance.small_disks import small_disk
-from tests.pgherd_instance.test_pods import two_members
 
 pytestmark = pytest.mark.cluster
 

@@ -9,9 +9,8 @@ from pathlib import Path
 import pytest
 
 from pgherd_instance.patroni.fixes.interrupted_rewind import disable_if_damaged, store_fingerprint
-from tests.pgherd_instance.members import waits_for_copy, wal_receiver
+from tests.pgherd_instance.members import two_members, waits_for_copy, wal_receiver
 from tests.pgherd_instance.pods import Pod, Pods, wait
-from tests.pgherd_instance.test_pods import two_members
 
 ROWS = "SELECT string_agg(name, ',' ORDER BY name) FROM rows"
 GATE = "base/1/3_gate"

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from tests.pgherd_instance.members import two_members
 from tests.pgherd_instance.pods import Pod, Pods, wait
-from tests.pgherd_instance.test_pods import two_members
 
 
 def published(pod: Pod) -> tuple[object, object]:

@@ -9,9 +9,9 @@ from collections.abc import Iterable
 import pytest
 
 from tests.pgherd_instance.jobs.backup.archives import archiving
+from tests.pgherd_instance.members import two_members
 from tests.pgherd_instance.patroni_here import wal_summaries
 from tests.pgherd_instance.pods import Pods, wait
-from tests.pgherd_instance.test_pods import two_members
 
 SUMMARIZER = "SELECT pid FROM pg_stat_activity WHERE backend_type = 'walsummarizer'"
 
