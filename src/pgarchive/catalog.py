@@ -11,7 +11,7 @@ from pgarchive.archive import Archive, list_contents, open_archive
 from pgarchive.choose import NO_BACKUP_YET, Choice, Impossible, Target, all_windows, nearest_time
 from pgarchive.contents import Contents
 from pgarchive.errors import ArchiveError, Damaged, Refused
-from pgarchive.history import Generation, History
+from pgarchive.history import Generation, History, SwitchKind
 from pgarchive.locate import LATEST, locate
 from pgarchive.ownership.record import version_in, with_version, without_version
 from pgarchive.store import open_store
@@ -42,17 +42,17 @@ class Found:
 
 @dataclass(frozen=True)
 class Catalog:
-    """``directories`` has the highest version first. ``problems`` are those of directories that could not be read."""
+    """``directories`` has the highest version first. ``problems`` has the error of each unreadable version."""
 
     directories: tuple[Directory, ...]
     history: History
-    problems: tuple[ArchiveError, ...] = ()
+    problems: Mapping[int, ArchiveError]
 
     def within(self, variables: Variables) -> Catalog:
         """Return only the directory of the version that the prefix names, or everything if it names none."""
         major = version_in(variables)
         named = tuple(directory for directory in self.directories if directory.archive.major == major)
-        return Catalog(named, self.history, () if named else self.problems) if major else self
+        return Catalog(named, self.history, {} if named else self.problems) if major else self
 
     def holding(self, generation: Generation) -> Sequence[Directory]:
         """Return the directories that have a backup of this generation."""
@@ -64,10 +64,14 @@ class Catalog:
         Raises Unavailable, or the problem of a directory that might have had them.
         """
         located = locate(self.history, target.time)
+        is_end = target.time is None and target.timeline is None
+        if is_end and isinstance(located, Generation) and self.history.switches[-1].kind is SwitchKind.UNKNOWN:
+            # Without a record, only the directory of a later version shows an upgrade.
+            self.require_readable(above=located.major)
         candidates = [directory for directory in self.directories if directory.contents.backups]
         if target.timeline is None and isinstance(located, Generation) and self.holding(located):
             candidates = list(self.holding(located))
-        elif target.timeline is None and target.time is None and len(self.directories) > 1:
+        elif is_end and len(self.directories) > 1:
             # The end of any other directory lacks the latest writes.
             candidates = []
         reasons = []
@@ -76,9 +80,14 @@ class Catalog:
             if not isinstance(answer, Impossible):
                 return Found(directory, *answer)
             reasons.append(answer)
-        if self.problems:
-            raise self.problems[0]
+        self.require_readable()
         return self._refusal(target, reasons)
+
+    def require_readable(self, above: int = -1) -> None:
+        """Raise the error of an unreadable directory, if its version is higher than ``above``."""
+        for major, problem in self.problems.items():
+            if major > above:
+                raise problem
 
     def _refusal(self, target: Target, reasons: Sequence[Impossible]) -> Impossible:
         """Return the first reason. Its nearest target is the closest in any directory."""
@@ -118,7 +127,7 @@ def read_catalog(places: Iterable[Variables], known: History | None = None) -> C
 
     A directory that is damaged, encrypted with another key or not accessible is left out: it may not be needed.
     """
-    directories, evidence, problems = [], [], []
+    directories, evidence, problems = [], [], {}
     for variables in places:
         archive = open_archive(variables)
         try:
@@ -127,9 +136,9 @@ def read_catalog(places: Iterable[Variables], known: History | None = None) -> C
             directories.append(Directory(variables, archive, contents))
         except (Damaged, Refused) as error:
             logger.warning("cannot read the archive %s: %s", archive.store, error)
-            problems.append(error)
+            problems[archive.major] = error
     stores = {str(store): store for directory in directories for store in directory.archive.stores}
     recorded = History.of((*switches.read(list(stores.values())).switches, *(known or History()).switches))
     history = complete_history(recorded, evidence)
     completed = tuple(replace(one, contents=replace(one.contents, history=history)) for one in directories)
-    return Catalog(completed, history, tuple(problems))
+    return Catalog(completed, history, problems)

@@ -65,8 +65,7 @@ def _entries(environment: Environment, suffix: str) -> Iterator[tuple[datetime, 
             # One prefix may serve all versions.
             places.setdefault(str(open_store(variables)), (major, variables))
     catalog = read_catalog(variables for _, variables in places.values())
-    if catalog.problems:
-        raise catalog.problems[0]
+    catalog.require_readable()
     for (major, variables), directory in zip(places.values(), catalog.directories, strict=True):
         if found := directory.contents.backups and backups.described(directory.archive):
             windows = [backups.describe_window(window) for window in all_windows(directory.contents)]

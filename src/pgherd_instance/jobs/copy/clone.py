@@ -24,6 +24,7 @@ from pgarchive import restore as restoring
 from pgarchive.catalog import Found, directories_of, read_catalog
 from pgarchive.choose import Impossible, Target
 from pgarchive.errors import ArchiveError
+from pgarchive.ownership.record import version_in
 from pgherd_instance.generations import timelines
 from pgherd_instance.jobs.copy import basebackup, copy_progress
 from pgherd_instance.jobs.copy.clone_source import refuse_other_namespace
@@ -139,7 +140,11 @@ def _time(text: str) -> datetime | None:
 def _find_source(variables: Mapping[str, str], target: Target) -> Found:
     """Raise InstanceError if the target cannot be restored, or only with a higher major version than this pod's."""
     major = int(connection.major())
-    found = read_catalog(directories_of(variables, major)).within(variables).find(target)
+    places = directories_of(variables, major)
+    if target.timeline is not None and not version_in(variables):
+        # Each version numbers its own timelines.
+        places = [place for place in places if version_in(place) <= major]
+    found = read_catalog(places).within(variables).find(target)
     if isinstance(found, Impossible):
         raise InstanceError(f"cannot create the clone: {found}")
     if (source := found.choice.chain[-1].major) > major:

@@ -81,6 +81,13 @@ def test_a_time_before_a_rollback_needs_the_newer_version(options: list[str]) ->
 
 
 @pytest.mark.usefixtures("rolled_back")
+def test_a_timeline_is_searched_only_in_versions_that_the_pod_can_use(options: list[str], tmp_path: Path) -> None:
+    (tmp_path / "wal/16").unlink()
+    with pytest.raises(InstanceError, match="the archive has no backup"):
+        from_archive([*options, "--recovery-target-timeline=1", "--dry-run"])
+
+
+@pytest.mark.usefixtures("rolled_back")
 def test_a_time_before_a_rollback_is_not_restored_in_place(tmp_path: Path) -> None:
     """The pod must refuse it, because a PostgresOperation may be written by hand."""
     (tmp_path / "env/WALG_FILE_PREFIX").write_text(f"{tmp_path}/wal/16")
