@@ -60,7 +60,7 @@ def measure(installed: Path, source: str, target: str, tables: int, megabytes: i
         upgraded, after = time.monotonic(), processors()
         if done.returncode:
             raise SystemExit(done.stdout[-2000:])
-        snapshot.make(layout, Journal(Phase.LINKED, source, target))
+        snapshot.write(layout, Journal(Phase.LINKED, source, target))
         return upgraded - began, after - before, time.monotonic() - upgraded
 
 

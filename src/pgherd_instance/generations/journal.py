@@ -71,8 +71,8 @@ class Journal:
     folders: tuple[str, ...] = ()
     operation: str = ""
     """The caller's name for this operation, repeated in every report."""
-    moment: str = ""
-    """Target time of a :mod:`restore_in_place`; empty for an upgrade."""
+    target_time: str = ""
+    """Target of a restore; empty for other kinds."""
     timeline: int = 0
     """Timeline on which the restored data continues."""
     beside: str = ""

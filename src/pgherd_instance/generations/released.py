@@ -68,9 +68,10 @@ def upload_rollbacks(data: Path, upload: Callable[[list[str]], None]) -> None:
 def journal_fields(document: Mapping[str, Any]) -> dict[str, Any]:
     """Return the fields of a :class:`journal.Journal` for the content of its file."""
     fields = dict(document)
+    fields["target_time"] = fields.pop("moment")
     if fields.pop("logical"):
         kind = "rollback" if fields["beside"] else "logical"
-    elif fields["moment"]:
+    elif fields["target_time"]:
         kind = "restore"
     else:
         kind = "join" if fields["folders"] and not fields["identifiers"] else "in_place"
@@ -80,5 +81,6 @@ def journal_fields(document: Mapping[str, Any]) -> dict[str, Any]:
 def journal_document(fields: Mapping[str, Any]) -> dict[str, Any]:
     """The inverse of :func:`journal_fields`."""
     document = dict(fields)
+    document["moment"] = document.pop("target_time")
     document["logical"] = document.pop("kind") in ("logical", "rollback")
     return document

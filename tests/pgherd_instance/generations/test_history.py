@@ -88,7 +88,7 @@ def test_a_damaged_record_is_reported_and_allows_no_deletion(
     [
         Journal(Phase.LINKED, "17", "18", Kind.IN_PLACE, ("7", "8"), folders=("data_new", "data_old")),
         Journal(Phase.PAUSE, "17", "18", Kind.LOGICAL),
-        Journal(Phase.STOP, "18", "18", Kind.RESTORE, moment="2026-01-01T00:00:00Z"),
+        Journal(Phase.STOP, "18", "18", Kind.RESTORE, target_time="2026-01-01T00:00:00Z"),
         Journal(Phase.STOP, "18", "17", Kind.ROLLBACK, beside="data_7"),
         Journal(Phase.EXCHANGE, "18", "17", Kind.JOIN, folders=("data_7", "data_8")),
     ],

@@ -3,7 +3,7 @@
 Invariant: **the system identifier in the DCS decides which data the members serve.** The restored data gets a new one.
 So the restore is committed by one write, a rollback is one write too, and no member can take over with the other data.
 
-With a running primary (:mod:`restore_in_place`):
+With a running primary (:mod:`job`, :mod:`restore_in_place`):
 
 1. The primary restores the archive into ``data_new`` while it serves clients.
 2. Patroni is paused, and the server stops. The restored data starts a timeline without ancestors, beyond the end of the

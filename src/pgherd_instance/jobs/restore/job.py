@@ -15,19 +15,19 @@ from pgjobs import Phase
 
 
 def _restore(job: Job, entry: Journal) -> None:
-    entry = replace(entry, kind=Kind.RESTORE, moment=job.request.arguments["time"])
+    entry = replace(entry, kind=Kind.RESTORE, target_time=job.request.arguments["time"])
     if job.request.arguments.get("no_server"):
         without_server.prepare(job, entry)
         return
     checks.require_leader(job.dcs)
-    found = restore_in_place.check(job.layout, entry.moment)
+    found = restore_in_place.check(job.layout, entry.target_time)
     if job.only_checks:
         job.say(Phase.DONE, f"all checks passed: {found}")
         return
     beside = "restoring next to the current data, which stays available"
     job.say(Phase.CHECK, beside)
     with listening(lambda line: job.say(Phase.CHECK, f"{beside}: {line}")):
-        timeline = restore_in_place.make(job.layout, entry.moment)
+        timeline = restore_in_place.make(job.layout, entry.target_time)
     checks.require_leader(job.dcs)
     stop_the_server(job, replace(entry, timeline=timeline))
 

@@ -99,7 +99,7 @@ STEPS = Steps(
 def finish(entry: Journal) -> str:
     """Set the pods' passwords in the restored server, which may have older ones. Return the final message."""
     passwords.keep(make_conninfo(**connection.local()), connection.roles())
-    return f"restored to {entry.moment}"
+    return f"restored to {entry.target_time}"
 
 
 def _find(layout: InstanceLayout, target_time: str) -> Found:

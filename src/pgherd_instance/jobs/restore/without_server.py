@@ -37,12 +37,12 @@ def prepare(job: Job, request: Journal) -> None:
     if not current:
         reason = "the control file of the current data is unreadable, so the restore could not be undone"
         raise Refused(f"{reason}. To fix: restore into a new cluster")
-    records = map(Record.read, layout.all_previous())
-    if not job.only_checks and any((one.replaces, one.target_time) == (current, request.moment) for one in records):
+    restored = {(one.replaces, one.target_time) for one in map(Record.read, layout.all_previous())}
+    if not job.only_checks and (current, request.target_time) in restored:
         # The pod stopped before it could report this.
-        _report_ready(job, request.moment)
+        _report_ready(job, request.target_time)
         return
-    found = restore_in_place.check(layout, request.moment)
+    found = restore_in_place.check(layout, request.target_time)
     if job.only_checks:
         timeline, position = _end_of_wal(layout)
         job.say(Phase.DONE, f"all checks passed: {found}", wal=f"{timeline:08X}{position:016X}")
@@ -50,13 +50,13 @@ def prepare(job: Job, request: Journal) -> None:
     beside = "no server is running; restoring next to the current data"
     job.say(Phase.CHECK, beside)
     with listening(lambda line: job.say(Phase.CHECK, f"{beside}: {line}")):
-        timeline = restore_in_place.make(layout, request.moment)
+        timeline = restore_in_place.make(layout, request.target_time)
     restore_in_place.complete(layout, replace(request, timeline=timeline))
-    replace(Record.read(layout.data), replaces=current, target_time=request.moment).write(layout.new)
+    replace(Record.read(layout.data), replaces=current, target_time=request.target_time).write(layout.new)
     prepared = layout.previous(identifier(layout, layout.new))
     layout.new.rename(prepared)
     whole_files.sync(prepared.parent)
-    _report_ready(job, request.moment)
+    _report_ready(job, request.target_time)
 
 
 def _end_of_wal(layout: InstanceLayout) -> tuple[int, int]:
@@ -81,8 +81,8 @@ def _report_ready(job: Job, target_time: str) -> None:
     job.say(Phase.READY, f"the data of {target_time} is ready")
 
 
-def _require_no_primary(store: Dcs) -> None:
+def _require_no_primary(dcs: Dcs) -> None:
     """Raise Refused if a primary runs. A member whose server cannot start may hold the leader lock for minutes."""
-    leader = store.read().leader
+    leader = dcs.read().leader
     if leader is not None and leader.member.data.get("state") == "running":
         raise Refused(f"{leader.name} is running as the primary again. To fix: repeat the command")

@@ -1,4 +1,4 @@
-"""Last step of an upgrade: updates extensions and statistics, and removes the old directory.
+"""Last step of a switch. After an upgrade, it updates extensions and statistics, and deletes the old directory.
 
 Runs after the promotion, while clients are already connected. It is safe to repeat after a crash.
 """
@@ -84,7 +84,8 @@ def _end(layout: InstanceLayout, entry: Journal, message: str, patroni: Mapping[
     # Imported on demand: the role change callback imports this module, and needs nothing of Patroni.
     from pgherd_instance.dcs.client import Dcs
 
-    _ask_for_a_backup(layout)
+    if layout.archiver.is_dir():
+        layout.backup_needed.touch()
     journal.write(layout, entry.at(Phase.DONE, message))
     report_switch(layout, Dcs(patroni), entry.operation, pgjobs.Phase.DONE, message)
 
@@ -106,13 +107,6 @@ def _update_extensions(conninfo: str) -> list[str]:
                     )
                     logger.warning("%s", errors[-1])
     return errors
-
-
-def _ask_for_a_backup(layout: InstanceLayout) -> None:
-    """Create the marker file that the backup timer watches."""
-    archiver = layout.archiver
-    if archiver.is_dir():
-        (archiver / "backup-wanted").touch()
 
 
 def analyze_options(major: str) -> tuple[tuple[str, ...], ...]:
