@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from contextlib import suppress
 from typing import Any
 
@@ -13,6 +12,7 @@ from pgherd.desired.databases.secrets import encoded, encoded_secret
 from pgherd.errors import AlreadyExists, Conflict, Forbidden, Invalid, NotFound, Overloaded
 from pgherd.facts.fingerprint import stamped
 from pgherd.facts.instances import TEMPLATE_DIGEST
+from pgherd.facts.member_volumes import MemberVolumes
 from pgherd.facts.secret_owner import CLUSTER, claimed_by
 from pgherd.facts.services import Service
 from pgherd.facts.view import View
@@ -154,9 +154,9 @@ async def forget_state(kube: Kube, step: ForgetState) -> None:
 
     Raises Conflict while there is a claim of a member: its data may belong to that state.
     """
-    member = re.compile(rf"pgdata-{re.escape(step.cluster)}-[0-9]+")
+    volumes = MemberVolumes(step.cluster)
     for claim in await kube.list(CLAIMS, Selection(step.namespace)):
-        if member.fullmatch(claim.metadata.name):
+        if volumes.ordinal_of(claim.metadata.name) is not None:
             raise Conflict(
                 f"PersistentVolumeClaim {step.namespace}/{claim.metadata.name} exists without the labels of cluster "
                 f"{step.cluster}; label it, or delete it if its data is not needed",

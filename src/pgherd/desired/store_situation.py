@@ -7,7 +7,6 @@ from dataclasses import replace
 from pgherd.desired.context import Context
 from pgherd.desired.replicas import replica_count
 from pgherd.desired.store import SEVERAL_MEMBERS, Situation, StoreChoice, choose_store
-from pgherd.facts.config_and_storage import ASLEEP
 from pgherd.facts.instances import PATRONI_STATUS
 from pgherd.facts.no_data import never_started
 from pgherd.facts.observed import Observed
@@ -53,13 +52,9 @@ def _obstacle(observed: Observed, ctx: Context) -> str:
         return "its StatefulSet is being replaced"
     if max(current.spec.replicas, replica_count(ctx)) > 1 or any(one.ordinal for one in observed.instances):
         return SEVERAL_MEMBERS
-    first = observed.claims.get(f"pgdata-{name}-0")
+    first = observed.volumes.claim_of(f"{name}-0")
     has_others = any(claim is not first for claim in observed.claims.values())
-    is_newest = (
-        observed.leader is not None
-        or _was_moved(observed)
-        or (first is not None and ASLEEP in first.metadata.annotations)
-    )
+    is_newest = observed.leader is not None or _was_moved(observed) or observed.volumes.first_to_start().is_newest
     if (has_others or "PersistentVolumeClaim" in observed.unread) and not is_newest:
         return f"{name}-0 is not the leader, and another volume may have newer rows"
     return ""

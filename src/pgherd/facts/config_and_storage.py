@@ -10,9 +10,6 @@ from pgherd.facts.view import Part, View
 HISTORY = "recent"
 """Key of ``data`` under which pgherd keeps the newest part of a cluster's history (:mod:`pgherd.history`)."""
 
-ASLEEP = "pgherd.io/asleep"
-"""Annotation on the claim of member 0: it was the leader at hibernation or deletion, and no member has led since."""
-
 EBS_DRIVER = "ebs.csi.aws.com"
 
 

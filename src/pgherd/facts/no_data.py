@@ -28,7 +28,7 @@ def has_data(observed: Observed) -> bool:
     if any(kind in observed.unread for kind in ("PersistentVolumeClaim", "ConfigMap", "Endpoints")):
         return True
     return any(
-        instance.server_version or (instance.node and f"pgdata-{instance.name}" not in observed.claims)
+        instance.server_version or (instance.node and observed.volumes.claim_of(instance.name) is None)
         for instance in observed.instances
     )
 

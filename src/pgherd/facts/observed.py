@@ -19,6 +19,7 @@ from pgherd.facts.config_and_storage import PersistentVolumeClaim, SecretObject
 from pgherd.facts.instances import Instance
 from pgherd.facts.key import Key
 from pgherd.facts.logins import PendingLogin
+from pgherd.facts.member_volumes import MemberVolumes
 from pgherd.facts.members import PatroniCluster, patroni_major
 from pgherd.facts.named_objects import NamedObjects
 from pgherd.facts.operations import PostgresOperation
@@ -236,6 +237,11 @@ class Observed:
         """Name → claim."""
         children = self.children.get("PersistentVolumeClaim", {})
         return {name: view for name, view in children.items() if isinstance(view, PersistentVolumeClaim)}
+
+    @cached_property
+    def volumes(self) -> MemberVolumes:
+        """The members' data volumes."""
+        return MemberVolumes(self.key.name, self.claims)
 
     @property
     def is_temporary_clone(self) -> bool:

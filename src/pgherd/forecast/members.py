@@ -20,7 +20,7 @@ from pgherd.forecast.objects import by_others
 from pgherd.forecast.world import World
 from pgherd.plan.leadership.candidates import is_synchronous, maximum_lag
 from pgherd.plan.members.restart_order import decreases
-from pgherd.plan.volumes.kept_data import is_initialized
+from pgherd.plan.volumes.start_order import is_initialized
 
 PRIMARY, REPLICA = "master", "replica"
 

@@ -11,6 +11,7 @@ from dataclasses import replace
 import msgspec
 
 from pgherd.facts.instances import Instance
+from pgherd.facts.member_volumes import MemberVolumes
 from pgherd.facts.view import fields
 from pgherd.facts.workloads import Deployment, StatefulSet
 from pgherd.forecast.members import written_larger
@@ -92,7 +93,7 @@ def _make_pod(world: World, statefulset: StatefulSet, ordinal: int) -> None:
     )
     world.put("Pod", pod(template, instance.name, key.namespace, instance.uid))
     world.set_instances([*world.observed.instances, instance])
-    name, size = f"pgdata-{instance.name}", world.manifest.spec.volume.size
+    name, size = MemberVolumes.claim_name(instance.name), world.manifest.spec.volume.size
     if name not in world.observed.claims:
         spec = {"resources": {"requests": {"storage": size}}}
         world.put("PersistentVolumeClaim", by_others("PersistentVolumeClaim", name, key.namespace, {}, spec=spec))

@@ -34,9 +34,8 @@ def causes_of_all(observed: Observed) -> str:
 
 def _missing_volume(observed: Observed, instance: Instance) -> str:
     """Report an unbound claim, which the pod's own status does not show."""
-    name = f"pgdata-{instance.name}"
-    claim = observed.claims.get(name)
+    claim = observed.volumes.claim_of(instance.name)
     if instance.running or instance.node or claim is None or claim.spec.volume_name:
         return ""
     kind = f", StorageClass {claim.spec.storage_class_name}" if claim.spec.storage_class_name else ""
-    return f"waits for its volume: PersistentVolumeClaim {name} is not bound{kind}"
+    return f"waits for its volume: PersistentVolumeClaim {claim.metadata.name} is not bound{kind}"

@@ -7,12 +7,12 @@ from typing import Any
 import msgspec
 import pytest
 
-from pgherd.facts.config_and_storage import ASLEEP as MARK
 from pgherd.plan.steps import Apply
 from tests.pgherd.plan.life import Life
 from tests.pgherd.plan.test_claims import claim
 from tests.pgherd.plan.worlds import CRASHING, KEY, LEADER, REPLICA, SYNC, One, lines, plan
 
+MARK = "pgherd.io/asleep"
 ASLEEP = {"hibernated": True}
 
 

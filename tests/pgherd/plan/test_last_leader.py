@@ -6,17 +6,16 @@ from typing import Any
 
 import pytest
 
-from pgherd.facts.config_and_storage import ASLEEP
 from pgherd.facts.secret import Secret
 from pgherd.patroni.login import api_password
 from pgherd.plan.plan import Plan
-from pgherd.plan.volumes.last_leader import LED, POSTPONED
 from pgherd.planning.passes import plan_tear_down
 from tests.pgherd.desired.contexts import configuration
 from tests.pgherd.desired.golden.files import PASSWORD
 from tests.pgherd.plan.test_claims import claim
 from tests.pgherd.plan.worlds import LEADER, NOW, REPLICA, SYNC, One, deleted, effects, lines, observed, plan
 
+ASLEEP, LED, POSTPONED = "pgherd.io/asleep", "pgherd.io/led", "pgherd.io/switchover-postponed"
 KEEP = {"enable_persistent_volume_claim_deletion": False}
 SWITCH = "switch over from acid-demo-1 to acid-demo-0"
 MARK = "mark as the newest data on PersistentVolumeClaim/pgdata-acid-demo-1"
@@ -59,7 +58,8 @@ def test_member_0_does_not_start_alone_after_a_failover_during_the_deletion() ->
     kept = after(deletion([LEADER, REPLICA]), claims(0, 1))
     assert ASLEEP in kept[0]["metadata"]["annotations"]
     kept = after(deletion([REPLICA.but(state="stopped"), LEADER], extra=kept), kept)
-    assert [set(one["metadata"]["annotations"]) for one in kept] == [set(), {LED}]
+    assert [one["metadata"]["annotations"] for one in kept] == [{LED: "0"}, {LED: "1"}]
+    assert effects(plan([], spec={"numberOfInstances": 2}, extra=kept, without="everything"), "pods") == []
 
 
 def test_the_leader_switches_over_to_the_member_that_would_start_first() -> None:
@@ -167,3 +167,29 @@ def test_running_members_need_no_confirmation() -> None:
     """Patroni's state already names the leader."""
     made = plan([LEADER, REPLICA], extra=claims(0, 1, member_1="3"), without=["StatefulSet/acid-demo"])
     assert effects(made, "pods") == ["create StatefulSet/acid-demo"]
+
+
+def test_a_refusal_names_every_mark_that_must_be_removed() -> None:
+    """The older mark would otherwise cause a second refusal, whose advice overwrites the newest data."""
+    kept = claims(0, 1, 2, member_1="3", member_2="2")
+    (blocked,) = plan([], spec={"numberOfInstances": 2}, extra=kept, without="everything").blocked
+    assert "with a copy of pgdata-acid-demo-1," in blocked.because
+    assert blocked.because.endswith(f"{LED} from pgdata-acid-demo-1, pgdata-acid-demo-2")
+
+
+@pytest.mark.parametrize(("member", "starts"), [(LEADER, True), (REPLICA.but(state="running"), False)])
+def test_a_hibernation_overrules_an_older_mark_only_if_member_0_leads(member: One, starts: bool) -> None:
+    kept = claims(0, 1, member_1="3")
+    made = plan([member], spec={"hibernated": True}, was={"numberOfInstances": 1}, extra=kept)
+    assert ASLEEP in after(made, kept)[0]["metadata"]["annotations"]
+    assert bool(effects(plan([], spec={"numberOfInstances": 2}, extra=kept, without="everything"), "pods")) is starts
+
+
+def test_marks_are_removed_when_member_0_leads_again() -> None:
+    """Those that a release has left on a running cluster stay, because an update of the operator changes nothing."""
+    kept = claims(0, 1, member_0="4", member_1="3")
+    assert plan([LEADER, REPLICA], extra=kept).effects == ()
+    kept[0]["metadata"]["annotations"][ASLEEP] = "true"
+    made = plan([LEADER], extra=kept)
+    assert [step.name for step in made.effects] == ["pgdata-acid-demo-1", "pgdata-acid-demo-0"]
+    assert [one["metadata"]["annotations"] for one in after(made, kept)] == [{}, {}]

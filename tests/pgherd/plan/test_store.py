@@ -20,7 +20,6 @@ from pgherd.desired.patroni.spilo_configuration import failsafe_mode
 from pgherd.desired.pods.postgres_environment import postgres_environment
 from pgherd.desired.pods.statefulset import desired_statefulset
 from pgherd.desired.store import StoreChoice
-from pgherd.facts.config_and_storage import ASLEEP
 from pgherd.facts.pods import Pod
 from pgherd.facts.store import COPY_OF, IN_CONFIG_MAPS, MOVING, STORE_ERROR, Store, StoreKind
 from pgherd.facts.view import View
@@ -166,7 +165,7 @@ def test_the_previous_store_is_deleted_after_the_move() -> None:
     assert "remove the old lock" in released
 
 
-@pytest.mark.parametrize(("marks", "moves"), [({}, False), ({ASLEEP: "true"}, True)])
+@pytest.mark.parametrize(("marks", "moves"), [({}, False), ({"pgherd.io/asleep": "true"}, True)])
 def test_a_stopped_cluster_moves_only_if_member_0_has_every_row(marks: dict[str, str], moves: bool) -> None:
     zero = {"numberOfInstances": 0}
     cluster = make_cluster([], options=ETCD, had={}, spec=zero, extra=[claim(0, **marks), claim(1)])

@@ -36,6 +36,7 @@ from pgherd.desired.names import (
     proof_job_name,
 )
 from pgherd.desired.template_check import NAME_SUFFIX
+from pgherd.facts.member_volumes import MemberVolumes
 from pgherd.facts.observed import Observed
 from pgherd.facts.pods import Pod
 from pgherd.facts.secret_owner import CLUSTER, claimed_by
@@ -182,7 +183,7 @@ def is_ours(kind: str, name: str, patroni: str, config: OperatorConfiguration) -
         case "PostgresOperation":
             return True  # it names the cluster itself
         case "PersistentVolumeClaim":
-            pattern = rf"pgdata-{mine}-\d+"
+            return MemberVolumes(patroni).ordinal_of(name) is not None
         case "Pod":
             pattern = rf"{mine}(-\d+|{NAME_SUFFIX})"
         case "Secret":

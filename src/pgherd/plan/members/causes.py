@@ -22,7 +22,7 @@ from pgherd.plan.members.node_drain import moves_alone
 from pgherd.plan.members.resize import resizable, why_not_in_place
 from pgherd.plan.members.scaling import live_replicas
 from pgherd.plan.steps import Manifest
-from pgherd.plan.volumes.kept_data import is_initialized
+from pgherd.plan.volumes.start_order import is_initialized
 
 
 @dataclass(frozen=True)

@@ -3,12 +3,13 @@
 Invariant: the leader and the desired number of healthy copies survive.
 
 Scaling up is immediate, except that members with retained data start before empty ones
-(:mod:`pgherd.plan.volumes.kept_data`). Scaling down removes one member at a time, and a StatefulSet always removes the
-highest ordinal. A leader that would be removed switches over first. No member is removed while the leader is unknown
-(spec lifecycle W-13), unless the cluster has never had data.
+(:mod:`pgherd.plan.volumes.start_order`). Scaling down removes one member at a time, and a StatefulSet always removes
+the highest ordinal. A leader that would be removed switches over first. No member is removed while the leader is
+unknown (spec lifecycle W-13), unless the cluster has never had data.
 
 A missing StatefulSet is created large enough to adopt all existing pods. Scaling to zero is an explicit request and is
-immediate. Hibernation first scales down to member 0 (:mod:`pgherd.plan.members.hibernation`).
+immediate. Hibernation first scales down to member 0, which then has every row
+(:mod:`pgherd.plan.volumes.last_leader`).
 """
 
 from __future__ import annotations
@@ -25,10 +26,9 @@ from pgherd.facts.upgrades import previous_data
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.handover import hand_over
 from pgherd.plan.leadership.only_standby import must_not_commit_alone
-from pgherd.plan.members.hibernation import wakes_alone
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step, Switchover, Wait
-from pgherd.plan.volumes.kept_data import members_with_data_first
+from pgherd.plan.volumes.start_order import members_with_data_first, starts_alone
 
 RECHECK = 10.0
 STILL_THERE = "the last removed member is still terminating"
@@ -59,18 +59,18 @@ def is_shrinking(cluster: Cluster) -> bool:
     current = live_replicas(cluster)
     if cluster.postgresql.spec.hibernated:
         return current > 1
-    return 0 < replica_count(cluster.context) < current and not wakes_alone(cluster)
+    return 0 < replica_count(cluster.context) < current and not starts_alone(cluster)
 
 
 def plan_scale(cluster: Cluster) -> Scale:
     """Return the next step from the live replica count towards the desired one."""
     current, desired = live_replicas(cluster), replica_count(cluster.context)
     if cluster.postgresql.spec.hibernated and current:
-        return _fall_asleep(cluster, current)
+        return _hibernate(cluster, current)
     if desired > 1 and cluster.context.is_moving:
         reason = "member 0 moves to the new store first"
         return Scale(max(1, current), (Wait(reason=reason, seconds=RECHECK),))
-    if desired and wakes_alone(cluster):
+    if desired and starts_alone(cluster):
         reason = "member 0 was the last leader, so it starts first"
         return Scale(max(1, current), (Wait(reason=reason, seconds=RECHECK),))
     if desired >= current or desired == 0:
@@ -80,7 +80,7 @@ def plan_scale(cluster: Cluster) -> Scale:
     return _shrink(cluster, current, desired)
 
 
-def _fall_asleep(cluster: Cluster, current: int) -> Scale:
+def _hibernate(cluster: Cluster, current: int) -> Scale:
     """Scale down to member 0, which then has every row, and then to zero."""
     if current > 1:
         return _shrink(cluster, current, 1)

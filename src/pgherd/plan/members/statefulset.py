@@ -15,15 +15,15 @@ from pgherd.plan.apply import difference, is_foreign, taken_over_reason
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.immutable import immutable_difference
 from pgherd.plan.comparison.template import is_new_template
-from pgherd.plan.members.hibernation import plan_mark
 from pgherd.plan.members.scaling import Scale
 from pgherd.plan.members.template_check import NEW_TEMPLATE
 from pgherd.plan.members.zalando_statefulset import statefulset_differences
 from pgherd.plan.plan import Blocked
 from pgherd.plan.rollout_slots import after_others
 from pgherd.plan.steps import Apply, Delete, Manifest, Step, Wait
-from pgherd.plan.volumes.last_leader import why_not_start
+from pgherd.plan.volumes.last_leader import plan_hibernation_mark
 from pgherd.plan.volumes.stale_state import plan_stale_state
+from pgherd.plan.volumes.start_order import why_not_start
 
 RECHECK = 5.0
 RECHECK_MISSING = 10.0
@@ -51,7 +51,7 @@ def plan_pods(cluster: Cluster, scale: Scale) -> Iterator[Step | Blocked]:
     if is_stopped and manifest["spec"]["replicas"] and (reason := why_not_start(cluster)):
         yield Blocked("the start of the members", reason, alarm=True)
         return
-    yield from plan_mark(cluster, scale.replicas)
+    yield from plan_hibernation_mark(cluster, scale.replicas)
     manifest = {**manifest, "spec": {**manifest["spec"], "replicas": scale.replicas}}
     if renews and cluster.observed.named.missing:
         yield Wait(reason="waiting for the missing object", seconds=RECHECK_MISSING)

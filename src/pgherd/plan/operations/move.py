@@ -59,7 +59,7 @@ def _move_of(instance: Instance) -> str:
 
 
 def _claim(cluster: Cluster, instance: Instance) -> PersistentVolumeClaim | None:
-    return cluster.observed.claims.get(f"pgdata-{instance.name}")
+    return cluster.observed.volumes.claim_of(instance.name)
 
 
 def _differs(cluster: Cluster, claim: PersistentVolumeClaim | None) -> bool:

@@ -21,11 +21,7 @@ from pgherd.plan.volumes.growth import GIBIBYTE, Size, desired_size
 def plan_claims(cluster: Cluster) -> Iterator[Step | Blocked]:
     if cluster.config.kubernetes.storage_resize_mode not in ("pvc", "mixed"):
         return
-    claims = {
-        name: claim
-        for name, claim in sorted(cluster.observed.claims.items())
-        if name.startswith(f"pgdata-{cluster.observed.key.name}-") and claim.spec.storage
-    }
+    claims = {name: claim for name, claim in cluster.observed.volumes.claims.items() if claim.spec.storage}
     # A request that cannot be fulfilled must not set the size of the other volumes.
     sizes = {
         name: parse(claim.capacity if claim.cannot_grow else claim.spec.storage) // GIBIBYTE

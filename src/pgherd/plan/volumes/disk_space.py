@@ -44,7 +44,7 @@ def disk_space_conditions(observed: Observed) -> Sequence[DerivedCondition]:
 
 def is_shared(observed: Observed, member: str, volume: DataVolume) -> bool:
     """True if the file system is larger than the member's claim, which indicates a shared disk."""
-    claim = observed.claims.get(f"pgdata-{member}")
+    claim = observed.volumes.claim_of(member)
     if claim is None or not claim.capacity:
         return False
     return volume.size * 2**20 > LARGER * parse(claim.capacity)

@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from pgherd.api.quantity import parse
 from pgherd.facts.data_volume import data_volume
 from pgherd.facts.instances import Instance
+from pgherd.facts.member_volumes import MemberVolumes
 from pgherd.plan.cluster import Cluster
 
 GIBIBYTE = 2**30
@@ -43,7 +44,7 @@ def desired_size(cluster: Cluster, sizes: Mapping[str, int]) -> Size:
         return declared
     limit, largest = parse(volume.max_size) // GIBIBYTE, max(sizes.values())
     for instance in cluster.observed.instances:
-        size = sizes.get(f"pgdata-{instance.name}", 0)
+        size = sizes.get(MemberVolumes.claim_name(instance.name), 0)
         if size == largest < limit and (used := _used(instance, size)) >= FILLED:
             grown = min(limit, size + max(1, -(-size // FACTOR)))
             reason = f"{instance.name} has used {used} % of its volume; spec.volume.maxSize allows {volume.max_size}"
@@ -68,11 +69,10 @@ ADJUSTED = "pgherd.io/volume"
 
 def claim_sizes(cluster: Cluster) -> Mapping[str, int]:
     """Return the size of each data claim in whole GiB, as the Zalando operator compares them (spec objects 12)."""
-    prefix = f"pgdata-{cluster.observed.key.name}-"
     return {
         name: max(parse(claim.spec.storage) // GIBIBYTE, _adjusted(claim.metadata.annotations.get(ADJUSTED, "")))
-        for name, claim in sorted(cluster.observed.claims.items())
-        if name.startswith(prefix) and claim.spec.storage
+        for name, claim in cluster.observed.volumes.claims.items()
+        if claim.spec.storage
     }
 
 

@@ -15,6 +15,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 
+from pgherd.facts.member_volumes import MemberVolumes
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step, Wait
@@ -77,7 +78,7 @@ def plan_provider_volumes(cluster: Cluster) -> Iterator[Step | Blocked]:
     sizes = claim_sizes(cluster)
     size = desired_size(cluster, sizes)
     for instance in cluster.observed.instances:
-        name = f"pgdata-{instance.name}"
+        name = MemberVolumes.claim_name(instance.name)
         claim = cluster.observed.claims.get(name)
         if claim is None or name not in sizes or not claim.spec.volume_name:
             continue

@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from pgherd.facts.view import View
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.steps import ForgetState, Step, Wait
-from pgherd.plan.volumes.kept_data import is_initialized
+from pgherd.plan.volumes.start_order import is_initialized
 
 RECHECK = 5.0
 _KINDS = ("ConfigMap", "Endpoints")
@@ -32,7 +32,7 @@ def plan_stale_state(cluster: Cluster) -> Iterator[Step]:
         or not all(_is_older(cluster, claim) for _, claim in left)
     ):
         return
-    claims = [view for claim, view in observed.claims.items() if claim.startswith(f"pgdata-{name}-")]
+    claims = observed.volumes.claims.values()
     if not all(claim.metadata.deleting for claim in claims) or not all(
         instance.terminating for instance in observed.instances
     ):
