@@ -36,6 +36,7 @@ from pgherd.desired.pods.service_account import desired_shared
 from pgherd.facts import decoding, fingerprint
 from pgherd.facts.key import Key
 from pgherd.facts.observed import Observed
+from pgherd.facts.patroni_state import PatroniState
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import View
@@ -97,6 +98,7 @@ def absent(found: PostgresqlResource) -> Observed:
         manifest=None,
         children={one.kind: {} for one in CHILDREN},
         patroni=Unknown("no pod runs"),
+        patroni_state=PatroniState(),
     )
 
 

@@ -8,7 +8,7 @@ from http import HTTPStatus
 
 from pgherd.errors import PatroniError, Unreachable
 from pgherd.patroni.client import Members
-from pgherd.plan.etcd_steps import DeleteWithKeys, ReleaseInEtcd
+from pgherd.plan.store_steps import DeleteWithKeys, ReleaseInEtcd
 
 logger = logging.getLogger(__name__)
 
@@ -23,7 +23,7 @@ async def release(patroni: Members, step: ReleaseInEtcd) -> bool:
     failure: PatroniError | Unreachable = Unreachable(f"no member runs that could {step.describe()}")
     unable = 0
     requests = [
-        asyncio.create_task(patroni.at(address, TIMEOUT).release(step.leader, step.version))
+        asyncio.create_task(patroni.at(address, TIMEOUT).release(step.lock.holder, step.lock.etcd_version))
         for address in step.addresses
     ]
     try:

@@ -28,6 +28,7 @@ from pgherd.act.clients import Clients, Target
 from pgherd.act.databases import SqlRun
 from pgherd.act.ebs import Ebs
 from pgherd.act.outcome import Failure, LeftOut, Outcome
+from pgherd.act.patroni_state import release_lock
 from pgherd.errors import Fenced, PgherdError
 from pgherd.patroni.client import Members
 from pgherd.plan.check_steps import CheckTemplate
@@ -35,7 +36,6 @@ from pgherd.plan.children.pooler_settings import ConfigurePooler
 from pgherd.plan.children.server_certificate import MakeCertificate
 from pgherd.plan.databases.rotation_steps import DrawLogin
 from pgherd.plan.databases.sql_steps import SqlStep
-from pgherd.plan.etcd_steps import DeleteWithKeys
 from pgherd.plan.members.resize import ResizePod
 from pgherd.plan.operations.steps import (
     AbandonTransfer,
@@ -72,6 +72,7 @@ from pgherd.plan.steps import (
     Switchover,
     Wait,
 )
+from pgherd.plan.store_steps import DeleteWithKeys, ReleaseLock
 from pgherd.plan.volumes.provider import AdjustVolume
 
 Watcher = Callable[[Step], None]
@@ -152,10 +153,10 @@ async def _run(step: Step, clients: Clients, target: Target) -> None:
             await objects.draw_login(clients.kube, step)
         case MakeCertificate():
             await certificates.make_certificate(clients.kube, step)
-        case Delete():
+        case Delete() | ForgetState():
             await _delete(clients, patroni, step)
-        case ForgetState():
-            await objects.forget_state(clients.kube, step)
+        case ReleaseLock():
+            await release_lock(clients.kube, step)
         case PatchObject():
             await objects.patch_object(clients.kube, step)
         case CheckTemplate():
@@ -188,7 +189,10 @@ async def _run(step: Step, clients: Clients, target: Target) -> None:
             raise PgherdError(f"no executor for {type(step).__name__} ({step.describe()}); this is a bug in pgherd")
 
 
-async def _delete(clients: Clients, patroni: Members, step: Delete) -> None:
+async def _delete(clients: Clients, patroni: Members, step: Delete | ForgetState) -> None:
+    if isinstance(step, ForgetState):
+        await objects.forget_state(clients.kube, step)
+        return
     if isinstance(step, DeleteWithKeys):
         await etcd.forget_keys(patroni, step)
     await objects.delete(clients.kube, step)

@@ -153,11 +153,13 @@ async def _seen(session: Session, manifest: Postgresql) -> Observed:
 
     Missing objects are omitted. Forbidden ones are reported.
     """
+    from pgherd.facts.patroni_state import StateKey
     from pgherd.kube.resources import CONFIG_MAPS, SERVICES, STATEFUL_SETS, Ref
+    from pgherd.observe.patroni_state import object_name, read_patroni_state
 
     key = Key(manifest.metadata.namespace or "default", manifest.metadata.name)
     children: dict[str, dict[str, View]] = {}
-    state = CONFIG_MAPS.at(key.namespace, f"{key.name}-config")
+    state = CONFIG_MAPS.at(key.namespace, object_name(key.name, StateKey.CONFIG))
     refs: tuple[Ref[Any], ...] = (STATEFUL_SETS.at(*key), SERVICES.at(*key), state)
     for ref in refs:
         try:
@@ -165,7 +167,7 @@ async def _seen(session: Session, manifest: Postgresql) -> Observed:
                 children[ref.resource.kind] = {ref.name: child}
         except Forbidden as refusal:
             session.unread.add(str(ref), refusal)
-    return Observed(key, None, manifest, children)
+    return Observed(key, None, manifest, children, patroni_state=read_patroni_state(key.name, children))
 
 
 async def _consequences(

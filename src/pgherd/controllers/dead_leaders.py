@@ -10,7 +10,6 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable
-from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -18,10 +17,11 @@ import msgspec
 
 from pgherd.act import etcd
 from pgherd.act.clients import Clients
+from pgherd.act.patroni_state import release_lock
 from pgherd.controllers.current import CLUSTER
 from pgherd.controllers.report import Reporter
 from pgherd.desired.databases.rotation import NEXT_PASSWORD
-from pgherd.errors import Fenced, NotFound, PgherdError
+from pgherd.errors import Fenced, PgherdError
 from pgherd.facts.draining_nodes import shut_down
 from pgherd.facts.key import Key
 from pgherd.facts.observed import Observed
@@ -31,26 +31,23 @@ from pgherd.kube.caches import Caches
 from pgherd.kube.client import Kube
 from pgherd.kube.queue import Queue, work
 from pgherd.kube.resources import (
-    CONFIG_MAPS,
-    ENDPOINTS,
     NODES,
     PODS,
     POSTGRESQLS,
     SECRETS,
     STATEFUL_SETS,
     Resource,
-    resource_of,
 )
+from pgherd.observe.patroni_state import RESOURCES, read_patroni_state
 from pgherd.patroni.client import Members
 from pgherd.patroni.login import api_password
-from pgherd.plan.etcd_steps import ReleaseInEtcd
 from pgherd.plan.leadership.dead_leader import plan_dead_leader
-from pgherd.plan.steps import PatchObject
+from pgherd.plan.store_steps import ReleaseInEtcd, ReleaseLock
 from pgherd.planning.passes import session
 
 logger = logging.getLogger(__name__)
 
-KINDS: tuple[Resource[Any], ...] = (PODS, CONFIG_MAPS, ENDPOINTS)
+KINDS: tuple[Resource[Any], ...] = (PODS, *RESOURCES)
 INPUTS = (*KINDS, NODES, POSTGRESQLS)
 """The kinds whose changes can allow a release."""
 WORKERS = 8
@@ -93,14 +90,12 @@ class DeadLeaders:
     async def _release(self, resource: PostgresqlResource) -> None:
         key = resource.key
         children = {kind.kind: {view.metadata.name: view for view in self.caches.children(kind, key)} for kind in KINDS}
-        observed = Observed(key, resource, None, children)
+        observed = Observed(key, resource, None, children, patroni_state=read_patroni_state(key.name, children))
         for step in _steps(observed, resource, self.caches):
             self.reporter.announce(observed, step)
             if isinstance(step, ReleaseInEtcd) and not await self._release_in_etcd(key, step):
                 continue
-            with suppress(NotFound):
-                lock = resource_of(step.kind).at(step.namespace, step.name)
-                await self.kube.patch(lock, step.patch, version=step.resource_version, urgent=True)
+            await release_lock(self.kube, step, urgent=True)
 
     async def _release_in_etcd(self, key: Key, step: ReleaseInEtcd) -> bool:
         """Use connections of its own, because a pass may occupy those to the same members."""
@@ -117,7 +112,7 @@ class DeadLeaders:
         return tuple(api_password(password) for password in passwords if password)
 
 
-def _steps(observed: Observed, resource: PostgresqlResource, caches: Caches) -> list[PatchObject]:
+def _steps(observed: Observed, resource: PostgresqlResource, caches: Caches) -> list[ReleaseLock]:
     nodes = shut_down(filter(None, (caches.node(pod.spec.node_name) for pod in observed.pods)))
     if not any(plan_dead_leader(observed, nodes, fast=True)):
         return []

@@ -10,7 +10,6 @@ from collections.abc import Mapping
 from pgherd.desired.context import Context
 from pgherd.desired.databases.secrets import role_secrets
 from pgherd.desired.names import (
-    PATRONI_SUFFIXES,
     ServiceRole,
     backup_job_names,
     critical_budget_name,
@@ -23,13 +22,14 @@ from pgherd.desired.names import (
 )
 from pgherd.desired.poolers.settings import pooler_user
 from pgherd.desired.streams.event_streams import stream_object_names
+from pgherd.facts.patroni_state import StateKey
 
 
 def known_names(ctx: Context) -> Mapping[str, tuple[str, ...]]:
     """Kind → names in the namespace of the resource, whether or not the manifest asks for them now."""
     services = tuple(service_name(ctx, role) for role in ServiceRole)
     poolers = tuple(pooler_name(ctx, role) for role in ServiceRole)
-    patroni = tuple(f"{ctx.name}-{suffix}" for suffix in PATRONI_SUFFIXES)
+    patroni = tuple(f"{ctx.name}-{key}" for key in StateKey)
     secrets = [desired.name for desired in role_secrets(ctx) if desired.namespace == ctx.namespace]
     secrets.append(secret_name(ctx, pooler_user(ctx)))
     return {

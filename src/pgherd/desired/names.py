@@ -8,9 +8,6 @@ from enum import StrEnum
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.desired.context import Context
 
-#: Suffixes of the objects that Patroni makes for itself.
-PATRONI_SUFFIXES = ("leader", "config", "sync", "failover")
-
 #: Longest name of a CronJob: the controller appends 11 characters for each Job.
 _CRONJOB_NAME_LIMIT = 52
 

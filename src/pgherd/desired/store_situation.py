@@ -23,7 +23,7 @@ def store_choice(observed: Observed, ctx: Context) -> StoreChoice:
     situation = Situation(
         present,
         obstacle="" if is_unused else _obstacle(observed, ctx),
-        guards_address=observed.has_copies,
+        guards_address=observed.known_state.is_copy,
         revision=f"{current.metadata.uid} {current.metadata.generation}" if current is not None else "",
     )
     choice = choose_store(ctx.config, ctx.configured_store, situation)
@@ -68,5 +68,7 @@ def _pods_write_endpoints(observed: Observed, store: Store) -> bool:
     """
     service = observed.child("Service", observed.key.name)
     has_selector = isinstance(service, Service) and bool(service.spec.selector)
-    is_spilo = not observed.has_copies and not any(PATRONI_STATUS in one.annotations for one in observed.instances)
+    is_spilo = not observed.known_state.is_copy and not any(
+        PATRONI_STATUS in one.annotations for one in observed.instances
+    )
     return store.has_inherited_keys and is_spilo and not has_selector

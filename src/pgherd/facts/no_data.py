@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pgherd.facts.observed import Observed
+from pgherd.facts.unknown import Unknown
 
 NO_DATA = "pgherd.io/no-data"
 """Annotation of the StatefulSet."""
@@ -10,7 +11,7 @@ NO_DATA = "pgherd.io/no-data"
 
 def never_started(observed: Observed) -> bool:
     """True if no member has ever had data, and none is creating or copying it now."""
-    return is_still_empty(observed) and not _initialize_keys(observed)
+    return is_still_empty(observed) and observed.known_state.identifier is None
 
 
 def is_still_empty(observed: Observed) -> bool:
@@ -23,18 +24,12 @@ def has_data(observed: Observed) -> bool:
 
     A pod whose claim is not in the cache uses a volume that a user prepared, because it lacks our labels.
     """
-    if any(_initialize_keys(observed)) or observed.lock_holder or observed.leader is not None:
+    state = observed.patroni_state
+    if isinstance(state, Unknown) or not state.is_complete or "PersistentVolumeClaim" in observed.unread:
         return True
-    if any(kind in observed.unread for kind in ("PersistentVolumeClaim", "ConfigMap", "Endpoints")):
+    if state.is_initialized or state.locks or observed.leader is not None:
         return True
     return any(
         instance.server_version or (instance.node and observed.volumes.claim_of(instance.name) is None)
         for instance in observed.instances
     )
-
-
-def _initialize_keys(observed: Observed) -> list[str]:
-    """Return Patroni's key ``initialize``: empty during a bootstrap, and then the system identifier."""
-    states = (observed.child(kind, f"{observed.key.name}-config") for kind in ("ConfigMap", "Endpoints"))
-    marks = [state.metadata.annotations for state in states if state is not None]
-    return [annotations["initialize"] for annotations in marks if "initialize" in annotations]

@@ -23,13 +23,14 @@ from pgherd.facts.member_volumes import MemberVolumes
 from pgherd.facts.members import PatroniCluster, patroni_major
 from pgherd.facts.named_objects import NamedObjects
 from pgherd.facts.operations import PostgresOperation
+from pgherd.facts.patroni_state import PatroniState
 from pgherd.facts.pods import Pod
 from pgherd.facts.poolers import LABEL, Gate, RunningPooler, gates_of, running_poolers
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.replication import Replication
 from pgherd.facts.secret_owner import Recipient
 from pgherd.facts.source import SourceCluster, SourceServer
-from pgherd.facts.store import ANNOTATION, COPY_OF, IN_CONFIG_MAPS, IN_ENDPOINTS, Store, recorded_store
+from pgherd.facts.store import ANNOTATION, Store, recorded_store
 from pgherd.facts.teams import Teams
 from pgherd.facts.temporary_clone import is_temporary_clone
 from pgherd.facts.unknown import Unknown
@@ -50,6 +51,7 @@ class Observed:
     """Observed state. ``resource`` is None after its deletion; ``manifest`` is the error when it cannot be read.
 
     ``children`` in other namespaces (Secrets of roles) are keyed by ``NAMESPACE/name``.
+    ``patroni``: what the members answer. ``patroni_state``: what they have stored.
     ``named``: objects that the configuration refers to.
     ``recipients``: the other namespaces that the manifest puts Secrets into.
     ``unread``: what could not be read, and why: a kind as a whole, or ``Kind NAMESPACE/name``.
@@ -76,6 +78,7 @@ class Observed:
     surroundings: Mapping[str, frozenset[str]] = field(default_factory=dict)
     instances: tuple[Instance, ...] = ()
     patroni: PatroniCluster | Unknown = NOT_ASKED
+    patroni_state: PatroniState | Unknown = NOT_ASKED
     catalogs: Catalogs | Unknown = NOT_ASKED
     replication: Replication | Unknown = NOT_ASKED
     learned: Container[fingerprint.Learned] = ()
@@ -101,16 +104,9 @@ class Observed:
         return self.children.get(kind, {}).get(f"{namespace}/{name}" if elsewhere else name)
 
     @property
-    def held_locks(self) -> Mapping[str, View]:
-        """Patroni's leader locks that name a member, even expired ones, by kind."""
-        names = {"ConfigMap": f"{self.key.name}-leader", "Endpoints": self.key.name}
-        locks = {kind: self.child(kind, name) for kind, name in names.items()}
-        return {kind: lock for kind, lock in locks.items() if lock and lock.metadata.annotations.get("leader")}
-
-    @property
-    def lock_holder(self) -> str:
-        """The member that Patroni's leader lock names; empty if there is none."""
-        return next((lock.metadata.annotations["leader"] for lock in self.held_locks.values()), "")
+    def known_state(self) -> PatroniState:
+        """:attr:`patroni_state`, or an empty one if it is unknown. It cannot prove that something is absent."""
+        return PatroniState() if isinstance(self.patroni_state, Unknown) else self.patroni_state
 
     @cached_property
     def store(self) -> Store | None:
@@ -126,20 +122,13 @@ class Observed:
         service = self.child("Service", self.key.name)
         if service is not None and (store := recorded_store(service.metadata.annotations.get(ANNOTATION, ""))):
             return store
-        states = () if self.has_copies else (IN_CONFIG_MAPS, IN_ENDPOINTS)
-        return next((store for store in states if self.child(store.objects, f"{self.key.name}-config")), None)
+        return self.known_state.store
 
     def store_of(self, member: str) -> Store | None:
         """The store that a member's pod was created with. During a move, it differs from :attr:`store`."""
         pod = self.child("Pod", member)
         containers = pod.spec.containers if isinstance(pod, Pod) else ()
         return next((container.store for container in containers if container.name == "postgres"), None)
-
-    @property
-    def has_copies(self) -> bool:
-        """True if the members copy their state from etcd to ConfigMaps."""
-        copy = self.child("ConfigMap", f"{self.key.name}-config")
-        return copy is not None and COPY_OF in copy.metadata.annotations
 
     def unread_because(self, kind: str, namespace: str, name: str) -> str:
         """Return the reason why this object could not be read, or an empty string."""

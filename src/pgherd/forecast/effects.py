@@ -69,6 +69,7 @@ from pgherd.plan.steps import (
     Switchover,
     Wait,
 )
+from pgherd.plan.store_steps import ReleaseLock
 from pgherd.plan.volumes.growth import ADJUSTED
 from pgherd.plan.volumes.provider import AdjustVolume
 
@@ -128,6 +129,10 @@ def take_effect(world: World, step: Step) -> None:
         case ForgetState():
             for kind, name, _ in step.objects:
                 world.remove(kind, step.namespace, name)
+        case ReleaseLock():
+            state = world.observed.known_state
+            locks = tuple(lock for lock in state.locks if lock != step.lock)
+            world.observed = replace(world.observed, patroni_state=replace(state, locks=locks))
         case PatchObject():
             _patch(world, step)
         case CheckTemplate() | ResizePod():

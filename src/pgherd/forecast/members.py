@@ -13,27 +13,28 @@ from pgherd.desired.patroni.dynamic_configuration import configuration_patch
 from pgherd.desired.patroni.standby_section import standby_change
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import Member, MemberRole, MemberStatus, PatroniCluster, PendingChange
-from pgherd.facts.store import COPY_OF
+from pgherd.facts.patroni_state import StateKey, StateObject
 from pgherd.facts.unknown import Unknown
 from pgherd.forecast import databases
 from pgherd.forecast.objects import by_others
 from pgherd.forecast.world import World
 from pgherd.plan.leadership.candidates import is_synchronous, maximum_lag
 from pgherd.plan.members.restart_order import decreases
-from pgherd.plan.volumes.start_order import is_initialized
 
 PRIMARY, REPLICA = "master", "replica"
 
 
 def members_copy(world: World) -> None:
     """Let a leader in etcd take over Patroni's ConfigMaps as copies, such as those from before a move."""
-    observed, (namespace, name) = world.observed, world.observed.key
+    observed, state = world.observed, world.observed.known_state
     store = observed.store_of(observed.leader.name) if observed.leader is not None else None
     if store is None or not store.is_etcd:
         return
-    for view in filter(None, (observed.child("ConfigMap", f"{name}-{part}") for part in ("config", "leader", "sync"))):
-        if COPY_OF not in (annotations := view.metadata.annotations):
-            world.put("ConfigMap", by_others("ConfigMap", view.metadata.name, namespace, {**annotations, COPY_OF: "/"}))
+    objects = tuple(
+        replace(one, is_copy=True) if one.kind == store.objects and one.key is not StateKey.FAILOVER else one
+        for one in state.objects
+    )
+    world.set_patroni_state(replace(state, objects=objects))
 
 
 def members_join(world: World) -> None:
@@ -244,16 +245,20 @@ def _upgraded_to(world: World) -> str:
 def _begin(world: World) -> None:
     """Simulate the first member's start: Patroni's configuration, its objects, and the catalogs of a new cluster."""
     context, observed = world.context, world.observed
-    has_data = is_initialized(world.cluster)
+    has_data = observed.known_state.is_initialized
     dynamic = {**configuration_patch(context, {}), **standby_change(context, {}, ())}
     world.observed = replace(observed, patroni=PatroniCluster((), scope=observed.key.name, dynamic=dynamic))
+    written: list[StateObject] = []
     for manifest in desired_adopted(context):
-        metadata = manifest["metadata"]
-        if metadata["name"].endswith(("-config", "-leader")) and manifest["kind"] != "Service":
-            annotations = {"initialize": "1"} if metadata["name"].endswith("-config") else {}
-            world.put(
-                manifest["kind"], by_others(manifest["kind"], metadata["name"], metadata["namespace"], annotations)
-            )
+        kind, name = manifest["kind"], manifest["metadata"]["name"]
+        for key in (StateKey.LEADER, StateKey.CONFIG):
+            if name.endswith(f"-{key}") and kind != "Service":
+                world.put(kind, view := by_others(kind, name, observed.key.namespace, {}))
+                written.append(StateObject(key, kind, name, view.metadata.uid))
+    state = observed.known_state
+    for stored in written:
+        state = state.without(stored.kind, stored.name)
+    world.set_patroni_state(replace(state, identifier="1", objects=(*written, *state.objects)))
     if context.is_standby or has_data:
         return  # the catalogs are unknown until there is a leader
     world.observed = replace(world.observed, catalogs=databases.bootstrapped(world))

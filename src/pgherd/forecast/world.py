@@ -19,6 +19,7 @@ from pgherd.desired.context import Context
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import PatroniCluster, PendingChange
 from pgherd.facts.observed import Observed
+from pgherd.facts.patroni_state import PatroniState
 from pgherd.facts.secret import Secret
 from pgherd.facts.view import View
 from pgherd.forecast.draft import Draft
@@ -91,6 +92,12 @@ class World:
         place = name if namespace in ("", self.observed.key.namespace) else f"{namespace}/{name}"
         children = self.draft.without(self.observed.children.get(kind, {}), place)
         self.observed = replace(self.observed, children={**self.observed.children, kind: children})
+        self.set_patroni_state(self.observed.known_state.without(kind, place))
+
+    def set_patroni_state(self, state: PatroniState) -> None:
+        """Replace what Patroni has stored. Without a change, an unknown state stays unknown."""
+        if state != self.observed.known_state:
+            self.observed = replace(self.observed, patroni_state=state)
 
     def end_pod(self, name: str) -> None:
         """Delete a pod. A member's pod becomes terminating; any other pod disappears immediately."""

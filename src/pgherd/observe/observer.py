@@ -45,6 +45,7 @@ from pgherd.observe.logins import pending_logins
 from pgherd.observe.manifest import read_manifest
 from pgherd.observe.members import ask_members, member_statuses
 from pgherd.observe.named_objects import NamedObjectsReader
+from pgherd.observe.patroni_state import read_patroni_state
 from pgherd.observe.poolers import answering_gates
 from pgherd.observe.previous_secrets import claimed_elsewhere, clone_secret, previous_names
 from pgherd.observe.recipients import read_recipients
@@ -93,6 +94,7 @@ class Observer:
             manifest=manifest,
             children=children,
             patroni=Unknown("no pod runs"),
+            patroni_state=read_patroni_state(key.name, children, unread),
             learned=self.learned,
             leaving=going,
             staying=any(node.metadata.name not in {*going, *silent} for node in self.caches.nodes()),
@@ -106,7 +108,7 @@ class Observer:
         role_label = config.kubernetes.pod_role_label
         pods: list[Pod] = list(observed.pods)
         patroni, statuses, gates = await asyncio.gather(
-            ask_members(self.http, pods, observed.lock_holder, key.name),
+            ask_members(self.http, pods, observed.known_state.lock_holder, key.name),
             member_statuses(self.http, pods),
             answering_gates(self.http, observed.pooler_gates),
         )

@@ -45,5 +45,9 @@ def why_no_address(observed: Observed, primary: Instance) -> str:
         subsets = endpoints.subsets if isinstance(endpoints, Endpoints) else ()
         is_listed = any(address.ip == primary.address for subset in subsets for address in subset.addresses)
         lack = "" if is_listed else "its address is not in the Endpoints"
-    fix = "" if observed.has_copies else ". If this persists, use pgherd's image: Spilo with Patroni 4 never writes it"
+    fix = (
+        ""
+        if observed.known_state.is_copy
+        else ". If this persists, use pgherd's image: Spilo with Patroni 4 never writes it"
+    )
     return f"Service {name} does not lead to the primary {primary.name}, because {lack}{fix}" if lack else ""

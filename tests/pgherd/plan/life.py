@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from datetime import timedelta
+from operator import attrgetter
 from random import Random
 from typing import Any, cast
 
@@ -140,7 +141,8 @@ class Life:
         if self.asleep and (leader := self.world.observed.leader) is not None:
             assert leader.ordinal == 0, "a member leads that may lack the rows of the last moment"
             self.asleep = False
-        if self.world.observed.instances == before.instances and self.world.observed.children == before.children:
+        parts = attrgetter("instances", "children", "patroni_state")
+        if parts(self.world.observed) == parts(before):
             self.world.observed = before
         return self.world.observed is not before
 

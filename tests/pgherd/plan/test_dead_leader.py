@@ -11,13 +11,14 @@ from pgherd.facts.config_and_storage import ConfigMap
 from pgherd.facts.draining_nodes import shut_down
 from pgherd.facts.key import Key
 from pgherd.facts.metadata import Metadata
-from pgherd.facts.observed import Observed
+from pgherd.facts.observed import Children, Observed
 from pgherd.facts.pods import Container, ContainerState, ContainerStatus, Pod, PodSpec, PodStatus, Running, Terminated
 from pgherd.facts.shared_objects import Node, NodeSpec, Taint
-from pgherd.facts.store import LOCK_VERSION, Store, StoreKind
+from pgherd.facts.store import Store, StoreKind
 from pgherd.facts.view import Condition
-from pgherd.plan.etcd_steps import ReleaseInEtcd
+from pgherd.observe.patroni_state import LOCK_VERSION, read_patroni_state
 from pgherd.plan.leadership.dead_leader import plan_dead_leader
+from pgherd.plan.store_steps import ReleaseInEtcd
 
 RUNS = ContainerState(running=Running())
 ENDED = ContainerState(terminated=Terminated(finished_at="2026-05-04T10:00:07Z"))
@@ -33,6 +34,11 @@ def record(part: str, **annotations: str) -> ConfigMap:
     return ConfigMap(metadata=Metadata(name=f"acid-a-{part}", annotations=annotations, resource_version="7"))
 
 
+def observe(children: Children) -> Observed:
+    state = read_patroni_state("acid-a", children)
+    return Observed(Key("default", "acid-a"), None, None, children, patroni_state=state)
+
+
 def steps(
     *pods: Pod, renewed: str = BEFORE, standbys: str = "acid-a-1", fast: bool = False, taint: str = "", **dynamic: Any
 ) -> list[str]:
@@ -45,10 +51,10 @@ def steps(
         "Pod": {each.metadata.name: each for each in pods},
         "ConfigMap": {each.metadata.name: each for each in records},
     }
-    observed = Observed(Key("default", "acid-a"), None, None, children)
+    observed = observe(children)
     node = Node(metadata=Metadata(name="first"), spec=NodeSpec(taints=(Taint(key=taint),)))
     planned = list(plan_dead_leader(observed, shut_down([node]), fast=fast))
-    assert all(step.resource_version == "7" for step in planned)
+    assert all(step.lock.stored_in.resource_version == "7" for step in planned)
     return [step.describe() for step in planned]
 
 
@@ -111,5 +117,7 @@ def test_with_etcd_a_running_member_releases_the_copied_version(copy: dict[str, 
         "Pod": {one.metadata.name: one for one in pods},
         "ConfigMap": {"acid-a-leader": record("leader", leader="acid-a-0", renewTime=BEFORE, **copy)},
     }
-    planned = plan_dead_leader(Observed(Key("default", "acid-a"), None, None, children), fast=True)
-    assert [(step.version, step.addresses) if isinstance(step, ReleaseInEtcd) else step for step in planned] == asked
+    planned = plan_dead_leader(observe(children), fast=True)
+    assert [
+        (step.lock.etcd_version, step.addresses) if isinstance(step, ReleaseInEtcd) else step for step in planned
+    ] == asked

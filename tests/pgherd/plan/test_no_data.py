@@ -9,6 +9,7 @@ import pytest
 
 from pgherd.forecast.objects import by_others
 from pgherd.forecast.pods import controllers_observe, statefulset_scales
+from pgherd.observe.patroni_state import read_patroni_state
 from tests.pgherd.desired.contexts import configuration
 from tests.pgherd.plan.life import Life
 from tests.pgherd.plan.worlds import KEY, effects, lines
@@ -20,6 +21,8 @@ APPLY = "apply StatefulSet/acid-demo"
 def put(life: Life, kind: str, name: str, **annotations: str) -> None:
     content = {"spec": {"resources": {"requests": {"storage": "1Gi"}}}} if kind == "PersistentVolumeClaim" else {}
     life.world.put(kind, by_others(kind, name, KEY.namespace, annotations, **content))
+    observed = life.world.observed
+    life.world.observed = replace(observed, patroni_state=read_patroni_state(KEY.name, observed.children))
 
 
 def crashing(*, kept: bool = False, options: dict[str, Any] | None = None, **spec: Any) -> Life:

@@ -21,8 +21,9 @@ from pgherd.desired.pods.postgres_environment import postgres_environment
 from pgherd.desired.pods.statefulset import desired_statefulset
 from pgherd.desired.store import StoreChoice
 from pgherd.facts.pods import Pod
-from pgherd.facts.store import COPY_OF, IN_CONFIG_MAPS, MOVING, STORE_ERROR, Store, StoreKind
+from pgherd.facts.store import IN_CONFIG_MAPS, MOVING, STORE_ERROR, Store, StoreKind
 from pgherd.facts.view import View
+from pgherd.observe.patroni_state import COPY_OF
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.template import with_digest
 from pgherd.plan.configuration_change import Disruption, consequence

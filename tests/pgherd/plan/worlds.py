@@ -37,6 +37,7 @@ from pgherd.facts.view import View
 from pgherd.forecast.objects import finished_pod
 from pgherd.kube.resources import resource_of
 from pgherd.observe.instances import instances
+from pgherd.observe.patroni_state import read_patroni_state
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.managed_keys import written
 from pgherd.plan.comparison.template import images, template_of, with_digest
@@ -226,6 +227,7 @@ def observe(members: Sequence[One], world: World) -> Observed:
             for instance in instances(found.pods, patroni, previous.config.kubernetes.pod_role_label)
         ),
         patroni=patroni,
+        patroni_state=read_patroni_state(KEY.name, children),
         catalogs=NOT_ASKED,
     )
 

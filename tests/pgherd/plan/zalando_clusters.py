@@ -17,6 +17,7 @@ from pgherd.facts.observed import Observed
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.view import View
 from pgherd.observe.instances import instances
+from pgherd.observe.patroni_state import read_patroni_state
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Plan
 from pgherd.plan.planner import plan_cluster
@@ -66,6 +67,7 @@ class ZalandoCluster:
             seen,
             manifest,
             children,
+            patroni_state=read_patroni_state(key.name, children),
             surroundings={"ServiceAccount": account, "RoleBinding": account},
             named=named if self.example == "b" else NamedObjects(),
         )

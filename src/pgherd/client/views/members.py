@@ -13,18 +13,19 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-import msgspec
-
 from pgherd.client.objects import Object
 from pgherd.client.session import ReadingSession
 from pgherd.errors import Forbidden, NotFound, PgherdError
 from pgherd.facts.instances import PATRONI_STATUS, Instance
 from pgherd.facts.members import HEALTHY_STATES, Member, MemberRole, PatroniCluster
+from pgherd.facts.patroni_state import StateKey
 from pgherd.facts.pods import Pod
 from pgherd.facts.unknown import Unknown
+from pgherd.facts.view import View
 from pgherd.kube.reader import Selection
-from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, PODS, SERVICES, STATEFUL_SETS, Resource
+from pgherd.kube.resources import PODS, SERVICES, STATEFUL_SETS
 from pgherd.observe.instances import instances
+from pgherd.observe.patroni_state import RESOURCES, object_name, read_patroni_state
 from pgherd.patroni.answers import view_of_pods
 from pgherd.patroni.reader import read_cluster, read_member
 
@@ -250,22 +251,17 @@ def readable(size: int | None) -> str:
     return f"{amount:.1f} TiB"
 
 
-ANNOTATION = "config"
-
-
 async def dynamic_configuration(session: ReadingSession, cluster: str) -> Mapping[str, Any] | Unknown:
-    """Read Patroni's dynamic configuration from the ConfigMap or Endpoints ``<cluster>-config``."""
-    reason = "Patroni has not written its configuration yet"
-    kinds: tuple[Resource[Any], ...] = (CONFIG_MAPS, ENDPOINTS)
-    for kind in kinds:
+    """Read the dynamic configuration that Patroni has stored."""
+    name = object_name(cluster, StateKey.CONFIG)
+    children: dict[str, dict[str, View]] = {}
+    unread: dict[str, str] = {}
+    for resource in RESOURCES:
         try:
-            keeper = await session.kube.get(kind.at(session.namespace, f"{cluster}-config"))
+            children[resource.kind] = {name: await session.kube.get(resource.at(session.namespace, name))}
         except NotFound:
             continue
         except Forbidden as error:
-            reason = str(error)
-            continue
-        if text := keeper.metadata.annotations.get(ANNOTATION):
-            content = msgspec.json.decode(text)
-            return content if isinstance(content, dict) else {}
-    return Unknown(reason)
+            unread[resource.kind] = str(error)
+    state = read_patroni_state(cluster, children, unread)
+    return state if isinstance(state, Unknown) else state.configuration

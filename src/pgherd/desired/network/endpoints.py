@@ -10,8 +10,9 @@ from pgherd.desired.annotations import inherited_annotations
 from pgherd.desired.context import Context
 from pgherd.desired.labels import full_labels, with_role
 from pgherd.desired.manifest import Manifest
-from pgherd.desired.names import PATRONI_SUFFIXES, ServiceRole, service_name
+from pgherd.desired.names import ServiceRole, service_name
 from pgherd.desired.owners import child_metadata
+from pgherd.facts.patroni_state import StateKey
 
 
 def desired_master_endpoints(ctx: Context) -> Manifest | None:
@@ -42,9 +43,9 @@ def desired_adopted(ctx: Context) -> tuple[Manifest, ...]:
     empty: what an earlier configuration put there has to go.
     """
     if not ctx.pods_write_endpoints:
-        kind, names = "ConfigMap", [f"{ctx.name}-{suffix}" for suffix in PATRONI_SUFFIXES]
+        kind, names = "ConfigMap", [f"{ctx.name}-{key}" for key in StateKey]
     else:
-        kind, names = "Endpoints", [f"{ctx.name}-{suffix}" for suffix in PATRONI_SUFFIXES if suffix != "leader"]
+        kind, names = "Endpoints", [f"{ctx.name}-{key}" for key in StateKey if key is not StateKey.LEADER]
         names.append(service_name(ctx, ServiceRole.REPLICA))
     annotations = inherited_annotations(ctx)
     objects = [(kind, name) for name in names] + [("Service", f"{ctx.name}-config")]

@@ -41,10 +41,10 @@ from pgherd.facts.observed import Observed
 from pgherd.facts.pods import Pod
 from pgherd.facts.secret_owner import CLUSTER, claimed_by
 from pgherd.facts.view import View
-from pgherd.plan.etcd_steps import DeleteWithKeys
 from pgherd.plan.operations import transfer
 from pgherd.plan.plan import Blocked, Plan, Section
 from pgherd.plan.steps import Delete, PatchObject, Step, Switchover, Wait
+from pgherd.plan.store_steps import DeleteWithKeys
 from pgherd.plan.volumes.last_leader import awaits_member_0, before_deletion
 
 FINALIZER = "postgres-operator.acid.zalan.do"

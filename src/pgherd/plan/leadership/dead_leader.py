@@ -8,7 +8,7 @@ and the lock was not renewed after that. Both times come from that node's clock.
 resource version. A deleted pod or an unreachable node is no proof, but a node that is tainted as shut down
 is.
 
-With etcd, these objects are copies. A running member releases the lock itself, if it still has the copy's version.
+With etcd, the observed lock is a copy. A running member releases the lock itself, if it still has the copy's version.
 
 By default this requires synchronous replication, where only a standby with every commit can be promoted. With
 asynchronous replication the restarted container may have rows that the replicas lack, so the lock is left to expire
@@ -17,59 +17,55 @@ unless the manifest sets ``fastFailover``.
 
 from __future__ import annotations
 
-import json
-from collections.abc import Container, Iterator, Mapping
+from collections.abc import Container, Iterator
 from datetime import datetime, timedelta
 
 from pgherd.facts.observed import Observed
+from pgherd.facts.patroni_state import Lock
 from pgherd.facts.pods import Pod
-from pgherd.facts.store import LOCK_VERSION
-from pgherd.facts.view import View
-from pgherd.plan.etcd_steps import ReleaseInEtcd
-from pgherd.plan.steps import PatchObject
+from pgherd.facts.unknown import Unknown
+from pgherd.plan.store_steps import ReleaseInEtcd, ReleaseLock
 
 POSTGRES = "postgres"
 SECOND = timedelta(seconds=1)
 """Resolution of Kubernetes timestamps. No member can restart and take the lock within it."""
 
 
-def plan_dead_leader(observed: Observed, shut_down: Container[str] = (), *, fast: bool) -> Iterator[PatchObject]:
-    """Yield at most one step, using only pods and Patroni's objects.
+def plan_dead_leader(observed: Observed, shut_down: Container[str] = (), *, fast: bool) -> Iterator[ReleaseLock]:
+    """Yield at most one step, using only pods and Patroni's state.
 
     ``shut_down`` names the nodes that are known to be off. ``fast`` accepts the loss of rows.
     """
-    for kind, lock in observed.held_locks.items():
-        holder = lock.metadata.annotations["leader"]
-        proof = _proof_of_death(observed, holder, lock, shut_down)
-        if not proof or not _may_move(observed, holder, kind, fast=fast):
+    for lock in observed.known_state.locks:
+        holder = lock.holder
+        proof = _proof_of_death(observed, lock, shut_down)
+        if not proof or not _may_move(observed, lock, fast=fast):
             continue
-        freed: dict[str, object] = {"metadata": {"annotations": {"leader": None}}}
-        step = PatchObject(
+        step = ReleaseLock(
             reason=f"{proof}, so failover need not wait for its lock to expire",
-            kind=kind,
             namespace=observed.key.namespace,
-            name=lock.metadata.name,
-            patch=freed if kind == "ConfigMap" else {**freed, "subsets": []},
+            lock=lock,
             what=f"release the leader lock of {holder}",
-            resource_version=lock.metadata.resource_version,
+            removes_address=lock.has_address,
         )
         store = observed.store_of(holder)
         if store is None or not store.is_etcd:
             yield step
-        elif version := lock.metadata.annotations.get(LOCK_VERSION):
+        elif lock.etcd_version:
             others = (pod for pod in observed.pods if pod.metadata.name != holder and pod.status.pod_ip)
             addresses = tuple(pod.status.pod_ip for pod in others if _runs(observed, pod.metadata.name))
             if addresses:
-                yield ReleaseInEtcd(**vars(step), leader=holder, version=version, addresses=addresses)
+                yield ReleaseInEtcd(**vars(step), addresses=addresses)
 
 
-def _proof_of_death(observed: Observed, holder: str, lock: View, shut_down: Container[str]) -> str:
+def _proof_of_death(observed: Observed, lock: Lock, shut_down: Container[str]) -> str:
     """Return why the holder is certainly dead; empty if it may be alive."""
+    holder = lock.holder
     pod = next((pod for pod in observed.pods if pod.metadata.name == holder), None)
     # A pod that is still ready and not evicted contradicts the taint, which may be left from an earlier outage.
     if pod is not None and pod.spec.node_name in shut_down and (pod.metadata.deleting or not pod.ready):
         return f"node {pod.spec.node_name} of {holder} is shut down"
-    ended, renewed = _end(pod), _time(lock.metadata.annotations.get("renewTime"))
+    ended, renewed = _end(pod), lock.renewed
     is_dead = ended is not None and renewed is not None and renewed < ended + SECOND
     return f"all processes of {holder} have exited" if is_dead else ""
 
@@ -91,20 +87,14 @@ def _time(text: str | None) -> datetime | None:
     return timestamp if timestamp.tzinfo else None
 
 
-def _may_move(observed: Observed, holder: str, kind: str, *, fast: bool) -> bool:
+def _may_move(observed: Observed, lock: Lock, *, fast: bool) -> bool:
     """True if another member can be promoted now, without losing acknowledged rows unless ``fast`` allows it."""
-    dynamic = json.loads(_annotations(observed, kind, "config").get("config") or "{}")
-    if dynamic.get("pause") or dynamic.get("standby_cluster"):
+    dynamic = lock.configuration
+    if isinstance(dynamic, Unknown) or dynamic.get("pause") or dynamic.get("standby_cluster"):
         return False
-    synchronous = _annotations(observed, kind, "sync")
-    if synchronous.get("leader") != holder:
+    if lock.synchronous_standbys is None:
         return fast and not dynamic.get("synchronous_mode")
-    return any(_runs(observed, name.strip()) for name in (synchronous.get("sync_standby") or "").split(","))
-
-
-def _annotations(observed: Observed, kind: str, part: str) -> Mapping[str, str]:
-    state = observed.child(kind, f"{observed.key.name}-{part}")
-    return state.metadata.annotations if state is not None else {}
+    return any(_runs(observed, name) for name in lock.synchronous_standbys)
 
 
 def _runs(observed: Observed, name: str) -> bool:

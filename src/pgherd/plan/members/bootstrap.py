@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from datetime import datetime
 
 from pgherd.desired.pods.service_account import account_name
+from pgherd.facts.patroni_state import StateKey
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Blocked
@@ -20,10 +21,10 @@ PATIENCE = 180.0
 
 
 def plan_bootstrap(cluster: Cluster) -> Iterator[Blocked]:
-    observed, name = cluster.observed, cluster.observed.key.name
+    observed = cluster.observed
     if cluster.context.store.is_etcd or not isinstance(observed.patroni, Unknown):
         return
-    written = any(observed.child(kind, f"{name}-{part}") for kind in ("ConfigMap", "Endpoints") for part in _OBJECTS)
+    written = any(one.key in (StateKey.CONFIG, StateKey.LEADER) for one in observed.known_state.objects)
     if written or any(instance.role for instance in observed.instances):
         return
     running = {instance.name for instance in observed.instances if instance.running and not instance.terminating}
@@ -42,9 +43,6 @@ def plan_bootstrap(cluster: Cluster) -> Iterator[Blocked]:
             f"Check with: kubectl auth can-i --list -n {namespace} --as=system:serviceaccount:{namespace}:{account}",
             alarm=True,
         )
-
-
-_OBJECTS = ("config", "leader")
 
 
 def _seconds_since(time: str | None, now: datetime) -> float:

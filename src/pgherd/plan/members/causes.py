@@ -22,7 +22,6 @@ from pgherd.plan.members.node_drain import moves_alone
 from pgherd.plan.members.resize import resizable, why_not_in_place
 from pgherd.plan.members.scaling import live_replicas
 from pgherd.plan.steps import Manifest
-from pgherd.plan.volumes.start_order import is_initialized
 
 
 @dataclass(frozen=True)
@@ -139,8 +138,9 @@ def _bootstrap_reason(cluster: Cluster, instance: Instance) -> str:
         return ""
     if instance.trouble and not instance.running and _has_other_version(pod, desired_version(cluster.context)):
         return BOOTSTRAP.reason("the major version")
-    is_hidden = cluster.context.store.is_etcd and not cluster.observed.has_copies
-    if is_initialized(cluster) or (is_hidden and not never_started(cluster.observed)):
+    state = cluster.observed.known_state
+    is_hidden = cluster.context.store.is_etcd and not state.is_copy
+    if state.is_initialized or (is_hidden and not never_started(cluster.observed)):
         return ""
     container, revision = pod.container(DATABASE_CONTAINER), pod.metadata.labels.get(REVISION)
     has_failed = container is not None and container.restart_count > 0 and container.state.running is None

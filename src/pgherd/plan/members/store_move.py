@@ -11,11 +11,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pgherd.desired.names import PATRONI_SUFFIXES
 from pgherd.desired.store_situation import has_arrived
-from pgherd.facts.store import COPY_OF, MOVING
+from pgherd.facts.store import MOVING
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.steps import Delete, PatchObject, Step
+from pgherd.plan.steps import Delete, Step
+from pgherd.plan.store_steps import ReleaseLock
 
 _REASON = "the cluster has moved to another store"
 
@@ -23,19 +23,15 @@ _REASON = "the cluster has moved to another store"
 def plan_previous_store(cluster: Cluster) -> Iterator[Step]:
     """Delete what the previous store has left in Kubernetes. The StatefulSet loses its mark after this."""
     observed, store = cluster.observed, cluster.context.store
-    current, (namespace, name) = observed.statefulset, observed.key
+    current, namespace = observed.statefulset, observed.key.namespace
     if current is None or MOVING not in current.metadata.annotations or store != observed.store:
         return
     if not has_arrived(observed):
         return
-    for kind in ("ConfigMap", "Endpoints"):
-        for view in filter(None, (observed.child(kind, f"{name}-{suffix}") for suffix in PATRONI_SUFFIXES)):
-            if kind != store.objects or (store.is_etcd and COPY_OF not in view.metadata.annotations):
-                yield Delete(
-                    reason=_REASON, kind=kind, namespace=namespace, name=view.metadata.name, uid=view.metadata.uid
-                )
-    if store.objects != "Endpoints" and "Endpoints" in observed.held_locks:
-        patch = {"metadata": {"annotations": {"leader": None}}}
-        yield PatchObject(
-            reason=_REASON, kind="Endpoints", namespace=namespace, name=name, patch=patch, what="remove the old lock"
-        )
+    for stored in observed.known_state.objects:
+        if not stored.belongs_to(store):
+            yield Delete(reason=_REASON, kind=stored.kind, namespace=namespace, name=stored.name, uid=stored.uid)
+    # The primary Service still needs the object that has its address.
+    for lock in observed.known_state.locks:
+        if lock.has_address and not lock.stored_in.belongs_to(store):
+            yield ReleaseLock(reason=_REASON, namespace=namespace, lock=lock, what="remove the old lock")

@@ -1,7 +1,7 @@
 """Deletes Patroni's state from an earlier cluster with the same name, once its data is gone.
 
 Such state remains if a deletion without a finalizer is interrupted after the claims, because the operator stopped or
-the resource was created again. An empty member that finds the ``initialize`` key but no leader waits forever ("waiting
+the resource was created again. An empty member that finds a system identifier but no leader waits forever ("waiting
 for leader to bootstrap").
 
 Invariant: the state is deleted only if it is older than the resource, and if no StatefulSet, pod or claim exists. The
@@ -12,25 +12,18 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pgherd.facts.view import View
+from pgherd.facts.patroni_state import StateObject
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.steps import ForgetState, Step, Wait
-from pgherd.plan.volumes.start_order import is_initialized
 
 RECHECK = 5.0
-_KINDS = ("ConfigMap", "Endpoints")
-_PARTS = ("-config", "-failover", "-leader", "-sync")
 
 
 def plan_stale_state(cluster: Cluster) -> Iterator[Step]:
     """Delete stale state. This must run before the StatefulSet is created."""
-    observed, name = cluster.observed, cluster.observed.key.name
-    left = [(kind, view) for kind in _KINDS for part in _PARTS if (view := observed.child(kind, f"{name}{part}"))]
-    if (
-        observed.statefulset is not None
-        or not is_initialized(cluster)
-        or not all(_is_older(cluster, claim) for _, claim in left)
-    ):
+    observed, state = cluster.observed, cluster.observed.known_state
+    is_stale = state.is_initialized and all(_is_older(cluster, one) for one in state.objects)
+    if observed.statefulset is not None or not is_stale:
         return
     claims = observed.volumes.claims.values()
     if not all(claim.metadata.deleting for claim in claims) or not all(
@@ -40,15 +33,15 @@ def plan_stale_state(cluster: Cluster) -> Iterator[Step]:
     if not claims and not observed.instances:
         yield ForgetState(
             reason="they belong to an earlier cluster whose data is gone; members would wait for its leader",
-            cluster=name,
+            cluster=observed.key.name,
             namespace=observed.key.namespace,
-            objects=tuple((kind, view.metadata.name, view.metadata.uid) for kind, view in left),
+            objects=tuple(sorted((one.kind, one.name, one.uid) for one in state.objects)),
         )
     yield Wait(reason="deleting the remains of an earlier cluster with this name", seconds=RECHECK)
 
 
-def _is_older(cluster: Cluster, view: View) -> bool:
+def _is_older(cluster: Cluster, stored: StateObject) -> bool:
     """True if the object is older than the resource. Both timestamps come from the API server, in one format."""
     resource = cluster.observed.resource
-    made, since = view.metadata.creation_timestamp, resource.metadata.creation_timestamp if resource else None
+    made, since = stored.created, resource.metadata.creation_timestamp if resource else None
     return bool(made and since and made < since)

@@ -41,11 +41,4 @@ def why_not_start(cluster: Cluster) -> str:
 
 def _has_state(cluster: Cluster) -> bool:
     """True if Patroni knows the data. A cluster with inherited keys in etcd was adopted together with its state."""
-    return cluster.context.store.has_inherited_keys or is_initialized(cluster)
-
-
-def is_initialized(cluster: Cluster) -> bool:
-    """True if Patroni has stored the cluster's system identifier. The key is empty during bootstrap."""
-    name = f"{cluster.observed.key.name}-config"
-    states = [cluster.observed.child(kind, name) for kind in ("ConfigMap", "Endpoints")]
-    return any(state is not None and state.metadata.annotations.get("initialize") for state in states)
+    return cluster.context.store.has_inherited_keys or cluster.observed.known_state.is_initialized

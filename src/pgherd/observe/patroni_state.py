@@ -1,0 +1,109 @@
+"""Reads Patroni's state from the annotations of its objects.
+
+Each key is an object named ``CLUSTER-KEY``: a ConfigMap, or Endpoints. Among Endpoints, the lock is on those of the
+primary Service. With etcd, pgherd's image copies the keys to ConfigMaps. A cluster that has moved to another store can
+have both kinds. The ConfigMaps then come first.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable, Iterator, Mapping
+from datetime import datetime
+from typing import Any
+
+from pgherd.facts.observed import Children
+from pgherd.facts.patroni_state import NO_CONFIGURATION, Lock, PatroniState, StateKey, StateObject, SwitchoverRequest
+from pgherd.facts.unknown import Unknown
+from pgherd.facts.view import View
+from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, Resource
+
+RESOURCES: tuple[Resource[Any], ...] = (CONFIG_MAPS, ENDPOINTS)
+COPY_OF = "pgherd.io/copy-of"
+"""Annotation of the ConfigMaps to which pgherd's image copies the state in etcd. Spilo makes no copies."""
+LOCK_VERSION = "pgherd.io/lock-version"
+"""Annotation of the copy of the leader lock: the version of that lock in etcd."""
+
+Annotations = Mapping[str, str]
+
+
+def object_name(cluster: str, key: StateKey) -> str:
+    """Return the name of the object with this key."""
+    return f"{cluster}-{key}"
+
+
+def read_patroni_state(cluster: str, children: Children, unread: Mapping[str, str] = {}) -> PatroniState | Unknown:
+    """Return the state among a cluster's children. ``unread`` maps the kinds that could not be read to the reason."""
+    views = {
+        (resource.kind, key): view
+        for resource in RESOURCES
+        for key in StateKey
+        if (view := children.get(resource.kind, {}).get(object_name(cluster, key))) is not None
+    }
+    annotations = {place: view.metadata.annotations for place, view in views.items()}
+    locks = tuple(_locks(cluster, children, annotations))
+    reasons = [unread[resource.kind] for resource in RESOURCES if resource.kind in unread]
+    if reasons and not views and not locks:
+        return Unknown(reasons[-1])
+    configs = [found for (_, key), found in annotations.items() if key is StateKey.CONFIG]
+    identifiers = [config["initialize"] for config in configs if "initialize" in config]
+    texts = [config["config"] for config in configs if config.get("config")]
+    return PatroniState(
+        locks=locks,
+        identifier=max(identifiers, key=bool, default=None),
+        configuration=_configuration(texts[0]) if texts else NO_CONFIGURATION,
+        timelines=configs[0].get("history", "") if configs else "",
+        switchover=_switchover(found for (_, key), found in annotations.items() if key is StateKey.FAILOVER),
+        objects=tuple(_state_object(kind, key, view) for (kind, key), view in views.items()),
+        is_complete=not reasons,
+    )
+
+
+def _locks(cluster: str, children: Children, annotations: Mapping[tuple[str, StateKey], Annotations]) -> Iterator[Lock]:
+    for kind, name in ((CONFIG_MAPS.kind, object_name(cluster, StateKey.LEADER)), (ENDPOINTS.kind, cluster)):
+        view = children.get(kind, {}).get(name)
+        if view is None or not (holder := view.metadata.annotations.get("leader")):
+            continue
+        sync, config = (annotations.get((kind, key), {}) for key in (StateKey.SYNC, StateKey.CONFIG))
+        standbys = tuple(filter(None, map(str.strip, sync.get("sync_standby", "").split(","))))
+        yield Lock(
+            holder,
+            _state_object(kind, StateKey.LEADER, view),
+            renewed=_time(view.metadata.annotations.get("renewTime", "")),
+            etcd_version=view.metadata.annotations.get(LOCK_VERSION, ""),
+            has_address=kind == ENDPOINTS.kind,
+            synchronous_standbys=standbys if sync.get("leader") == holder else None,
+            configuration=_configuration(config.get("config") or "{}"),
+        )
+
+
+def _state_object(kind: str, key: StateKey, view: View) -> StateObject:
+    metadata = view.metadata
+    is_copy = kind == CONFIG_MAPS.kind and COPY_OF in metadata.annotations
+    return StateObject(
+        key, kind, metadata.name, metadata.uid, metadata.resource_version, metadata.creation_timestamp, is_copy
+    )
+
+
+def _configuration(text: str) -> Mapping[str, Any] | Unknown:
+    try:
+        content = json.loads(text)
+    except ValueError:
+        content = None
+    return content if isinstance(content, dict) else Unknown("Patroni's stored configuration is not a JSON object")
+
+
+def _switchover(requests: Iterable[Annotations]) -> SwitchoverRequest | None:
+    request = next(iter(requests), {})
+    leader, scheduled = request.get("leader"), request.get("scheduled_at", "")
+    time = _time(scheduled)
+    return SwitchoverRequest(leader, time) if leader and (time or not scheduled) else None
+
+
+def _time(text: str) -> datetime | None:
+    """Parse a time. One without a zone cannot be compared, so it counts as missing."""
+    try:
+        time = datetime.fromisoformat(text)
+    except ValueError:
+        return None
+    return time if time.tzinfo else None
