@@ -1,6 +1,6 @@
 """Detects unplanned leader changes.
 
-Patroni appends a row to the ``history`` annotation of its configuration object for each new timeline. The row has the
+Patroni appends a row to its history for each new timeline. The row has the
 previous timeline, its last position and a reason. Newer versions add the time and the new leader. Changes that a
 recorded step caused are not recorded again.
 """
@@ -8,7 +8,7 @@ recorded step caused are not recorded again.
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 
@@ -16,10 +16,9 @@ import msgspec
 
 from pgherd.facts.differences import Difference
 from pgherd.facts.observed import Observed
+from pgherd.facts.patroni_state import PatroniState
 from pgherd.history.ledger import Cause, Entry, Ledger, Origin
 
-_TIMELINES = "history"
-_INITIALIZED = "initialize"
 NO_CHANGE = "[]"
 TOLERANCE = timedelta(seconds=60)
 """Clocks differ, and Patroni writes its line some seconds after the promotion."""
@@ -54,19 +53,18 @@ class TimelineChange:
     leader: str = ""
 
 
-def timelines(annotations: Mapping[str, str]) -> str:
+def timelines(state: PatroniState) -> str:
     """Return Patroni's timeline history as JSON; empty before bootstrap.
 
     Patroni writes no history while the cluster is on its first timeline.
     """
-    return annotations.get(_TIMELINES) or (NO_CHANGE if annotations.get(_INITIALIZED) else "")
+    return state.timelines or (NO_CHANGE if state.is_initialized else "")
 
 
 def leadership_of(observed: Observed, now: datetime) -> Leadership:
-    """Read Patroni's objects and the leader's answer. That answer is ignored while an operation replaces the data."""
-    request = _annotations(observed, "failover")
-    hands_over = request.get("leader", "") if _is_due(request.get("scheduled_at", ""), now) else ""
-    history = timelines(_annotations(observed, "config"))
+    """Read Patroni's state and the leader's answer. That answer is ignored while an operation replaces the data."""
+    request, history = observed.known_state.switchover, timelines(observed.known_state)
+    hands_over = request.leader if request is not None and (request.scheduled or now) <= now else ""
     status = observed.leader.status if observed.leader is not None else None
     replaces_data = any(
         not operation.is_finished and operation.status.steps and operation.kind.replaces_data
@@ -75,18 +73,6 @@ def leadership_of(observed: Observed, now: datetime) -> Leadership:
     if replaces_data or status is None or status.role != "primary" or not isinstance(status.timeline, int):
         return Leadership(history, hands_over=hands_over)
     return Leadership(history, status.name, status.timeline, hands_over)
-
-
-def _annotations(observed: Observed, part: str) -> Mapping[str, str]:
-    children = (observed.child(kind, f"{observed.key.name}-{part}") for kind in ("ConfigMap", "Endpoints"))
-    return next((child.metadata.annotations for child in children if child is not None), {})
-
-
-def _is_due(time: str, now: datetime) -> bool:
-    try:
-        return not time or datetime.fromisoformat(time) <= now
-    except (ValueError, TypeError):
-        return False
 
 
 def note_leadership(ledger: Ledger, seen: Leadership, now: datetime) -> Ledger:

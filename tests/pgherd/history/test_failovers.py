@@ -5,6 +5,7 @@ from datetime import UTC, datetime, timedelta
 
 from msgspec import structs
 
+from pgherd.facts.patroni_state import PatroniState
 from pgherd.history.failovers import (
     NO_CHANGE,
     REQUESTED,
@@ -93,8 +94,8 @@ def test_a_failover_during_a_change_belongs_to_its_entry() -> None:
 
 
 def test_a_cluster_on_its_first_timeline_has_no_history_yet() -> None:
-    assert timelines({"initialize": "7720247852555513884"}) == NO_CHANGE
-    assert timelines({"initialize": ""}) == timelines({}) == ""
+    assert timelines(PatroniState(identifier="7720247852555513884")) == NO_CHANGE
+    assert timelines(PatroniState(identifier="")) == timelines(PatroniState()) == ""
 
 
 def test_the_first_timeline_of_a_clone_is_not_a_failover() -> None:
