@@ -23,7 +23,7 @@ from pgherd.facts.resizes import RESIZE
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.upgrades import PREVIOUS_DATA, REPORT, SCRIPT
 from pgherd.forecast import databases
-from pgherd.forecast.members import lead, started
+from pgherd.forecast.members import promote_member, started
 from pgherd.forecast.objects import VIEWS, applied, by_others, created, finished_pod
 from pgherd.forecast.world import World
 from pgherd.plan.check_steps import CheckTemplate
@@ -154,9 +154,9 @@ def _change_members(world: World, step: Step) -> None:
                 lambda instance: started(world, instance) if instance.name == step.member else instance
             )
         case Switchover():
-            lead(world, step.candidate)
+            promote_member(world, step.candidate)
         case Failover():
-            lead(world, step.member)
+            promote_member(world, step.member)
         case ConfigurePooler():
             _configure_pooler(world, step)
         case RequestBackup():

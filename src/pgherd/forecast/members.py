@@ -42,7 +42,7 @@ def members_join(world: World) -> None:
     if not any(_is_new(instance) for instance in world.observed.instances):
         return
     if isinstance(world.observed.patroni, Unknown):
-        _begin(world)
+        _start_patroni(world)
     world.change_instances(lambda instance: started(world, instance) if _is_new(instance) else instance)
 
 
@@ -53,7 +53,7 @@ def members_elect(world: World) -> None:
         return
     able = [instance for instance in instances if _runs(instance) and not _stays(instance)]
     if able:
-        lead(world, able[0].name)
+        promote_member(world, able[0].name)
 
 
 def members_follow(world: World) -> None:
@@ -98,7 +98,7 @@ def started(world: World, instance: Instance) -> Instance:
     On a replica, decreased hot standby parameters stay pending until it restarts after the primary, or after its own
     promotion.
     """
-    smaller = () if instance.is_leader else written_larger(world)
+    smaller = () if instance.is_leader else unapplied_decreases(world)
     member = instance.member or Member(instance.name, MemberRole.REPLICA, "starting", 0, Unknown("it starts"))
     world.unreported = {name: changes for name, changes in world.unreported.items() if name != instance.name}
     status = MemberStatus(
@@ -113,15 +113,15 @@ def started(world: World, instance: Instance) -> Instance:
     return with_pending(replace(instance, member=replace(member, state="starting"), status=status), smaller)
 
 
-def written_larger(world: World) -> tuple[PendingChange, ...]:
+def unapplied_decreases(world: World) -> tuple[PendingChange, ...]:
     """Return the decreases that the leader has not applied yet, or had not applied when its pod stopped."""
     leader = world.observed.leader
     if leader is None:
-        return world.left_larger
+        return world.last_decreases
     return decreases(_joined(pending_of(leader), world.unreported.get(leader.name, ())))
 
 
-def lead(world: World, name: str) -> None:
+def promote_member(world: World, name: str) -> None:
     """Promote the member on a new timeline. The previous leader restarts as its replica."""
     patroni, previous = world.observed.patroni, world.observed.leader
     timeline = max((_timeline(instance) for instance in world.observed.instances), default=0) + 1
@@ -242,7 +242,7 @@ def _upgraded_to(world: World) -> str:
     return last.spec.arguments.get("to", "") if last is not None else ""
 
 
-def _begin(world: World) -> None:
+def _start_patroni(world: World) -> None:
     """Simulate the first member's start: Patroni's configuration, its objects, and the catalogs of a new cluster."""
     context, observed = world.context, world.observed
     has_data = observed.known_state.is_initialized

@@ -14,7 +14,7 @@ from pgherd.facts.instances import Instance
 from pgherd.facts.member_volumes import MemberVolumes
 from pgherd.facts.view import fields
 from pgherd.facts.workloads import Deployment, StatefulSet
-from pgherd.forecast.members import written_larger
+from pgherd.forecast.members import unapplied_decreases
 from pgherd.forecast.objects import by_others, pod
 from pgherd.forecast.world import World
 from pgherd.plan.comparison.template import images, template_of
@@ -69,7 +69,7 @@ def pods_end(world: World) -> None:
     for instance in ending:
         world.remove("Pod", "", instance.name)
         if instance.is_leader:
-            world.left_larger = written_larger(world)
+            world.last_decreases = unapplied_decreases(world)
     if ending:
         world.set_instances(instance for instance in world.observed.instances if not instance.terminating)
 

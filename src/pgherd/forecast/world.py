@@ -36,7 +36,7 @@ class World:
     """State of the model. Each change replaces ``observed``. ``now`` is in UTC.
 
     ``unreported`` maps a member to the pending changes that it will report once it loads the new configuration.
-    ``left_larger`` holds the decreases that the last leader had not applied when its pod stopped.
+    ``last_decreases`` holds the decreases that the last leader had not applied when its pod stopped.
     """
 
     observed: Observed
@@ -44,7 +44,7 @@ class World:
     config: OperatorConfiguration
     now: datetime
     unreported: Mapping[str, tuple[PendingChange, ...]] = field(default_factory=dict)
-    left_larger: tuple[PendingChange, ...] = ()
+    last_decreases: tuple[PendingChange, ...] = ()
     made: int = 0
     _draft: Draft | None = field(default=None, init=False, repr=False)
 

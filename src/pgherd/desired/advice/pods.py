@@ -14,7 +14,7 @@ from pgherd.desired.patroni.spilo_configuration import failsafe_mode
 from pgherd.desired.pods.affinity import readiness_labels_dropped
 from pgherd.desired.pods.pod_security_standard import violations
 from pgherd.desired.pods.resources import postgres_resources
-from pgherd.desired.pods.security import is_kept_as_it_was, is_restricted, overruled
+from pgherd.desired.pods.security import ignores_restricted_option, is_restricted, overruled
 from pgherd.desired.pods.sidecars import sidecars
 from pgherd.desired.pods.statefulset import pod_template
 from pgherd.desired.pods.volumes import pod_volumes
@@ -143,7 +143,7 @@ OPTIONS = "configuration.kubernetes"
 
 
 def pod_security(ctx: Context) -> Iterator[Notice]:
-    if is_kept_as_it_was(ctx):
+    if ignores_restricted_option(ctx):
         problem = "does not apply to this cluster, which was taken over from another operator"
         fix = "set spec.podSecurityRestricted to true when image and volumes are ready for it, or to false"
         yield Notice("PodSecurityKept", Fault(f"{OPTIONS}.pod_security_restricted", problem, fix))

@@ -39,7 +39,7 @@ class DesiredRole:
     ``flags`` never contains ``NOLOGIN``. ``password`` is None if the role has none or its Secret is unreadable
     (:attr:`waits_for_password`). ``admin`` may grant this role. ``like`` is the parent of a rotated role, whose
     settings are copied while the role is ``unused``, that is, not in the Secret yet. ``waits_for_secret``: the Secret
-    must be created first. ``formerly``: the role's name while its user is in no team.
+    must be created first. ``departed_name``: the role's name while its user is in no team.
     """
 
     name: str
@@ -52,7 +52,7 @@ class DesiredRole:
     like: str = ""
     unused: bool = False
     waits_for_secret: bool = False
-    formerly: str = ""
+    departed_name: str = ""
 
     @property
     def waits_for_password(self) -> bool:
@@ -74,7 +74,7 @@ class DesiredRoles:
         """Names to look up in the catalogs: the roles, their groups and their administrators."""
         roles = self.roles.values()
         groups = {group for role in roles for group in role.member_of}
-        others = {name for role in roles for name in (role.admin, role.formerly) if name}
+        others = {name for role in roles for name in (role.admin, role.departed_name) if name}
         return frozenset({*self.roles, *groups, *others})
 
 
@@ -159,7 +159,7 @@ def _team_roles(ctx: Context) -> Iterator[DesiredRole]:
             flags=frozenset({"LOGIN", "SUPERUSER"} if member.superuser else {"LOGIN"}),
             member_of=tuple(filter(None, (options.pam_role_name, admin))),
             settings={**options.team_api_role_configuration, **({TEAM: member.team} if deprecated else {})},
-            formerly=f"{member.name}{options.role_deletion_suffix}" if deprecated else "",
+            departed_name=f"{member.name}{options.role_deletion_suffix}" if deprecated else "",
         )
 
 

@@ -117,7 +117,7 @@ def overruled(ctx: Context) -> Iterator[str]:
             yield "additional_pod_capabilities"
 
 
-def is_kept_as_it_was(ctx: Context) -> bool:
+def ignores_restricted_option(ctx: Context) -> bool:
     """True if the option is on but ignored: the cluster was taken over and does not set the field."""
     restricted = ctx.postgresql.spec.pod_security_restricted
     return ctx.taken_over and restricted is None and bool(ctx.config.kubernetes.pod_security_restricted)

@@ -33,7 +33,7 @@ _DEFAULT_CONNECTIONS = 60
 
 
 @dataclass(frozen=True)
-class Place:
+class PoolerPlacement:
     """Where PgBouncer runs: the name of its container, the port for clients, and that of its gate.
 
     ``gate`` is 0 in a pod of its own: there it has the port of the image.
@@ -44,12 +44,12 @@ class Place:
     gate: int = 0
 
 
-OWN_POD = Place(SIDECAR, 5432)
+OWN_POD = PoolerPlacement(SIDECAR, 5432)
 _AT_ONCE = {"periodSeconds": 1}
 """Probed every second, because a database pod is not ready until its PgBouncer listens."""
 
 
-def pooler_container(ctx: Context, role: ServiceRole, place: Place) -> Manifest:
+def pooler_container(ctx: Context, role: ServiceRole, place: PoolerPlacement) -> Manifest:
     """The container.
 
     :raises pgherd.errors.ManifestError: a quantity cannot be read.
@@ -80,7 +80,7 @@ def pooler_container(ctx: Context, role: ServiceRole, place: Place) -> Manifest:
     )
 
 
-def _environment(ctx: Context, role: ServiceRole, place: Place) -> Environment:
+def _environment(ctx: Context, role: ServiceRole, place: PoolerPlacement) -> Environment:
     section, config = ctx.postgresql.spec.connection_pooler, ctx.config.connection_pooler
     secret = secret_name(ctx, pooler_user(ctx))
     connections = _connections(ctx)
@@ -121,7 +121,7 @@ def _environment(ctx: Context, role: ServiceRole, place: Place) -> Environment:
     return environment
 
 
-def _sidecar_environment(ctx: Context, place: Place) -> Environment:
+def _sidecar_environment(ctx: Context, place: PoolerPlacement) -> Environment:
     """Return the sidecar's variables. Changing them recreates the database pods.
 
     Infrastructure roles, which only read statistics, are therefore omitted. The pooler's login is included, because
@@ -157,8 +157,8 @@ def _defaults(ctx: Context) -> ResourceDefaults:
 
 
 PLACES = {
-    ServiceRole.MASTER: Place(SIDECAR, 6432, GATE_BESIDE_PATRONI),
-    ServiceRole.REPLICA: Place(f"{SIDECAR}-repl", 6433, GATE_BESIDE_PATRONI + 1),
+    ServiceRole.MASTER: PoolerPlacement(SIDECAR, 6432, GATE_BESIDE_PATRONI),
+    ServiceRole.REPLICA: PoolerPlacement(f"{SIDECAR}-repl", 6433, GATE_BESIDE_PATRONI + 1),
 }
 """PostgreSQL and Patroni have 5432 and 8008 in these pods."""
 

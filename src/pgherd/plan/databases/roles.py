@@ -86,8 +86,8 @@ def role_changes(roles: DesiredRoles, catalogs: Catalogs) -> Iterator[Step | Blo
         if role.waits_for_password and existing is None:
             yield Blocked(f"create role/{role.name}", "its password is not known")
             continue
-        if existing is None and role.formerly in catalogs.roles:
-            yield RestoreLogin(reason=f"{role.name} is in a team again", role=role.name, present=role.formerly)
+        if existing is None and role.departed_name in catalogs.roles:
+            yield RestoreLogin(reason=f"{role.name} is in a team again", role=role.name, present=role.departed_name)
             continue  # its other attributes were kept
         present.append(role)
         if existing is None:
