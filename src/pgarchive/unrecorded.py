@@ -133,7 +133,8 @@ class _Replay:
 
     def add_record(self, switch: Switch) -> None:
         """Add a recorded switch. If it leaves other data than the current one, a switch before it is missing."""
-        if self._is_current(switch.target) and is_repetition(switch, self._last_record):
+        earlier = (self._last_record, *self._switches[-1:])
+        if self._is_current(switch.target) and any(is_repetition(switch, one) for one in earlier):
             return
         self._last_record = switch
         if switch.source is None or not self._switches or self._reach(switch.source, switch.time):

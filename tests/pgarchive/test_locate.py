@@ -200,6 +200,16 @@ def test_a_copy_without_records_shows_no_rollback(kinds: list[SwitchKind], copie
     assert locate(cluster.archives(copied)[0].history, None) == cluster.diary[-1].generation
 
 
+@pytest.mark.parametrize("kind", [SwitchKind.IN_PLACE, SwitchKind.ROLLBACK])
+def test_a_replica_may_record_the_switch_of_a_released_leader_late(kind: SwitchKind) -> None:
+    cluster = Cluster([Step(one, ABSENCES, [True], False) for one in (SwitchKind.CREATE, SwitchKind.RESTORE, kind)])
+    left, entered = cluster.diary[-2:]
+    cluster.records.append(Switch(left.generation, entered.generation, time_of(2) + 45 * MINUTE, kind))
+    archives = cluster.archives()
+    for time, data in cluster.writes():
+        assert restored(archives, time) == restorable(time, data)
+
+
 OLD, NEW = Generation("1", 17), Generation("2", 18)
 
 
