@@ -45,9 +45,9 @@ async def release(patroni: Members, step: ReleaseInEtcd) -> bool:
     raise failure
 
 
-async def forget_keys(patroni: Members, step: DeleteWithKeys) -> None:
+async def delete_keys(patroni: Members, step: DeleteWithKeys) -> None:
     """Only log a failure, which must not block the deletion. No other cluster will find the keys that stay."""
     try:
-        await patroni.at(step.address, TIMEOUT).forget()
+        await patroni.at(step.address, TIMEOUT).delete_keys()
     except (PatroniError, Unreachable) as error:
         logger.info("%s/%s: the cluster's keys may stay in etcd: %s", step.namespace, step.name, error)

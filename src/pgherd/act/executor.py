@@ -191,10 +191,10 @@ async def _run(step: Step, clients: Clients, target: Target) -> None:
 
 async def _delete(clients: Clients, patroni: Members, step: Delete | ForgetState) -> None:
     if isinstance(step, ForgetState):
-        await objects.forget_state(clients.kube, step)
+        await objects.delete_patroni_state(clients.kube, step)
         return
     if isinstance(step, DeleteWithKeys):
-        await etcd.forget_keys(patroni, step)
+        await etcd.delete_keys(patroni, step)
     await objects.delete(clients.kube, step)
 
 

@@ -149,7 +149,7 @@ async def delete(kube: Kube, step: Delete) -> None:
         return
 
 
-async def forget_state(kube: Kube, step: ForgetState) -> None:
+async def delete_patroni_state(kube: Kube, step: ForgetState) -> None:
     """Delete exactly the objects that were seen.
 
     Raises Conflict while there is a claim of a member: its data may belong to that state.

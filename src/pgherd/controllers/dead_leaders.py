@@ -84,7 +84,7 @@ class DeadLeaders:
             seconds = self.queue.retry(key, at_least=getattr(error, "retry_after", None) or 0.0)
             logger.info("%s: %s; next try in %.1f s", key, error, seconds)
         else:
-            self.queue.forget(key)
+            self.queue.reset_backoff(key)
         await asyncio.sleep(0)  # a check without a release awaits nothing, and thousands may be queued
 
     async def _release(self, resource: PostgresqlResource) -> None:

@@ -74,7 +74,7 @@ def schedule(queue: Queue[Key], planned: PlannedPass, end: PassEnd) -> None:
     if end.errors:
         queue.retry(key, at_least=patience)
     else:
-        queue.forget(key)
+        queue.reset_backoff(key)
     if pause is not None:
         queue.add_after(key, max(pause, patience))
     if (seconds := _time_left(planned)) is not None:

@@ -149,7 +149,7 @@ class Queue(Generic[K]):
         """Return the number of consecutive failures."""
         return self._failures.get(key, 0)
 
-    def forget(self, key: K) -> None:
+    def reset_backoff(self, key: K) -> None:
         """Reset the key's backoff after a success."""
         self._failures.pop(key, None)
 

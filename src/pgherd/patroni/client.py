@@ -133,7 +133,7 @@ class PatroniClient:
         """Free the lock of another member in etcd; 409 if it no longer has this version. Only pgherd's image can."""
         return await self._text("POST", "/release", json={"leader": leader, "version": version})
 
-    async def forget(self) -> str:
+    async def delete_keys(self) -> str:
         """Make the member remove the cluster's keys from etcd if it is the last to stop. Only pgherd's image can."""
         return await self._text("POST", "/forget")
 

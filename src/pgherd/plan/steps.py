@@ -195,6 +195,7 @@ class ForgetState(Step):
     """Delete Patroni's state from an earlier cluster with this name, whose data no longer exists.
 
     ``objects``: kind, name and uid. Refused while any claim of a member exists, whatever its labels.
+    The class name is a metric label and is stored in the history, so it stays.
     """
 
     cluster: str

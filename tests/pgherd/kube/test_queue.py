@@ -154,7 +154,7 @@ async def test_backoff_doubles_to_sixteen_minutes_and_starts_again_after_success
     assert waits[:4] == [0.005, 0.01, 0.02, 0.04]
     assert waits[-1] == waits[-2] == LONGEST_BACKOFF == 16 * 60
     assert queue.failures("a") == 20
-    queue.forget("a")
+    queue.reset_backoff("a")
     assert queue.retry("a") == 0.005
     assert queue.retry("b", at_least=7) == 7, "the server's Retry-After counts"
 

@@ -30,9 +30,9 @@ async def test_a_claim_without_labels_keeps_it(kube: Kube, name: str, held: bool
     step = ForgetState(reason="a test", cluster="c", namespace=namespace, objects=seen)
     if held:
         with pytest.raises(Conflict, match=name):
-            await objects.forget_state(kube, step)
+            await objects.delete_patroni_state(kube, step)
     else:
-        await objects.forget_state(kube, step)
+        await objects.delete_patroni_state(kube, step)
     assert (await kube.find(CONFIG_MAPS.at(namespace, "c-config")) is not None) is held
 
 
@@ -43,5 +43,5 @@ async def test_only_observed_objects_are_deleted(kube: Kube) -> None:
         reason="a test", cluster="c", namespace=namespace, objects=(("ConfigMap", "c-config", "another uid"),)
     )
     with pytest.raises(Conflict):
-        await objects.forget_state(kube, step)
+        await objects.delete_patroni_state(kube, step)
     assert await kube.find(CONFIG_MAPS.at(namespace, "c-config")) is not None
