@@ -25,6 +25,7 @@ from tests.support.kube.api_client import Api, ApiRefusal, eventually
 from tests.support.permissions.operator_account import Account, Granted, render
 from tests.support.platform.platforms import CONFIGURATION as OBJECT
 from tests.support.platform.platforms import Platform, merged, operator_environment
+from tests.support.stores.object_stores import BUCKET, S3_KEYS, Servers
 
 ROOT = Path(__file__).resolve().parents[3]
 HACK = ROOT / "hack/kubernetes"
@@ -155,7 +156,24 @@ CONFIGURATION = {
 
 @contextlib.contextmanager
 def platform(configuration: Mapping[str, Any], rights: Callable[..., Granted] = render) -> Iterator[KubernetesPlatform]:
-    """Yield a namespace with an operator that has these permissions, and remove everything afterwards."""
+    """Yield a namespace with an operator that has these permissions, and remove everything afterwards.
+
+    These pods do not see localkube's folder for archives, so an S3 store takes its place.
+    """
+    if configuration.get("aws_or_gcp", {}).get("wal_s3_bucket") != "on-this-machine":
+        with _namespace(configuration, rights) as made:
+            yield made
+        return
+    in_s3 = {"aws_or_gcp": {"wal_s3_bucket": BUCKET}, "kubernetes": {"pod_environment_secret": "archive"}}
+    with contextlib.ExitStack() as stores, _namespace(merged(configuration, in_s3), rights) as made:
+        endpoint = stores.enter_context(Servers(made.own_address)).variables("s3", "")["AWS_ENDPOINT"]
+        secret = {"metadata": {"name": "archive"}, "stringData": {**S3_KEYS, "AWS_ENDPOINT": endpoint}}
+        made.api.call("POST", f"{made.core}/secrets", secret)
+        yield made
+
+
+@contextlib.contextmanager
+def _namespace(configuration: Mapping[str, Any], rights: Callable[..., Granted]) -> Iterator[KubernetesPlatform]:
     home = Path(tempfile.mkdtemp(prefix="pgherd-e2e-"))
     api = Api.of_kubeconfig(kubeconfig(), f"e2e-{secrets.token_hex(3)}")
     command = [sys.executable, "-m", "pgherd.cli", "--kubeconfig", str(home / "kubeconfig"), "run", "--kubeqps", "500"]

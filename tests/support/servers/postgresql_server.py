@@ -92,6 +92,7 @@ def running_server(
 
     ``tls`` adds a self-signed certificate. ``standby`` starts it in recovery, without a primary. ``login`` is the
     pg_hba method. ``md5`` accepts both kinds of verifier, as the image does. ``programs`` is another installation.
+    If pods must reach the server, set ``listen_addresses`` to their platform's ``own_address``.
     """
     programs = programs or binaries(major) / "bin"
     # pytest's own folder is not accessible to other users.
@@ -120,7 +121,10 @@ def running_server(
             _certificate(data)
         if standby:
             (data / "standby.signal").touch()
-        with _postmaster(Server(major, "127.0.0.1", free_port("127.0.0.1"), log), programs, data, settings) as up:
+        if not (host := settings.get("listen_addresses", "127.0.0.1")).startswith("127."):
+            with (data / "pg_hba.conf").open("a") as rules:
+                rules.write(f"host all all all {login}\nhost replication all all {login}\n")
+        with _postmaster(Server(major, host, free_port(host), log), programs, data, settings) as up:
             yield up
     finally:
         shutil.rmtree(folder)

@@ -12,7 +12,7 @@ import pytest
 
 from tests.pgherd_instance.jobs.transfer.servers import PASSWORD, Shop, managed, new_shop
 from tests.support.platform.clusters import SYNCHRONOUS, Cluster, Writer
-from tests.support.platform.platforms import ON_KUBERNETES, Platform, eventually, platform
+from tests.support.platform.platforms import Platform, eventually, platform
 from tests.support.servers.etcd_server import Etcd, etcd_server
 from tests.support.servers.postgresql_server import Server
 from tests.system.e2e.commands import command
@@ -23,7 +23,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.xdist_group("e2
 
 @pytest.fixture(scope="module")
 def place() -> Iterator[Platform]:
-    archive = {} if ON_KUBERNETES else {"aws_or_gcp": {"wal_s3_bucket": "on-this-machine"}}
+    archive = {"aws_or_gcp": {"wal_s3_bucket": "on-this-machine"}}
     with platform({"kubernetes": {"enable_finalizers": True}, **archive}) as made:
         made.operator.start()
         yield made
@@ -83,7 +83,6 @@ def test_an_upgrade_and_its_rollback(place: Platform, etcd: Etcd, strategy: str)
         cluster.wait_settled(members=2)
 
 
-@pytest.mark.needs("folders")
 def test_a_restore_in_place_and_its_rollback(place: Platform, etcd: Etcd) -> None:
     with running(Cluster(place.api, "acid-restored"), patroni={"failsafe_mode": True}) as cluster:
         eventually(lambda: cluster.condition("BackedUp").get("status") == "True", "there is a backup")
@@ -109,7 +108,8 @@ def test_an_import(place: Platform, etcd: Etcd, monkeypatch: pytest.MonkeyPatch)
     monkeypatch.setenv("PGPASSWORD", PASSWORD)
     cluster = Cluster(place.api, "acid-imported")
     secret(cluster, "app", PASSWORD)
-    with running(cluster, 1, users={"app": []}, databases={}, postgresql={"version": "18"}), managed(18) as service:
+    spec = {"users": {"app": []}, "databases": {}, "postgresql": {"version": "18"}}
+    with running(cluster, 1, **spec), managed(18, listen_addresses=place.own_address) as service:
         identifier(cluster, etcd)
         here, url = (
             Server(18, cluster.service_address(), 5432, Path()),

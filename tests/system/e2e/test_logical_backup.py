@@ -19,7 +19,7 @@ from tests.support.servers.postgresql_server import Server, binaries, running_se
 from tests.support.stores.google_storage import BUCKET, google_storage
 from tests.system.e2e.dump_jobs import ended, log, start_job
 
-pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("e2e-poolers"), pytest.mark.needs("processes")]
+pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("e2e-poolers"), pytest.mark.needs("folders")]
 
 
 def test_a_dump_can_be_restored(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:

@@ -29,7 +29,7 @@ def fill(server: Server) -> None:
 
 def test_a_server_becomes_a_cluster(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
     cluster = new_cluster()
-    with running_server(18) as server:
+    with running_server(18, {"listen_addresses": shared.own_address}) as server:
         fill(server)
         secret(cluster, "postgres", server.address().password.reveal())
         secret(cluster, "standby", REPLICATION)

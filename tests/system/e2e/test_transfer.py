@@ -33,7 +33,7 @@ def test_a_database_moves_in_and_out(
     )
     cluster.wait_settled(members=2)
     here = Server(18, cluster.service_address(), 5432, Path())
-    with managed(18) as service:
+    with managed(18, listen_addresses=shared.own_address) as service:
         shop, url = new_shop(service), f"postgresql://master@{service.host}:{service.port}"
         with Shop(shop, service, here) as client:
             assert "ready to switch" in command(shared, "import", cluster.name, "--from", url)
@@ -76,7 +76,7 @@ def test_a_new_cluster_and_its_application_follow_the_writes(
         data = api.get(f"{cluster.core}/secrets/{name}")["data"]
         return {key: base64.b64decode(value).decode() for key, value in data.items()}
 
-    with managed(18) as service:
+    with managed(18, listen_addresses=shared.own_address) as service:
         shop, place = new_shop(service), f"{service.host}:{service.port}"
         old = {"URL": f"postgresql://app:{IN_URL}@{place}/{shop}"}
         for name in (ours := f"{cluster.name}-app", unlabelled := f"{cluster.name}-other"):
@@ -104,7 +104,7 @@ def test_a_deletion_frees_the_source_and_does_not_wait_for_it(monkeypatch: pytes
     with platform({"kubernetes": {"enable_finalizers": False}}) as own:
         own.operator.start()
         first, second = (Cluster(own.api, name).create(numberOfInstances=1) for name in ("acid-one", "acid-two"))
-        with managed(18) as service:
+        with managed(18, listen_addresses=own.own_address) as service:
             for cluster in (first, second):
                 cluster.wait_settled(members=1)
                 shop = new_shop(service)
@@ -125,7 +125,7 @@ def test_the_printed_steps_create_a_standby(
 ) -> None:
     monkeypatch.setenv("PGPASSWORD", SUPERUSER_PASSWORD.reveal())
     cluster = new_cluster()
-    with running_server(18, {"max_connections": "150"}) as server:
+    with running_server(18, {"max_connections": "150", "listen_addresses": shared.own_address}) as server:
         run(server, "postgres", "CREATE TABLE customer AS SELECT generate_series(1, 1000) AS number")
         for file in ("postgresql.conf", "pg_hba.conf", "pg_ident.conf"):  # Debian keeps them outside the data directory
             (server.log.with_name("data") / file).unlink()
