@@ -8,8 +8,8 @@ import msgspec
 import pytest
 
 from pgherd.plan.steps import Apply
+from tests.pgherd.plan.claims import claim
 from tests.pgherd.plan.life import Life
-from tests.pgherd.plan.test_claims import claim
 from tests.pgherd.plan.worlds import CRASHING, KEY, LEADER, REPLICA, SYNC, One, lines, plan
 
 MARK = "pgherd.io/asleep"

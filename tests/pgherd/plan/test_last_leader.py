@@ -12,7 +12,7 @@ from pgherd.plan.plan import Plan
 from pgherd.planning.passes import plan_tear_down
 from tests.pgherd.desired.contexts import configuration
 from tests.pgherd.desired.golden.files import PASSWORD
-from tests.pgherd.plan.test_claims import claim
+from tests.pgherd.plan.claims import claim
 from tests.pgherd.plan.worlds import LEADER, NOW, REPLICA, SYNC, One, deleted, effects, lines, observed, plan
 
 ASLEEP, LED, POSTPONED = "pgherd.io/asleep", "pgherd.io/led", "pgherd.io/switchover-postponed"

@@ -9,15 +9,15 @@ import os
 import secrets
 import shutil
 import subprocess
-import time
 import tomllib
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+from tests.support.host.polling import PATIENCE, eventually
+
 ROOT = Path(__file__).resolve().parents[3]
-PATIENCE = float(os.environ.get("PGHERD_PATIENCE", "240"))
 EMULATION = {name: value for name, value in os.environ.items() if name == "QEMU_CPU"}
 """``QEMU_CPU=cortex-a72`` makes an emulated ARM image fast enough for the tests."""
 # The capabilities that containerd and docker give to root ("Runtime privilege and Linux capabilities").
@@ -191,15 +191,13 @@ class Container:
 
     def wait(self, what: str, ready: Callable[[], object]) -> Any:
         """Return the first true result. A failing command counts as false."""
-        end = time.monotonic() + PATIENCE
-        while time.monotonic() < end:
-            with contextlib.suppress(subprocess.CalledProcessError, LookupError):
-                if found := ready():
-                    return found
-            if self.process is None or self.process.poll() is not None:
-                break
-            time.sleep(0.2)
-        raise AssertionError(f"{what}: not within {PATIENCE} s, or it ended\n{self.log.read_text()[-6000:]}")
+        return eventually(
+            ready,
+            what,
+            ignored=(subprocess.CalledProcessError, LookupError),
+            details=lambda: self.log.read_text()[-6000:],
+            is_hopeless=lambda: self.process is None or self.process.poll() is not None,
+        )
 
     def signal(self, number: int) -> None:
         """Send a signal to the container's first process."""

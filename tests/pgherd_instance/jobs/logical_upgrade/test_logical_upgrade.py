@@ -39,7 +39,7 @@ from tests.pgherd_instance.jobs.upgrade.upgrades import (
     upgrade,
 )
 from tests.pgherd_instance.pods import DCS, INITDB, PATIENCE, Pod, Pods, wait
-from tests.pgherd_instance.system.test_disk_space import fill
+from tests.pgherd_instance.small_disks import fill
 from tests.support.servers.postgresql_server import binaries
 
 pytestmark = [pytest.mark.cluster, pytest.mark.usefixtures("with_sampler")]
