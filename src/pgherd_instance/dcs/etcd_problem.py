@@ -6,21 +6,23 @@ the client fails. The text stays the same as long as the cause does.
 
 from __future__ import annotations
 
-import functools
 import re
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from typing import Any
 
 import etcd
-from patroni.dcs.etcd import AbstractEtcdClientWithFailover, EtcdClient, StaleEtcdNode
+from patroni.dcs.etcd import StaleEtcdNode
 from patroni.dcs.etcd3 import Etcd3Client, Etcd3ClientError
 
 from pgherd_instance.dcs.copier import LAST_COPY, Copier
 from pgherd_instance.dcs.kubernetes_api import Api
+from pgherd_instance.system.patching import CHANGED, Original, wrap
 
 ANNOTATION = "pgherd.io/store-error"
 NO_ANSWER = "etcd does not answer"
+REQUEST = "patroni.dcs.etcd.AbstractEtcdClientWithFailover.api_execute"
+MEMBER_LISTS = ("patroni.dcs.etcd.EtcdClient._get_members", "patroni.dcs.etcd3.Etcd3Client._get_members")
 # Answers of a working etcd, and Patroni's summary of failures that were noted before.
 _NO_CAUSES = (etcd.EtcdKeyError, etcd.EtcdValueError, etcd.EtcdConnectionFailed)
 
@@ -61,34 +63,36 @@ class Problem:
             self._written = text
 
 
-def watch(configuration: Mapping[str, Any]) -> Problem | None:
-    """Note the failures of all clients in this process. Returns None outside Kubernetes."""
+current: Problem | None = None
+"""The problem of this process. None outside Kubernetes, and before :func:`begin`."""
+
+
+def begin(configuration: Mapping[str, Any]) -> None:
+    global current
     api = Api.of(configuration)
-    if api is None:
-        return None
-    problem = Problem(api)
-    for client in (EtcdClient, Etcd3Client):
-        client._get_members = _noting(problem, client._get_members)
-    AbstractEtcdClientWithFailover.api_execute = _noting(problem, AbstractEtcdClientWithFailover.api_execute)
-    return problem
+    current = Problem(api) if api else None
 
 
-def _noting(problem: Problem, request: Callable[..., Any]) -> Callable[..., Any]:
-    @functools.wraps(request)
-    def noted(client: Any, *arguments: Any, **options: Any) -> Any:
-        try:
-            return request(client, *arguments, **options)
-        except _NO_CAUSES:
-            raise
-        except (Exception, SystemExit) as error:
-            # Patroni exits if etcd refuses the login, and so does its handler of SIGTERM.
-            if isinstance(error, Exception) or error.code:
-                problem.note(describe(error, version=3 if isinstance(client, Etcd3Client) else 2))
-            if isinstance(error, SystemExit):
-                problem.flush()
-            raise
+def watch(configuration: Mapping[str, Any]) -> None:
+    """Note the failures of all clients in a program other than Patroni, whose own patches do that."""
+    if REQUEST not in CHANGED:
+        begin(configuration)
+        for target in (REQUEST, *MEMBER_LISTS):
+            wrap(target, note_failure)
 
-    return noted
+
+def note_failure(request: Original, client: Any, *arguments: Any, **options: Any) -> Any:
+    try:
+        return request(client, *arguments, **options)
+    except _NO_CAUSES:
+        raise
+    except (Exception, SystemExit) as error:
+        # Patroni exits if etcd refuses the login, and so does its handler of SIGTERM.
+        if current and (isinstance(error, Exception) or error.code):
+            current.note(describe(error, version=3 if isinstance(client, Etcd3Client) else 2))
+        if current and isinstance(error, SystemExit):
+            current.flush()
+        raise
 
 
 def describe(error: BaseException, version: int) -> str:

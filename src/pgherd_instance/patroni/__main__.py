@@ -8,43 +8,26 @@ from __future__ import annotations
 import sys
 from importlib import import_module
 
-CHANGES = (
-    "startup_time",
-    "features.access",
-    "features.archive",
-    "fixes.bootstrap",
-    "fixes.configuration_files",
-    "features.dead_server",
-    "features.defaults",
-    "features.failed_start",
-    "features.full_volume",
-    "features.handover",
-    "fixes.interrupted_rewind",
-    "features.keepalive",
-    "features.leader_key",
-    "fixes.leader_race",
-    "fixes.missed_settings",
-    "fixes.quorum_votes",
-    "features.upgrades",
-    "features.reinitialize",
-    "fixes.replayed_settings",
-    "features.scheduled_jobs",
-    "features.short_lock",
-    "features.slowness",
-    "fixes.standby_timeline",
-    "fixes.termination",
-    "fixes.wal_summaries",
-)
-"""Modules of this package that have a function ``install``, in the order of installation."""
-WITH_ETCD = (
-    "features.etcd_errors",
-    "fixes.etcd_lock",
-    "fixes.etcd_timeouts",
-    "features.etcd_mismatch",
-    "features.etcd_requests",
-    "features.etcd_copies",
-)
-"""These follow if the store is etcd."""
+
+def patches(*, with_etcd: bool) -> list[str]:
+    """Return the modules of the series. Those named ``etcd_…`` apply only if the DCS is etcd."""
+    from pkgutil import iter_modules
+
+    folders = [import_module(f"pgherd_instance.patroni.{folder}") for folder in ("features", "fixes")]
+    names = [module.name for folder in folders for module in iter_modules(folder.__path__, f"{folder.__name__}.")]
+    return ["pgherd_instance.patroni.startup_time", *(name for name in names if with_etcd or ".etcd_" not in name)]
+
+
+def install(*, with_etcd: bool) -> None:
+    """Patch Patroni before it reads its configuration."""
+    import patroni.postgresql  # noqa: F401 - it and patroni.ha import each other, and only this order works
+
+    from pgherd_instance.patroni import hooks
+
+    for patch in map(import_module, patches(with_etcd=with_etcd)):
+        if hasattr(patch, "install"):
+            patch.install()
+    hooks.install(with_etcd=with_etcd)
 
 
 def main() -> int:
@@ -57,8 +40,7 @@ def main() -> int:
         from pgherd_instance.config.dcs import uses_etcd
         from pgherd_instance.postgres import connection
 
-        for change in (*CHANGES, *(WITH_ETCD if uses_etcd(connection.patroni()) else ())):
-            import_module(f"pgherd_instance.patroni.{change}").install()
+        install(with_etcd=uses_etcd(connection.patroni()))
     return int(patroni() or 0)
 
 

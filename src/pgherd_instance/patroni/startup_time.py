@@ -9,6 +9,7 @@ module, which imports almost nothing.
 
 from __future__ import annotations
 
+import functools
 import logging
 import os
 import subprocess
@@ -24,13 +25,10 @@ OOM_MARGIN = 200
 
 
 def install() -> None:
-    """Patch Patroni."""
-    from patroni.api import RestApiServer
-    from patroni.postgresql import postmaster
+    from pgherd_instance.system.patching import replace
 
-    RestApiServer.server_bind = TCPServer.server_bind
-    assert callable(postmaster.pg_ctl_start)
-    postmaster.pg_ctl_start = start_postmaster
+    replace("patroni.api.RestApiServer.server_bind", TCPServer.server_bind)
+    replace("patroni.postgresql.postmaster.pg_ctl_start", LAUNCH)
 
 
 def start_postmaster(
@@ -54,6 +52,10 @@ def start_postmaster(
     else:
         answer.send(postmaster.pid)
     answer.close()
+
+
+LAUNCH = functools.partial(start_postmaster)
+"""Patroni sends this to the new interpreter, with the keywords that it has at that time."""
 
 
 def _sessions_die_first() -> dict[str, str]:

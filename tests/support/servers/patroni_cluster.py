@@ -25,12 +25,12 @@ from tests.support.servers.postgresql_server import binaries, free_port
 
 START_SECONDS = 240
 MAJOR = 17
-_NAMESPACES = ["unshare", "-Uipf", "--map-user=1000", "--map-group=1000", "--mount-proc", "--kill-child"]
+NAMESPACES = ["unshare", "-Uipf", "--map-user=1000", "--map-group=1000", "--mount-proc", "--kill-child"]
 
 
 def missing() -> str:
     """Return why no Patroni cluster can run here and how to fix it, or "" if one can."""
-    if subprocess.run([*_NAMESPACES, "true"], check=False, capture_output=True).returncode:
+    if subprocess.run([*NAMESPACES, "true"], check=False, capture_output=True).returncode:
         return "user namespaces are not allowed here: run as root, or sysctl kernel.unprivileged_userns_clone=1"
     return ""
 
@@ -151,6 +151,6 @@ def _patroni(folder: Path, member: PatroniMember, kubernetes: KubeServer, ready:
         )
     )
     environment = ["env", f"KUBECONFIG={data / 'kubeconfig'}"]
-    command = [*_NAMESPACES, *environment, sys.executable, "-m", "patroni", str(data / "patroni.yml")]
+    command = [*NAMESPACES, *environment, sys.executable, "-m", "patroni", str(data / "patroni.yml")]
     with _process(command, folder / f"{member.name}.log", ready):
         yield

@@ -5,7 +5,7 @@ only the staging directory, which the next attempt empties.
 
 One member bootstraps the cluster. The others wait while the DCS key ``initialize`` exists without a value. This key
 neither expires nor names its owner. So the member leaves a marker file next to its data, and releases the key after a
-crash (:mod:`pgherd_instance.patroni.bootstrap`).
+crash (:mod:`pgherd_instance.patroni.fixes.bootstrap`).
 """
 
 from __future__ import annotations

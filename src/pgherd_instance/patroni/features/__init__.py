@@ -1,1 +1,1 @@
-"""Patches that add behaviour which pgherd needs. They stay when Patroni is updated."""
+"""Patches that add behaviour. They stay when Patroni is updated."""

@@ -9,20 +9,18 @@ from __future__ import annotations
 
 from typing import Any
 
+from pgherd_instance.system.patching import Original, wrap
+
 LOCALHOST = frozenset({"127.0.0.1", "::1", "::ffff:127.0.0.1"})
 
 
 def install() -> None:
-    """Patch Patroni before it starts."""
-    from patroni.api import RestApiServer
+    wrap("patroni.api.RestApiServer.check_access", _admit_own_pod)
 
-    check = RestApiServer.check_access
 
-    def with_own_pod(self: Any, request: Any, **options: Any) -> Any:
-        ends = request.client_address[0], request.request.getsockname()[0]
-        return is_from_here(*ends) or check(self, request, **options)
-
-    RestApiServer.check_access = with_own_pod
+def _admit_own_pod(check: Original, server: Any, request: Any, **options: Any) -> Any:
+    ends = request.client_address[0], request.request.getsockname()[0]
+    return is_from_here(*ends) or check(server, request, **options)
 
 
 def is_from_here(client: str, server: str) -> bool:

@@ -12,48 +12,28 @@ The tags come from :mod:`pgherd_instance.jobs.backup.archive_status`, :mod:`pghe
 from __future__ import annotations
 
 import os
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
-
-from patroni.ha import Ha
-from patroni.postgresql.config import ConfigHandler
 
 from pgherd_instance.jobs.backup import archive_status
 from pgherd_instance.jobs.copy import copy_progress
 from pgherd_instance.system.supervision import LOG_ENVIRONMENT, WAL_ENVIRONMENT
 
 
-def install() -> None:
-    """Patch Patroni before it starts."""
-    _archive_on_standbys()
-    _add_tags()
+def archive_on_standbys(parameters: dict[str, Any], _section: Mapping[str, Any]) -> None:
+    archive_status.switched_off = bool(os.environ.get(WAL_ENVIRONMENT)) and parameters.get("archive_mode") == "off"
+    if os.environ.get(WAL_ENVIRONMENT) and parameters.get("archive_mode") == "on":
+        parameters["archive_mode"] = "always"
 
 
-def _archive_on_standbys() -> None:
-    server_parameters = ConfigHandler.get_server_parameters
+def tags(ha: Any) -> dict[str, Any]:
+    data = Path(ha.state_handler.data_dir)
+    facts = archive_status.read(data) if os.environ.get(WAL_ENVIRONMENT) else {}
+    own: dict[str, Any] = {archive_status.TAG: facts, copy_progress.TAG: copy_progress.read(data)}
+    if logs := os.environ.get(LOG_ENVIRONMENT):
+        # Imported on demand, because most pods ship no logs.
+        from pgherd_instance.jobs.log_shipping import report
 
-    def with_ours(self: Any, config: dict[str, Any]) -> Any:
-        parameters = server_parameters(self, config)
-        archive_status.switched_off = bool(os.environ.get(WAL_ENVIRONMENT)) and parameters.get("archive_mode") == "off"
-        if os.environ.get(WAL_ENVIRONMENT) and parameters.get("archive_mode") == "on":
-            parameters["archive_mode"] = "always"
-        return parameters
-
-    ConfigHandler.get_server_parameters = with_ours
-
-
-def _add_tags() -> None:
-    tags = Ha.get_effective_tags
-
-    def with_archive(self: Any) -> dict[str, Any]:
-        data = Path(self.state_handler.data_dir)
-        facts = archive_status.read(data) if os.environ.get(WAL_ENVIRONMENT) else {}
-        own = {archive_status.TAG: facts, copy_progress.TAG: copy_progress.read(data)}
-        if logs := os.environ.get(LOG_ENVIRONMENT):
-            # Imported on demand, because most pods ship no logs.
-            from pgherd_instance.jobs.log_shipping import report
-
-            own[report.TAG] = report.read(Path(logs))
-        return {**tags(self), **{name: value for name, value in own.items() if value}}
-
-    Ha.get_effective_tags = with_archive
+        own[report.TAG] = report.read(Path(logs))
+    return own

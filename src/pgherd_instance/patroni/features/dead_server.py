@@ -25,11 +25,10 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 from typing import IO, Any
 
-import patroni.postgresql  # noqa: F401 - it and patroni.ha import each other, and only this order works
-from patroni.ha import Ha
 from patroni.postgresql.misc import PostgresqlRole, PostgresqlState
 
 from pgherd_instance.postgres import postmaster
+from pgherd_instance.system.patching import Original, wrap
 
 logger = logging.getLogger(__name__)
 
@@ -145,21 +144,20 @@ def _has_ended(pid: int) -> bool:
 
 
 def install() -> None:
-    """Patch Patroni before it starts."""
-    initialize, recover = Ha.__init__, Ha.recover
+    wrap("patroni.ha.Ha.recover", _fail_over_first)
 
-    def with_watcher(self: Any, *arguments: Any) -> None:
-        initialize(self, *arguments)
-        self.server_watcher = Watcher(self)
-        threading.Thread(target=self.server_watcher.run, name="server", daemon=True).start()
 
-    def fail_over_first(self: Any) -> str:
-        watcher = self.server_watcher
-        if watcher.has_crashed() and self.has_lock() and self.update_lock() and watcher.can_fail_over():
-            logger.error("PostgreSQL has died; releasing the leader lock to a synchronous standby")
-            self.watchdog.disable()
-            self.demote("immediate")
-            return "stopped PostgreSQL to fail over after a crash"
-        return str(recover(self))
+def start_watcher(initialize: Original, ha: Any, *arguments: Any) -> None:
+    initialize(ha, *arguments)
+    ha.server_watcher = Watcher(ha)
+    threading.Thread(target=ha.server_watcher.run, name="server", daemon=True).start()
 
-    Ha.__init__, Ha.recover = with_watcher, fail_over_first
+
+def _fail_over_first(recover: Original, ha: Any) -> str:
+    watcher = ha.server_watcher
+    if watcher.has_crashed() and ha.has_lock() and ha.update_lock() and watcher.can_fail_over():
+        logger.error("PostgreSQL has died; releasing the leader lock to a synchronous standby")
+        ha.watchdog.disable()
+        ha.demote("immediate")
+        return "stopped PostgreSQL to fail over after a crash"
+    return str(recover(ha))

@@ -9,18 +9,16 @@ from __future__ import annotations
 
 from typing import Any
 
-from patroni.config import Config
+from pgherd_instance.system.patching import Original, wrap
 
 PARAMETERS = {"wal_sender_timeout": "20s"}
 
 
 def install() -> None:
-    """Patch Patroni before it starts."""
-    patroni_defaults = Config.get_default_config
+    wrap("patroni.config.Config.get_default_config", _add_defaults)
 
-    def with_ours(_: type[Config]) -> dict[str, Any]:
-        defaults: dict[str, Any] = patroni_defaults()
-        defaults["postgresql"]["parameters"].update(PARAMETERS)
-        return defaults
 
-    Config.get_default_config = classmethod(with_ours)
+def _add_defaults(own_defaults: Original, config: type) -> Any:
+    defaults = own_defaults(config)
+    defaults["postgresql"]["parameters"].update(PARAMETERS)
+    return defaults

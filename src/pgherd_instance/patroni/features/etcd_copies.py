@@ -16,8 +16,6 @@ from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Any
 
-import patroni.postgresql  # noqa: F401 - it and patroni.ha import each other, and only this order works
-from patroni.ha import Ha
 from patroni.postgresql.misc import PostgresqlRole, PostgresqlState
 
 from pgherd_instance.config.dcs import etcd_addresses
@@ -25,6 +23,7 @@ from pgherd_instance.dcs import copies
 from pgherd_instance.dcs.copier import LAST_COPY, Copier
 from pgherd_instance.dcs.etcd_keys import keys_of
 from pgherd_instance.dcs.kubernetes_api import Api
+from pgherd_instance.system.patching import Original, add, wrap
 
 BOOTSTRAPPING = (
     PostgresqlState.INITDB,
@@ -120,42 +119,31 @@ class Copying:
     """Connects the two threads with one Patroni."""
 
     def __init__(self, ha: Any, api: Api) -> None:
-        self._ha, self._pod = ha, PodCopy(api)
+        self.ha, self._pod = ha, PodCopy(api)
         self._copiers = (
             Copier("this member's role and status", self._pod.copy),
             Copier("the cluster's state", StateCopy(ha.dcs, api, etcd_addresses(ha.patroni.config)).copy),
         )
-        self._touch, self._release = ha.dcs.touch_member, ha.dcs._delete_leader
-        self._cycle, self._shutdown = ha.run_cycle, ha.shutdown
 
-    def touch_member(self, member: Mapping[str, Any]) -> Any:
-        """A primary whose lease has expired writes this key before it takes the lock again. It keeps its label."""
-        is_retaking = self._pod.leads and self._ha.cluster.is_unlocked() and _is_running_primary(member)
+    def publish_member(self, member: Mapping[str, Any]) -> None:
+        """A primary whose lease has expired writes its key before it takes the lock again. It keeps its label."""
+        is_retaking = self._pod.leads and self.ha.cluster.is_unlocked() and _is_running_primary(member)
         self._publish(member, leads=is_retaking)
-        return self._touch(member)
 
-    def release(self, leader: Any) -> Any:
-        """A Patroni that shuts down would still take itself for the leader."""
-        if released := self._release(leader):
-            self._ha.set_is_leader(False)
-        return released
-
-    def run_cycle(self) -> Any:
+    def publish_state(self) -> None:
         """Patroni does not describe its member in a cycle that could not reach etcd."""
-        message, server = self._cycle(), self._ha.state_handler
+        server = self.ha.state_handler
         if self._pod.member:
             self._publish({**self._pod.member, "state": server.state, "role": server.role})
-        return message
 
-    def shutdown(self) -> None:
-        self._shutdown()
+    def finish(self) -> None:
         self._publish(self._pod.member)
         deadline = time.monotonic() + LAST_COPY
         for copier in self._copiers:
             copier.finish(deadline)
 
     def _publish(self, member: Mapping[str, Any], *, leads: bool = False) -> None:
-        self._pod.member, self._pod.leads = member, leads or self._ha.is_leader()
+        self._pod.member, self._pod.leads = member, leads or self.ha.is_leader()
         for copier in self._copiers:
             copier.wake()
 
@@ -165,14 +153,39 @@ def _is_running_primary(member: Mapping[str, Any]) -> bool:
 
 
 def install() -> None:
-    """Patch Patroni before it starts."""
-    initialize = Ha.__init__
+    add("patroni.dcs.AbstractDCS.copying", None)  # stays None outside Kubernetes
+    for dcs in ("patroni.dcs.etcd.Etcd", "patroni.dcs.etcd3.Etcd3"):
+        wrap(f"{dcs}.touch_member", _copy_member)
+        wrap(f"{dcs}._delete_leader", _note_release)
 
-    def with_copies(self: Any, *arguments: Any) -> None:
-        initialize(self, *arguments)
-        if api := Api.of(self.patroni.config):
-            copying = Copying(self, api)
-            self.dcs.touch_member, self.dcs._delete_leader = copying.touch_member, copying.release
-            self.run_cycle, self.shutdown = copying.run_cycle, copying.shutdown
 
-    Ha.__init__ = with_copies
+def start_copying(initialize: Original, ha: Any, *arguments: Any) -> None:
+    initialize(ha, *arguments)
+    if api := Api.of(ha.patroni.config):
+        ha.dcs.copying = Copying(ha, api)
+
+
+def _copy_member(touch: Original, dcs: Any, member: Mapping[str, Any]) -> Any:
+    if dcs.copying:
+        dcs.copying.publish_member(member)
+    return touch(dcs, member)
+
+
+def _note_release(release: Original, dcs: Any, leader: Any) -> Any:
+    """A Patroni that shuts down would still take itself for the leader."""
+    if (released := release(dcs, leader)) and dcs.copying:
+        dcs.copying.ha.set_is_leader(False)
+    return released
+
+
+def copy_after_cycle(cycle: Original, ha: Any) -> Any:
+    message = cycle(ha)
+    if ha.dcs.copying:
+        ha.dcs.copying.publish_state()
+    return message
+
+
+def copy_after_shutdown(shutdown: Original, ha: Any) -> None:
+    shutdown(ha)
+    if ha.dcs.copying:
+        ha.dcs.copying.finish()

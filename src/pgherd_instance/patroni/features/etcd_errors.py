@@ -5,31 +5,28 @@ from __future__ import annotations
 import sys
 from typing import Any
 
-import patroni.postgresql  # noqa: F401 - it and patroni.ha import each other, and only this order works
-from patroni.ha import Ha
-
 from pgherd_instance.dcs import etcd_problem
 from pgherd_instance.patroni.features.etcd_mismatch import Mismatch
 from pgherd_instance.postgres import connection
+from pgherd_instance.system.patching import Original, wrap
 
 
 def install() -> None:
-    """Patch Patroni before it starts."""
-    problem = etcd_problem.watch(connection.patroni())
-    if problem is None:
-        return
-    handle, cycle = Ha._handle_dcs_error, Ha.run_cycle
+    etcd_problem.begin(connection.patroni())
+    for target in etcd_problem.MEMBER_LISTS:
+        wrap(target, etcd_problem.note_failure)
 
-    def handle_and_report(self: Any) -> Any:
-        error, self.etcd_failed = sys.exception(), True
-        problem.conclude(failed=True, cause=error.value if isinstance(error, Mismatch) else "")
-        return handle(self)
 
-    def run_and_report(self: Any) -> Any:
-        self.etcd_failed = False
-        message = cycle(self)
-        if not self.etcd_failed:
-            problem.conclude(failed=False)
-        return message
+def report_error(handle: Original, ha: Any) -> Any:
+    error, ha.etcd_failed = sys.exception(), True
+    if etcd_problem.current:
+        etcd_problem.current.conclude(failed=True, cause=error.value if isinstance(error, Mismatch) else "")
+    return handle(ha)
 
-    Ha._handle_dcs_error, Ha.run_cycle = handle_and_report, run_and_report
+
+def report_cycle(cycle: Original, ha: Any) -> Any:
+    ha.etcd_failed = False
+    message = cycle(ha)
+    if etcd_problem.current and not ha.etcd_failed:
+        etcd_problem.current.conclude(failed=False)
+    return message

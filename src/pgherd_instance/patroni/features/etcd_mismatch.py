@@ -17,15 +17,14 @@ from collections.abc import Mapping
 from typing import Any
 from urllib.parse import urlsplit
 
-import patroni.postgresql  # noqa: F401 - it and patroni.ha import each other, and only this order works
 import urllib3
 from patroni.exceptions import DCSError
-from patroni.ha import Ha
 
 from pgherd_instance.config.dcs import etcd_addresses
 from pgherd_instance.config.environment import host_port
 from pgherd_instance.dcs.copies import COPY_OF, LAST_ETCD, LAST_LEADER
 from pgherd_instance.dcs.kubernetes_api import Api, ApiError
+from pgherd_instance.system.patching import Original, wrap
 
 logger = logging.getLogger(__name__)
 
@@ -38,22 +37,18 @@ class Mismatch(DCSError):  # type: ignore[misc]
 
 
 def install() -> None:
-    """Patch Patroni before it starts."""
-    load = Ha.load_cluster_from_dcs
+    wrap("patroni.ha.Ha.load_cluster_from_dcs", _load_and_check)
 
-    def load_and_check(self: Any) -> None:
-        load(self)
-        api = Api.of(self.patroni.config)
-        if api and self.cluster.is_unlocked() and not self.state_handler.is_running():
-            is_empty = self.cluster.initialize is None
-            if reason := _objection(self.patroni, api, is_empty=is_empty):
-                message = (
-                    f"etcd has no {'cluster' if is_empty else 'leader'} below {self.dcs.client_path('')}, {reason}"
-                )
-                logger.error("%s", message)
-                raise Mismatch(message)
 
-    Ha.load_cluster_from_dcs = load_and_check
+def _load_and_check(load: Original, ha: Any) -> None:
+    load(ha)
+    api = Api.of(ha.patroni.config)
+    if api and ha.cluster.is_unlocked() and not ha.state_handler.is_running():
+        is_empty = ha.cluster.initialize is None
+        if reason := _objection(ha.patroni, api, is_empty=is_empty):
+            message = f"etcd has no {'cluster' if is_empty else 'leader'} below {ha.dcs.client_path('')}, {reason}"
+            logger.error("%s", message)
+            raise Mismatch(message)
 
 
 def _objection(patroni: Any, api: Api, *, is_empty: bool) -> str:

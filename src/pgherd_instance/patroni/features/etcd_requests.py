@@ -12,31 +12,27 @@ import logging
 from http import HTTPStatus
 from typing import Any
 
-import patroni.postgresql  # noqa: F401 - it and patroni.ha import each other, and only this order works
-from patroni.api import RestApiHandler, check_access
+from patroni.api import check_access
 from patroni.exceptions import DCSError
-from patroni.ha import Ha
 from patroni.postgresql.misc import PostgresqlState
 
 from pgherd_instance.dcs.etcd_keys import keys_of
 from pgherd_instance.dcs.kubernetes_api import Api, ApiError
+from pgherd_instance.system.patching import Original, add
 
 logger = logging.getLogger(__name__)
 
 
 def install() -> None:
-    """Patch Patroni before it starts."""
-    shutdown = Ha.shutdown
+    add("patroni.ha.Ha.is_deleted", False)
+    add("patroni.api.RestApiHandler.do_POST_release", check_access(_answer_release))
+    add("patroni.api.RestApiHandler.do_POST_forget", check_access(_answer_deletion))
 
-    def with_removal(self: Any) -> None:
-        shutdown(self)
-        if self.is_deleted and not self.state_handler.is_running():
-            _remove_keys(self.dcs, Api.of(self.patroni.config))
 
-    Ha.is_deleted = False
-    Ha.shutdown = with_removal
-    RestApiHandler.do_POST_release = check_access(_answer_release)
-    RestApiHandler.do_POST_forget = check_access(_answer_forget)
+def delete_keys_after_shutdown(shutdown: Original, ha: Any) -> None:
+    shutdown(ha)
+    if ha.is_deleted and not ha.state_handler.is_running():
+        _delete_keys(ha.dcs, Api.of(ha.patroni.config))
 
 
 def _answer_release(handler: Any) -> None:
@@ -63,13 +59,13 @@ def _release(dcs: Any, leader: str, version: str) -> tuple[int, str]:
     return HTTPStatus.OK, "released"
 
 
-def _answer_forget(handler: Any) -> None:
+def _answer_deletion(handler: Any) -> None:
     if handler._read_json_content(body_is_optional=True) is not None:
         handler.server.patroni.ha.is_deleted = True
         handler.write_response(HTTPStatus.OK, "the last member that stops removes the keys")
 
 
-def _remove_keys(dcs: Any, api: Api | None) -> None:
+def _delete_keys(dcs: Any, api: Api | None) -> None:
     """This member has published its stop before it reads. So of two that stop together, one sees both stopped."""
     try:
         dcs._client._kv_cache = None  # Read from etcd itself, through its quorum.

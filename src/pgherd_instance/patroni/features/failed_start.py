@@ -11,7 +11,6 @@ database.
 
 from __future__ import annotations
 
-import functools
 import re
 import sys
 import tempfile
@@ -23,13 +22,11 @@ from multiprocessing.connection import Connection
 from pathlib import Path
 from typing import Any
 
-import patroni.postgresql  # noqa: F401 - it and patroni.ha import each other, and only this order works
-from patroni.ha import Ha
-from patroni.postgresql import Postgresql, postmaster
 from patroni.postgresql.misc import PostgresqlState
 
-from pgherd_instance.patroni.startup_time import start_postmaster
+from pgherd_instance.patroni.startup_time import LAUNCH
 from pgherd_instance.system import termination_log
+from pgherd_instance.system.patching import Original, wrap
 
 TAG = "start_failed"
 KEPT_LINES = 200
@@ -76,64 +73,60 @@ class LastStart:
         return termination_log.of_files(self._directory, self._sizes) or termination_log.of_lines(tuple(self._lines))
 
 
+_LAST = LastStart()
+
+
 def install() -> None:
-    """Patch Patroni before it starts."""
-    last = LastStart()
-    launch, start = postmaster.PostmasterProcess.start, Postgresql.start
-    tags, cancel = Ha.get_effective_tags, Ha.cancel_initialization
-
-    def start_heard(self: Any, *arguments: Any, **options: Any) -> Any:
-        parameters = self.config.get("parameters") or {}
-        last.begin(Path(self.data_dir, str(parameters.get("log_directory") or "log")))
-        started = start(self, *arguments, **options)
-        if started:
-            termination_log.write("")
-        return started
-
-    def launch_heard(command: str, data: str, configuration: str, options: list[str]) -> Any:
-        if not has_collector(Path(configuration), Path(data)):
-            return launch(command, data, configuration, options)
-        reader, writer = Pipe(duplex=False)
-        postmaster.pg_ctl_start = functools.partial(start_postmaster, complaints=writer)
-        try:
-            return launch(command, data, configuration, options)
-        finally:
-            postmaster.pg_ctl_start = start_postmaster
-            writer.close()
-            last.listen(reader)
-
-    def with_reason(self: Any) -> dict[str, Any]:
-        reason = last.reason() if self.state_handler.state in DOWN else ""
-        if reason:
-            termination_log.write(f"PostgreSQL does not start: {reason}")
-        return {**tags(self), **({TAG: reason} if reason else {})}
-
-    def give_up(self: Any) -> None:
-        if reason := last.reason():
-            termination_log.write(f"PostgreSQL does not start: {reason}")
-        cancel(self)
-
-    postmaster.PostmasterProcess.start = staticmethod(launch_heard)
-    Postgresql.start = start_heard
-    Ha.get_effective_tags, Ha.cancel_initialization = with_reason, give_up
-    _report_initdb()
+    wrap("patroni.postgresql.Postgresql.start", _begin_start)
 
 
-def _report_initdb() -> None:
-    initdb = Postgresql.initdb
+def _begin_start(start: Original, server: Any, *arguments: Any, **options: Any) -> Any:
+    parameters = server.config.get("parameters") or {}
+    _LAST.begin(Path(server.data_dir, str(parameters.get("log_directory") or "log")))
+    started = start(server, *arguments, **options)
+    if started:
+        termination_log.write("")
+    return started
 
-    def initdb_heard(self: Any, *options: str, **others: Any) -> bool:
-        with tempfile.TemporaryFile() as errors:
-            done = bool(initdb(self, *options, **{"stderr": errors, **others}))
-            errors.seek(0)
-            output = errors.read()
-        sys.stderr.buffer.write(output)
-        sys.stderr.buffer.flush()
-        if not done:
-            termination_log.write(initdb_failure(output.decode("utf-8", "replace"), options))
-        return done
 
-    Postgresql.initdb = initdb_heard
+def read_errors(launch: Original, command: str, data: str, configuration: str, options: list[str]) -> Any:
+    if not has_collector(Path(configuration), Path(data)):
+        return launch(command, data, configuration, options)
+    reader, writer = Pipe(duplex=False)
+    LAUNCH.keywords["complaints"] = writer
+    try:
+        return launch(command, data, configuration, options)
+    finally:
+        LAUNCH.keywords.clear()
+        writer.close()
+        _LAST.listen(reader)
+
+
+def tags(ha: Any) -> dict[str, str]:
+    return {TAG: _report_reason()} if ha.state_handler.state in DOWN else {}
+
+
+def report_bootstrap(cancel: Original, ha: Any) -> None:
+    _report_reason()
+    cancel(ha)
+
+
+def _report_reason() -> str:
+    if reason := _LAST.reason():
+        termination_log.write(f"PostgreSQL does not start: {reason}")
+    return reason
+
+
+def report_initdb(initdb: Original, server: Any, *options: str, **others: Any) -> bool:
+    with tempfile.TemporaryFile() as errors:
+        done = bool(initdb(server, *options, **{"stderr": errors, **others}))
+        errors.seek(0)
+        output = errors.read()
+    sys.stderr.buffer.write(output)
+    sys.stderr.buffer.flush()
+    if not done:
+        termination_log.write(initdb_failure(output.decode("utf-8", "replace"), options))
+    return done
 
 
 def initdb_failure(output: str, options: Sequence[str]) -> str:

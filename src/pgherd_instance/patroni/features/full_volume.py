@@ -10,13 +10,10 @@ from __future__ import annotations
 import logging
 import threading
 import time
+from collections.abc import Mapping
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
-
-import patroni.postgresql  # noqa: F401 - it and patroni.ha import each other, and only this order works
-from patroni.ha import Ha
-from patroni.postgresql.config import ConfigHandler
 
 from pgherd_instance.system import disk_space
 
@@ -89,7 +86,11 @@ class Guard:
             self.applied = applied
             logger.warning("cannot apply the read-only state for the free disk space: %s", error)
 
-    def tag(self) -> dict[str, Any]:
+    def set_read_only(self, parameters: dict[str, Any], _section: Mapping[str, Any]) -> None:
+        if self.applied:
+            parameters[PARAMETER] = "on"
+
+    def tags(self, _ha: Any) -> dict[str, Any]:
         """Return the tag, which is empty before the first measurement."""
         if self._volume is None:
             return {}
@@ -97,25 +98,4 @@ class Guard:
         return {TAG: disk_space.tag(self._volume, full, read_only=self.applied)}
 
 
-def install() -> None:
-    """Patch Patroni before it starts."""
-    guard = Guard()
-    cycle, tags, parameters = Ha.run_cycle, Ha.get_effective_tags, ConfigHandler.get_server_parameters
-
-    def guarded_cycle(self: Any) -> Any:
-        guard.watch(self)
-        result = cycle(self)
-        guard.apply(self)
-        return result
-
-    def with_volume(self: Any) -> dict[str, Any]:
-        return {**tags(self), **guard.tag()}
-
-    def read_only_when_full(self: Any, config: Any) -> Any:
-        found = parameters(self, config)
-        if guard.applied:
-            found[PARAMETER] = "on"
-        return found
-
-    Ha.run_cycle, Ha.get_effective_tags = guarded_cycle, with_volume
-    ConfigHandler.get_server_parameters = read_only_when_full
+GUARD = Guard()

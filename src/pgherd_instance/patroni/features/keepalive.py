@@ -9,17 +9,16 @@ from __future__ import annotations
 
 import functools
 import os
-from collections.abc import Callable
 from typing import Any
 
-import patroni.postgresql  # noqa: F401 - it and patroni.ha import each other, and only this order works
-from patroni.ha import Ha
-from patroni.watchdog.base import WatchdogBase, WatchdogConfig
+from patroni.watchdog.base import WatchdogBase
 
+from pgherd_instance.system.patching import Original, wrap
 from pgherd_instance.system.watchdog import NEVER, VARIABLE, Deadline, now
 
 # Methods that acquire or renew leadership. After each of them Patroni calls ``open`` or ``keepalive``.
-RENEWALS = ("acquire_lock", "update_lock", "check_failsafe_topology", "post_bootstrap")
+# ``acquire_lock`` is another one; ``hooks`` wraps it.
+RENEWALS = ("update_lock", "check_failsafe_topology", "post_bootstrap")
 
 
 class Supervisor(WatchdogBase):  # type: ignore[misc]
@@ -67,27 +66,28 @@ class Supervisor(WatchdogBase):  # type: ignore[misc]
 
 
 def install() -> None:
-    """Patch Patroni before it starts. Without a supervisor, Patroni keeps its own watchdogs."""
+    _supervisor()  # before Patroni starts a process that would inherit the file
+    wrap("patroni.watchdog.base.WatchdogConfig.get_impl", _choose_device)
+    for name in RENEWALS:
+        wrap(f"patroni.ha.Ha.{name}", note_time)
+
+
+@functools.cache
+def _supervisor() -> Supervisor | None:
     file = os.environ.pop(VARIABLE, "")
     if not file:
-        return
+        return None
     os.set_inheritable(int(file), False)
-    supervisor = Supervisor(Deadline(int(file)))
-    for name in RENEWALS:
-        setattr(Ha, name, _noting_the_time(supervisor, getattr(Ha, name)))
-    device = WatchdogConfig.get_impl
-
-    def choose(self: Any) -> Any:
-        named = self.driver != "default" or self.driver_config
-        return device(self) if named else supervisor
-
-    WatchdogConfig.get_impl = choose
+    return Supervisor(Deadline(int(file)))
 
 
-def _noting_the_time(supervisor: Supervisor, renew: Callable[..., Any]) -> Callable[..., Any]:
-    @functools.wraps(renew)
-    def renew_and_note(*arguments: Any, **options: Any) -> Any:
+def _choose_device(device: Original, config: Any) -> Any:
+    """Without a supervisor, Patroni keeps its own watchdogs."""
+    is_named = config.driver != "default" or config.driver_config
+    return device(config) if is_named or _supervisor() is None else _supervisor()
+
+
+def note_time(renew: Original, *arguments: Any, **options: Any) -> Any:
+    if supervisor := _supervisor():
         supervisor.sent = now()
-        return renew(*arguments, **options)
-
-    return renew_and_note
+    return renew(*arguments, **options)

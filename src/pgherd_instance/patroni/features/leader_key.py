@@ -16,45 +16,52 @@ leader that notices the rollback late publishes it again.
 from __future__ import annotations
 
 import logging
-from typing import Any
-
-import patroni.postgresql  # noqa: F401 - it and patroni.ha import each other, and only this order works
-from patroni.ha import Ha
+from typing import Any, NamedTuple
 
 from pgherd_instance.dcs.client import forget_position
 from pgherd_instance.dcs.writes import writes_of
 from pgherd_instance.patroni.features.upgrades import has_other_data
+from pgherd_instance.system.patching import Original, add, wrap
 
 logger = logging.getLogger(__name__)
 
 
+class Shutdown(NamedTuple):
+    """The state of a Patroni that is stopping."""
+
+    ha: Any
+    is_rollback: bool
+
+
 def install() -> None:
-    """Patch Patroni before it starts."""
-    shutdown = Ha.shutdown
+    add("patroni.dcs.AbstractDCS.own_shutdown", None)
+    for dcs in ("patroni.dcs.AbstractDCS", "patroni.dcs.kubernetes.Kubernetes"):
+        wrap(f"{dcs}.delete_leader", _release_if_lossless)
+        wrap(f"{dcs}.write_leader_optime", _write_position)
 
-    def keeping_the_key(self: Any) -> None:
-        release = self.dcs.delete_leader
 
-        def release_if_received(leader: Any, last_lsn: int | None = None) -> bool:
-            if failover_is_lossless(self, last_lsn):
-                return bool(release(leader, last_lsn))
-            logger.warning(
-                "no replica has received everything: keeping the leader key for a restart, until the ttl expires"
-            )
-            return False
+def note_shutdown(shutdown: Original, ha: Any) -> None:
+    ha.dcs.own_shutdown = Shutdown(ha, has_other_data(ha))
+    shutdown(ha)
 
-        def release_without_position(leader: Any, _last_lsn: int | None = None) -> bool:
-            forget_position(writes_of(self.dcs, self.patroni.config))
-            return bool(release(leader))
 
-        if has_other_data(self):
-            self.dcs.delete_leader = release_without_position
-            self.dcs.write_leader_optime = lambda _last_lsn: None
-        else:
-            self.dcs.delete_leader = release_if_received
-        shutdown(self)
+def _release_if_lossless(release: Original, dcs: Any, leader: Any, last_lsn: int | None = None) -> Any:
+    shutdown = dcs.own_shutdown
+    if shutdown and shutdown.is_rollback:
+        forget_position(writes_of(dcs, shutdown.ha.patroni.config))
+        return release(dcs, leader)
+    if not shutdown or failover_is_lossless(shutdown.ha, last_lsn):
+        return release(dcs, leader, last_lsn)
+    logger.warning("no replica has received everything: keeping the leader key for a restart, until the ttl expires")
+    if last_lsn:
+        # If the pod does not return, the replicas compare their lag with this position.
+        dcs.write_leader_optime(last_lsn)
+    return False
 
-    Ha.shutdown = keeping_the_key
+
+def _write_position(write: Original, dcs: Any, last_lsn: int) -> None:
+    if not (dcs.own_shutdown and dcs.own_shutdown.is_rollback):
+        write(dcs, last_lsn)
 
 
 def failover_is_lossless(ha: Any, last_lsn: int | None) -> bool:

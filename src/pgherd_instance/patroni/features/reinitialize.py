@@ -33,14 +33,13 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-import patroni.postgresql  # noqa: F401 - it and patroni.ha import each other, and only this order works
 from patroni.dcs import Leader
-from patroni.ha import Ha
 from patroni.postgresql.connection import get_connection_cursor
-from patroni.postgresql.rewind import REWIND_STATUS, Rewind
+from patroni.postgresql.rewind import REWIND_STATUS
 
 from pgherd_instance.patroni.features.divergence import divergence
 from pgherd_instance.patroni.features.missing_wal import missing_wal
+from pgherd_instance.system.patching import Original, wrap
 
 logger = logging.getLogger(__name__)
 
@@ -53,38 +52,35 @@ WAL = 64 * 1024 * 1024
 
 
 def install() -> None:
-    """Patch Patroni before it starts."""
-    cycle, check = Ha._run_cycle, Rewind._check_timeline_and_lsn
-    handle, tags = Ha._handle_rewind_or_reinitialize, Ha.get_effective_tags
+    wrap("patroni.postgresql.rewind.Rewind._check_timeline_and_lsn", _check_history)
+    wrap("patroni.ha.Ha._handle_rewind_or_reinitialize", _after_failed_rewind)
 
-    def check_history(self: Any, leader: Any) -> None:
-        check(self, leader)
-        if self._state == REWIND_STATUS.CHECK or not isinstance(leader, Leader):
-            return
-        if not runs_data(self, leader, self._postgresql.sysid):
-            self._state = REWIND_STATUS.CHECK
-        elif self._state == REWIND_STATUS.NOT_NEED:
-            self._state = compare(self, leader)
 
-    def handle_or_reinitialize(self: Any) -> Any:
-        return handle(self) or (reinitialize(self) if self._rewind.failed else None)
+def _check_history(check: Original, rewind: Any, leader: Any) -> None:
+    check(rewind, leader)
+    if rewind._state == REWIND_STATUS.CHECK or not isinstance(leader, Leader):
+        return
+    if not runs_data(rewind, leader, rewind._postgresql.sysid):
+        rewind._state = REWIND_STATUS.CHECK
+    elif rewind._state == REWIND_STATUS.NOT_NEED:
+        rewind._state = compare(rewind, leader)
 
-    def tags_with_obstacle(self: Any) -> dict[str, Any]:
-        obstacle = getattr(self, OBSTACLE, "") if self._rewind.failed else ""
-        return {**tags(self), **({OBSTACLE: obstacle} if obstacle else {})}
 
-    def run_cycle(self: Any) -> Any:
-        message = cycle(self)
-        is_at_work = self._async_executor.busy or self.state_handler.is_running()
-        if is_at_work or not lacks_control_file(Path(self.state_handler.data_dir)):
-            return message
-        self._rewind._state = REWIND_STATUS.FAILED
-        return reinitialize(self) or message
+def _after_failed_rewind(handle: Original, ha: Any) -> Any:
+    return handle(ha) or (reinitialize(ha) if ha._rewind.failed else None)
 
-    Ha._run_cycle = run_cycle
-    Rewind._check_timeline_and_lsn = check_history
-    Ha._handle_rewind_or_reinitialize = handle_or_reinitialize
-    Ha.get_effective_tags = tags_with_obstacle
+
+def without_control_file(cycle: Original, ha: Any) -> Any:
+    message = cycle(ha)
+    is_at_work = ha._async_executor.busy or ha.state_handler.is_running()
+    if is_at_work or not lacks_control_file(Path(ha.state_handler.data_dir)):
+        return message
+    ha._rewind._state = REWIND_STATUS.FAILED
+    return reinitialize(ha) or message
+
+
+def tags(ha: Any) -> dict[str, str]:
+    return {OBSTACLE: getattr(ha, OBSTACLE, "")} if ha._rewind.failed else {}
 
 
 def lacks_control_file(data: Path) -> bool:

@@ -11,13 +11,12 @@ clone does not load it. Other clusters do, because a dump cannot be restored wit
 from __future__ import annotations
 
 import subprocess
+from collections.abc import Mapping
 from functools import cache
 from pathlib import Path
 from typing import Any
 
-import patroni.postgresql  # noqa: F401 - it and patroni.ha import each other, and only this order works
-from patroni.postgresql.config import ConfigHandler
-from patroni.postgresql.postmaster import PostmasterProcess
+from pgherd_instance.system.patching import Original
 
 PRELOADED, CRON_SWITCH = "shared_preload_libraries", "cron.launch_active_jobs"
 WITHOUT_JOBS = {
@@ -29,27 +28,23 @@ WITHOUT_JOBS = {
 }
 
 
-def install() -> None:
-    """Patch Patroni before it starts."""
-    parameters, start, forced = ConfigHandler.get_server_parameters, PostmasterProcess.start, dict[str, str]()
+_forced: dict[str, str] = {}
 
-    def without_schedulers(self: Any, config: Any) -> Any:
-        found, is_clone = parameters(self, config), bool(config.get("cloned"))
-        forced.clear()
-        forced.update({} if config.get("scheduled_jobs", not is_clone) else WITHOUT_JOBS)
-        # Patroni would otherwise report a pending restart forever.
-        for name in forced:
-            found.pop(name, None)
-        libraries = [name.strip() for name in str(found.get(PRELOADED) or "").split(",")]
-        if forced and is_clone and "pg_cron" in libraries and not _can_pause_pg_cron(config["bin_dir"]):
-            found[PRELOADED] = ",".join(name for name in libraries if name != "pg_cron")
-        return found
 
-    def start_without_jobs(program: str, data: str, configuration: str, options: list[str]) -> Any:
-        return start(program, data, configuration, [*options, *(f"--{name}={value}" for name, value in forced.items())])
+def remove_schedulers(parameters: dict[str, Any], section: Mapping[str, Any]) -> None:
+    is_clone = bool(section.get("cloned"))
+    _forced.clear()
+    _forced.update({} if section.get("scheduled_jobs", not is_clone) else WITHOUT_JOBS)
+    # Patroni would otherwise report a pending restart forever.
+    for name in _forced:
+        parameters.pop(name, None)
+    libraries = [name.strip() for name in str(parameters.get(PRELOADED) or "").split(",")]
+    if _forced and is_clone and "pg_cron" in libraries and not _can_pause_pg_cron(section["bin_dir"]):
+        parameters[PRELOADED] = ",".join(name for name in libraries if name != "pg_cron")
 
-    ConfigHandler.get_server_parameters = without_schedulers
-    PostmasterProcess.start = staticmethod(start_without_jobs)
+
+def add_options(start: Original, program: str, data: str, configuration: str, options: list[str]) -> Any:
+    return start(program, data, configuration, [*options, *(f"--{name}={value}" for name, value in _forced.items())])
 
 
 @cache

@@ -9,21 +9,18 @@ end before the watchdog does.
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from typing import Any
 
-from patroni.config import Config
+from pgherd_instance.system.patching import Original, wrap
 
 PATRONIS_LEAST, LEAST = 20, 10
 
 
 def install() -> None:
-    """Patch Patroni before it reads its configuration."""
-    adjust = Config._validate_and_adjust_timeouts
-    Config._validate_and_adjust_timeouts = lambda self, config: with_short_lock(adjust, self, config)
+    wrap("patroni.config.Config._validate_and_adjust_timeouts", with_short_lock)
 
 
-def with_short_lock(adjust: Callable[[Any, dict[str, Any]], None], patroni: Any, config: dict[str, Any]) -> None:
+def with_short_lock(adjust: Original, patroni: Any, config: dict[str, Any]) -> None:
     """Fit the timings in ``config`` to each other. ``adjust`` is Patroni's own method for that."""
     ttl = max(int(config.get("ttl", PATRONIS_LEAST)), LEAST)
     if ttl >= PATRONIS_LEAST:

@@ -8,26 +8,19 @@ from __future__ import annotations
 import time
 from typing import Any
 
-from patroni.ha import Ha
-
 from pgherd_instance.postgres import connection
 from pgherd_instance.sampler import files
 
+_STARTED = time.time()
 
-def install() -> None:
-    """Patch Patroni before it starts."""
+
+def tags(ha: Any) -> dict[str, Any]:
     if not files.is_enabled("SAMPLER"):
-        return
-    tags, started = Ha.get_effective_tags, time.time()
+        return {}
     directory = files.recent_directory(connection.patroni_file())
-
-    def with_slowness(self: Any) -> dict[str, Any]:
-        if (cluster := self.cluster) and cluster.members:
-            files.write_cluster(directory, described(cluster, self.state_handler.name))
-        tag = files.read_tag(directory, since=started)
-        return {**tags(self), **({files.TAG: tag} if tag else {})}
-
-    Ha.get_effective_tags = with_slowness
+    if (cluster := ha.cluster) and cluster.members:
+        files.write_cluster(directory, described(cluster, ha.state_handler.name))
+    return {files.TAG: files.read_tag(directory, since=_STARTED)}
 
 
 def described(cluster: Any, own_name: str) -> files.Cluster:

@@ -11,19 +11,15 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-from patroni.ha import Ha
-from patroni.postgresql.slots import SlotsHandler
-
 from pgherd_instance.jobs.transfer.request import PREFIX
 from pgherd_instance.system import lock
+from pgherd_instance.system.patching import Original, wrap
 from pgherd_instance.system.reexec import OTHER_DATA
 from pgherd_instance.system.volume import VolumeLayout
 
 
 def install() -> None:
-    """Patch Patroni before it starts."""
-    _exit_on_identifier_mismatch()
-    _keep_upgrade_slots()
+    wrap("patroni.postgresql.slots.SlotsHandler.ignore_replication_slot", _keep_upgrade_slots)
 
 
 def has_other_data(ha: Any) -> bool:
@@ -32,30 +28,20 @@ def has_other_data(ha: Any) -> bool:
     return bool(desired and ha.sysid_valid(desired) and ha.state_handler.sysid != desired)
 
 
-def _exit_on_identifier_mismatch() -> None:
-    cycle = Ha._run_cycle
-
-    def run_cycle(self: Any) -> Any:
-        try:
-            return cycle(self)
-        except SystemExit as end:
-            # SIGTERM also raises this, without a status. A member that has no data yet must then stop, not restart.
-            if end.code and has_other_data(self):
-                raise SystemExit(OTHER_DATA) from None
-            raise
-
-    Ha._run_cycle = run_cycle
+def exit_for_other_data(cycle: Original, ha: Any) -> Any:
+    try:
+        return cycle(ha)
+    except SystemExit as end:
+        # SIGTERM also raises this, without a status. A member that has no data yet must then stop, not restart.
+        if end.code and has_other_data(ha):
+            raise SystemExit(OTHER_DATA) from None
+        raise
 
 
-def _keep_upgrade_slots() -> None:
-    ignores = SlotsHandler.ignore_replication_slot
-
-    def ignores_ours(self: Any, cluster: Any, name: str) -> bool:
-        directory = VolumeLayout(Path(self._postgresql.data_dir)).directory
-        # The subscriber of an export also has a slot for each table that it is copying.
-        is_transfer = any(slot.startswith(PREFIX) for slot in self._replication_slots)
-        if is_transfer and self._postgresql.role == "primary" and (name.startswith(PREFIX) or "_sync_" in name):
-            return True
-        return (name.startswith(lock.SLOTS) and lock.needs_slots(directory)) or bool(ignores(self, cluster, name))
-
-    SlotsHandler.ignore_replication_slot = ignores_ours
+def _keep_upgrade_slots(ignores: Original, slots: Any, cluster: Any, name: str) -> bool:
+    directory = VolumeLayout(Path(slots._postgresql.data_dir)).directory
+    # The subscriber of an export also has a slot for each table that it is copying.
+    is_transfer = any(slot.startswith(PREFIX) for slot in slots._replication_slots)
+    if is_transfer and slots._postgresql.role == "primary" and (name.startswith(PREFIX) or "_sync_" in name):
+        return True
+    return (name.startswith(lock.SLOTS) and lock.needs_slots(directory)) or bool(ignores(slots, cluster, name))

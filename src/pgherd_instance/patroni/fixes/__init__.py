@@ -1,1 +1,1 @@
-"""Patches that work around a defect. Each can go when the defect is fixed."""
+"""Patches that work around a defect. Each has a test against unpatched Patroni, which shows when it can go."""

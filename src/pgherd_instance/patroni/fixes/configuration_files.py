@@ -1,7 +1,8 @@
 """Replaces PostgreSQL's configuration files and the password file atomically.
 
-Patroni truncates them and writes them in place. A reload runs in another thread than a restart, so a new postmaster
-can read an empty ``postgresql.conf``. It then listens where Patroni does not look, and stays "starting" forever.
+``ConfigWriter`` and ``ConfigHandler.write_pgpass`` truncate them and write them in place. A reload runs in another
+thread than a restart, so a new postmaster can read an empty ``postgresql.conf``. It then listens where Patroni does not
+look, and stays "starting" forever.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from pgherd_instance.system import whole_files
+from pgherd_instance.system.patching import Original, add, replace, wrap
 
 
 class Draft(io.StringIO):
@@ -39,21 +41,17 @@ class Draft(io.StringIO):
 
 
 def install() -> None:
-    """Patch Patroni before it starts."""
-    from patroni.postgresql import config
-
-    write_pgpass = config.ConfigHandler.write_pgpass
-
-    def with_private_file(self: Any, record: dict[str, Any]) -> Any:
-        # Patroni sets the file's mode before it closes the draft.
-        if self._pgpass_content(record) and not os.path.exists(self._pgpass):
-            whole_files.replace(Path(self._pgpass), "")
-        return write_pgpass(self, record)
-
     # The module writes all these files through the built-in function.
-    config.open = _open
-    config.ConfigWriter.__exit__ = lambda self, *failure: self._fd.__exit__(*failure)
-    config.ConfigHandler.write_pgpass = with_private_file
+    add("patroni.postgresql.config.open", _open)
+    replace("patroni.postgresql.config.ConfigWriter.__exit__", lambda writer, *failure: writer._fd.__exit__(*failure))
+    wrap("patroni.postgresql.config.ConfigHandler.write_pgpass", _create_file_first)
+
+
+def _create_file_first(write_pgpass: Original, handler: Any, record: dict[str, Any]) -> Any:
+    # Patroni sets the file's mode before it closes the draft.
+    if handler._pgpass_content(record) and not os.path.exists(handler._pgpass):
+        whole_files.replace(Path(handler._pgpass), "")
+    return write_pgpass(handler, record)
 
 
 def _open(name: str, mode: str = "r", **options: Any) -> Any:

@@ -1,8 +1,9 @@
 """Keeps PostgreSQL from starting on partly rewound data.
 
 ``pg_rewind`` truncates files before it fetches their content, and updates the control file last. If it stops in
-between, because the leader or this pod dies, the damaged data looks like a cleanly stopped server. Patroni would start
-it and could promote it. The intact members would then be rewound from the damaged one.
+between, because the leader or this pod dies, the damaged data looks like a cleanly stopped server. Patroni keeps the
+failure only in memory (``Rewind._state``). Without a leader, ``Ha.recover`` starts the server, which can then be
+promoted. The intact members would be rewound from the damaged one.
 
 So a fingerprint of the data is stored before ``pg_rewind`` runs. If the databases' files have changed afterwards, but
 the control file has not, the control file is renamed. PostgreSQL then cannot start, and the member is reinitialized
@@ -19,41 +20,37 @@ import os
 from pathlib import Path
 from typing import Any
 
-import patroni.postgresql  # noqa: F401 - it and patroni.ha import each other, and only this order works
 from patroni import global_config
-from patroni.ha import Ha
-from patroni.postgresql.rewind import Rewind
 
 from pgherd_instance.postgres.data_directory import CONTROL
+from pgherd_instance.system.patching import Original, wrap
 from pgherd_instance.system.volume import VolumeLayout
 from pgherd_instance.system.whole_files import sync, write_durably
 
 logger = logging.getLogger(__name__)
 
-"""File beside the data directory. Inside it, ``pg_rewind`` would remove the file."""
 DISABLED_CONTROL = f"{CONTROL}.partly_rewound"
 
 
 def install() -> None:
-    """Patch Patroni before it starts."""
-    rewind, cycle = Rewind.pg_rewind, Ha._run_cycle
+    wrap("patroni.postgresql.rewind.Rewind.pg_rewind", _store_fingerprint_first)
 
-    def rewind_with_fingerprint(self: Any, connection: Any) -> Any:
-        try:
-            if not global_config.is_standby_cluster:
-                store_fingerprint(Path(self._postgresql.data_dir))
-        except OSError as error:
-            logger.error("cannot prepare pg_rewind: %s", error)
-            return False
-        return rewind(self, connection)
 
-    def run_cycle(self: Any) -> Any:
-        if not self._async_executor.busy and disable_if_damaged(Path(self.state_handler.data_dir)):
-            logger.error("pg_rewind did not finish and has damaged the data; renamed its control file")
-            self.state_handler._sysid = ""  # with the cached value, Patroni would keep trying to start PostgreSQL
-        return cycle(self)
+def _store_fingerprint_first(pg_rewind: Original, rewind: Any, connection: Any) -> Any:
+    try:
+        if not global_config.is_standby_cluster:
+            store_fingerprint(Path(rewind._postgresql.data_dir))
+    except OSError as error:
+        logger.error("cannot prepare pg_rewind: %s", error)
+        return False
+    return pg_rewind(rewind, connection)
 
-    Rewind.pg_rewind, Ha._run_cycle = rewind_with_fingerprint, run_cycle
+
+def check_data_first(cycle: Original, ha: Any) -> Any:
+    if not ha._async_executor.busy and disable_if_damaged(Path(ha.state_handler.data_dir)):
+        logger.error("pg_rewind did not finish and has damaged the data; renamed its control file")
+        ha.state_handler._sysid = ""  # with the cached value, Patroni would keep trying to start PostgreSQL
+    return cycle(ha)
 
 
 def store_fingerprint(data: Path) -> None:

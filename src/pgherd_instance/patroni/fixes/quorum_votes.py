@@ -1,8 +1,8 @@
 """In quorum mode, a replica votes in an election only after it has replayed the WAL on its volume.
 
-A replica votes for a candidate by reporting a WAL position that is not ahead. After a restart, PostgreSQL no longer
-knows how much it had received, and reports how much it has replayed so far. The only replica that acknowledged a commit
-could therefore vote for a candidate that lacks it.
+A replica votes for a candidate by reporting a WAL position that is not ahead (``Ha._is_healthiest_node``). After a
+restart, PostgreSQL no longer knows how much it had received, and reports how much it has replayed so far. The only
+replica that acknowledged a commit could therefore vote for a candidate that lacks it, and the commit would be lost.
 
 The previous leader needs no votes. A candidate's own replay does not matter, because a promotion completes it.
 """
@@ -11,10 +11,10 @@ from __future__ import annotations
 
 from typing import Any
 
-from patroni.api import RestApiHandler
 from patroni.exceptions import PostgresConnectionException
-from patroni.ha import Ha
 from patroni.psycopg import Error
+
+from pgherd_instance.system.patching import Original, wrap
 
 REPLAYING = "replaying_local_wal"
 """Key in a member's status. If it is true, the member may have more WAL than it reports."""
@@ -28,23 +28,22 @@ SELECT pg_catalog.pg_last_wal_receive_lsn() IS NOT NULL OR EXISTS (
 
 
 def install() -> None:
-    """Patch Patroni before it starts."""
-    own_status, fetch = RestApiHandler.get_postgresql_status, Ha.fetch_node_status
+    wrap("patroni.api.RestApiHandler.get_postgresql_status", _report_replay)
+    wrap("patroni.ha.Ha.fetch_node_status", _ignore_early_vote)
 
-    def with_replay(self: Any, retry: bool = False) -> Any:
-        status = own_status(self, retry)
-        if "replayed_location" not in status.get("xlog", {}) or status.get("replication_state") == "streaming":
-            return status
-        # The replay may have ended after the position was read.
-        return own_status(self, retry) if _is_at_end(self) else {**status, REPLAYING: True}
 
-    def without_early_vote(self: Any, member: Any) -> Any:
-        status = fetch(self, member)
-        abstains = status.data.get(REPLAYING) and self.quorum_commit_mode_is_active()
-        return status._replace(wal_position=0) if abstains else status  # Patroni counts no vote for position 0
+def _report_replay(own_status: Original, handler: Any, retry: bool = False) -> Any:
+    status = own_status(handler, retry)
+    if "replayed_location" not in status.get("xlog", {}) or status.get("replication_state") == "streaming":
+        return status
+    # The replay may have ended after the position was read.
+    return own_status(handler, retry) if _is_at_end(handler) else {**status, REPLAYING: True}
 
-    RestApiHandler.get_postgresql_status = with_replay
-    Ha.fetch_node_status = without_early_vote
+
+def _ignore_early_vote(fetch: Original, ha: Any, member: Any) -> Any:
+    status = fetch(ha, member)
+    abstains = status.data.get(REPLAYING) and ha.quorum_commit_mode_is_active()
+    return status._replace(wal_position=0) if abstains else status  # Patroni counts no vote for position 0
 
 
 def _is_at_end(handler: Any) -> bool:

@@ -1,8 +1,9 @@
 """Starts a replica with the higher limits that old WAL requires.
 
 PostgreSQL aborts recovery at a record in which the primary's ``max_connections`` (or one of four similar settings)
-exceeds the local value, even if a later record lowers it again. Patroni only consults ``pg_controldata``, which has the
-last replayed value. So a member that returns with old data would fail at the same record on every start.
+exceeds the local value, even if a later record lowers it again. ``ConfigHandler.effective_configuration`` only consults
+``pg_controldata``, which has the values of the last replayed record. If two settings peaked at different times since
+the last restartpoint, each start fails at the peak of the other one, forever.
 
 PostgreSQL logs the required value. The next start uses at least that value and reports a pending restart, as with
 Patroni's own adjustments. After a successful start, the configured values apply again.
@@ -17,9 +18,10 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-import patroni.postgresql  # noqa: F401 - it and patroni.ha import each other, and only this order works
-from patroni.postgresql.config import ConfigHandler, get_param_diff
+from patroni.postgresql.config import get_param_diff
 from patroni.utils import parse_int
+
+from pgherd_instance.system.patching import Original, wrap
 
 logger = logging.getLogger(__name__)
 
@@ -47,21 +49,22 @@ class LogReader:
             self._sizes[file] = size
 
 
+_reader, _needed = LogReader(), dict[str, int]()
+
+
 def install() -> None:
-    """Patch Patroni before it starts."""
-    usual, reader, needed = ConfigHandler.effective_configuration.fget, LogReader(), dict[str, int]()
+    wrap("patroni.postgresql.config.ConfigHandler.effective_configuration", _with_replayed_settings)
 
-    def with_replayed_settings(self: Any) -> Any:
-        found = usual(self)
-        logs = Path(self._postgresql.data_dir) / str(found.get("log_directory") or "log")
-        failures = [match for text in reader.news(logs) for match in TOO_SMALL.findall(text)]
-        if not failures:
-            needed.clear()
-        for name, value in failures:
-            needed[name.decode()] = max(int(value), needed.get(name.decode(), 0))
-        return _raised(self, found, needed)
 
-    ConfigHandler.effective_configuration = property(with_replayed_settings)
+def _with_replayed_settings(usual: Original, handler: Any) -> Any:
+    found = usual(handler)
+    logs = Path(handler._postgresql.data_dir) / str(found.get("log_directory") or "log")
+    failures = [match for text in _reader.news(logs) for match in TOO_SMALL.findall(text)]
+    if not failures:
+        _needed.clear()
+    for name, value in failures:
+        _needed[name.decode()] = max(int(value), _needed.get(name.decode(), 0))
+    return _raised(handler, found, _needed)
 
 
 def _raised(handler: Any, configuration: Any, needed: dict[str, int]) -> Any:

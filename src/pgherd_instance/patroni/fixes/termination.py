@@ -21,6 +21,8 @@ import threading
 from types import FrameType
 from typing import Any
 
+from pgherd_instance.system.patching import replace
+
 TAKE_LOCKS = frozenset({logging.__file__, queue.__file__, threading.__file__})
 """Standard modules that acquire locks in several steps."""
 WAITS = frozenset({"wait", "_wait_for_tstate_lock"})
@@ -30,11 +32,7 @@ DELAY = 0.001
 
 
 def install() -> None:
-    """Patch Patroni before it sets its signal handlers."""
-    from patroni.daemon import AbstractPatroniDaemon
-
-    assert callable(AbstractPatroniDaemon.sigterm_handler)
-    AbstractPatroniDaemon.sigterm_handler = _end
+    replace("patroni.daemon.AbstractPatroniDaemon.sigterm_handler", _end)
 
 
 def _end(daemon: Any, _number: int, frame: FrameType | None) -> None:

@@ -8,6 +8,8 @@ Incremental backups need ``summarize_wal``. With it, PostgreSQL 17 and 18 have t
   lost.
 * A summarizer that is stuck keeps all WAL that it has not read, until the volume is full.
 
+Patroni notices neither. ``Postgresql._wait_promote`` gives up after ``loop_wait``, and keeps the leader lock.
+
 So a member whose summarizer fails continues without summaries. Backups are full ones meanwhile. Summaries begin again
 once PostgreSQL has removed the WAL that could not be read.
 
@@ -22,14 +24,12 @@ import logging
 import os
 import signal
 import time
-from collections.abc import Callable
+from collections.abc import Mapping
 from typing import Any
 
-import patroni.postgresql  # noqa: F401 - it and patroni.ha import each other, and only this order works
-from patroni.ha import Ha
-from patroni.postgresql import Postgresql
-from patroni.postgresql.config import ConfigHandler
 from patroni.postgresql.misc import PostgresqlRole, PostgresqlState
+
+from pgherd_instance.system.patching import Original, wrap
 
 logger = logging.getLogger(__name__)
 
@@ -94,6 +94,11 @@ class Summaries:
         except Exception as error:
             logger.warning("the state of the WAL summaries is unknown: %s", error)
 
+    def switch_off(self, parameters: dict[str, Any], _section: Mapping[str, Any]) -> None:
+        """Set the parameter to ``off`` while the summarizer cannot read its WAL."""
+        if self.unreadable and PARAMETER in parameters:
+            parameters[PARAMETER] = "off"
+
     def end_wait(self, server: Any) -> bool:
         """Return when a promoted server no longer waits for summaries. False if it did not wait."""
         waited, furthest, began = False, -1, time.monotonic()
@@ -144,31 +149,17 @@ def _awaited(server: Any) -> tuple[int, int | None] | None:
         return None
 
 
+SUMMARIES = Summaries()
+
+
 def install() -> None:
-    """Patch Patroni before it starts."""
-    summaries = Summaries()
-    run_cycle, parameters = Ha.run_cycle, ConfigHandler.get_server_parameters
-    wait_promote: Callable[[Any, int], bool | None] = Postgresql._wait_promote
+    wrap("patroni.postgresql.Postgresql._wait_promote", _end_wait_first)
 
-    def observing(self: Any) -> Any:
-        result = run_cycle(self)
-        summaries.observe(self)
-        return result
 
-    def without_failing_summaries(self: Any, config: Any) -> Any:
-        found = parameters(self, config)
-        if summaries.unreadable and PARAMETER in found:
-            found[PARAMETER] = "off"
-        return found
-
-    def promoted(self: Any, wait_seconds: int) -> bool | None:
-        deadline = time.monotonic() + NORMAL
-        while time.monotonic() < deadline:
-            if self.controldata().get("Database cluster state") == "in production" or summaries.end_wait(self):
-                break
-            time.sleep(POLL)
-        return wait_promote(self, wait_seconds)
-
-    Ha.run_cycle = observing
-    ConfigHandler.get_server_parameters = without_failing_summaries
-    Postgresql._wait_promote = promoted
+def _end_wait_first(wait_promote: Original, server: Any, wait_seconds: int) -> Any:
+    deadline = time.monotonic() + NORMAL
+    while time.monotonic() < deadline:
+        if server.controldata().get("Database cluster state") == "in production" or SUMMARIES.end_wait(server):
+            break
+        time.sleep(POLL)
+    return wait_promote(server, wait_seconds)

@@ -17,9 +17,12 @@ def test_a_primary_that_is_stopped_while_no_replica_streams(pods: Pods) -> None:
     primary, replica = two_members(pods, "stopped", 18, KUBERNETES_USE_CONFIGMAPS="true")
     primary.sql("ALTER ROLE standby NOLOGIN", "SELECT pg_terminate_backend(pid) FROM pg_stat_replication")
     wait("the replica does not stream", lambda: not replica.is_streaming(), replica)
-    primary.sql("CREATE TABLE written ()")
+    written = int(primary.sql("CREATE TABLE written ()", "SELECT pg_current_wal_lsn() - '0/0'"))
     primary.signal(signal.SIGTERM)
     primary.ended()
+    lock = pods.api.call("GET", "configmaps/stopped-leader")["metadata"]["annotations"]
+    assert lock["leader"] == primary.name
+    assert int(lock["optime"]) >= written, "a lagging replica must be able to tell that it lags"
     messages = "".join(file.read_text() for file in sorted(primary.data.parent.glob("pg_log/*.csv")))
     last = messages.rpartition("CREATE TABLE written")[2]
     is_early = re.search("checkpoint starting: .*force.*checkpoint complete.*fast shutdown request", last, re.DOTALL)

@@ -45,7 +45,9 @@ def bootstrap(server: Server) -> Iterator[Bootstrap]:
 def test_a_slow_role_is_created(server: Server, bootstrap: Bootstrap) -> None:
     with ThreadPoolExecutor() as threads, psycopg.connect(conninfo(server)) as other:
         other.execute("CREATE ROLE standby")
-        created = threads.submit(create_role, bootstrap, "standby", PASSWORD, ["REPLICATION"])
+        created = threads.submit(
+            create_role, Bootstrap.create_or_update_role, bootstrap, "standby", PASSWORD, ["REPLICATION"]
+        )
         wait("the role waits", lambda: created.done() or rows(server, WAITS_LONGER_THAN_THE_TIMEOUT))
         other.rollback()
         created.result()
@@ -54,5 +56,5 @@ def test_a_slow_role_is_created(server: Server, bootstrap: Bootstrap) -> None:
 
 def test_an_error_does_not_show_the_password(server: Server, bootstrap: Bootstrap) -> None:
     with pytest.raises(PostgresException, match=r'the role pg_mine: role name "pg_mine" is reserved') as raised:
-        create_role(bootstrap, "pg_mine", PASSWORD, [])
+        create_role(Bootstrap.create_or_update_role, bootstrap, "pg_mine", PASSWORD, [])
     assert PASSWORD not in "".join(traceback.format_exception(raised.value)) + server.log.read_text()

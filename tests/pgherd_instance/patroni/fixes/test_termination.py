@@ -69,10 +69,8 @@ def while_without_data() -> None:
 
     ha = Ha.__new__(Ha)
     ha.cluster, ha.state_handler = SimpleNamespace(initialize="7723835269219377190"), SimpleNamespace(sysid="")
-    Ha._run_cycle = lambda _: signal.raise_signal(signal.SIGTERM)
-    upgrades.install()
     Daemon({}, current_thread())
-    ha._run_cycle()
+    upgrades.exit_for_other_data(lambda _: signal.raise_signal(signal.SIGTERM), ha)
     sys.exit("the signal was ignored")
 
 

@@ -1,0 +1,108 @@
+"""The methods of Patroni that several patches share, and the order in which the patches run.
+
+Nothing is caught here. If a callback raises, the later ones do not run, and Patroni's caller gets the exception.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from pgherd_instance.patroni.features import (
+    archive,
+    dead_server,
+    failed_start,
+    full_volume,
+    keepalive,
+    leader_key,
+    reinitialize,
+    scheduled_jobs,
+    slowness,
+    upgrades,
+)
+from pgherd_instance.patroni.fixes import bootstrap, interrupted_rewind, wal_summaries
+from pgherd_instance.system.patching import Original, wrap
+
+TAGS = (slowness.tags, reinitialize.tags, failed_start.tags, archive.tags, full_volume.GUARD.tags)
+"""Each takes Patroni's ``Ha`` and returns tags of this member. Empty tags are not published."""
+PARAMETERS = (
+    archive.archive_on_standbys,
+    full_volume.GUARD.set_read_only,
+    scheduled_jobs.remove_schedulers,
+    wal_summaries.SUMMARIES.switch_off,
+)
+"""Each changes the server's parameters in place, given them and Patroni's section ``postgresql``."""
+BEFORE_CYCLE = (full_volume.GUARD.watch,)
+AFTER_CYCLE = (full_volume.GUARD.apply, wal_summaries.SUMMARIES.observe)
+"""Each takes ``Ha``. They run outside Patroni's handler for unexpected errors, so an exception ends Patroni."""
+
+
+def _add_tags(own_tags: Original, ha: Any) -> dict[str, Any]:
+    ours = {name: value for tags in TAGS for name, value in tags(ha).items() if value}
+    return {**own_tags(ha), **ours}
+
+
+def _change_parameters(own_parameters: Original, handler: Any, section: Mapping[str, Any]) -> Any:
+    parameters = own_parameters(handler, section)
+    for change in PARAMETERS:
+        change(parameters, section)
+    return parameters
+
+
+def _run_callbacks(cycle: Original, ha: Any) -> Any:
+    for before in BEFORE_CYCLE:
+        before(ha)
+    message = cycle(ha)
+    for after in AFTER_CYCLE:
+        after(ha)
+    return message
+
+
+Wrappers = Mapping[str, tuple[Callable[..., Any], ...]]
+"""The wrappers of each method, the outermost first."""
+
+WRAPPERS: Wrappers = {
+    "patroni.ha.Ha.__init__": (dead_server.start_watcher,),
+    "patroni.ha.Ha.get_effective_tags": (_add_tags,),
+    "patroni.ha.Ha.run_cycle": (_run_callbacks,),
+    # This is the part of the cycle in which Patroni catches errors.
+    "patroni.ha.Ha._run_cycle": (
+        reinitialize.without_control_file,
+        upgrades.exit_for_other_data,
+        interrupted_rewind.check_data_first,
+    ),
+    "patroni.ha.Ha._handle_dcs_error": (bootstrap.wait_for_dcs,),
+    "patroni.ha.Ha.acquire_lock": (keepalive.note_time,),
+    "patroni.ha.Ha.cancel_initialization": (failed_start.report_bootstrap, bootstrap.delete_marker),
+    "patroni.ha.Ha.shutdown": (leader_key.note_shutdown,),
+    "patroni.postgresql.Postgresql.initdb": (failed_start.report_initdb, bootstrap.initdb_in_staging),
+    "patroni.postgresql.config.ConfigHandler.get_server_parameters": (_change_parameters,),
+    "patroni.postgresql.postmaster.PostmasterProcess.start": (scheduled_jobs.add_options, failed_start.read_errors),
+}
+
+
+def _etcd_wrappers() -> Wrappers:
+    """Return the wrappers that go around :data:`WRAPPERS`. Pods without etcd do not import its client."""
+    from pgherd_instance.dcs import etcd_problem
+    from pgherd_instance.patroni.features import etcd_copies, etcd_errors, etcd_requests
+    from pgherd_instance.patroni.fixes import etcd_lock, etcd_timeouts
+
+    return {
+        "patroni.ha.Ha.__init__": (etcd_copies.start_copying,),
+        "patroni.ha.Ha.run_cycle": (etcd_copies.copy_after_cycle, etcd_timeouts.limit_cycle, etcd_errors.report_cycle),
+        "patroni.ha.Ha._handle_dcs_error": (etcd_errors.report_error,),
+        "patroni.ha.Ha.acquire_lock": (etcd_lock.acquire_as_read,),
+        "patroni.ha.Ha.shutdown": (etcd_copies.copy_after_shutdown, etcd_requests.delete_keys_after_shutdown),
+        etcd_problem.REQUEST: (etcd_timeouts.limit_request, etcd_problem.note_failure),
+    }
+
+
+def wrappers(*, with_etcd: bool) -> Wrappers:
+    """Return all wrappers of the shared methods."""
+    outer = _etcd_wrappers() if with_etcd else {}
+    return {target: outer.get(target, ()) + WRAPPERS.get(target, ()) for target in {**WRAPPERS, **outer}}
+
+
+def install(*, with_etcd: bool) -> None:
+    for target, chain in wrappers(with_etcd=with_etcd).items():
+        wrap(target, *chain)

@@ -1,0 +1,37 @@
+"""Our conditional writes to etcd, with Patroni's real client."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+
+from tests.support.servers.etcd_server import etcd_server
+
+# Patroni's watches never end, so the members run in a process of their own.
+END_OF_THE_PAUSE = """
+import sys, time
+from patroni.dcs import get_dcs
+from pgherd_instance.dcs.writes import writes_of
+
+def read(dcs, is_current):
+    while not is_current(cluster := dcs.get_cluster()):
+        time.sleep(0.02)
+    return cluster
+
+for api in ("etcd", "etcd3"):
+    common = {"scope": "pause", "ttl": 600, "loop_wait": 300, "retry_timeout": 120, api: {"hosts": [sys.argv[1]]}}
+    one, other = (get_dcs({**common, "name": name}) for name in ("one", "other"))
+    assert one.initialize(sysid="1") and one.set_config_value('{"pause": true}')
+    paused = read(one, lambda cluster: cluster.config and cluster.initialize)
+    assert other.set_config_value("{}")
+    assert not writes_of(one, {}).identify(paused, "2")
+    assert writes_of(one, {}).identify(read(one, lambda cluster: not cluster.config.data), "2")
+    assert one.initialize(create_new=False, sysid="3"), "Patroni's own write has no condition"
+"""
+
+
+def test_an_upgrade_does_not_miss_the_end_of_the_pause() -> None:
+    with etcd_server(v2=True) as etcd:
+        command = [sys.executable, "-c", END_OF_THE_PAUSE, etcd.host]
+        done = subprocess.run(command, capture_output=True, text=True, timeout=600, check=False)
+    assert done.returncode == 0, done.stderr

@@ -1,0 +1,62 @@
+"""SIGTERM leaves Patroni in a state in which it cannot exit."""
+
+from __future__ import annotations
+
+import os
+import signal
+import sys
+import threading
+from queue import Queue
+from types import FrameType
+
+from patroni.daemon import AbstractPatroniDaemon
+from patroni.log import PatroniLogger
+from patroni.thread_pool import PatroniThreadPoolExecutor
+
+from tests.pgherd_instance.patroni.fixes.setting import Setting, until
+
+
+class Daemon(AbstractPatroniDaemon):
+    _run_cycle = _shutdown = None
+
+
+def a_lock_stays_taken(_: Setting) -> bool:
+    """Python may run the handler right after any call of a built-in function. Logging fills such a queue."""
+    daemon, lines = Daemon({}, threading.current_thread()), Queue[str]()
+
+    def signal_once_locked(frame: FrameType, event: str, _: object) -> None:
+        if event == "c_return" and lines.mutex.locked():
+            sys.setprofile(None)
+            daemon.sigterm_handler(signal.SIGTERM, frame)
+
+    try:
+        sys.setprofile(signal_once_locked)
+        lines.put_nowait("")
+        until(lambda: False)
+    except SystemExit:
+        pass
+    return lines.mutex.locked()
+
+
+def the_first_threads_wait_for_the_others(_: Setting) -> bool:
+    """Patroni's constructor creates the REST API's threads, and each waits until all of them exist."""
+
+    class InterruptedPool(PatroniThreadPoolExecutor):
+        def submit(self, *arguments: object) -> None:
+            super().submit(*arguments)
+            signal.raise_signal(signal.SIGTERM)
+
+    if (child := os.fork()) == 0:
+        try:
+            Daemon({}, PatroniLogger())
+            InterruptedPool(max_workers=2)
+        except SystemExit:
+            waiting = [thread for thread in threading.enumerate()[1:] if not thread.daemon]
+            os._exit(1 if waiting else 0)
+        os._exit(2)
+    status = os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
+    assert status != 2, "the signal was ignored"
+    return status == 1
+
+
+CASES = (a_lock_stays_taken, the_first_threads_wait_for_the_others)
