@@ -5,6 +5,8 @@ The other copies may be the only ones left.
 
 from __future__ import annotations
 
+from typing import Any
+
 import pytest
 
 from tests.pgherd.plan.moves import claim
@@ -17,9 +19,9 @@ ONE = "acid-demo-1"
 SMALLER = {"spec": {"volume": {"size": "2Gi"}}, "extra": [claim("acid-demo-0", "5Gi", ""), claim(ONE, "5Gi", "")]}
 
 
-@pytest.mark.parametrize("action", ["Move", "Rebuild"])
-def test_no_replica_is_reinitialized(action: str) -> None:
-    around = {**SMALLER, "extra": [*SMALLER["extra"], operation(action, member=ONE)]}
+@pytest.mark.parametrize(("action", "arguments"), [("Move", {}), ("Rebuild", {"member": ONE})])
+def test_no_replica_is_reinitialized(action: str, arguments: dict[str, Any]) -> None:
+    around = {**SMALLER, "extra": [*SMALLER["extra"], operation(action, **arguments)]}
     assert len(lines(plan([LEADER, REPLICA], **around), "operations")) > 2
     told, waits = lines(plan([DEAD, REPLICA], **around), "operations")
     assert "set the phase to Pending on PostgresOperation/wish (there is no healthy leader to copy from)" in told
