@@ -6,14 +6,14 @@ from collections.abc import Awaitable, Callable
 from datetime import UTC, datetime
 
 from pgherd.act.clients import Clients
-from pgherd.act.superuser import CONTAINER
 from pgherd.api.operation import Phase
-from pgherd.errors import AlreadyExists, Conflict, NotFound, PatroniError
+from pgherd.errors import AlreadyExists, Conflict, JobError, NotFound, PatroniError
 from pgherd.kube.client import Kube
-from pgherd.kube.execute import Command, execute
+from pgherd.kube.jobs import query
 from pgherd.kube.resources import PODS, POSTGRES_OPERATIONS
 from pgherd.plan.operations.steps import CreateOperation, ForOperation, RequestBackup
 from pgherd.plan.steps import Step
+from pgjobs import REQUEST_BACKUP, Request
 
 
 async def create(kube: Kube, step: CreateOperation) -> None:
@@ -47,6 +47,7 @@ async def request_backup(kube: Kube, step: RequestBackup) -> None:
     pod = await kube.get(ref)
     if pod.metadata.uid != step.uid:
         raise Conflict(f"Pod {step.namespace}/{step.pod} was replaced; the next pass retries", code=409)
-    done = await execute(kube, ref, Command(["request-backup", step.request], CONTAINER))
-    if done.exit_code:
-        raise PatroniError(f"{step.pod} cannot take a base backup: {done.stderr.decode('utf-8', 'replace').strip()}")
+    try:
+        await query(kube, ref, Request(kind=REQUEST_BACKUP, id=step.request))
+    except JobError as error:
+        raise PatroniError(f"{step.pod} cannot take a base backup: {error}") from None

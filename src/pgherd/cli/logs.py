@@ -15,12 +15,13 @@ from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import harmless, note
 from pgherd.client.session import Session
 from pgherd.client.views.log_lines import SCRUBBER, LogLine, as_text, follow, is_routine, last_lines, merge, sources
-from pgherd.client.views.members import CONTAINER, Members, read_members
+from pgherd.client.views.members import Members, read_members
 from pgherd.client.views.overview import find
-from pgherd.errors import KubernetesError, PgherdError
+from pgherd.errors import JobError, KubernetesError, PgherdError
 from pgherd.kube.client import LogOptions
-from pgherd.kube.execute import Command, execute
+from pgherd.kube.jobs import query
 from pgherd.kube.resources import PODS
+from pgjobs import READ_LOG, Request
 
 PAUSE = 0.5
 LAST = 200
@@ -60,15 +61,15 @@ async def show_postgres(invocation: Invocation, name: str, member: str, tail: in
         if not pod:
             await find(session, name)
             raise PgherdError(f"postgresql {session.namespace}/{name} has no pods. To fix: pgherd status {name}")
-        command = Command(["postgres-log", str(LAST if tail is None else tail)], CONTAINER, reads=True)
+        request = Request(kind=READ_LOG, arguments={"lines": LAST if tail is None else tail})
         try:
-            done = await execute(session.kube, PODS.at(session.namespace, pod), command)
+            lines = await query(session.kube, PODS.at(session.namespace, pod), request, reads=True)
         except KubernetesError as error:
             fix = f"pgherd logs {name} --member {pod} --previous shows the container's log"
             raise PgherdError(f"{pod} cannot read PostgreSQL's log ({error}). To fix: {fix}") from None
-    if done.exit_code:
-        raise PgherdError(f"{pod}: {done.stderr.decode('utf-8', 'replace').strip().partition('ERROR root: ')[2]}")
-    for line in done.stdout.decode("utf-8", "replace").splitlines():
+        except JobError as error:
+            raise PgherdError(f"{pod}: {error}") from None
+    for line in lines:
         sys.stdout.write(f"{harmless(SCRUBBER.scrub(line))}\n")
 
 

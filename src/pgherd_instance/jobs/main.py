@@ -24,6 +24,10 @@ QUERIES = {
     pgjobs.CHECK_TRANSFER: "jobs.transfer.main:check_servers",
     pgjobs.COMPARE_TRANSFER: "jobs.transfer.main:compare_tables",
     pgjobs.ABANDON_TRANSFER: "jobs.transfer.main:abandon",
+    pgjobs.REQUEST_BACKUP: "jobs.backup.archive_status:answer",
+    pgjobs.READ_ARCHIVE: "jobs.backup.read_archive:answer",
+    pgjobs.READ_LOG: "postgres.postgres_log:answer",
+    pgjobs.READ_SAMPLES: "sampler.slow:answer",
 }
 """Kind → function that takes the request and returns what JSON can hold. It raises InstanceError for the caller."""
 JOBS = {

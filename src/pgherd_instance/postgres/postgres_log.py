@@ -14,20 +14,26 @@ from pathlib import Path
 
 from pgherd_instance.config.environment import parse
 from pgherd_instance.system.errors import InstanceError
+from pgjobs import READ_LOG, Request
 
 PIECE = 4 << 20
 """Maximum number of bytes read from the end of each file."""
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Print the lines. Raises InstanceError if there is no log."""
-    count = int(arguments[0]) if arguments else 200
-    paths = parse(os.environ).paths
-    lines = last_lines(paths.real(paths.pglog), count)
-    if not lines:
-        raise InstanceError(f"{paths.pglog} has no PostgreSQL log; with logging_collector off, it is in the pod's log")
-    sys.stdout.write("".join(f"{line}\n" for line in lines))
+    request = Request(kind=READ_LOG, arguments={"lines": arguments[0]} if arguments else {})
+    sys.stdout.writelines(f"{line}\n" for line in answer(request))
     return 0
+
+
+def answer(request: Request) -> list[str]:
+    """Return the last ``lines`` entries, split into lines. Raises InstanceError if there is no log."""
+    paths, count = parse(os.environ).paths, str(request.arguments.get("lines", 200))
+    if not count.isdecimal():
+        raise InstanceError(f"the number of lines is {count!r}. To fix: give a whole number")
+    if not (entries := last_lines(paths.real(paths.pglog), int(count))):
+        raise InstanceError(f"{paths.pglog} has no PostgreSQL log; with logging_collector off, it is in the pod's log")
+    return "\n".join(entries).splitlines()
 
 
 def last_lines(directory: Path, count: int) -> Sequence[str]:

@@ -19,6 +19,7 @@ from pgherd_instance.sampler import crowding, files
 from pgherd_instance.sampler.history import settled
 from pgherd_instance.sampler.store import HOUR, Store
 from pgherd_instance.system.errors import InstanceError
+from pgjobs import READ_SAMPLES, Request
 
 
 def own_store() -> Store:
@@ -28,17 +29,26 @@ def own_store() -> Store:
 
 def main(arguments: Sequence[str]) -> int:
     """Print the report. Raises InstanceError for invalid arguments."""
-    store, now = own_store(), time.time()
     match arguments:
         case ["incidents"]:
-            answer = Report(incidents=tuple(store.incidents()))
+            given = {}
         case [at, seconds] if (at == "now" or at.isdecimal()) and seconds.isdecimal():
-            answer = read(store, now if at == "now" else float(at), float(seconds), now)
+            given = {"seconds": int(seconds)} | ({} if at == "now" else {"at": int(at)})
         case _:
             raise InstanceError("usage: pgherd-slow now|TIMESTAMP SECONDS, or pgherd-slow incidents")
-    answer.crowding = crowding.read(store.lasting)
-    sys.stdout.buffer.write(msgspec.json.encode(answer))
+    sys.stdout.buffer.write(msgspec.json.encode(answer(Request(kind=READ_SAMPLES, arguments=given))))
     return 0
+
+
+def answer(request: Request) -> Report:
+    """Describe the ``seconds`` around the time ``at``, by default now. Without arguments, report only the incidents."""
+    store, now, given = own_store(), time.time(), request.arguments
+    if given:
+        found = read(store, float(given.get("at", now)), float(given["seconds"]), now)
+    else:
+        found = Report(incidents=tuple(store.incidents()))
+    found.crowding = crowding.read(store.lasting)
+    return found
 
 
 def read(store: Store, at: float, seconds: float, now: float) -> Report:

@@ -19,15 +19,17 @@ from pgarchive.unrecorded import history_of_windows
 from pgherd.api.conditions import ConditionType, Reason
 from pgherd.client.objects import conditions_of
 from pgherd.client.recovery import walg
-from pgherd.client.recovery.archive_pod import PROGRAM, Archive, read_archives
+from pgherd.client.recovery.archive_pod import Archive, read_archives
 from pgherd.client.recovery.location import SCRIPT, Location
 from pgherd.client.session import Session
 from pgherd.client.views.members import CONTAINER, read_members
 from pgherd.client.views.overview import find
-from pgherd.errors import Forbidden, KubernetesError, PgherdError
+from pgherd.errors import Forbidden, JobError, KubernetesError, PgherdError
 from pgherd.facts.pods import Pod
 from pgherd.kube.execute import Command, execute
+from pgherd.kube.jobs import query
 from pgherd.kube.resources import PODS
+from pgjobs import READ_ARCHIVE, Request
 
 STEADY_AFTER = timedelta(minutes=6)
 """Kubernetes restarts a crash-looping container at least every five minutes."""
@@ -145,14 +147,13 @@ def _with_others(current: ArchiveContent, archives: Sequence[Archive]) -> Archiv
 
 async def _of_all_versions(session: Session, pod: str) -> Sequence[Archive]:
     """Empty if the image cannot list them."""
-    command = Command([PROGRAM], CONTAINER, timeout=TIMEOUT, reads=True)
+    request = Request(kind=READ_ARCHIVE)
     try:
-        done = await execute(session.kube, PODS.at(session.namespace, pod), command)
+        return list(await query(session.kube, PODS.at(session.namespace, pod), request, timeout=TIMEOUT, reads=True))
     except Forbidden:
         raise
-    except KubernetesError:
+    except (KubernetesError, JobError):
         return ()
-    return () if done.exit_code else list(json.loads(done.stdout.splitlines()[-1]))
 
 
 def content_of(archive: Archive) -> ArchiveContent:

@@ -18,9 +18,10 @@ from pgherd.errors import KubernetesError, NotFound, PgherdError
 from pgherd.facts.pods import Pod, troubles
 from pgherd.kube.client import LogOptions
 from pgherd.kube.resources import PODS, POSTGRESQLS, STATEFUL_SETS
+from pgjobs import READ_ARCHIVE, Request, released_queries
 
-PROGRAM, READER = "read-archive", "archive"
-"""The program, and the name of its container."""
+READER = "archive"
+"""The name of the container."""
 ENDS_WITHIN = 300
 """Timeout in seconds. An archive may contain a million files."""
 PAUSE = 0.3
@@ -47,7 +48,8 @@ async def read_archives(session: Session, name: str, *, deleted: bool = False) -
         owner = await session.kube.get(POSTGRESQLS.at(session.namespace, name))
         owned = {"apiVersion": "acid.zalan.do/v1", "kind": POSTGRESQLS.kind, "name": name, "uid": owner.metadata.uid}
         metadata["ownerReferences"] = [owned]
-    command = [PROGRAM, *(["--deleted"] if deleted else [])]
+    # A pod has no standard input, and its image may be of any release.
+    command = released_queries.command(Request(kind=READ_ARCHIVE, arguments={"deleted": deleted}))
     manifest = {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": pod_spec(template, command)}
     await session.kube.create(PODS, manifest)
     try:
@@ -56,7 +58,7 @@ async def read_archives(session: Session, name: str, *, deleted: bool = False) -
     finally:
         await session.kube.delete(PODS.at(session.namespace, reader), grace=0)
     if _exit_code(ended) != 0:
-        reason = last.partition("ERROR root: ")[2] or "; ".join(troubles(ended)) or ended.status.message
+        reason = released_queries.error_in(last) or "; ".join(troubles(ended)) or ended.status.message
         raise PgherdError(f"the archive of {name} cannot be read: {reason}")
     archives: list[Archive] = json.loads(last)
     return archives

@@ -21,7 +21,7 @@ from pgdiagnosis.report import LEAD_TIME, Report, StatementRow
 from pgdiagnosis.rules import memory
 from pgherd.client.session import Session
 from pgherd.client.views import watching
-from pgherd.client.views.members import CONTAINER, read_members
+from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
 from pgherd.errors import Forbidden, PgherdError
 from pgherd.facts.key import Key
@@ -29,9 +29,10 @@ from pgherd.facts.memory_kills import REPORTED_FOR, memory_kills
 from pgherd.facts.pods import Pod
 from pgherd.history import sentences
 from pgherd.history.ledger import Entry
-from pgherd.kube.execute import Command, execute
+from pgherd.kube.jobs import query
 from pgherd.kube.resources import PODS
 from pgherd.observe.history import read_history
+from pgjobs import READ_SAMPLES, Request
 
 PERIOD = 1800
 TIMEOUT = 15.0
@@ -72,8 +73,8 @@ async def read_performance(session: Session, name: str, question: Question) -> P
     if not members.rows:
         raise PgherdError(f"postgresql {session.namespace}/{name} has no pods. To fix: pgherd status {name}")
     names = [members.find(question.member).name] if question.member else [row.name for row in members.rows]
-    at = f"{max(0, question.at.timestamp()):.0f}" if question.at else "now"
-    reports = await _reports(session, names, [at, str(question.seconds)])
+    at = {"at": round(max(0, question.at.timestamp()))} if question.at else {}
+    reports = await _reports(session, names, seconds=question.seconds, **at)
     leader = members.leader.name if members.leader and members.leader.name in names else names[0]
     note = ""
     if question.at is None and not reports.get(leader, Report()).at:
@@ -91,7 +92,7 @@ async def read_incidents(session: Session, name: str) -> list[Incident]:
     """Return the incidents of all members, oldest first. There are none for a user who may not use ``pods/exec``."""
     try:
         members = await read_members(session, name, ask_patroni=False)
-        reports = await _reports(session, [row.name for row in members.rows], ["incidents"])
+        reports = await _reports(session, [row.name for row in members.rows])
     except Forbidden as refusal:
         session.unread.add("incidents of slowness", refusal)
         return []
@@ -103,7 +104,7 @@ async def read_incidents(session: Session, name: str) -> list[Incident]:
 
 async def current_statements(session: Session, pods: Sequence[str]) -> list[StatementRow]:
     """Return the heaviest statements of these members, with their plans."""
-    reports = await _reports(session, pods, ["now", "60"])
+    reports = await _reports(session, pods, seconds=60)
     return [row for answer in reports.values() for row in answer.statements]
 
 
@@ -112,14 +113,14 @@ def named(fix: Fix, name: str) -> Fix:
     return fix if fix.database else replace(fix, code=fix.code.replace(CLUSTER, name, 1))
 
 
-async def _reports(session: Session, pods: Sequence[str], arguments: Sequence[str]) -> dict[str, Report]:
+async def _reports(session: Session, pods: Sequence[str], **arguments: int) -> dict[str, Report]:
     """Return the reports of the members that have a sampler and answer. Raises Forbidden."""
 
     async def ask(pod: str) -> Report | None:
-        command = Command(["pgherd-slow", *arguments], CONTAINER, timeout=TIMEOUT, reads=True)
+        request = Request(kind=READ_SAMPLES, arguments=arguments)
         try:
-            done = await execute(session.kube, PODS.at(session.namespace, pod), command)
-            return msgspec.json.decode(done.stdout, type=Report)
+            result = await query(session.kube, PODS.at(session.namespace, pod), request, timeout=TIMEOUT, reads=True)
+            return msgspec.convert(result, Report, str_keys=True)
         except Forbidden:
             raise
         except (PgherdError, msgspec.DecodeError):

@@ -47,6 +47,7 @@ from pgarchive.progress import listening
 from pgherd_instance.postgres import connection
 from pgherd_instance.system import whole_files
 from pgherd_instance.system.volume import VolumeLayout
+from pgjobs import REQUEST_BACKUP, Request
 
 TAG = "archive"
 BACKUPS = "backups.json"
@@ -103,14 +104,14 @@ def record_backups(data: Path, contents: Contents, request: str = "", settings: 
         facts |= {"gaps": [[edge.strftime(_TIME) for edge in gap] for gap in gaps[-GAPS:]]} if gaps else {}
         facts |= {"full_because": newest.no_increment} if newest.no_increment else {}
     _write(data, facts)
-    _forget(data, request)
+    _delete_request(data, request)
 
 
 def record_failure(data: Path, problem: object, request: str = "") -> None:
     """Record a failed base backup. A request counts as answered: the user decides whether to retry."""
     failure = {"unsaved": str(problem), "tried": datetime.now(UTC).strftime(_TIME)}
     _write(data, {**_backups(data), **failure, **_answered(data, request)})
-    _forget(data, request)
+    _delete_request(data, request)
 
 
 def _answered(data: Path, request: str) -> dict[str, Any]:
@@ -118,8 +119,8 @@ def _answered(data: Path, request: str) -> dict[str, Any]:
     return {"answered": last} if last else {}
 
 
-def _forget(data: Path, request: str) -> None:
-    """Remove the request. Write the answer first: if the operator sees neither, it repeats the request."""
+def _delete_request(data: Path, request: str) -> None:
+    """Write the answer first: if the operator sees neither, it repeats the request."""
     if request and requested(data) == request:
         VolumeLayout(data).backup_request.unlink(missing_ok=True)
 
@@ -156,15 +157,19 @@ def reporting_progress(data: Path) -> Iterator[None]:
 
 
 def request_backup(arguments: Sequence[str]) -> int:
-    """``[NAME]``: ask the supervisor to start a full base backup now. The operator runs this by exec.
-
-    The operator repeats a request until it sees an effect, so requests with the same name cause only one backup.
-    """
-    data, name = connection.data(), arguments[0] if arguments else UNNAMED
-    if name in (requested(data), _backups(data).get("answered")) and name != UNNAMED:
-        return 0
-    whole_files.write(VolumeLayout(data).backup_request, name)
+    """``[NAME]``: the command for users."""
+    answer(Request(kind=REQUEST_BACKUP, id=arguments[0] if arguments else ""))
     return 0
+
+
+def answer(request: Request) -> None:
+    """Ask the supervisor to start a full base backup now.
+
+    The operator repeats a request until it sees an effect, so requests with the same id cause only one backup.
+    """
+    data = connection.data()
+    if not request.id or request.id not in (requested(data), _backups(data).get("answered")):
+        whole_files.write(VolumeLayout(data).backup_request, request.id or UNNAMED)
 
 
 def _write(data: Path, facts: dict[str, Any]) -> None:

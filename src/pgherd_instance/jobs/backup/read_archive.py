@@ -28,6 +28,7 @@ from pgherd_instance.config import machine, wal_environment
 from pgherd_instance.config.environment import Environment, parse, with_secret_files
 from pgherd_instance.system import user
 from pgherd_instance.system.errors import InstanceError
+from pgjobs import READ_ARCHIVE, Request
 
 COMMAND = "read-archive"
 UID = "WAL_BUCKET_SCOPE_SUFFIX"
@@ -35,22 +36,28 @@ UID = "WAL_BUCKET_SCOPE_SUFFIX"
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Print the archives. Raises InstanceError if none is configured or the store is unreachable."""
+    """Print the archives."""
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     parser = argparse.ArgumentParser(prog=COMMAND)
     parser.add_argument("--deleted", action="store_true", help="include all clusters that had this name")
     options = parser.parse_args(arguments)
-    environment = parse(with_secret_files(os.environ))
-    if os.geteuid() == 0 and environment.paths.root is None:
-        user.drop_root(environment.paths, COMMAND)
+    if os.geteuid() == 0 and (paths := parse(os.environ).paths).root is None:
+        user.drop_root(paths, COMMAND, *arguments)
+    entries = answer(Request(kind=READ_ARCHIVE, arguments={"deleted": options.deleted}))
+    sys.stdout.write(f"\n{json.dumps(entries)}\n")
+    return 0
+
+
+def answer(request: Request) -> list[Mapping[str, Any]]:
+    """Return the entries. Raises InstanceError if no archive is configured or the store is unreachable."""
+    environment, deleted = parse(with_secret_files(os.environ)), request.arguments.get("deleted")
     try:
-        suffixes = _suffixes(environment) if options.deleted else [environment.variables.get(UID, "")]
+        suffixes = _suffixes(environment) if deleted else [environment.variables.get(UID, "")]
         found = [entry for suffix in suffixes for entry in _entries(environment, suffix)]
     except ArchiveError as error:
         raise InstanceError(str(error)) from None
     found.sort(key=lambda entry: entry[0], reverse=True)
-    sys.stdout.write(f"\n{json.dumps([entry for _, entry in found])}\n")
-    return 0
+    return [entry for _, entry in found]
 
 
 def _entries(environment: Environment, suffix: str) -> Iterator[tuple[datetime, Mapping[str, Any]]]:
