@@ -1,7 +1,7 @@
 """Finds what would break on a server if extension images were removed.
 
-The server lists the files that only these images provide (``pgherd_instance.postgres.combine``). A server without
-that list has none of them.
+The server lists the files that only these images provide (``pgherd_instance.postgres.extended_installation``). A server
+without that list has none of them.
 """
 
 from __future__ import annotations

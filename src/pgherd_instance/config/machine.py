@@ -14,6 +14,7 @@ from pathlib import Path
 from pgarchive.memory import own_group
 from pgherd_instance.config.environment import Environment
 from pgherd_instance.system.paths import Paths
+from pgherd_instance.system.volume import major_of
 
 MEBIBYTE = 1024 * 1024
 # Default for a pod that runs as a plain process. No limit is enforced there, and it must not take all the memory.
@@ -54,7 +55,7 @@ def observe(environment: Environment, locales: Iterable[str]) -> Machine:
     paths = environment.paths
     return Machine(
         memory_mb=memory(environment) // MEBIBYTE,
-        data_version=data_version(paths.data),
+        data_version=major_of(paths.data),
         installations=installations(paths),
         locales=frozenset(name for name in locales if has_locale(name)),
         ipv6=has_ipv6(),
@@ -78,13 +79,6 @@ def cgroup_limit(v1: Path, v2: Path) -> int | None:
     except OSError:
         return None
     return int(text) if text.isdecimal() else None
-
-
-def data_version(data: Path) -> str:
-    try:
-        return (data / "PG_VERSION").read_text().strip()
-    except OSError:
-        return ""
 
 
 def installations(paths: Paths) -> dict[str, Installation]:

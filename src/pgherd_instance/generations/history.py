@@ -20,8 +20,8 @@ from typing import Any
 
 from pgarchive.history import Generation, History, SwitchKind
 from pgherd_instance.generations import released
-from pgherd_instance.postgres.data_directory import CONTROL, major_of
-from pgherd_instance.system.volume import HISTORY
+from pgherd_instance.postgres.data_directory import CONTROL
+from pgherd_instance.system.volume import HISTORY, major_of
 from pgherd_instance.system.whole_files import write_durably
 
 logger = logging.getLogger(__name__)

@@ -35,11 +35,12 @@ from pgherd_instance.dcs.client import Dcs, wait
 from pgherd_instance.generations import history, journal, previous, snapshot
 from pgherd_instance.generations.history import Record
 from pgherd_instance.generations.journal import Journal, Kind, Phase
-from pgherd_instance.postgres.data_directory import CONTROL, control, delete_data, identifier, major_of
+from pgherd_instance.postgres.data_directory import CONTROL, control, delete_data, identifier
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.system import disk_space, whole_files
 from pgherd_instance.system.errors import ConfigurationError
 from pgherd_instance.system.lock import COPY
+from pgherd_instance.system.volume import major_of
 
 logger = logging.getLogger(__name__)
 

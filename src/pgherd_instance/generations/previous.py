@@ -11,11 +11,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from pgherd_instance.generations.history import Record
-from pgherd_instance.postgres.data_directory import delete_data, identifier, major_of
+from pgherd_instance.postgres.data_directory import delete_data, identifier
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.system import lock
 from pgherd_instance.system.errors import InstanceError
-from pgherd_instance.system.volume import VolumeLayout
+from pgherd_instance.system.volume import VolumeLayout, major_of
 
 if TYPE_CHECKING:
     from pgherd_instance.dcs.client import Dcs

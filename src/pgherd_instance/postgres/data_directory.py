@@ -1,4 +1,4 @@
-"""Reads the version and the control file of a data directory, and deletes one."""
+"""Reads the control file of a data directory, and deletes one."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from pathlib import Path
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.system import tablespaces
 from pgherd_instance.system.errors import InstanceError
-from pgherd_instance.system.volume import VolumeLayout
+from pgherd_instance.system.volume import VolumeLayout, major_of
 
 CONTROL = "global/pg_control"
 LIMITS = {
@@ -24,14 +24,6 @@ LIMITS = {
 }
 """Parameters that are recorded in the WAL → their names in ``pg_controldata``. Replicas depend on them, so private
 servers use the cluster's values."""
-
-
-def major_of(data: Path) -> str:
-    """Return the major version of the data, or '' if there is none."""
-    try:
-        return (data / "PG_VERSION").read_text().strip()
-    except OSError:
-        return ""
 
 
 def control(layout: InstanceLayout, data: Path) -> Mapping[str, str]:

@@ -14,7 +14,7 @@ from pathlib import Path
 from pgarchive import restore
 from pgarchive.memory import CONTAINER, MEBIBYTE, Memory
 from pgherd_instance.postgres import postmaster
-from pgherd_instance.system import disk_space
+from pgherd_instance.system import disk_space, threads
 from pgherd_instance.system.errors import InstanceError
 
 LEAST_FREE = 32 * MEBIBYTE
@@ -66,9 +66,9 @@ class Headroom:
     @contextlib.contextmanager
     def watching(self, data: Path) -> Iterator[None]:
         """Stop the server on ``data`` as soon as disk or memory runs short. The block then raises NoHeadroom."""
-        ended, shortages = threading.Event(), list[NoHeadroom]()
+        shortages: list[NoHeadroom] = []
 
-        def watch() -> None:
+        def watch(ended: threading.Event) -> None:
             pause = 0.0
             while not ended.wait(pause):
                 try:
@@ -79,13 +79,10 @@ class Headroom:
                     postmaster.stop(data)
                     pause = QUICKEST
 
-        watcher = threading.Thread(target=watch, name="headroom", daemon=True)
-        watcher.start()
         try:
-            yield
+            with threads.beside_block(watch, "headroom"):
+                yield
         finally:
-            ended.set()
-            watcher.join()
             # Also without an error: a server that was stopped at the last moment has not shut down cleanly.
             if shortages:
                 raise shortages[0] from None

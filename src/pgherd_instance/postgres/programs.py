@@ -35,11 +35,14 @@ class InstanceLayout(VolumeLayout):
         installed = Path(postgresql["bin_dir"]).parent.parent
         return cls(Path(postgresql["data_dir"]), installed, Role(superuser["username"], superuser["password"]))
 
+    def bin_dir(self, major: str) -> Path:
+        return self.installed / major / "bin"
+
     def program(self, major: str, name: str) -> str:
-        return str(self.installed / major / "bin" / name)
+        return str(self.bin_dir(major) / name)
 
     def has(self, major: str) -> bool:
-        return (self.installed / major / "bin" / "pg_upgrade").exists()
+        return (self.bin_dir(major) / "pg_upgrade").exists()
 
     def environment(self) -> dict[str, str]:
         """Return the environment for PostgreSQL's tools: English messages, and no libpq setting but the password."""

@@ -23,9 +23,10 @@ from pgarchive.contents import segment_size_of
 from pgarchive.names import Segment
 from pgarchive.progress import Progress
 from pgherd_instance.postgres import postmaster
-from pgherd_instance.postgres.data_directory import major_of
+from pgherd_instance.system import threads
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.signals import bound_to_this
+from pgherd_instance.system.volume import major_of
 
 logger = logging.getLogger(__name__)
 
@@ -144,20 +145,15 @@ def _await_recovery(server: subprocess.Popen[bytes], ready: list[str]) -> None:
 def reporting_progress(data: Path, choice: Choice) -> Iterator[None]:
     """Log how much WAL the server on ``data`` has replayed, until the block ends."""
     progress, size = Progress("replaying WAL", choice.wal_size), segment_size_of(choice.chain)
-    start, finished = choice.chain[-1].start_lsn // size * size, threading.Event()
+    start = choice.chain[-1].start_lsn // size * size
 
-    def watch() -> None:
+    def watch(finished: threading.Event) -> None:
         while not finished.wait(1.0):
             if name := _current_segment(data):
                 progress.reach(max(0, Segment.parse(name, size).start - start), choice.wal_size)
 
-    watcher = threading.Thread(target=watch, name="replay progress", daemon=True)
-    watcher.start()
-    try:
+    with threads.beside_block(watch, "replay progress"):
         yield
-    finally:
-        finished.set()
-        watcher.join()
 
 
 def _current_segment(data: Path) -> str | None:

@@ -20,11 +20,12 @@ import psycopg
 from psycopg import sql
 from psycopg.rows import dict_row
 
-from pgherd_instance.postgres.data_directory import major_of, recorded_limits
+from pgherd_instance.postgres.data_directory import recorded_limits
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.replay import NO_WORKERS, PORT, private_server
 from pgherd_instance.replication import Session
 from pgherd_instance.system.errors import InstanceError
+from pgherd_instance.system.volume import major_of
 
 logger = logging.getLogger(__name__)
 
@@ -78,7 +79,7 @@ def disable_in(layout: InstanceLayout, data: Path, *, own_slots: bool = False, l
     ``own_slots`` keeps the slots' names, for data that replaces the original. ``libraries`` are preloaded, because
     recovery may need them. Raises InstanceError.
     """
-    programs = Path(layout.program(major_of(data), "postgres")).parent
+    programs = layout.bin_dir(major_of(data))
     settings = {
         **recorded_limits(replace(layout, data=data)),
         **NO_WORKERS,

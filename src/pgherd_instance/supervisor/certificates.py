@@ -23,10 +23,10 @@ def provide(environment: Environment) -> None:
         _write(real(path), text)
     key = real(tls.key)
     if not key.exists():
-        make_self_signed(real(tls.certificate), key, environment.name)
+        create_self_signed(real(tls.certificate), key, environment.name)
 
 
-def make_self_signed(certificate: Path, key: Path, common_name: str) -> None:
+def create_self_signed(certificate: Path, key: Path, common_name: str) -> None:
     """Create a P-256 certificate, valid for ten years. The key always has mode 0600, and appears last."""
     certificate.parent.mkdir(parents=True, exist_ok=True)
     aside, public = (file.with_name(f"{file.name}.new") for file in (key, certificate))

@@ -60,7 +60,7 @@ def create_directories(environment: Environment) -> None:
         directory.mkdir(parents=True, exist_ok=True)
     create_socket_directory(environment)
     _create_data_directory(paths.data)
-    make_log_files(paths.log, hourly=environment.hourly_logs)
+    create_log_files(paths.log, hourly=environment.hourly_logs)
 
 
 def create_socket_directory(environment: Environment) -> None:
@@ -99,7 +99,7 @@ def _create_data_directory(data: Path) -> None:
     data.chmod(0o700)
 
 
-def make_log_files(log: Path, *, hourly: bool) -> None:
+def create_log_files(log: Path, *, hourly: bool) -> None:
     """Create all CSV log files, because post-init's foreign tables need each of them."""
     days = range(8)
     names = [f"{day}-{hour:02}" for day in days for hour in range(24)] if hourly else [str(day) for day in days]
@@ -149,10 +149,9 @@ def _write_clone_pgpass(environment: Environment) -> None:
     host, port, user, password = (
         environment.variables.get(name, "").replace("\\", "\\\\").replace(":", "\\:") for name in names
     )
-    file = archive_settings.clone_pgpass(environment)
-    file.unlink(missing_ok=True)
-    with os.fdopen(os.open(file, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w") as stream:
-        stream.write(f"{host}:{port or '5432'}:*:{user}:{password}\n")
+    whole_files.write(
+        archive_settings.clone_pgpass(environment), f"{host}:{port or '5432'}:*:{user}:{password}\n", 0o600
+    )
 
 
 def _link(link: Path, target: Path) -> None:

@@ -20,7 +20,7 @@ from pgherd_instance.config.patroni_environment import patroni_environment
 from pgherd_instance.dcs import reports
 from pgherd_instance.generations import journal
 from pgherd_instance.jobs.log_shipping import settings as log_settings
-from pgherd_instance.postgres import combine, postmaster
+from pgherd_instance.postgres import extended_installation, postmaster
 from pgherd_instance.postgres.data_directory import delete_new_data
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.supervisor import certificates, contract_files, pause
@@ -79,7 +79,7 @@ def main(_: Sequence[str]) -> int:
     # PostgreSQL's tools need a user name, including those that resume an upgrade.
     user.ensure()
     volume_lock.hold(parse(os.environ).paths.data)
-    combine.provide(os.environ, parse(os.environ).paths)
+    extended_installation.provide(os.environ, parse(os.environ).paths)
     environment, observed = prepare()
     postmaster.remove_stale_locks(environment.paths.data, environment.paths.sockets(environment.port))
     if settle(environment):
@@ -125,7 +125,7 @@ def become_supervisor(environment: Environment, configured: Configured) -> NoRet
         contract_files.write_scripts(paths.scripts)
         contract_files.write_user_programs(environment, configured.bin_dir)
     certificates.provide(environment)
-    if pause.forget(paths.data):
+    if pause.remove_from_cache(paths.data):
         logger.warning("removed pause from Patroni's cached configuration; the setting in the DCS applies")
     archive = contract_files.write_archives(environment, configured.bin_dir)
     is_new_pod = not paths.patroni_yml.exists()

@@ -27,7 +27,7 @@ from pgherd_instance.config.configuration import configure
 from pgherd_instance.config.environment import Environment, parse
 from pgherd_instance.config.extension_images import Extension, declared
 from pgherd_instance.postgres import image_trials
-from pgherd_instance.postgres.combine import combine
+from pgherd_instance.postgres.extended_installation import add_extensions
 from pgherd_instance.postgres.image_trials import Server
 from pgherd_instance.supervisor import contract_files, entry
 from pgherd_instance.system import termination_log, user
@@ -69,7 +69,7 @@ def check(environment: Environment, majors: Sequence[str]) -> list[str]:
     extensions = declared(variables, paths)
     if problems := [problem for one in extensions for major in majors if (problem := one.problem(major))]:
         raise InstanceError("; ".join(problems))
-    combine(extensions, paths)
+    add_extensions(extensions, paths)
     _, machine = entry.inspect(environment)
     installed = sorted(machine.installations, key=int)
     unmet: dict[str, bool] = {}

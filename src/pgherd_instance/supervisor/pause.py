@@ -16,7 +16,7 @@ from pgherd_instance.system import whole_files
 COPY = "patroni.dynamic.json"
 
 
-def forget(data: Path) -> bool:
+def remove_from_cache(data: Path) -> bool:
     """Remove ``pause`` from the cache and return True if it was set. An unreadable cache is left to Patroni."""
     file = data / COPY
     try:

@@ -75,7 +75,7 @@ class Paths:
 
     @property
     def combined(self) -> Path:
-        """The root of PostgreSQL with ``spec.extensions`` (:mod:`pgherd_instance.postgres.combine`)."""
+        """The root of PostgreSQL with ``spec.extensions`` (:mod:`pgherd_instance.postgres.extended_installation`)."""
         return self.real("/opt/postgresql/root")
 
     @property

@@ -10,6 +10,7 @@ import ctypes
 import math
 import os
 import signal
+import sys
 from collections.abc import Callable
 
 STOP = frozenset({signal.SIGTERM, signal.SIGINT, signal.SIGQUIT})
@@ -32,6 +33,11 @@ def hold() -> None:
     signal.pthread_sigmask(signal.SIG_BLOCK, WATCHED)
     for number in WATCHED:
         signal.signal(number, signal.SIG_DFL)
+
+
+def exit_on_sigterm() -> None:
+    """Make SIGTERM raise SystemExit, for a short program that is PID 1 of its container."""
+    signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
 
 
 def wait(seconds: float) -> int | None:

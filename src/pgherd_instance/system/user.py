@@ -15,7 +15,6 @@ import pwd
 import sys
 from collections.abc import Sequence
 from pathlib import Path
-from typing import NoReturn
 
 from pgherd_instance.system.errors import ConfigurationError
 from pgherd_instance.system.paths import Paths
@@ -47,11 +46,13 @@ def ensure(users: Path = USERS, home: str = "/home/postgres") -> None:
             ) from None
 
 
-def drop_root(paths: Paths, *arguments: str) -> NoReturn:
-    """Hand the writable directories to ``postgres``, and re-execute as that user with the arguments ``arguments``.
+def drop_root(paths: Paths, *arguments: str) -> None:
+    """As root in a container, hand the writable directories to ``postgres``, and re-execute as it with ``arguments``.
 
     :raises ConfigurationError: the user does not exist, or root lacks the necessary capabilities.
     """
+    if os.geteuid() or paths.root is not None:
+        return
     try:
         found = pwd.getpwnam(NAME)
     except KeyError:

@@ -130,3 +130,11 @@ class VolumeLayout:
     def samples(self) -> Path:
         """The directory with the sampler's history."""
         return self.beside("insight")
+
+
+def major_of(data: Path) -> str:
+    """Return the major version of the data, or '' if there is none."""
+    try:
+        return (data / "PG_VERSION").read_text().strip()
+    except OSError:
+        return ""

@@ -20,7 +20,7 @@ from pgherd.observe.extension_uses import used_extensions
 from pgherd_instance.config import machine
 from pgherd_instance.config.configuration import configure
 from pgherd_instance.config.environment import parse
-from pgherd_instance.postgres.combine import provide
+from pgherd_instance.postgres.extended_installation import provide
 from tests.support.servers.extension_images import NAME, write_image
 from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, binaries, running_server
 

@@ -13,11 +13,12 @@ import yaml
 
 from pgherd_instance.config.configuration import configure
 from pgherd_instance.config.environment import Environment, parse, with_secret_files
-from pgherd_instance.config.machine import cgroup_limit, data_version, has_locale, installations, memory
+from pgherd_instance.config.machine import cgroup_limit, has_locale, installations, memory
 from pgherd_instance.config.patroni_environment import patroni_environment
 from pgherd_instance.supervisor import certificates, contract_files
 from pgherd_instance.system.errors import ConfigurationError
 from pgherd_instance.system.paths import SOCKET_PATH_LIMIT, Paths
+from pgherd_instance.system.volume import major_of
 from tests.pgherd_instance.environments import A, machine
 
 GIB = 1024**3
@@ -59,9 +60,9 @@ def test_installations(tmp_path: Path) -> None:
     found = installations(Paths(root=tmp_path))
     assert {major: one.libraries for major, one in found.items()} == {"14": frozenset({"a"})}
     assert installations(Paths(root=tmp_path / "nowhere")) == {}
-    assert data_version(tmp_path) == ""
+    assert major_of(tmp_path) == ""
     (tmp_path / "PG_VERSION").write_text("16\n")
-    assert data_version(tmp_path) == "16"
+    assert major_of(tmp_path) == "16"
 
 
 def test_pam_needs_a_server_and_a_module(tmp_path: Path) -> None:

@@ -14,7 +14,7 @@ import pytest
 from pgherd.postgres.needs import read_needs
 from pgherd_instance.config.extension_images import Extension
 from pgherd_instance.jobs.bootstrap import post_init
-from pgherd_instance.postgres.combine import combine
+from pgherd_instance.postgres.extended_installation import add_extensions
 from pgherd_instance.system.paths import Paths
 from tests.pgherd_instance.image_checks import check
 from tests.pgherd_instance.queries import conninfo, rows
@@ -40,7 +40,7 @@ def install(root: Path, *versions: str) -> Path:
     """Replace the installation, as a new image does. Return its programs."""
     paths = Paths(root=root)
     shutil.rmtree(root / "opt", ignore_errors=True)
-    combine([Extension("timescaledb", "", (), write_timescale(root / "opt/image", *versions))], paths)
+    add_extensions([Extension("timescaledb", "", (), write_timescale(root / "opt/image", *versions))], paths)
     return paths.bin_dir(str(MAJOR))
 
 

@@ -16,9 +16,9 @@ def test_pause_is_removed_from_the_cached_configuration(tmp_path: Path, value: b
     kept = {"ttl": 30, "postgresql": {"parameters": {"max_connections": 77}}}
     file = tmp_path / pause.COPY
     file.write_text(json.dumps({**kept, "pause": value}))
-    assert pause.forget(tmp_path)
+    assert pause.remove_from_cache(tmp_path)
     assert json.loads(file.read_text()) == kept
-    assert not pause.forget(tmp_path)
+    assert not pause.remove_from_cache(tmp_path)
     assert [one.name for one in tmp_path.iterdir()] == [pause.COPY]
 
 
@@ -27,5 +27,5 @@ def test_a_missing_or_unreadable_configuration_is_left_alone(tmp_path: Path, con
     file = tmp_path / pause.COPY
     if content is not None:
         file.write_text(content)
-    assert not pause.forget(tmp_path)
+    assert not pause.remove_from_cache(tmp_path)
     assert (file.read_text() if file.exists() else None) == content

@@ -32,8 +32,8 @@ the operator sees each change without polling.
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import Sequence
+from contextlib import AbstractContextManager
 from datetime import UTC, datetime
 from itertools import pairwise
 from pathlib import Path
@@ -43,9 +43,8 @@ from pgarchive.archiver import trouble
 from pgarchive.choose import all_windows
 from pgarchive.contents import Contents
 from pgarchive.ownership.notes import read_verdict
-from pgarchive.progress import listening
 from pgherd_instance.postgres import connection
-from pgherd_instance.system import whole_files
+from pgherd_instance.system import progress_file, whole_files
 from pgherd_instance.system.volume import VolumeLayout
 from pgjobs import REQUEST_BACKUP, Request
 
@@ -138,22 +137,9 @@ def _text(file: Path) -> str:
         return ""
 
 
-@contextmanager
-def reporting_progress(data: Path) -> Iterator[None]:
+def reporting_progress(data: Path) -> AbstractContextManager[None]:
     """Publish the progress of the backup that runs in this block."""
-    file = VolumeLayout(data).archiver / PROGRESS
-
-    def note(line: str) -> None:
-        with suppress(OSError):
-            whole_files.write(file, line)
-
-    # A killed backup may have left the file.
-    file.unlink(missing_ok=True)
-    with listening(note):
-        try:
-            yield
-        finally:
-            file.unlink(missing_ok=True)
+    return progress_file.publishing(VolumeLayout(data).archiver / PROGRESS)
 
 
 def request_backup(arguments: Sequence[str]) -> int:

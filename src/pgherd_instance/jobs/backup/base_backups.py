@@ -164,7 +164,7 @@ def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> dateti
             raise ServerNotReady
         try:
             with attempt(connection.data(), request, now=now), archive_status.reporting_progress(connection.data()):
-                make(archive, variables, members, full=at_once)
+                take_backup(archive, variables, members, full=at_once)
         except NotArchived:
             # The backup is stored. Another one would also have to wait for its WAL.
             marker.unlink(missing_ok=True)
@@ -198,7 +198,9 @@ def require_archive_mode() -> None:
             raise server.ServerError("archive_mode is off, and without WAL no base backup can be restored")
 
 
-def make(archive: Archive, variables: Mapping[str, str], members: Sequence[Mapping[str, Any]], *, full: bool) -> None:
+def take_backup(
+    archive: Archive, variables: Mapping[str, str], members: Sequence[Mapping[str, Any]], *, full: bool
+) -> None:
     """Back up this pod's server. Raises ArchiveError."""
     require_archive_mode()
     if variables.get("WALG_BACKUP_COMPRESSION_METHOD"):

@@ -13,8 +13,6 @@ import contextlib
 import logging
 import os
 import shutil
-import signal
-import sys
 import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -35,12 +33,12 @@ from pgherd_instance.config.patroni_environment import patroni_environment
 from pgherd_instance.jobs.backup import evidence
 from pgherd_instance.jobs.backup.integrity import Count, Inconclusive, Unsound, compare_files, examine
 from pgherd_instance.jobs.copy.clone import RESTORE_COMMAND
-from pgherd_instance.postgres import combine
+from pgherd_instance.postgres import extended_installation
 from pgherd_instance.postgres.headroom import Headroom, NoHeadroom
 from pgherd_instance.postgres.replay import prepared_transactions, recovered
-from pgherd_instance.system import user
+from pgherd_instance.system import signals, user
 from pgherd_instance.system.errors import InstanceError
-from pgherd_instance.system.volume import VolumeLayout
+from pgherd_instance.system.volume import VolumeLayout, major_of
 
 logger = logging.getLogger(__name__)
 
@@ -70,13 +68,12 @@ def main(_: Sequence[str]) -> int:
 
     :raises InstanceError: there is no backup, it fails the checks, or it could not be tested.
     """
-    # PID 1 drops signals that have no handler.
-    signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
+    signals.exit_on_sigterm()
     environment = parse(with_secret_files(os.environ))
     if os.geteuid() == 0 and environment.paths.root is None:
         user.drop_root(environment.paths, COMMAND)
     user.ensure()
-    combine.provide(os.environ, environment.paths)
+    extended_installation.provide(os.environ, environment.paths)
     try:
         source = _newest(environment)
         require_owner(source.archive.store)
@@ -146,7 +143,7 @@ def _examine(environment: Environment, source: Source, data: Path) -> Count:
     if choice.chain[-1].name != newest.name:
         raise Unsound("a backup that it is based on is missing")
     data.mkdir(mode=0o700, parents=True, exist_ok=True)
-    headroom = Headroom(data, has_member=bool(machine.data_version(environment.paths.data)))
+    headroom = Headroom(data, has_member=bool(major_of(environment.paths.data)))
     # If the size is not certain, the restore itself finds out.
     headroom.require_disk(data_size.of_chain(choice.chain).known)
     places = {space.oid: VolumeLayout(data).proof_tablespaces / space.oid for space in choice.chain[-1].tablespaces}

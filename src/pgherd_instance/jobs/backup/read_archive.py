@@ -10,7 +10,6 @@ from __future__ import annotations
 import argparse
 import json
 import os
-import signal
 import sys
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -26,7 +25,7 @@ from pgarchive.ownership import record
 from pgarchive.store import open_store
 from pgherd_instance.config import machine, wal_environment
 from pgherd_instance.config.environment import Environment, parse, with_secret_files
-from pgherd_instance.system import user
+from pgherd_instance.system import signals, user
 from pgherd_instance.system.errors import InstanceError
 from pgjobs import READ_ARCHIVE, Request
 
@@ -37,7 +36,7 @@ UID = "WAL_BUCKET_SCOPE_SUFFIX"
 
 def main(arguments: Sequence[str]) -> int:
     """Print the archives."""
-    signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
+    signals.exit_on_sigterm()
     parser = argparse.ArgumentParser(prog=COMMAND)
     parser.add_argument("--deleted", action="store_true", help="include all clusters that had this name")
     options = parser.parse_args(arguments)

@@ -153,7 +153,7 @@ def _cluster_wide(server: Connection) -> None:
     if _extension(server, "file_fdw", "public"):
         _dependent(server, "logs")
         row = server.execute("SHOW log_filename").fetchone()
-        make_log_tables(server, hourly=row is not None and "%H" in str(row[0]))
+        create_log_tables(server, hourly=row is not None and "%H" in str(row[0]))
 
 
 def _in_database(server: Connection, human_role: str) -> None:
@@ -257,7 +257,7 @@ def _monitored(server: Connection) -> bool:
     return row is not None and "pg_mon" in str(row[0]).split(",")
 
 
-def make_log_tables(server: Connection, *, hourly: bool) -> None:
+def create_log_tables(server: Connection, *, hourly: bool) -> None:
     """Create daily or hourly foreign tables over the CSV logs, and drop those of the other kind."""
     with server.transaction():
         for table in _tables(not hourly):

@@ -30,9 +30,9 @@ from pgherd_instance.jobs.copy import basebackup, copy_progress
 from pgherd_instance.jobs.copy.clone_source import refuse_other_namespace
 from pgherd_instance.jobs.copy.copied_data import Copy
 from pgherd_instance.postgres import connection
-from pgherd_instance.postgres.data_directory import major_of
 from pgherd_instance.postgres.replay import reporting_progress
 from pgherd_instance.system.errors import ConfigurationError, InstanceError
+from pgherd_instance.system.volume import major_of
 
 logger = logging.getLogger(__name__)
 

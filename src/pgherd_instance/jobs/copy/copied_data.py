@@ -22,12 +22,13 @@ from pgherd_instance.generations.journal import Journal, Phase
 from pgherd_instance.jobs.copy import new_data
 from pgherd_instance.jobs.upgrade import new_cluster, own_extensions
 from pgherd_instance.postgres import obstacles
-from pgherd_instance.postgres.data_directory import delete_data, major_of
+from pgherd_instance.postgres.data_directory import delete_data
 from pgherd_instance.postgres.pg_upgrade import error_message, pg_upgrade
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.postgres.replay import recovered, replay
 from pgherd_instance.replication import subscriptions
 from pgherd_instance.system.errors import ConfigurationError, InstanceError
+from pgherd_instance.system.volume import major_of
 
 logger = logging.getLogger(__name__)
 
@@ -124,7 +125,7 @@ class Copy:
         (layout.new / "postgresql.auto.conf").write_text("".join(f"{line}\n" for line in altered))
 
     def _programs(self, major: str) -> Path:
-        return Path(self.layout.program(major, "postgres")).parent
+        return self.layout.bin_dir(major)
 
 
 def _workaround(source: str) -> str:

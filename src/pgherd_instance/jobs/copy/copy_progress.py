@@ -7,11 +7,11 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from pathlib import Path
 
-from pgarchive.progress import listening, say
-from pgherd_instance.system import whole_files
+from pgarchive.progress import say
+from pgherd_instance.system import progress_file
 from pgherd_instance.system.volume import VolumeLayout
 
 TAG = "copying"
@@ -22,19 +22,9 @@ _LOADED = time.time()
 @contextmanager
 def reporting(data: Path, begin: str) -> Iterator[None]:
     """Publish ``begin`` and then each progress line until the block ends."""
-    file = VolumeLayout(data).copy_progress
-
-    def note(line: str) -> None:
-        # If the volume is full, the copy reports that itself.
-        with suppress(OSError):
-            whole_files.write(file, line)
-
-    with listening(note):
+    with progress_file.publishing(VolumeLayout(data).copy_progress):
         say(begin)
-        try:
-            yield
-        finally:
-            file.unlink(missing_ok=True)
+        yield
 
 
 def read(data: Path) -> str:

@@ -5,10 +5,8 @@ from __future__ import annotations
 import json
 import logging
 import os
-import signal
 import ssl
 import subprocess
-import sys
 import time
 import urllib.error
 import urllib.parse
@@ -23,6 +21,7 @@ from pgarchive.errors import ArchiveError
 from pgarchive.numbers import number, seconds
 from pgarchive.store import Store
 from pgherd_instance.jobs.dumps import dump_files, dump_owners, dump_restore, dump_store
+from pgherd_instance.system import signals
 from pgherd_instance.system.errors import InstanceError
 
 logger = logging.getLogger(__name__)
@@ -37,8 +36,7 @@ def main(_: Sequence[str]) -> int:
 
     :raises InstanceError: it failed. A failed dump is never listed.
     """
-    # PID 1 drops signals that have no handler.
-    signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
+    signals.exit_on_sigterm()
     environment = os.environ
     try:
         store = dump_store.open_place(environment)

@@ -94,7 +94,7 @@ class Spool:
         found, before = [], msgspec.json.encode(self.ledger)
         files = {file.name: file for file in logs.glob("*.csv")}
         for name in self.ledger.positions.keys() - files.keys():
-            self._forget(name)
+            self._end_file(name)
         for file in files.values():
             with file.open("rb") as stream:
                 position = self._position(file.name, stream)
@@ -140,12 +140,12 @@ class Spool:
         head, size = os.pread(stream.fileno(), HEAD, 0), os.fstat(stream.fileno()).st_size
         known = self.ledger.positions.get(name)
         if known is not None and not (head.startswith(known.head) and size >= known.queued):
-            self._forget(name)
+            self._end_file(name)
         position = self.ledger.positions.setdefault(name, Position())
         position.head, position.size = head, size
         return position
 
-    def _forget(self, name: str) -> None:
+    def _end_file(self, name: str) -> None:
         known = self.ledger.positions.pop(name)
         if known.size > known.queued:
             self.ledger.loss = (

@@ -16,8 +16,9 @@ from pgherd_instance.jobs.upgrade import checks
 from pgherd_instance.jobs.upgrade.prepare import job_type
 from pgherd_instance.jobs.upgrade.stop import stop_the_server
 from pgherd_instance.postgres import postmaster
-from pgherd_instance.postgres.data_directory import delete_data, major_of
+from pgherd_instance.postgres.data_directory import delete_data
 from pgherd_instance.system import lock, tablespaces
+from pgherd_instance.system.volume import major_of
 from pgjobs import Goal, Phase
 
 CATCH_UP_TIMEOUT = 120.0
@@ -48,7 +49,7 @@ def upgrade(job: Job, request: Journal) -> None:
         checks.require_leader(dcs)
         stop_the_server(job, request)
     except BaseException:
-        preparation.forget(layout, source)
+        preparation.delete_preparation(layout, source)
         raise
 
 

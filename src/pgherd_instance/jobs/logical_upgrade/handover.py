@@ -34,7 +34,7 @@ PUBLISHER_SETTINGS = {
 
 def complete(layout: InstanceLayout, entry: Journal) -> None:
     """Run the handover, for an upgrade or its rollback. Raises InstanceError."""
-    previous = Path(layout.program(entry.source, "postgres")).parent
+    previous = layout.bin_dir(entry.source)
     try:
         with private_server(
             layout.data, previous, {**PUBLISHER_SETTINGS, **recorded_limits(layout)}, layout.environment()

@@ -25,12 +25,13 @@ from pgherd_instance.jobs.logical_upgrade import publisher, subscriber
 from pgherd_instance.jobs.logical_upgrade.publisher import COPY_SLOT, connected
 from pgherd_instance.jobs.logical_upgrade.subscriber import PORT
 from pgherd_instance.postgres import connection, postmaster
-from pgherd_instance.postgres.data_directory import delete_new_data, major_of
+from pgherd_instance.postgres.data_directory import delete_new_data
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.postgres.replay import private_server
-from pgherd_instance.system import disk_space, lock
+from pgherd_instance.system import disk_space, lock, threads
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.lock import FOLLOWS, PUBLISHED
+from pgherd_instance.system.volume import major_of
 
 logger = logging.getLogger(__name__)
 
@@ -66,14 +67,14 @@ def prepare(layout: InstanceLayout, source: Source, target: str, say: Say, may_e
 
     :raises InstanceError: the preparation failed and was removed from the primary.
     """
-    forget(layout, source)
+    delete_preparation(layout, source)
     subscriber.end(source.conninfo)
     (layout.directory / PUBLISHED).touch()
     try:
         with disk_space_guard(layout):
             _prepare(layout, source, target, say, may_end)
     except BaseException:
-        forget(layout, source)
+        delete_preparation(layout, source)
         raise
 
 
@@ -87,22 +88,19 @@ def disk_space_guard(layout: InstanceLayout) -> Iterator[None]:
     def give_up(*_: object) -> None:
         raise _VolumeFull
 
-    def watch() -> None:
+    def watch(ended: threading.Event) -> None:
         while not ended.wait(PAUSE):
             if not disk_space.measure(layout.root).has_space_for(0):
                 os.kill(os.getpid(), signal.SIGUSR2)
                 return
 
-    ended, previous = threading.Event(), signal.signal(signal.SIGUSR2, give_up)
-    watcher = threading.Thread(target=watch, name="disk-space", daemon=True)
-    watcher.start()
+    previous = signal.signal(signal.SIGUSR2, give_up)
     try:
-        yield
+        with threads.beside_block(watch, "disk-space"):
+            yield
     except _VolumeFull:
         raise InstanceError(FULL) from None
     finally:
-        ended.set()
-        watcher.join()
         signal.signal(signal.SIGUSR2, previous)
 
 
@@ -129,7 +127,7 @@ def _prepare(layout: InstanceLayout, source: Source, target: str, say: Say, may_
             server.execute("CHECKPOINT")
 
 
-def forget(layout: InstanceLayout, source: Source) -> None:
+def delete_preparation(layout: InstanceLayout, source: Source) -> None:
     """Remove all traces of a preparation, from the volume and from the primary."""
     publisher.withdraw(source.conninfo)
     delete_new_data(layout)
@@ -145,7 +143,7 @@ def subscriber_server(
     Its subscriptions find the publisher through the libpq variables in ``publisher_at``, which keeps the password out
     of the catalog.
     """
-    programs = Path(layout.program(major_of(data), "postgres")).parent
+    programs = layout.bin_dir(major_of(data))
     with private_server(data, programs, settings, publisher_at) as socket:
         yield socket
 
@@ -239,12 +237,12 @@ def clean_up(_: Sequence[str]) -> int:
     layout = InstanceLayout.configured(connection.patroni())
     with lock.held(layout.directory) as acquired:
         if acquired:
-            forget_abandoned(layout)
+            delete_abandoned(layout)
     return 0
 
 
-def forget_abandoned(layout: InstanceLayout) -> None:
+def delete_abandoned(layout: InstanceLayout) -> None:
     """Remove what a logical upgrade has left, unless the previous version still replicates. Needs the lock."""
     if (layout.directory / PUBLISHED).exists() and not (layout.directory / FOLLOWS).exists():
         postmaster.stop(layout.new)
-        forget(layout, Source.here(""))
+        delete_preparation(layout, Source.here(""))

@@ -59,7 +59,7 @@ def follow_copy(job: Job, version: str) -> None:
                 "hot_standby": "on",
                 "primary_conninfo": source,
             }
-            programs = Path(layout.program(version, "postgres")).parent
+            programs = layout.bin_dir(version)
             with private_server(directory, programs, settings, environment) as socket:
                 _stay(private_conninfo(layout, socket), job, version)
     finally:

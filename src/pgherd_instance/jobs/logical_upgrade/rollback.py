@@ -29,10 +29,10 @@ from pgherd_instance.generations import previous
 from pgherd_instance.jobs.logical_upgrade import publisher, subscriber
 from pgherd_instance.jobs.logical_upgrade.preparation import as_superuser, private_conninfo, subscriber_server
 from pgherd_instance.postgres import connection, postmaster
-from pgherd_instance.postgres.data_directory import major_of
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.system import disk_space, lock, whole_files
 from pgherd_instance.system.errors import InstanceError
+from pgherd_instance.system.volume import major_of
 
 logger = logging.getLogger(__name__)
 

@@ -20,9 +20,10 @@ from pgherd_instance.generations.journal import Journal
 from pgherd_instance.jobs.restore import restore_in_place
 from pgherd_instance.jobs.runner import Job
 from pgherd_instance.jobs.upgrade.checks import Refused
-from pgherd_instance.postgres.data_directory import control, identifier, major_of
+from pgherd_instance.postgres.data_directory import control, identifier
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.system import whole_files
+from pgherd_instance.system.volume import major_of
 from pgjobs import Phase
 
 _END = re.compile(r"statistics between \S+ and ([0-9A-F]+/[0-9A-F]+)")

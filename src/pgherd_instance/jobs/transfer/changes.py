@@ -56,13 +56,13 @@ def remove(link: Link, entries: Sequence[Entry], is_current: Callable[[], bool])
     with replication.patiently(target):
         for name, table in target.group(SINK).items():
             target.run("DROP TABLE IF EXISTS {table}", table=sql.Identifier(*json.loads(table)))
-            target.forget(SINK + name)
+            target.delete(SINK + name)
         for entry in stale:
             if entry.kind in OPTIONAL and _tolerates(target, "\n".join(_reversal(entry))):
-                target.forget(RECORD + entry.key)
+                target.delete(RECORD + entry.key)
         for statement in drops:
             _tolerates(target, statement)  # some objects can only be dropped with their table
-    return REMOVED if _forget_removed(target, changed) else FAILED
+    return REMOVED if _delete_records_of_removed(target, changed) else FAILED
 
 
 def _replace_routines(entries: Sequence[Entry], target: Database) -> None:
@@ -104,7 +104,7 @@ def _mark(target: Database, present: Sequence[Entry], stale: Sequence[Entry]) ->
             target.put(RECORD + key, STALE)
         for entry in stale:
             if entry.kind == "TABLE":
-                target.forget(compare.RECORD + tables.name_of(entry.schema, entry.name))
+                target.delete(compare.RECORD + tables.name_of(entry.schema, entry.name))
 
 
 def _unsubscribe(link: Link, names: Collection[str]) -> None:
@@ -145,7 +145,7 @@ def _reversal(entry: Entry) -> Iterator[str]:
             yield subject + (f"REVOKE {what} FROM {role} CASCADE;" if verb == "GRANT" else f"GRANT {what} TO {role};")
 
 
-def _forget_removed(target: Database, changed: Collection[str]) -> bool:
+def _delete_records_of_removed(target: Database, changed: Collection[str]) -> bool:
     """Forget the objects that are gone, including those that were dropped with others. False if a stale one remains."""
     remaining = {entry.key for entry in definitions.dump(target)}
     before, recorded = set(json.loads(target.get(PRESENT))), target.group(RECORD)
@@ -155,9 +155,9 @@ def _forget_removed(target: Database, changed: Collection[str]) -> bool:
     with target.session.transaction():
         # The target never got an optional entry that it refused.
         for key in (before | {key for key in changed if key.startswith(tuple(OPTIONAL))}) - remaining:
-            target.forget(RECORD + key)
-            target.forget(DEFERRED + key)
-        target.forget(PRESENT)
+            target.delete(RECORD + key)
+            target.delete(DEFERRED + key)
+        target.delete(PRESENT)
     return target.group(RECORD).keys().isdisjoint(changed)
 
 

@@ -110,7 +110,7 @@ def open_(database: Database) -> None:
             database.put("stale sessions", "true")
     if database.get("stale sessions"):
         _disconnect(database)
-        database.forget("stale sessions")
+        database.delete("stale sessions")
 
 
 def remove(database: Database) -> None:

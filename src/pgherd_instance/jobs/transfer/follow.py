@@ -82,7 +82,7 @@ class Follower:
             )
             return Report("paused", f"{released}. To fix: raise --max-retained-wal, which starts the copy again")
         if link.source.get(guard.EXCEEDED):
-            link.source.forget(guard.EXCEEDED)
+            link.source.delete(guard.EXCEEDED)
         if not link.target.has_state():
             return None
         reason = self._outdated()
@@ -191,7 +191,7 @@ class Follower:
         if subscribed.keys() - replication.published(link.source):
             replication.refresh(link)
         if exceeded not in ("", str(self._transfer.request.max_retained_wal)):
-            link.source.forget(guard.COPY_EXCEEDED)
+            link.source.delete(guard.COPY_EXCEEDED)
 
     def _start_copies(self, replicated: Sequence[Table]) -> Report | None:
         """Hand the next tables to the subscription. Return a report if they must wait."""
@@ -217,8 +217,8 @@ class Follower:
             if table.name in published or len(running) <= AT_ONCE or sum(running) <= BATCH:
                 chosen.append(table)
         for table in chosen:
-            link.target.forget(compare.RECORD + table.name)
-            link.target.forget("analyzed")
+            link.target.delete(compare.RECORD + table.name)
+            link.target.delete("analyzed")
             direct.clear(link.target, table)
             if request.max_rate:
                 rate.install(link.target, table)
@@ -307,7 +307,7 @@ class Follower:
         if any(self._busy[table.name] < TRIES for table in busy):
             return self._report("compare", f"waiting for a moment to compare {busy[0].name}")
         if not busy:
-            link.target.forget("failed over")
+            link.target.delete("failed over")
         self._began = None
         postponed = f"; too busy, and compared during the switch: {', '.join(t.name for t in busy)}" if busy else ""
         return Report("ready", f"{link.source.name}: {len(replicated) - len(busy)} tables are equal{postponed}")

@@ -185,7 +185,7 @@ class Database:
         rows = self.run("SELECT key, value FROM {name}.state WHERE strpos(key, %s) = 1", prefix).fetchall()
         return {key.removeprefix(prefix): value for key, value in rows}
 
-    def forget(self, key: str) -> None:
+    def delete(self, key: str) -> None:
         self.run("DELETE FROM {name}.state WHERE key = %s", key)
 
 

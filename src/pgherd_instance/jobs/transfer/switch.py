@@ -131,13 +131,13 @@ def settle(links: Sequence[Link], stage: str) -> None:
 def undo(link: Link) -> None:
     """Remove the traces of an attempt to switch that ended without a decision."""
     if link.source.get("stage"):
-        link.source.forget("settled")
-        link.source.forget("stage")
+        link.source.delete("settled")
+        link.source.delete("stage")
     replication.unsubscribe(link.source)
     fence.open_(link.source)
     if link.target.has_state() and link.target.get("way back"):
         replication.unpublish(link.target)
-        link.target.forget("way back")
+        link.target.delete("way back")
 
 
 def watch_way_back(link: Link, current: Definitions) -> str:

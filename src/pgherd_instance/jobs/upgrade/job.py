@@ -39,7 +39,7 @@ def _in_place(job: Job, entry: Journal) -> None:
     # pg_upgrade would find the slots of the last logical upgrade unconsumed, but only after the server has stopped.
     if not job.only_checks and rollback.read(layout) is not None:
         previous.require_none(layout)
-    preparation.forget_abandoned(layout)
+    preparation.delete_abandoned(layout)
     checks.check(layout, job.dcs, entry, only=job.only_checks)
     keeper, reason = checks.keeper(layout, job.dcs) if keeps else ("", "rollback is disabled")
     if job.only_checks:

@@ -17,9 +17,10 @@ from pgherd_instance.generations import journal
 from pgherd_instance.generations.journal import Journal
 from pgherd_instance.jobs.runner import Job, JobType
 from pgherd_instance.jobs.upgrade import checks, own_extensions
-from pgherd_instance.postgres.data_directory import delete_data, major_of
+from pgherd_instance.postgres.data_directory import delete_data
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.system.errors import InstanceError
+from pgherd_instance.system.volume import major_of
 from pgjobs import Phase
 
 logger = logging.getLogger(__name__)

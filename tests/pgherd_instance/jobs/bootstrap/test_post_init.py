@@ -101,7 +101,7 @@ def test_log_tables_follow_the_rotation(server: Server) -> None:
     assert rows(server, names) == [(8, 0)]
     for hourly, expected in ((True, (192, 8)), (True, (192, 8)), (False, (8, 0))):
         with psycopg.connect(conninfo(server), autocommit=True) as connection:
-            post_init.make_log_tables(connection, hourly=hourly)
+            post_init.create_log_tables(connection, hourly=hourly)
         assert rows(server, names) == [expected]
 
 

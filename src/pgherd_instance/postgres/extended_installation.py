@@ -33,12 +33,12 @@ it before it removes an entry.
 def provide(variables: Mapping[str, str], paths: Paths) -> None:
     """Combine the declared extensions. A failure is only logged, so that the database still starts."""
     try:
-        combine(declared(variables, paths), paths)
+        add_extensions(declared(variables, paths), paths)
     except InstanceError as error:
         logger.error("continuing without spec.extensions: %s", error)
 
 
-def combine(extensions: Sequence[Extension], paths: Paths) -> None:
+def add_extensions(extensions: Sequence[Extension], paths: Paths) -> None:
     """Build ``paths.combined`` unless it exists. Later images override earlier ones. Raises InstanceError."""
     if not extensions or paths.combined.exists():
         return

@@ -14,7 +14,7 @@ import pytest
 from pgherd.postgres.needs import OF_THE_IMAGE, read_needs
 from pgherd_instance.config.extension_images import Extension
 from pgherd_instance.jobs.bootstrap import post_init
-from pgherd_instance.postgres.combine import combine
+from pgherd_instance.postgres.extended_installation import add_extensions
 from pgherd_instance.system.paths import Paths
 from pgjobs.image_needs import Need, Needs
 from tests.pgherd_instance.image_checks import CURRENT, WITHOUT_PROGRAM, check
@@ -31,7 +31,7 @@ def extended() -> Iterator[Path]:
         root.chmod(0o755)
         (root / "usr/lib/postgresql").mkdir(parents=True)
         (root / "usr/lib/postgresql/18").symlink_to(binaries(18))
-        combine([Extension(NAME, "", (), write_image(root / "image", 18))], Paths(root=root))
+        add_extensions([Extension(NAME, "", (), write_image(root / "image", 18))], Paths(root=root))
         yield Paths(root=root).bin_dir("18").parent
 
 
