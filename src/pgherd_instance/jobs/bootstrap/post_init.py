@@ -20,9 +20,7 @@ import psycopg
 from psycopg import sql
 from psycopg.conninfo import make_conninfo
 
-from pgherd_instance.jobs.bootstrap import missing_files
-from pgherd_instance.jobs.logical_upgrade import publisher
-from pgherd_instance.replication import subscriptions
+from pgherd_instance.jobs.bootstrap import missing_files, upgrade_objects
 from pgherd_instance.system import supervision
 from pgherd_instance.system.errors import InstanceError
 
@@ -157,10 +155,7 @@ def _cluster_wide(server: Connection) -> None:
 
 
 def _in_database(server: Connection, human_role: str) -> None:
-    publisher.drop_abandoned(server)
-    # A rollback after replication has ended brings back data that still has the subscription. In a primary, it would
-    # connect to its own server and take changes from the slot of the next upgrade.
-    subscriptions.drop(server, publisher.NAME)
+    upgrade_objects.drop_abandoned(server)
     is_ours = _owns_its_schemas(server)
     if is_ours:
         with server.transaction():

@@ -87,7 +87,7 @@ class Copy:
     def upgrade(self, settings: Mapping[str, str], environment: Mapping[str, str]) -> None:
         """Like :meth:`end_recovery`, for an older version. The caller updates extensions and statistics."""
         source = major_of(self.layout.data)
-        self._make_new(source, settings, environment)
+        self._create_new_cluster(source, settings, environment)
         upgraded = pg_upgrade(self.layout, source, self.target)
         if upgraded.returncode:
             raise InstanceError(f"{error_message(upgraded)}. {_workaround(source)}")
@@ -106,7 +106,7 @@ class Copy:
         (self.layout.data / "patroni.dynamic.json").unlink(missing_ok=True)
         new_data.complete(self.data)
 
-    def _make_new(self, source: str, settings: Mapping[str, str], environment: Mapping[str, str]) -> None:
+    def _create_new_cluster(self, source: str, settings: Mapping[str, str], environment: Mapping[str, str]) -> None:
         """Finish recovery, run the upgrade checks, and create the empty cluster of the new version."""
         layout, libraries = self.layout, new_cluster.loadable(self.layout, source, self.libraries)
         with recovered(layout.data, self._programs(source), {**settings, PRELOADED: libraries}, environment) as socket:
@@ -117,7 +117,7 @@ class Copy:
             if problems:
                 complaints = "; ".join(problems)
                 raise InstanceError(f"cannot upgrade to PostgreSQL {self.target}: {complaints}. {_workaround(source)}")
-            new_cluster.make(layout, self.target, conninfo)
+            new_cluster.create_cluster(layout, self.target, conninfo)
         # pg_upgrade starts both servers with their own configuration, and the copy's refers to the source machine.
         (layout.data / "postgresql.conf").write_text(f"{PRELOADED} = '{libraries}'\n")
         (layout.data / "pg_hba.conf").write_text("local all all trust\n")

@@ -10,7 +10,7 @@ from dataclasses import replace
 
 from pgherd_instance.generations import previous
 from pgherd_instance.generations.journal import Journal, Kind
-from pgherd_instance.jobs.logical_upgrade import preparation, publisher, rollback
+from pgherd_instance.jobs.logical_upgrade import obstacles, preparation, publisher, rollback
 from pgherd_instance.jobs.runner import Job
 from pgherd_instance.jobs.upgrade import checks
 from pgherd_instance.jobs.upgrade.prepare import job_type
@@ -33,7 +33,7 @@ def upgrade(job: Job, request: Journal) -> None:
     if not job.only_checks:
         # The operator deletes the data from before the last upgrade once the check has passed.
         previous.require_none(layout)
-    checks.check(layout, dcs, request, only=True)
+    checks.check(layout, dcs, request, obstacles.find, only=True)
     delete_data(layout.new)
     if job.only_checks:
         job.say(Phase.DONE, "all checks passed; the previous version will replicate from the new one")

@@ -10,8 +10,9 @@ from collections.abc import Iterator
 
 from psycopg import sql
 
+from pgherd_instance.jobs.bootstrap.upgrade_objects import NAME
 from pgherd_instance.jobs.logical_upgrade import publisher
-from pgherd_instance.jobs.logical_upgrade.publisher import NAME, connected
+from pgherd_instance.jobs.logical_upgrade.publisher import connected
 from pgherd_instance.postgres.obstacles import Obstacle, in_database
 from pgherd_instance.replication import Session, limits
 from pgherd_instance.system.lock import SLOTS

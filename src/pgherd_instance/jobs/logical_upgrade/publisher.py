@@ -20,14 +20,13 @@ import psycopg
 from psycopg import sql
 from psycopg.conninfo import make_conninfo
 
+from pgherd_instance.jobs.bootstrap.upgrade_objects import IDENTIFIERS, NAME, drop_objects
 from pgherd_instance.postgres.obstacles import Obstacle, in_database
 from pgherd_instance.replication import Session, catch_up, limits, publishable
 from pgherd_instance.replication.slots import Slots, create_slot
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.lock import SLOTS
 
-NAME = "pgherd_upgrade"
-"""Name of the publication, the subscription, the event triggers and their schema."""
 COPY_SLOT = f"{SLOTS}copy"
 """Slot that retains WAL for the physical copy until it reaches the logical slots."""
 DATABASES = """
@@ -111,22 +110,11 @@ WATCH: tuple[LiteralString, ...] = (
     "CREATE EVENT TRIGGER {name} ON ddl_command_end EXECUTE FUNCTION {name}.watch()",
     "CREATE EVENT TRIGGER {drop} ON sql_drop EXECUTE FUNCTION {name}.watch()",
 )
-DROP: tuple[LiteralString, ...] = (
-    "DROP EVENT TRIGGER IF EXISTS {name}",
-    "DROP EVENT TRIGGER IF EXISTS {drop}",
-    "DROP SCHEMA IF EXISTS {name} CASCADE",
-    "DROP PUBLICATION IF EXISTS {name}",
-)
-ABANDONED = """
-SELECT EXISTS (SELECT FROM pg_catalog.pg_publication WHERE pubname = %s) AND NOT EXISTS (
-  SELECT FROM pg_catalog.pg_replication_slots WHERE pg_catalog.starts_with(slot_name, %s))
-"""
 IS_COMPLETE = """
 SELECT pubupdate FROM pg_catalog.pg_publication WHERE pubname = %s AND pg_catalog.to_regclass(%s) IS NOT NULL
 """
 NAMES = {
-    "name": sql.Identifier(NAME),
-    "drop": sql.Identifier(f"{NAME}_drop"),
+    **IDENTIFIERS,
     "text": sql.Literal(SLOTS),
     "publication": sql.Literal(NAME),
     "unidentified": sql.SQL(publishable.UNIDENTIFIED),
@@ -226,18 +214,6 @@ def withdraw(conninfo: str) -> None:
     for database in () if is_replica else databases(conninfo):
         with connected(conninfo, database) as server:
             drop_objects(server)
-
-
-def drop_objects(server: Session) -> None:
-    """Drop the objects that :func:`publish` created, in one database or a copy of it."""
-    for statement in DROP:
-        server.execute(sql.SQL(statement).format(**NAMES))
-
-
-def drop_abandoned(server: Session) -> None:
-    """Drop those objects if their slots are gone, as after a failover or a restore."""
-    if server.execute(ABANDONED, (NAME, SLOTS)).fetchone() == (True,):
-        drop_objects(server)
 
 
 def behind(conninfo: str) -> tuple[int, bool]:

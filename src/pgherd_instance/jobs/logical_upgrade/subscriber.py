@@ -11,8 +11,9 @@ from collections.abc import Mapping
 from psycopg import sql
 from psycopg.conninfo import make_conninfo
 
+from pgherd_instance.jobs.bootstrap.upgrade_objects import NAME, drop_objects
 from pgherd_instance.jobs.logical_upgrade import publisher
-from pgherd_instance.jobs.logical_upgrade.publisher import NAME, connected
+from pgherd_instance.jobs.logical_upgrade.publisher import connected
 from pgherd_instance.postgres.data_directory import recorded_limits
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.replication import sequences, subscriptions
@@ -63,7 +64,7 @@ def subscribe(conninfo: str, source: str, position: str, version: int) -> None:
     options = {"disable_on_error": True} if version >= 15 else {}
     for database, slot in publisher.slots(source).items():
         with connected(conninfo, database) as server:
-            publisher.drop_objects(server)
+            drop_objects(server)
             if NAME in subscriptions.of_database(server):  # created by an earlier attempt
                 continue
             # The primary's address and password are in the subscriber's environment.

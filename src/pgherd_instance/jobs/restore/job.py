@@ -27,7 +27,7 @@ def _restore(job: Job, entry: Journal) -> None:
     beside = "restoring next to the current data, which stays available"
     job.say(Phase.CHECK, beside)
     with listening(lambda line: job.say(Phase.CHECK, f"{beside}: {line}")):
-        timeline = restore_in_place.make(job.layout, entry.target_time)
+        timeline = restore_in_place.restore_data(job.layout, entry.target_time)
     checks.require_leader(job.dcs)
     stop_the_server(job, replace(entry, timeline=timeline))
 

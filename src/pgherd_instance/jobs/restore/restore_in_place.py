@@ -50,7 +50,7 @@ def check(layout: InstanceLayout, target_time: str) -> str:
     return f"{choice.chain[-1].name} and the WAL after it reach that time, and the volume has enough space"
 
 
-def make(layout: InstanceLayout, target_time: str) -> int:
+def restore_data(layout: InstanceLayout, target_time: str) -> int:
     """Restore into ``layout.new``, shut it down cleanly, and return the timeline on which it can continue.
 
     Raises InstanceError, in which case the current data is unchanged.

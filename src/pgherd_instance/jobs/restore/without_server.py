@@ -51,7 +51,7 @@ def prepare(job: Job, request: Journal) -> None:
     beside = "no server is running; restoring next to the current data"
     job.say(Phase.CHECK, beside)
     with listening(lambda line: job.say(Phase.CHECK, f"{beside}: {line}")):
-        timeline = restore_in_place.make(layout, request.target_time)
+        timeline = restore_in_place.restore_data(layout, request.target_time)
     restore_in_place.complete(layout, replace(request, timeline=timeline))
     replace(Record.read(layout.data), replaces=current, target_time=request.target_time).write(layout.new)
     prepared = layout.previous(identifier(layout, layout.new))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Callable, Iterable
 from pathlib import Path
 
 import psycopg
@@ -13,9 +14,8 @@ from pgherd_instance.config.environment import parse
 from pgherd_instance.config.extension_images import declared
 from pgherd_instance.dcs.client import Dcs, is_paused
 from pgherd_instance.generations.journal import Journal, Kind
-from pgherd_instance.jobs.logical_upgrade import obstacles as logical_obstacles
-from pgherd_instance.jobs.upgrade import own_extensions, slots
-from pgherd_instance.jobs.upgrade.new_cluster import make
+from pgherd_instance.jobs.upgrade import own_extensions
+from pgherd_instance.jobs.upgrade.new_cluster import create_cluster
 from pgherd_instance.postgres import connection, obstacles
 from pgherd_instance.postgres.pg_upgrade import error_message, pg_upgrade
 from pgherd_instance.postgres.programs import InstanceLayout, run
@@ -28,13 +28,15 @@ NEW_CATALOGS = 64 * 1024 * 1024
 """Bytes for an empty cluster and its first WAL. The snapshot needs the same amount again."""
 PER_DATABASE = 16 * 1024 * 1024
 DATABASES = "SELECT pg_catalog.sum(pg_catalog.pg_database_size(oid))::bigint FROM pg_catalog.pg_database"
+FindObstacles = Callable[[str], Iterable[obstacles.Obstacle]]
+"""Takes the primary's connection string, and finds the obstacles that only one method of upgrading has."""
 
 
 class Refused(InstanceError):
     """The upgrade cannot start. The message lists each obstacle with its fix."""
 
 
-def check(layout: InstanceLayout, store: Dcs, request: Journal, *, only: bool) -> None:
+def check(layout: InstanceLayout, store: Dcs, request: Journal, of_method: FindObstacles, *, only: bool) -> None:
     """Create the new data directory and run all checks. Raises Refused. ``only``: the current server keeps running."""
     if not layout.has(request.target):
         raise Refused(f"PostgreSQL {request.target} is not installed in this pod. To fix: use an image that has it")
@@ -47,13 +49,10 @@ def check(layout: InstanceLayout, store: Dcs, request: Journal, *, only: bool) -
     if own_extensions.drop(conninfo, Path(share) / "extension"):
         (layout.directory / own_extensions.NOTE).touch()
     problems = [*map(str, obstacles.find(conninfo, request.target, Path(share) / "extension"))]
-    if request.kind is Kind.LOGICAL:
-        problems += map(str, logical_obstacles.find(conninfo))
-    else:
-        problems += map(str, slots.find(conninfo, request.source, store.permanent_slots()))
+    problems += map(str, of_method(conninfo))
     problems += check_disk_space(layout, conninfo, copies=request.kind is Kind.LOGICAL)
     # Continue despite problems, so that pg_upgrade's findings are reported together with ours.
-    make(layout, request.target, conninfo)
+    create_cluster(layout, request.target, conninfo)
     checked = pg_upgrade(layout, request.source, request.target, check=True)
     if checked.returncode:
         problems.append(error_message(checked))

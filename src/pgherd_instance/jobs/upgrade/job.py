@@ -7,12 +7,13 @@ previous data.
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import partial
 
 from pgherd_instance.generations import previous
 from pgherd_instance.generations.journal import Journal, Kind
 from pgherd_instance.jobs.logical_upgrade import begin, preparation, replica_copies, rollback
 from pgherd_instance.jobs.runner import Job
-from pgherd_instance.jobs.upgrade import checks
+from pgherd_instance.jobs.upgrade import checks, slots
 from pgherd_instance.jobs.upgrade.prepare import job_type
 from pgherd_instance.jobs.upgrade.stop import stop_the_server
 from pgherd_instance.postgres.data_directory import delete_data
@@ -40,7 +41,8 @@ def _in_place(job: Job, entry: Journal) -> None:
     if not job.only_checks and rollback.read(layout) is not None:
         previous.require_none(layout)
     preparation.delete_abandoned(layout)
-    checks.check(layout, job.dcs, entry, only=job.only_checks)
+    of_slots = partial(slots.find, source=entry.source, permanent=job.dcs.permanent_slots())
+    checks.check(layout, job.dcs, entry, of_slots, only=job.only_checks)
     keeper, reason = checks.keeper(layout, job.dcs) if keeps else ("", "rollback is disabled")
     if job.only_checks:
         delete_data(layout.new)

@@ -26,7 +26,7 @@ NEVER_PRELOADED = frozenset({"bg_mon"})
 Server = psycopg.Connection[tuple[Any, ...]]
 
 
-def make(layout: InstanceLayout, target: str, conninfo: str) -> None:
+def create_cluster(layout: InstanceLayout, target: str, conninfo: str) -> None:
     """Create ``layout.new``, compatible with the server at ``conninfo``.
 
     :raises InstanceError: ``initdb`` failed.
