@@ -77,7 +77,7 @@ export PGVERSION={version} PGHERD_OPERATION={operation}
 setsid python3 "$program" {arguments} >>last_upgrade.log 2>&1 </dev/null &
 """
 HELD = 'touch "$PGHERD_POD_ROOT${PGROOT:-/home/postgres/pgdata/pgroot}/upgrade/held"'
-"""Tells the pod that clients are paused (``pgherd_instance.jobs.upgrade.stop``)."""
+"""Tells the pod that clients are paused (``pgherd_instance.jobs.cutover.stop``)."""
 NAME_DATA = ("sh", "-c", 'exec "$PGHERD_POD_ROOT"/scripts/name_data.sh "$@"', "name-data")
 NOTHING = {"pgherd": None}
 """A no-op configuration patch, which makes a member read the DCS immediately."""

@@ -19,8 +19,8 @@ from psycopg.conninfo import make_conninfo
 
 from pgherd_instance.generations import journal, timelines
 from pgherd_instance.generations.journal import Journal, Phase
-from pgherd_instance.jobs.copy import new_data
-from pgherd_instance.jobs.upgrade import new_cluster, own_extensions
+from pgherd_instance.jobs.bootstrap import own_extensions
+from pgherd_instance.jobs.copy import new_cluster, new_data
 from pgherd_instance.postgres import obstacles
 from pgherd_instance.postgres.data_directory import delete_data
 from pgherd_instance.postgres.pg_upgrade import error_message, pg_upgrade

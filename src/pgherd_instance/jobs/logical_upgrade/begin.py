@@ -10,11 +10,11 @@ from dataclasses import replace
 
 from pgherd_instance.generations import previous
 from pgherd_instance.generations.journal import Journal, Kind
+from pgherd_instance.jobs.cutover import checks
+from pgherd_instance.jobs.cutover.prepare import job_type
+from pgherd_instance.jobs.cutover.stop import stop_the_server
 from pgherd_instance.jobs.logical_upgrade import obstacles, preparation, publisher, rollback
 from pgherd_instance.jobs.runner import Job
-from pgherd_instance.jobs.upgrade import checks
-from pgherd_instance.jobs.upgrade.prepare import job_type
-from pgherd_instance.jobs.upgrade.stop import stop_the_server
 from pgherd_instance.postgres import postmaster
 from pgherd_instance.postgres.data_directory import delete_data
 from pgherd_instance.system import lock, tablespaces

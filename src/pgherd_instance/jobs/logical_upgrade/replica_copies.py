@@ -15,11 +15,11 @@ from psycopg.conninfo import make_conninfo
 from pgherd_instance.dcs.client import Dcs
 from pgherd_instance.generations import previous
 from pgherd_instance.jobs.copy import basebackup
+from pgherd_instance.jobs.cutover import checks
 from pgherd_instance.jobs.logical_upgrade import publisher, subscriber
 from pgherd_instance.jobs.logical_upgrade.preparation import disk_space_guard, private_conninfo
 from pgherd_instance.jobs.logical_upgrade.subscriber import PORT
 from pgherd_instance.jobs.runner import Job
-from pgherd_instance.jobs.upgrade import checks
 from pgherd_instance.postgres import connection
 from pgherd_instance.postgres.data_directory import delete_data
 from pgherd_instance.postgres.programs import InstanceLayout

@@ -6,11 +6,11 @@ from dataclasses import replace
 
 from pgarchive.progress import listening
 from pgherd_instance.generations.journal import Journal, Kind
+from pgherd_instance.jobs.cutover import checks
+from pgherd_instance.jobs.cutover.prepare import job_type
+from pgherd_instance.jobs.cutover.stop import stop_the_server
 from pgherd_instance.jobs.restore import restore_in_place, without_server
 from pgherd_instance.jobs.runner import Job
-from pgherd_instance.jobs.upgrade import checks
-from pgherd_instance.jobs.upgrade.prepare import job_type
-from pgherd_instance.jobs.upgrade.stop import stop_the_server
 from pgjobs import Phase
 
 

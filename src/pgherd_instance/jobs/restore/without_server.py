@@ -17,9 +17,9 @@ from pgherd_instance.dcs.client import Dcs
 from pgherd_instance.generations import previous
 from pgherd_instance.generations.history import Record
 from pgherd_instance.generations.journal import Journal
+from pgherd_instance.jobs.cutover.checks import Refused
 from pgherd_instance.jobs.restore import restore_in_place
 from pgherd_instance.jobs.runner import Job
-from pgherd_instance.jobs.upgrade.checks import Refused
 from pgherd_instance.postgres.data_directory import control, identifier
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.system import whole_files

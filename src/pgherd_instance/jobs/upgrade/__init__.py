@@ -6,8 +6,8 @@ whose identifier differs from the DCS swaps its data before PostgreSQL starts (:
 
 The steps:
 
-1. :mod:`prepare` runs all checks and creates the new data directory while the primary serves clients.
-2. :mod:`stop` pauses Patroni to prevent a failover, and asks the supervisor to re-execute the main program.
+1. :mod:`cutover.checks` runs all checks and creates the new data directory while the primary serves clients.
+2. :mod:`cutover.stop` pauses Patroni to prevent a failover, and asks the supervisor to re-execute the main program.
 3. :mod:`switch` runs there while nothing else does. It calls ``pg_upgrade --link`` (:mod:`in_place`) and swaps the
    directories. After a crash, the same code resumes from the :mod:`journal`.
 4. The new identifier is written to the DCS, Patroni starts the new server, and clients reconnect.

@@ -8,7 +8,7 @@ from pathlib import Path
 from pgherd_instance.generations import snapshot
 from pgherd_instance.generations.journal import Journal
 from pgherd_instance.generations.switch import Steps
-from pgherd_instance.jobs.upgrade.new_cluster import altered
+from pgherd_instance.jobs.copy.new_cluster import altered
 from pgherd_instance.postgres.data_directory import CONTROL, delete_data
 from pgherd_instance.postgres.pg_upgrade import error_message, pg_upgrade
 from pgherd_instance.postgres.programs import InstanceLayout

@@ -11,11 +11,11 @@ from functools import partial
 
 from pgherd_instance.generations import previous
 from pgherd_instance.generations.journal import Journal, Kind
+from pgherd_instance.jobs.cutover import checks, slots
+from pgherd_instance.jobs.cutover.prepare import job_type
+from pgherd_instance.jobs.cutover.stop import stop_the_server
 from pgherd_instance.jobs.logical_upgrade import begin, preparation, replica_copies, rollback
 from pgherd_instance.jobs.runner import Job
-from pgherd_instance.jobs.upgrade import checks, slots
-from pgherd_instance.jobs.upgrade.prepare import job_type
-from pgherd_instance.jobs.upgrade.stop import stop_the_server
 from pgherd_instance.postgres.data_directory import delete_data
 from pgherd_instance.system.errors import InstanceError
 from pgjobs import COPY, Phase, Request

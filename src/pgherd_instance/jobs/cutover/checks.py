@@ -14,8 +14,8 @@ from pgherd_instance.config.environment import parse
 from pgherd_instance.config.extension_images import declared
 from pgherd_instance.dcs.client import Dcs, is_paused
 from pgherd_instance.generations.journal import Journal, Kind
-from pgherd_instance.jobs.upgrade import own_extensions
-from pgherd_instance.jobs.upgrade.new_cluster import create_cluster
+from pgherd_instance.jobs.bootstrap import own_extensions
+from pgherd_instance.jobs.copy.new_cluster import create_cluster
 from pgherd_instance.postgres import connection, obstacles
 from pgherd_instance.postgres.pg_upgrade import error_message, pg_upgrade
 from pgherd_instance.postgres.programs import InstanceLayout, run

@@ -15,8 +15,9 @@ import psycopg
 from pgherd_instance.dcs.client import Dcs
 from pgherd_instance.generations import journal
 from pgherd_instance.generations.journal import Journal
+from pgherd_instance.jobs.bootstrap import own_extensions
+from pgherd_instance.jobs.cutover import checks
 from pgherd_instance.jobs.runner import Job, JobType
-from pgherd_instance.jobs.upgrade import checks, own_extensions
 from pgherd_instance.postgres.data_directory import delete_data
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.system.errors import InstanceError

@@ -15,9 +15,9 @@ import pgjobs
 from pgherd_instance.dcs.client import Dcs
 from pgherd_instance.generations import journal
 from pgherd_instance.generations.journal import Journal, Kind, Phase
+from pgherd_instance.jobs.cutover import slots
+from pgherd_instance.jobs.cutover.checks import Refused
 from pgherd_instance.jobs.runner import Job
-from pgherd_instance.jobs.upgrade import slots
-from pgherd_instance.jobs.upgrade.checks import Refused
 from pgherd_instance.postgres import connection
 from pgherd_instance.postgres.data_directory import identifier
 from pgherd_instance.postgres.programs import InstanceLayout

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from pgherd_instance.jobs.bootstrap import post_init
-from pgherd_instance.jobs.upgrade import own_extensions
+from pgherd_instance.jobs.bootstrap import own_extensions, post_init
 from pgherd_instance.postgres import obstacles
 from tests.pgherd_instance.queries import PEOPLE, conninfo, rows
 from tests.support.servers.postgresql_server import running_server

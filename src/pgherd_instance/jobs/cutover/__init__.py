@@ -1,0 +1,1 @@
+"""What upgrades, restores and rollbacks share while the old server runs: the checks, and stopping that server."""
