@@ -26,8 +26,9 @@ def write(file: Path, content: str | bytes, mode: int | None = None, *, durably:
             if durably:
                 os.fsync(stream.fileno())
         aside.replace(file)
-    finally:
+    except BaseException:
         aside.unlink(missing_ok=True)
+        raise
     if durably:
         sync(file.parent)
 
@@ -52,6 +53,7 @@ def replace(file: Path, text: str, mode: int = 0o600) -> None:
     An existing file keeps its mode, and a link stays a link. The same content needs no space on a full volume.
     """
     file = file.resolve()
+    file.parent.stat()  # a deleted data directory must stay deleted
     with _WRITING:
         with contextlib.suppress(FileNotFoundError):
             mode = file.stat().st_mode
