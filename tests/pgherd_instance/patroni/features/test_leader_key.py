@@ -7,8 +7,8 @@ import signal
 
 import pytest
 
+from tests.pgherd_instance.members import two_members
 from tests.pgherd_instance.pods import Pods, wait
-from tests.pgherd_instance.test_pods import two_members
 
 pytestmark = pytest.mark.cluster
 

@@ -15,8 +15,8 @@ from patroni.postgresql.connection import ConnectionPool
 from psycopg.conninfo import conninfo_to_dict
 
 from pgherd_instance.patroni.fixes.bootstrap import create_role
-from tests.pgherd_instance.jobs.bootstrap.test_post_init import conninfo, rows
 from tests.pgherd_instance.pods import wait
+from tests.pgherd_instance.queries import conninfo, rows
 from tests.support.servers.postgresql_server import Server, running_server
 
 PASSWORD = "only the Secret has it"
