@@ -11,11 +11,13 @@ from typing import Any
 
 import msgspec
 
-from pgjobs import TRANSFER, Goal, Report
+from pgjobs import ABANDON_TRANSFER, CHECK_TRANSFER, COMPARE_TRANSFER, TRANSFER, Goal, Report
 
 FIRST = "-first"
 """Suffix that tells the report of a check from that of the work after it."""
 RESULTS = ("wal", "moved")
+TRANSFER_MODES = {"start": TRANSFER, "check": CHECK_TRANSFER, "compare": COMPARE_TRANSFER, "abandon": ABANDON_TRANSFER}
+"""Argument of ``transfer.sh`` → kind of request."""
 
 
 def name_of(job: str, goal: Goal | None) -> str:

@@ -14,6 +14,7 @@ from contextlib import AbstractAsyncContextManager, nullcontext
 from pgherd.act import (
     certificates,
     etcd,
+    jobs,
     members,
     objects,
     operations,
@@ -39,13 +40,10 @@ from pgherd.plan.databases.sql_steps import SqlStep
 from pgherd.plan.members.resize import ResizePod
 from pgherd.plan.operations.steps import (
     AbandonTransfer,
-    CopyBeside,
     CreateOperation,
     ExchangeData,
     Failover,
-    ForgetFormerData,
     ForOperation,
-    GiveUp,
     NameData,
     ReadUpgrade,
     RebuildMember,
@@ -53,7 +51,7 @@ from pgherd.plan.operations.steps import (
     ReloadMember,
     RequestBackup,
     RunTransfer,
-    StartUpgrade,
+    SubmitJob,
     TakeOver,
 )
 from pgherd.plan.plan import Plan, Section
@@ -175,8 +173,8 @@ async def _run(step: Step, clients: Clients, target: Target) -> None:
             await members.restart(patroni, step)
         case ReloadMember() | RebuildMember():
             await members.operate(patroni, step)
-        case StartUpgrade() | CopyBeside() | GiveUp() | ReadUpgrade() | ForgetFormerData():
-            await upgrades.run(clients.kube, step)
+        case SubmitJob() | ReadUpgrade():
+            await jobs.run(clients.kube, step)
         case RequestBackup():
             await operations.request_backup(clients.kube, step)
         case RunTransfer() | RedirectSecrets() | AbandonTransfer():

@@ -9,19 +9,19 @@ from __future__ import annotations
 import json
 from datetime import UTC, datetime
 
-from pgherd.act.superuser import CONTAINER
+from pgherd.act import jobs
 from pgherd.desired import redirect
-from pgherd.errors import Conflict, Fenced, PgherdError
+from pgherd.errors import Fenced, JobError, PgherdError
 from pgherd.facts.config_and_storage import SecretObject
+from pgherd.facts.jobs import URL
 from pgherd.facts.secret import Secret
-from pgherd.facts.transfers import PROGRAM, REPORT, UNSTARTED, URL, failure_of
 from pgherd.kube.client import Kube
-from pgherd.kube.execute import Command, execute
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import PODS, SECRETS
 from pgherd.plan.operations.steps import AbandonTransfer, RedirectSecrets, RunTransfer
+from pgjobs import ABANDON_TRANSFER, TRANSFER, Phase, Report, annotation_of, released, transfer_request
 
-ABANDONED_WITHIN = 45.0
+STARTED_WITHIN, ABANDONED_WITHIN = 60.0, 45.0
 TransferStep = RunTransfer | RedirectSecrets | AbandonTransfer
 
 
@@ -37,22 +37,22 @@ async def run(kube: Kube, step: TransferStep) -> None:
 
 async def _start(kube: Kube, step: RunTransfer) -> None:
     """Start the worker, or report on the pod why that is impossible. Raises Conflict if the pod was replaced."""
-    ref = PODS.at(step.namespace, step.member)
-    if (await kube.get(ref)).metadata.uid != step.uid:
-        raise Conflict(f"{ref} was replaced; the next pass retries", code=409)
+    ref = await jobs.pod_of(kube, step)
     if not (url := await _url(kube, step)):
         problem = f"Secret {step.secret} with the key {URL} does not exist. To fix: create it"
     else:
         route = redirect.Route.of(step.request["direction"], step.namespace, step.cluster, url, {})
         logins = [login for secret in await _labelled(kube, step) for login in redirect.logins(secret, route)]
-        request = json.dumps({**step.request, "url": url.reveal().strip(), "logins": logins}).encode()
-        done = await execute(kube, ref, Command([*PROGRAM, "start"], CONTAINER, request))
-        if not done.exit_code:
+        arguments = {**step.request, "url": url.reveal().strip(), "logins": logins}
+        try:
+            await jobs.submit(kube, ref, transfer_request(TRANSFER, arguments), STARTED_WITHIN)
+        except JobError as error:
+            problem = str(error)
+        else:
             return
-        problem = failure_of(done.exit_code, done.stderr)
     at = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
-    report = {"token": step.request["token"], "phase": UNSTARTED, "message": problem, "at": at}
-    await kube.patch(ref, {"metadata": {"annotations": {REPORT: json.dumps(report)}}})
+    report = released.encode(TRANSFER, Report(id=step.request["token"], phase=Phase.UNSTARTED, message=problem, at=at))
+    await kube.patch(ref, {"metadata": {"annotations": {annotation_of(TRANSFER): json.dumps(report)}}})
 
 
 async def _redirect(kube: Kube, step: RedirectSecrets) -> None:
@@ -71,10 +71,10 @@ async def _abandon(kube: Kube, step: AbandonTransfer) -> None:
     problem = "no member is running"
     if step.member:
         try:
-            request = json.dumps({**step.request, "url": (await _url(kube, step)).reveal().strip()}).encode()
-            command = Command([*PROGRAM, "abandon"], CONTAINER, request, timeout=ABANDONED_WITHIN)
-            done = await execute(kube, PODS.at(step.namespace, step.member), command)
-            problem = failure_of(done.exit_code, done.stderr) if done.exit_code else ""
+            arguments = {**step.request, "url": (await _url(kube, step)).reveal().strip()}
+            request = transfer_request(ABANDON_TRANSFER, arguments)
+            await jobs.submit(kube, PODS.at(step.namespace, step.member), request, ABANDONED_WITHIN)
+            problem = ""
         except Fenced:
             raise
         except PgherdError as error:

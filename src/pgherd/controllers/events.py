@@ -64,7 +64,7 @@ def _reason(step: Step) -> str:
             return "Delete"
         case SetSuperuserPassword() | ResizePod():
             return "Update"
-        case StartUpgrade(only_check=False, target_time=""):
+        case StartUpgrade(only_check=False):
             return UPGRADE
     match step.impact:
         case Impact.NONE:

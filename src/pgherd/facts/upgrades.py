@@ -1,4 +1,4 @@
-"""Upgrade status that a member reports in annotations of its pod (``pgherd_instance.jobs.upgrade``)."""
+"""The previous data that a member reports in an annotation of its pod (``pgherd_instance.generations``)."""
 
 from __future__ import annotations
 
@@ -10,27 +10,8 @@ import msgspec
 from pgherd.facts.instances import Instance
 from pgherd.facts.view import Part
 
-REPORT = "pgherd.io/upgrade"
-SCRIPT = "pgherd.io/upgrade-script"
-"""Report for Spilo's upgrade script, which sets no annotation itself. The operator derives it from the log."""
 PREVIOUS_DATA = "pgherd.io/former-data"
 T = TypeVar("T")
-
-
-class UpgradeReport(Part, frozen=True, kw_only=True):
-    """Progress of an upgrade.
-
-    ``phase`` is ``check`` (clients unaffected), ``ready`` (the new version waits for the signal to take over), ``stop``
-    (the server is stopping), ``run`` (writes wait), ``done`` or ``failed``. ``operation`` identifies the request, and
-    ``at`` is the time of the report.
-    """
-
-    operation: str = ""
-    phase: str = ""
-    message: str = ""
-    at: str = ""
-    wal: str = ""
-    """End of WAL on a stopped member. A string that sorts later means more data."""
 
 
 class PreviousData(Part, frozen=True, kw_only=True):
@@ -70,23 +51,6 @@ class PreviousData(Part, frozen=True, kw_only=True):
         """
         is_lower = self.version.isdecimal() and bool(running) and int(self.version) < int(running)
         return is_lower or not self.may_have_unique_rows
-
-
-def upgrade_report(instance: Instance, operation: str) -> UpgradeReport | None:
-    """Return the member's report for an operation, or None if it did not take part."""
-    reports = (_read(UpgradeReport, instance.annotations.get(name, "")) for name in (SCRIPT, REPORT))
-    return next((report for report in reports if report is not None and report.operation == operation), None)
-
-
-def read_report(annotations: Mapping[str, str]) -> UpgradeReport | None:
-    """Read the report from the annotations of a pod that runs pgherd's image."""
-    return _read(UpgradeReport, annotations.get(REPORT, ""))
-
-
-def upgrades_by_script(instance: Instance, operation: str) -> bool:
-    """True if Spilo's script is running, so the operator must poll its progress."""
-    report = _read(UpgradeReport, instance.annotations.get(SCRIPT, ""))
-    return report is not None and report.operation == operation and report.phase == "run"
 
 
 def previous_data(instance: Instance) -> PreviousData | None:

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from types import MappingProxyType
 
-from pgherd.plan.operations.steps import ForOperation, StartUpgrade
+from pgherd.plan.operations.steps import ForOperation, SubmitJob
 from pgherd.plan.steps import Impact, RecreatePod, Step
 
 Seconds = Mapping[str, float]
@@ -26,6 +26,7 @@ DEFAULTS: Seconds = MappingProxyType(
         "RebuildMember": 120.0,
         "PatchDynamicConfiguration": 10.0,
         "StartUpgrade": 90.0,
+        "StartRestore": 90.0,
         "CheckUpgrade": 15.0,
         "CopyBeside": 60.0,
         "TakeOver": 15.0,
@@ -40,13 +41,14 @@ PAUSES: Seconds = MappingProxyType(
         "Switchover": 2.0,
         "Failover": 5.0,
         "StartUpgrade": 15.0,
+        "StartRestore": 15.0,
         "TakeOver": 5.0,
         "NameData": 15.0,
     }
 )
 """Default write pauses. The pause of an in-place upgrade grows with the number of tables."""
 CHECK = "CheckUpgrade"
-"""A :class:`StartUpgrade` that only checks."""
+"""A :class:`SubmitJob` that only checks."""
 ONE_REQUEST = 0.2
 """Seconds for any other step, which is a single request or statement."""
 START_OF_A_POD = RecreatePod.__name__
@@ -82,7 +84,7 @@ NOTHING_MEASURED = Durations()
 
 def _kind(step: Step) -> str:
     inner = step.step if isinstance(step, ForOperation) else step
-    return CHECK if isinstance(inner, StartUpgrade) and inner.only_check else type(inner).__name__
+    return CHECK if isinstance(inner, SubmitJob) and inner.only_check else type(inner).__name__
 
 
 def in_words(seconds: float) -> str:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
@@ -10,10 +9,10 @@ from typing import Any
 import msgspec
 
 from pgherd.desired.patroni.server_parameters import RESTART_PARAMETERS
-from pgherd.facts import transfers
 from pgherd.facts.archive import TAG
 from pgherd.facts.certificates import HOSTS, RENEW_AFTER
 from pgherd.facts.instances import ROLLING_UPDATE_FLAG, TEMPLATE_DIGEST, Instance
+from pgherd.facts.jobs import SCRIPT
 from pgherd.facts.members import PatroniCluster, PendingChange
 from pgherd.facts.merge_patch import merged
 from pgherd.facts.operations import OperationStatus, PostgresOperation
@@ -21,7 +20,7 @@ from pgherd.facts.pods import Pod
 from pgherd.facts.reads import READS
 from pgherd.facts.resizes import RESIZE
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.upgrades import PREVIOUS_DATA, REPORT, SCRIPT
+from pgherd.facts.upgrades import PREVIOUS_DATA
 from pgherd.forecast import databases
 from pgherd.forecast.members import promote_member, started
 from pgherd.forecast.objects import VIEWS, applied, by_others, created, finished_pod
@@ -35,11 +34,10 @@ from pgherd.plan.databases.sql_steps import GrantMembership, RevokeMembership, S
 from pgherd.plan.members.resize import ResizePod
 from pgherd.plan.operations.steps import (
     AbandonTransfer,
-    CopyBeside,
     CreateOperation,
+    DeletePreviousData,
     ExchangeData,
     Failover,
-    ForgetFormerData,
     ForOperation,
     GiveUp,
     NameData,
@@ -49,9 +47,9 @@ from pgherd.plan.operations.steps import (
     ReloadMember,
     RequestBackup,
     RunTransfer,
-    StartUpgrade,
+    StartRestore,
+    SubmitJob,
     TakeOver,
-    copy_of,
 )
 from pgherd.plan.steps import (
     Adopt,
@@ -72,6 +70,7 @@ from pgherd.plan.steps import (
 from pgherd.plan.store_steps import ReleaseLock
 from pgherd.plan.volumes.growth import ADJUSTED
 from pgherd.plan.volumes.provider import AdjustVolume
+from pgjobs import TRANSFER, Goal, Phase, Report, annotation_of
 
 PATRONI_DEFAULTS = {
     "max_connections": "100",
@@ -116,12 +115,14 @@ def take_effect(world: World, step: Step) -> None:
             _adopt(world, step)
         case AdjustVolume():
             _adjust_volume(world, step)
-        case StartUpgrade() | ExchangeData() | TakeOver() | CopyBeside() | ReadUpgrade():
+        case DeletePreviousData() | NameData():
+            _drop_previous_data(world, step)
+        case SubmitJob() if not isinstance(step, UNOBSERVED):
             _advance(world, step)
+        case ReadUpgrade():
+            _finish_script(world, step)
         case RunTransfer():
             _transfer(world, step)
-        case ForgetFormerData() | NameData():
-            _drop_previous_data(world, step)
         case RecreatePod() | Delete(kind="Pod"):
             world.end_pod(step.name)
         case Delete():
@@ -212,43 +213,30 @@ def _back_up(world: World) -> None:
         world.observed = replace(world.observed, patroni=replace(patroni, members=members))
 
 
-def _advance(world: World, step: StartUpgrade | ExchangeData | TakeOver | CopyBeside | ReadUpgrade) -> None:
-    """Advance an upgrade to the phase that follows the step."""
-    if isinstance(step, ReadUpgrade):
-        _finish_script(world, step)
-        return
-    if isinstance(step, CopyBeside):
-        _report(world, copy_of(step.operation), "ready", step.member)
-        return
-    if isinstance(step, StartUpgrade):
-        phase = "done" if step.only_check else "ready" if step.logical or step.no_server else "stop"
-        if step.no_server and not step.only_check:
-            previous = msgspec.json.encode({"version": step.target, "identifier": step.operation}).decode()
-            world.change_instances(
-                lambda instance: (
-                    _annotated(instance, PREVIOUS_DATA, previous) if instance.name == step.member else instance
-                )
-            )
-    else:
-        phase = "done"
-        _upgrade(world, int(step.version))
-    _report(world, step.operation, phase)
+def _advance(world: World, step: SubmitJob) -> None:
+    """Let a job reach its goal."""
+    request, phase = (
+        step.request,
+        {Goal.PREPARE: Phase.READY, Goal.PAUSE: Phase.STOP}.get(step.request.goal, Phase.DONE),
+    )
+    if isinstance(step, ExchangeData | TakeOver):
+        phase = Phase.DONE
+        _upgrade(world, int(step.target))
+    if isinstance(step, StartRestore) and phase is Phase.READY:
+        _annotate_member(world, step.member, PREVIOUS_DATA, {"version": step.version, "identifier": request.id})
+    report = Report(id=request.id, goal=request.goal, phase=phase, message="all checks passed")
+    _annotate_member(world, step.member, annotation_of(request.kind), report)
 
 
 def _finish_script(world: World, step: ReadUpgrade) -> None:
     """Let Spilo's upgrade script succeed."""
-    report = json.dumps({"operation": step.operation, "phase": "done", "message": "upgraded"})
     _upgrade(world, int(world.manifest.spec.postgresql.version))
-    world.change_instances(lambda one: _annotated(one, SCRIPT, report) if one.name == step.member else one)
+    _annotate_member(world, step.member, SCRIPT, Report(id=step.job, phase=Phase.DONE, message="upgraded"))
 
 
-def _report(world: World, operation: str, phase: str, member: str = "") -> None:
-    """Set the upgrade report of ``member``, or of all pods."""
-    report = {"operation": operation, "phase": phase, "message": "all checks passed"}
-    text = msgspec.json.encode(report).decode()
-    world.change_instances(
-        lambda instance: _annotated(instance, REPORT, text) if member in ("", instance.name) else instance
-    )
+def _annotate_member(world: World, member: str, name: str, value: object) -> None:
+    text = msgspec.json.encode(value).decode()
+    world.change_instances(lambda one: _annotated(one, name, text) if one.name == member else one)
 
 
 def _upgrade(world: World, version: int) -> None:
@@ -261,7 +249,7 @@ def _upgrade(world: World, version: int) -> None:
     world.change_instances(changed)
 
 
-def _drop_previous_data(world: World, step: ForgetFormerData | NameData) -> None:
+def _drop_previous_data(world: World, step: DeletePreviousData | NameData) -> None:
     if isinstance(step, NameData):
         _upgrade(world, int(step.version))
     world.change_instances(lambda instance: _annotated(instance, PREVIOUS_DATA, None))
@@ -269,10 +257,10 @@ def _drop_previous_data(world: World, step: ForgetFormerData | NameData) -> None
 
 def _transfer(world: World, step: RunTransfer) -> None:
     """Let the worker reach the requested stage."""
-    phase = {"follow": "ready", "switch": "switched"}.get(step.request["stage"], "done")
-    moved = {"database": "database"} if phase == "switched" else None
-    text = json.dumps({"token": step.request["token"], "phase": phase, "message": phase, "moved": moved})
-    world.change_instances(lambda instance: _annotated(instance, transfers.REPORT, text))
+    phase = {"follow": Phase.READY, "switch": Phase.SWITCHED}.get(step.request["stage"], Phase.DONE)
+    moved = {"database": "database"} if phase is Phase.SWITCHED else None
+    report = Report(id=step.request["token"], phase=phase, message=str(phase), result={"moved": moved})
+    _annotate_member(world, step.member, annotation_of(TRANSFER), report)
 
 
 def _annotated(instance: Instance, name: str, value: str | None) -> Instance:

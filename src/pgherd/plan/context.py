@@ -18,12 +18,12 @@ from pgherd.desired.store_situation import store_choice
 from pgherd.desired.streams.replication import PREFIX
 from pgherd.errors import Fault
 from pgherd.facts.event_streams import FabricEventStream
+from pgherd.facts.jobs import SCRIPT
 from pgherd.facts.no_data import never_started
 from pgherd.facts.observed import Observed
 from pgherd.facts.poolers import LABEL
 from pgherd.facts.secret import Secret
 from pgherd.facts.services import Service
-from pgherd.facts.upgrades import SCRIPT
 from pgherd.plan.comparison.declared import declared
 from pgherd.plan.comparison.held_extensions import with_held_extensions
 from pgherd.plan.comparison.held_parameters import with_held_parameters

@@ -17,15 +17,9 @@ import pgjobs
 from pgherd_instance.jobs import main, runner
 from pgherd_instance.system.errors import InstanceError
 from pgjobs import Goal, Phase, Request
+from pgjobs.released import TRANSFER_MODES
 
 logger = logging.getLogger(__name__)
-
-TRANSFER_MODES = {
-    "start": pgjobs.TRANSFER,
-    "check": pgjobs.CHECK_TRANSFER,
-    "compare": pgjobs.COMPARE_TRANSFER,
-    "abandon": pgjobs.ABANDON_TRANSFER,
-}
 
 
 def upgrade(arguments: Sequence[str]) -> int:

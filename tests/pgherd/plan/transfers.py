@@ -6,7 +6,6 @@ import json
 from typing import Any
 
 from pgherd.api.manifest.transfer import Transfer
-from pgherd.facts.transfers import REPORT
 from pgherd.plan.operations.transfer import request_of
 from tests.pgherd.plan.worlds import One
 from tests.support.kube.operation_objects import operation
@@ -20,4 +19,4 @@ def reporting(one: One, phase: str, section: Any = SECTION, at: str = "11:59:50"
     parsed = Transfer.model_validate(section) if section else None
     token = request_of("Import", "abc", parsed, "uid-of-wish")["token"]
     report = {"token": token, "phase": phase, "message": "copying", "at": f"2026-03-02T{at}Z", **more}
-    return one.but(annotations={REPORT: json.dumps(report)})
+    return one.but(annotations={"pgherd.io/transfer": json.dumps(report)})

@@ -6,35 +6,46 @@ does. ``tests/pgherd_instance`` covers the real programs.
 
 from __future__ import annotations
 
+import asyncio
 import itertools
-import json
 import os
-import re
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Callable, Sequence
+
+import msgspec
 
 from localkube.api import Exec, LogOptions, Object
-from pgherd.facts.upgrades import REPORT
+from pgjobs import Answer, Phase, Report, Request, annotation_of
 from tests.system.crash.kubelet import Kubelet
 
 
 class Done:
-    """A command that succeeded without output."""
+    """A command that passes its input to ``handle``, and succeeds with ``output``."""
 
-    async def write(self, data: bytes) -> None: ...
+    def __init__(self, handle: Callable[[bytes], None] = lambda _: None, output: bytes = b"") -> None:
+        self._handle, self._output, self._read = handle, output, asyncio.Event()
+        if not output:
+            self._read.set()
+
+    async def write(self, data: bytes) -> None:
+        self._handle(data)
+        self._read.set()
 
     async def close_stdin(self) -> None: ...
 
     async def resize(self, width: int, height: int) -> None: ...
 
-    async def kill(self) -> None: ...
+    async def kill(self) -> None:
+        self._read.set()
 
     async def stdout(self) -> AsyncIterator[bytes]:
-        for piece in (b"",):
-            yield piece
+        await self._read.wait()
+        yield self._output
 
-    stderr = stdout
+    async def stderr(self) -> AsyncIterator[bytes]:
+        yield b""
 
     async def wait(self) -> int:
+        await self._read.wait()
         return 0
 
 
@@ -49,14 +60,14 @@ class Programs:
         self, namespace: str, pod: str, container: str, command: Sequence[str], *, tty: bool, stdin: bool
     ) -> Exec:
         """Start an upgrade or a restore."""
-        script = " ".join(command)
-        version, operation = (re.search(rf"{name}=([\w-]+)", script) for name in ("PGVERSION", "PGHERD_OPERATION"))
-        assert version is not None, script
-        assert operation is not None, script
-        self._kubelet.upgrade(namespace, pod.rpartition("-")[0], version[1])
-        report = {"operation": operation[1], "phase": "done", "message": "all is done"}
-        self._kubelet.annotate(namespace, pod, {REPORT: json.dumps(report)})
-        return Done()
+
+        def run(line: bytes) -> None:
+            request = msgspec.json.decode(line, type=Request)
+            self._kubelet.upgrade(namespace, pod.rpartition("-")[0], request.arguments["version"])
+            report = Report(id=request.id, goal=request.goal, phase=Phase.DONE, message="all is done")
+            self._kubelet.annotate(namespace, pod, {annotation_of(request.kind): msgspec.json.encode(report).decode()})
+
+        return Done(run, msgspec.json.encode(Answer(result=True)))
 
     def logs(self, namespace: str, pod: str, container: str, options: LogOptions) -> AsyncIterator[bytes]:
         return Done().stdout()

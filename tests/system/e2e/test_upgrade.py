@@ -42,7 +42,7 @@ def test_the_upgrade_script_of_the_zalando_image(
     cluster = new_cluster().create(numberOfInstances=1, postgresql={"version": "17"})
     cluster.wait_settled(members=1)
     (pod,) = cluster.pods()
-    place = 'cd "$PGHERD_POD_ROOT/scripts" && mv inplace_upgrade.py engine.py && cat >inplace_upgrade.py'
+    place = 'cd "$PGHERD_POD_ROOT/scripts" && rm job.sh && mv inplace_upgrade.py engine.py && cat >inplace_upgrade.py'
     script = Path(__file__).parents[2].joinpath("support/platform/reference_upgrade.py").read_text()
     kubectl("exec", "-i", pod, "--", "sh", "-c", place, stdin=script)
     with cluster.connect() as session:

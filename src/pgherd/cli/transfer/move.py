@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import asyncio
-import json
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import nullcontext, suppress
 from functools import partial
 from typing import Any
 
+from pgherd.act.jobs import submit
 from pgherd.api.types import ROLE_NAME
 from pgherd.cli import output
 from pgherd.cli.invocation import confirm
@@ -24,19 +24,19 @@ from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
 from pgherd.desired.redirect import Route, logins
 from pgherd.errors import AlreadyExists, Overloaded, PgherdError, Unreachable
+from pgherd.facts.jobs import URL, job_report
 from pgherd.facts.operations import PostgresOperation
 from pgherd.facts.secret import Secret
-from pgherd.facts.transfers import PROGRAM, UNSTARTED, URL, TransferReport, failure_of, transfer_report
-from pgherd.kube.execute import Command, execute
 from pgherd.kube.resources import PODS, POSTGRES_OPERATIONS, POSTGRESQLS, SECRETS, Ref
 from pgherd.plan.operations.transfer import has_switched, transfer_id
+from pgjobs import CHECK_TRANSFER, COMPARE_TRANSFER, TRANSFER, Phase, Report, transfer_request
 
 TAKEN_UP_WITHIN = 60.0
 PER_USER = 0.1
 """Further seconds for each user, whose Secret the operator may create first."""
 CHECKED_WITHIN, COMPARED_WITHIN = 600.0, 86400.0
 PAUSE = 0.5
-NEEDS_USER = ("blocked", "paused", "refused", UNSTARTED)
+NEEDS_USER = (Phase.BLOCKED, Phase.PAUSED, Phase.REFUSED, Phase.UNSTARTED)
 QUESTIONS = {
     "switch": "Move the writes to the target? The source becomes read-only, and its sessions are closed. {effect}",
     "back": "Return the writes to the source? No rows are lost. Sessions are disconnected, and writes pause briefly.",
@@ -79,7 +79,7 @@ class Move:
         apps = await applications.secrets_of(self._session, self._name, self._options.app_secrets)
         route = partial(Route.of, self._options.direction, self._session.namespace, self._name, url)
         known = [login for secret in apps for login in logins(secret, route({}))]
-        findings = await self._run("check", url, CHECKED_WITHIN, known)
+        findings = await self._run(CHECK_TRANSFER, url, CHECKED_WITHIN, known)
         moved = findings["databases"]
         obstacles, notes = applications.findings(apps if moved else (), route(moved), self._name)
         notes = [note for note in (*findings["notes"], *notes) if note not in self._said]
@@ -87,7 +87,7 @@ class Move:
         return dict(findings["logins"])
 
     async def compare(self) -> None:
-        found = (await self._run("compare", await self._stored_url(), COMPARED_WITHIN))["tables"]
+        found = (await self._run(COMPARE_TRANSFER, await self._stored_url(), COMPARED_WITHIN))["tables"]
         results = [one["difference"] or ("too busy to compare" if one["rows"] is None else "equal") for one in found]
         rows = [(one["database"], one["table"], one["rows"], said) for one, said in zip(found, results, strict=True)]
         output.table(("DATABASE", "TABLE", "ROWS", "RESULT"), rows)
@@ -218,23 +218,21 @@ class Move:
             await self._session.kube.patch(POSTGRESQLS.at(self._session.namespace, self._name), patch)
             output.say(f"added to spec.users, with new passwords in their Secrets: {', '.join(users)}")
 
-    async def _run(self, mode: str, url: Secret, seconds: float, known: Sequence[Sequence[str]] = ()) -> Any:
-        """Run the pod's command with the ``known`` logins of applications, and return its result."""
+    async def _run(self, kind: str, url: Secret, seconds: float, known: Sequence[Sequence[str]] = ()) -> Any:
+        """Submit a query with the ``known`` logins of applications, and return its result."""
         session = self._session
-        stdin = json.dumps({**self._request(self._wanted()), "url": url.reveal().strip(), "logins": known}).encode()
+        arguments = {**self._request(self._wanted()), "url": url.reveal().strip(), "logins": known}
         leader = await primary(session, self._name, await read_members(session, self._name))
-        command = Command([*PROGRAM, mode], "postgres", stdin, timeout=seconds)
-        done = await execute(session.kube, PODS.at(session.namespace, leader), command)
-        if done.exit_code:
-            raise PgherdError(failure_of(done.exit_code, done.stderr))
-        return json.loads(done.stdout)
+        return await submit(
+            session.kube, PODS.at(session.namespace, leader), transfer_request(kind, arguments), seconds
+        )
 
-    async def _follow(self, goals: Collection[str] | None) -> TransferReport:
+    async def _follow(self, goals: Collection[str] | None) -> Report:
         """Print the reports on the current section until one has a phase of ``goals``, or any phase for None."""
         async with reporting_delays(self._session, self._name):
             return await self._print_reports(goals)
 
-    async def _print_reports(self, goals: Collection[str] | None) -> TransferReport:
+    async def _print_reports(self, goals: Collection[str] | None) -> Report:
         users = 0
         with suppress(Unreachable, Overloaded):
             users = len((await find(self._session, self._name))["spec"].get("users") or ())
@@ -248,7 +246,7 @@ class Move:
                     operation = await self._session.kube.get(self._ref(operation))
                     report = await self._report(token)
                 if operation.is_finished:
-                    return TransferReport(phase="done", message=operation.status.message)
+                    return Report(id=token, phase=Phase.DONE, message=operation.status.message)
                 if report is not None and (goals is None or report.phase in goals):
                     if report.phase != "switched" or has_switched(operation):
                         return report
@@ -260,8 +258,8 @@ class Move:
                         output.note(f"  {message}")
                 await asyncio.sleep(PAUSE)
 
-    async def _report(self, token: str) -> TransferReport | None:
+    async def _report(self, token: str) -> Report | None:
         members = await read_members(self._session, self._name, ask_patroni=False)
         leader = members.leader.name if members.leader else ""
         pod = next((pod for pod in members.pods if pod.metadata.name == leader), None)
-        return transfer_report(pod.metadata.annotations, token) if pod is not None else None
+        return job_report(pod.metadata.annotations, TRANSFER, token) if pod is not None else None

@@ -10,13 +10,15 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pgherd.api.operation import Phase
-from pgherd.facts.instances import Instance
+from pgherd.facts.jobs import job_report
 from pgherd.facts.operations import OperationStep, PostgresOperation
-from pgherd.facts.upgrades import UpgradeReport, upgrade_report
 from pgherd.plan.cluster import Cluster
+from pgherd.plan.operations.pod_job import is_silent, job_id, step_in
 from pgherd.plan.operations.progress import Progress, failed, running
-from pgherd.plan.operations.steps import CopyBeside, ExchangeData, GiveUp, TakeOver, copy_of
+from pgherd.plan.operations.steps import CopyBeside, ExchangeData, GiveUp, TakeOver
 from pgherd.plan.windows import held_until_window
+from pgjobs import COPY, UPGRADE, Goal, Report, Request
+from pgjobs import Phase as JobPhase
 
 COPIES = "replicas get the new version"
 
@@ -28,86 +30,43 @@ def is_logical(operation: PostgresOperation) -> bool:
 
 def take_over(cluster: Cluster, operation: PostgresOperation, message: str, name: str) -> Progress:
     """Copy the caught-up new version to the replicas, then cut over in the next window, as the step ``name``."""
-    leader, version = cluster.observed.leader, operation.spec.arguments["to"]
+    leader, version, copy = cluster.observed.leader, operation.spec.arguments["to"], job_id(operation, ":copy")
     if leader is None or not leader.is_healthy:
         return running(message)
-    reports = {
-        instance.name: upgrade_report(instance, copy_of(operation.metadata.name))
-        for instance in cluster.observed.instances
-        if instance is not leader
-    }
-    if failure := next((report for report in reports.values() if report and report.phase == "failed"), None):
+    reports = [
+        (one, job_report(one.annotations, COPY, copy)) for one in cluster.observed.instances if one is not leader
+    ]
+    if failure := next((report for _, report in reports if report and report.phase is JobPhase.FAILED), None):
         return failed(f"a replica cannot get the new version: {failure.message}")
-    if any(report is None or report.phase != "ready" for report in reports.values()):
-        begins = None if operation.step(COPIES) else OperationStep(name=COPIES)
-        waiting = ", ".join(member for member, report in reports.items() if report is None or report.phase != "ready")
+    if waiting := [(one, report) for one, report in reports if report is None or report.phase is not JobPhase.READY]:
+        begun, request = (
+            operation.step(COPIES),
+            Request(kind=COPY, id=copy, goal=Goal.PREPARE, arguments={"version": version}),
+        )
+        asked = (one for one, report in waiting if one.is_healthy and (not report or is_silent(cluster, report, begun)))
         return running(
-            f"{waiting} is copying PostgreSQL {version}; clients are not affected",
-            begins,
-            *_copies(cluster, operation, reports),
+            f"{', '.join(one.name for one, _ in waiting)} is copying PostgreSQL {version}; clients are not affected",
+            None if begun else OperationStep(name=COPIES),
+            *(step_in(one, operation, CopyBeside, request=request) for one in asked),
         )
     if held := held_until_window(cluster, "upgrade", "the change of the version"):
         return running(f"{message}; {held.because}")
-    begins = None if operation.step(name) else OperationStep(name=name)
-    return running(f"PostgreSQL {version} takes over", begins, exchange(cluster, operation, leader, version))
-
-
-def _copies(
-    cluster: Cluster, operation: PostgresOperation, reports: dict[str, UpgradeReport | None]
-) -> Iterator[CopyBeside]:
-    for instance in cluster.observed.instances:
-        if instance.name in reports and reports[instance.name] is None and instance.is_healthy:
-            yield CopyBeside(
-                reason=f"requested by PostgresOperation {operation.metadata.name}",
-                namespace=cluster.observed.key.namespace,
-                member=instance.name,
-                uid=instance.uid,
-                version=operation.spec.arguments["to"],
-                operation=operation.metadata.name,
-            )
+    request = Request(kind=UPGRADE, id=job_id(operation), goal=Goal.PAUSE)
+    step = step_in(leader, operation, TakeOver, request=request, address=leader.address, target=version)
+    return running(f"PostgreSQL {version} takes over", None if operation.step(name) else OperationStep(name=name), step)
 
 
 def given_up(cluster: Cluster, operation: PostgresOperation, message: str) -> Progress:
     """Fail the operation and cancel the pods' preparations. The current version was never interrupted."""
-    steps = tuple(
-        GiveUp(reason=message, namespace=cluster.observed.key.namespace, member=instance.name, uid=instance.uid)
-        for instance in cluster.observed.instances
-        if instance.running
-    )
+    request, members = Request(kind=UPGRADE, goal=Goal.CANCEL), cluster.observed.instances
+    steps = tuple(step_in(one, operation, GiveUp, request=request, reason=message) for one in members if one.running)
     return Progress(Phase.FAILED, message, act=steps, harmless=True)
 
 
-def exchange(
-    cluster: Cluster, operation: PostgresOperation, leader: Instance, version: str, *, returns: bool = False
-) -> TakeOver:
-    """Return the cutover step, which is idempotent."""
-    return TakeOver(
-        reason=f"requested by PostgresOperation {operation.metadata.name}",
-        namespace=cluster.observed.key.namespace,
-        member=leader.name,
-        uid=leader.uid,
-        address=leader.address,
-        version=version,
-        operation=operation.metadata.name,
-        returns=returns,
-    )
-
-
-def exchange_data(
-    cluster: Cluster, operation: PostgresOperation, report: UpgradeReport | None
-) -> Iterator[ExchangeData]:
-    """Trigger the swap once the member is ready and waits for the poolers to pause.
-
-    Without it, the member proceeds anyway.
-    """
+def exchange_data(cluster: Cluster, operation: PostgresOperation, report: Report | None) -> Iterator[ExchangeData]:
+    """Trigger the swap once the member waits for the poolers to pause. Without this, it proceeds after a timeout."""
     leader = cluster.observed.leader
-    if leader is not None and report is not None and report.phase == "stop":
-        yield ExchangeData(
-            reason=f"requested by PostgresOperation {operation.metadata.name}",
-            namespace=cluster.observed.key.namespace,
-            member=leader.name,
-            uid=leader.uid,
-            address=leader.address,
-            operation=operation.metadata.name,
-            version=operation.spec.arguments.get("to") or leader.server_version,
-        )
+    if leader is not None and report is not None and report.phase is JobPhase.STOP:
+        request = Request(kind=UPGRADE, id=job_id(operation), goal=Goal.SWITCH)
+        target = operation.spec.arguments.get("to") or leader.server_version
+        yield step_in(leader, operation, ExchangeData, request=request, address=leader.address, target=target)

@@ -1,98 +1,89 @@
-"""Starts and monitors the job that a pod runs for an upgrade or an in-place restore."""
+"""Submits and monitors the jobs that pods run for an operation (:mod:`pgjobs`)."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable
 from datetime import datetime, timedelta
+from typing import Any, TypeVar
 
 from pgherd.facts.instances import Instance
+from pgherd.facts.jobs import job_report
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.operations import OperationStep, PostgresOperation
-from pgherd.facts.upgrades import UpgradeReport, upgrade_report
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.operations.cutover import is_logical
-from pgherd.plan.operations.steps import StartUpgrade
+from pgherd.plan.operations.progress import Progress, failed, running
+from pgherd.plan.operations.steps import PodStep
 from pgherd.plan.steps import PatchDynamicConfiguration, Step
+from pgjobs import HEARTBEAT, UPGRADE, Phase, Report
 
-FIRST_CHECK, FIRST = "check before the former data go", "-first"
-CHECK, UPGRADE, MEMBERS = "check", "upgrade the primary", "members follow"
-CHECKING = "running preflight checks"
-ACKNOWLEDGED_WITHIN = timedelta(seconds=30)
-"""The request is repeated if the member has not acknowledged it within this time."""
+ACKNOWLEDGED_WITHIN, SILENT_FOR = timedelta(seconds=30), timedelta(seconds=3 * HEARTBEAT)
 ASKED_AGAIN_AFTER = timedelta(minutes=10)
-"""The request is also repeated after this long without a new report. That does not affect a running job."""
+"""Replaces :data:`SILENT_FOR` for the upgrades and restores of released pods, which have no heartbeat."""
+S = TypeVar("S", bound=PodStep)
 
 
-def start(cluster: Cluster, operation: PostgresOperation, leader: Instance) -> StartUpgrade:
-    """Return the step that starts the job. Without a target version, the job is a point-in-time restore."""
-    arguments = operation.spec.arguments
-    return StartUpgrade(
-        reason=f"requested by PostgresOperation {operation.metadata.name.removesuffix(FIRST)}",
-        namespace=cluster.observed.key.namespace,
-        member=leader.name,
-        uid=leader.uid,
-        target=arguments.get("to") or leader.server_version,
-        target_time=arguments.get("at", ""),
-        members=len(cluster.observed.instances),
-        operation=operation.metadata.name,
-        only_check=only_checks(operation),
-        rollback=arguments.get("wayBack") != "false",
-        logical=is_logical(operation),
-    )
+def job_id(operation: PostgresOperation, part: str = "") -> str:
+    """Return the id of the operation's job. It has the uid, because a pod's report outlives a name that is reused."""
+    return f"{operation.metadata.name}{part}/{operation.metadata.uid}"
 
 
-def report_on(cluster: Cluster, operation: PostgresOperation) -> UpgradeReport | None:
-    reports = (upgrade_report(instance, operation.metadata.name) for instance in cluster.observed.instances)
-    return next(filter(None, reports), None)
+def step_in(member: Instance, operation: PostgresOperation, kind: type[S], **fields: Any) -> S:
+    """Return a step that runs in the member's pod."""
+    fields = {"reason": operation.reason, "namespace": operation.metadata.namespace, **fields}
+    return kind(member=member.name, uid=member.uid, **fields)
 
 
-def said(report: UpgradeReport | None) -> str:
-    return report.message if report is not None else ""
+def report_on(
+    cluster: Cluster, operation: PostgresOperation, begun: OperationStep, *, check: bool = False, kind: str = UPGRADE
+) -> Report | None:
+    """Return the report of the member that the step ``begun`` has recorded."""
+    member = next((one for one in cluster.observed.instances if one.name == begun.before.get("member")), None)
+    return job_report(member.annotations, kind, job_id(operation), check=check) if member is not None else None
 
 
-def asked_again(cluster: Cluster, operation: PostgresOperation, begun: OperationStep) -> Iterator[Step]:
-    """Repeat the request if the member has not acknowledged it or has stopped reporting."""
-    leader, report = cluster.observed.leader, report_on(cluster, operation)
-    patience = ACKNOWLEDGED_WITHIN if report is None else ASKED_AGAIN_AFTER
-    if (
-        silence(cluster, begun, report) > patience
-        and leader is not None
-        and leader.is_healthy
-        and leader.name == begun.before.get("member")
-    ):
-        yield start(cluster, operation, leader)
+def is_preparing(report: Report | None) -> bool:
+    return report is None or report.phase is Phase.CHECK
 
 
-def silence(cluster: Cluster, begun: OperationStep, report: UpgradeReport | None) -> timedelta:
-    """Time since the member reported last, or since it was asked."""
-    said_at = datetime.fromisoformat(report.at) if report is not None and report.at else None
-    return cluster.now - said_at if said_at else begun.age(cluster.now)
+def is_silent(cluster: Cluster, report: Report | None, begun: OperationStep | None = None) -> bool:
+    """True if the request must be submitted again, which does not affect a running job. ``begun`` submitted it."""
+    if report is None:
+        return begun is None or begun.age(cluster.now) > ACKNOWLEDGED_WITHIN
+    patience = ASKED_AGAIN_AFTER if report.goal is None and begun is not None else SILENT_FOR
+    if report.at:
+        return cluster.now - datetime.fromisoformat(report.at) > patience
+    return begun is not None and begun.age(cluster.now) > patience
 
 
-def is_lost(cluster: Cluster, operation: PostgresOperation, first: str = CHECK) -> bool:
-    """True if the job's pod is gone, and Patroni is still paused or has elected another leader after a resume.
+def await_preparation(
+    cluster: Cluster, begun: OperationStep, report: Report | None, start: Callable[[Instance], Step], message: str
+) -> Progress | None:
+    """Wait for the leader's job, and submit it again if it is silent. Fail if another member leads by now.
 
-    ``first`` is the operation step that recorded the pod.
+    Return None once the job is ready or has gone further. ``message`` is shown until the first report.
     """
-    patroni, leader, begun = cluster.observed.patroni, cluster.observed.leader, operation.step(first)
-    member = begun.before.get("member") if begun is not None else ""
-    # Kubernetes reports a pod on an unreachable node as running forever.
-    running = {instance.name for instance in cluster.observed.instances if instance.running and not instance.lost}
-    led_by_another = leader is not None and leader.is_healthy
-    return isinstance(patroni, PatroniCluster) and (patroni.paused or led_by_another) and member not in running
-
-
-def lost_the_lead(cluster: Cluster, begun: OperationStep) -> str:
-    """Return an error if the member that runs the job is no longer the leader; otherwise empty."""
     leader, member = cluster.observed.leader, begun.before.get("member", "")
-    if (
-        leader is None
-        or not leader.is_healthy
-        or leader.name == member
-        or begun.age(cluster.now) <= ACKNOWLEDGED_WITHIN
-    ):
-        return ""
-    return f"{member} is no longer the leader; nothing has changed"
+    leader = leader if leader is not None and leader.is_healthy else None
+    is_harmless = report is None or report.phase in (Phase.CHECK, Phase.READY)
+    if is_harmless and leader is not None and leader.name != member and begun.age(cluster.now) > ACKNOWLEDGED_WITHIN:
+        return failed(f"{member} is no longer the leader; nothing has changed")
+    if not is_preparing(report):
+        return None
+    again = (
+        [start(leader)] if leader is not None and leader.name == member and is_silent(cluster, report, begun) else []
+    )
+    return running((report.message if report else "") or message, None, *again)
+
+
+def is_lost(cluster: Cluster, begun: OperationStep, switching: OperationStep) -> bool:
+    """True if the job's pod is long gone, and Patroni is still paused or has elected another leader after a resume."""
+    patroni, leader, member = cluster.observed.patroni, cluster.observed.leader, begun.before.get("member")
+    if switching.age(cluster.now) <= ASKED_AGAIN_AFTER:
+        return False
+    # Kubernetes reports a pod on an unreachable node as running forever.
+    present = {instance.name for instance in cluster.observed.instances if instance.running and not instance.lost}
+    led_by_another = leader is not None and leader.is_healthy
+    return isinstance(patroni, PatroniCluster) and (patroni.paused or led_by_another) and member not in present
 
 
 def end_pause(cluster: Cluster, operation: PostgresOperation) -> PatchDynamicConfiguration:

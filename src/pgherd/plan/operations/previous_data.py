@@ -7,7 +7,9 @@ from collections.abc import Iterator
 from pgherd.facts.operations import PostgresOperation
 from pgherd.facts.upgrades import previous_data
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.operations.steps import ForgetFormerData
+from pgherd.plan.operations.pod_job import step_in
+from pgherd.plan.operations.steps import DeletePreviousData
+from pgjobs import DELETE_PREVIOUS_DATA, Goal, Request
 
 EXPIRED = "expired"
 """Argument of the ``Confirm`` operation that the operator creates. Such an operation never deletes unique rows."""
@@ -37,14 +39,9 @@ def kept_already(cluster: Cluster, command: str, *, unique_only: bool = False) -
     return ""
 
 
-def forget(cluster: Cluster, operation: PostgresOperation) -> Iterator[ForgetFormerData]:
+def delete_previous_data(cluster: Cluster, operation: PostgresOperation) -> Iterator[DeletePreviousData]:
     """Delete the previous data on all running members."""
     for instance in cluster.observed.instances:
         if instance.running and (previous := previous_data(instance)) is not None:
-            yield ForgetFormerData(
-                reason=f"requested by PostgresOperation {operation.metadata.name}",
-                namespace=cluster.observed.key.namespace,
-                member=instance.name,
-                uid=instance.uid,
-                version=previous.version,
-            )
+            request = Request(kind=DELETE_PREVIOUS_DATA, goal=Goal.SWITCH, arguments={"version": previous.version})
+            yield step_in(instance, operation, DeletePreviousData, request=request)

@@ -19,37 +19,40 @@ version can replicate from the new one. The rollback is then a reverse cutover a
 from __future__ import annotations
 
 from datetime import datetime, timedelta
+from functools import partial
 
 from pgherd.api.operation import Phase
 from pgherd.facts.instances import Instance
+from pgherd.facts.jobs import job_report
 from pgherd.facts.operations import OperationStep, PostgresOperation
-from pgherd.facts.upgrades import PreviousData, previous_data, upgrade_report
+from pgherd.facts.upgrades import PreviousData, previous_data
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.diagnosis import causes_of_all
-from pgherd.plan.operations.cutover import exchange, exchange_data
+from pgherd.plan.operations.cutover import exchange_data
 from pgherd.plan.operations.pod_job import (
-    ACKNOWLEDGED_WITHIN,
-    ASKED_AGAIN_AFTER,
-    FIRST,
-    asked_again,
+    await_preparation,
     end_pause,
     is_lost,
-    lost_the_lead,
+    is_preparing,
+    is_silent,
+    job_id,
+    only_checks,
     report_on,
-    said,
-    silence,
-    start,
+    step_in,
 )
-from pgherd.plan.operations.previous_data import EXPIRED, forget, kept_already
+from pgherd.plan.operations.previous_data import EXPIRED, delete_previous_data, kept_already
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
-from pgherd.plan.operations.steps import NameData, StartUpgrade
+from pgherd.plan.operations.steps import NameData, StartRestore, TakeOver
 from pgherd.plan.operations.version import FAILED_AT
 from pgherd.plan.steps import PatchObject, Step
+from pgjobs import RESTORE, ROLLBACK, Goal, Report, Request
+from pgjobs import Phase as JobPhase
 
 PREPARE, EXCHANGE = "restore beside the present data", "exchange the data"
 FIND_MEMBER = "find the member with the last rows"
 PREPARE_WITHOUT_SERVER, SWITCH_WITHOUT_SERVER = "restore while no server runs", "the restored data lead"
 ROLL_BACK = "the former data lead"
+SEARCHING = "searching the archive for the recovery target"
 ANSWERS_WITHIN = timedelta(minutes=3)
 
 
@@ -57,22 +60,32 @@ def restore(cluster: Cluster, operation: PostgresOperation) -> Progress:
     """Advance the restore. With the argument ``check``, run only the preflight checks."""
     if (without_server := operation.step(FIND_MEMBER)) is not None:
         return _continue_without_server(cluster, operation, without_server)
-    begun, report = operation.step(PREPARE), report_on(cluster, operation)
-    if begun is None:
+    if (begun := operation.step(PREPARE)) is None:
         return _begin(cluster, operation)
+    report = report_on(cluster, operation, begun, check=only_checks(operation))
     if report is None and operation.step(EXCHANGE) is not None and kept_already(cluster, "restore"):
-        # The pod that had the report has been recreated.
-        return _follow(cluster, operation, "done", "the cluster runs on the restored data")
-    if report is None or report.phase == "check":
-        if error := lost_the_lead(cluster, begun):
-            return failed(error)
-        again = asked_again(cluster, operation, begun)
-        return running(said(report) or "searching the archive for the recovery target", None, *again)
-    if report.phase == "failed":
+        return _follow(cluster, operation, begun, None)
+    if (
+        waiting := await_preparation(cluster, begun, report, partial(_start, cluster, operation), SEARCHING)
+    ) is not None:
+        return waiting
+    assert report is not None
+    if report.phase is JobPhase.FAILED:
         return failed(report.message)
-    if operation.spec.arguments.get("check") == "true":
-        return succeeded(report.message)
-    return _follow(cluster, operation, report.phase, report.message)
+    return succeeded(report.message) if only_checks(operation) else _follow(cluster, operation, begun, report)
+
+
+def _start(cluster: Cluster, operation: PostgresOperation, member: Instance, goal: Goal | None = None) -> StartRestore:
+    """Return the request to the leader. With a ``goal``, return that to a member whose server is down."""
+    arguments = {
+        "time": operation.spec.arguments["at"],
+        "version": cluster.postgresql.spec.postgresql.version if goal else member.server_version,
+        "members": len(cluster.observed.instances),
+        "no_server": goal is not None,
+    }
+    goal = goal or (Goal.CHECK if only_checks(operation) else Goal.PAUSE)
+    request = Request(kind=RESTORE, id=job_id(operation), goal=goal, arguments=arguments)
+    return step_in(member, operation, StartRestore, request=request)
 
 
 def _begin(cluster: Cluster, operation: PostgresOperation) -> Progress:
@@ -88,7 +101,7 @@ def _begin(cluster: Cluster, operation: PostgresOperation) -> Progress:
             return _begin_without_server(cluster, operation, causes)
         return pending("there is no healthy primary")
     step = OperationStep(name=PREPARE, before={"member": leader.name})
-    return running("searching the archive for the recovery target", step, start(cluster, operation, leader))
+    return running(SEARCHING, step, _start(cluster, operation, leader))
 
 
 def _has_zone(text: str) -> bool:
@@ -98,14 +111,18 @@ def _has_zone(text: str) -> bool:
         return False
 
 
-def _follow(cluster: Cluster, operation: PostgresOperation, phase: str, message: str) -> Progress:
-    """Track the restore from the primary's shutdown until all members run on the restored data."""
+def _follow(cluster: Cluster, operation: PostgresOperation, begun: OperationStep, report: Report | None) -> Progress:
+    """Track the restore from the primary's shutdown until all members run on the restored data.
+
+    A released pod loses its report when it is replaced. Then the members' health decides alone.
+    """
     exchanging, leader = operation.step(EXCHANGE), cluster.observed.leader
-    if exchanging is None or phase == "stop":
-        begins = OperationStep(name=EXCHANGE) if exchanging is None else None
-        return running(message, begins, *exchange_data(cluster, operation, report_on(cluster, operation)))
-    if phase != "done" or leader is None or not leader.is_healthy:
-        if exchanging.age(cluster.now) > ASKED_AGAIN_AFTER and is_lost(cluster, operation, PREPARE):
+    message = report.message if report is not None else "the cluster runs on the restored data"
+    exchange = list(exchange_data(cluster, operation, report))
+    if exchanging is None or exchange:
+        return running(message, None if exchanging else OperationStep(name=EXCHANGE), *exchange)
+    if (report is not None and report.phase is not JobPhase.DONE) or leader is None or not leader.is_healthy:
+        if is_lost(cluster, begun, exchanging):
             gone = "the member that was swapping its data is gone; another one takes over with the previous data"
             return Progress(Phase.FAILED, gone, act=(end_pause(cluster, operation),), harmless=True)
         return running(message)
@@ -122,7 +139,7 @@ def _begin_without_server(cluster: Cluster, operation: PostgresOperation, causes
     asked = _reachable(cluster)
     if not asked:
         return failed(f"{causes}. {_suggest_clone(cluster, operation, 'no container of a member runs')}")
-    act = (_start_without_server(cluster, operation, member, only_check=True) for member in asked)
+    act = (_start(cluster, operation, member, Goal.CHECK) for member in asked)
     return running("finding the member with the newest WAL", OperationStep(name=FIND_MEMBER), *act)
 
 
@@ -132,45 +149,40 @@ def _continue_without_server(cluster: Cluster, operation: PostgresOperation, fin
         return _switch_without_server(cluster, operation, taking)
     if (begun := operation.step(PREPARE_WITHOUT_SERVER)) is not None:
         return _prepare_without_server(cluster, operation, begun)
-    asked = {one.name: upgrade_report(one, f"{operation.metadata.name}{FIRST}") for one in _reachable(cluster)}
-    told = {name: report for name, report in asked.items() if report and report.phase in ("done", "failed")}
+    asked = {
+        one.name: job_report(one.annotations, RESTORE, job_id(operation), check=True) for one in _reachable(cluster)
+    }
+    told = {name: report for name, report in asked.items() if report and report.phase.is_final}
     if not told or len(told) < len(asked):
         if finding.age(cluster.now) > ANSWERS_WITHIN:
             # A member with an older image does not understand the request, and would not keep its data either.
             silent = ", ".join(name for name in asked if name not in told) or "no member"
             return failed(_suggest_clone(cluster, operation, f"{silent} does not answer"))
-        act = [
-            _start_without_server(cluster, operation, member, only_check=True)
-            for member in _reachable(cluster)
-            if asked[member.name] is None and finding.age(cluster.now) > ACKNOWLEDGED_WITHIN
-        ]
+        again = (
+            one for one in _reachable(cluster) if one.name not in told and is_silent(cluster, asked[one.name], finding)
+        )
+        act = (_start(cluster, operation, member, Goal.CHECK) for member in again)
         return running("finding the member with the newest WAL", None, *act)
-    name, best = max(told.items(), key=lambda entry: entry[1].wal)
-    if best.phase == "failed":
+    name, best = max(told.items(), key=lambda entry: entry[1].result.get("wal", ""))
+    if best.phase is JobPhase.FAILED:
         return failed(best.message)
-    if operation.spec.arguments.get("check") == "true":
+    if only_checks(operation):
         return succeeded(best.message)
     member = next(one for one in cluster.observed.instances if one.name == name)
     step = OperationStep(name=PREPARE_WITHOUT_SERVER, before={"member": name})
     message = f"{name} has the newest WAL and is restoring into a second directory"
-    return running(message, step, _start_without_server(cluster, operation, member, only_check=False))
+    return running(message, step, _start(cluster, operation, member, Goal.PREPARE))
 
 
 def _prepare_without_server(cluster: Cluster, operation: PostgresOperation, begun: OperationStep) -> Progress:
-    name, report = begun.before["member"], report_on(cluster, operation)
+    name, report = begun.before["member"], report_on(cluster, operation, begun)
     member = next((one for one in _reachable(cluster) if one.name == name), None)
-    if report is None or report.phase == "check":
+    if report is None or report.phase is JobPhase.CHECK:
         if report is None and begun.age(cluster.now) > ANSWERS_WITHIN:
             return failed(_suggest_clone(cluster, operation, f"{name} does not answer"))
-        patience = ACKNOWLEDGED_WITHIN if report is None else ASKED_AGAIN_AFTER
-        again = member is not None and silence(cluster, begun, report) > patience
-        act = (
-            (_start_without_server(cluster, operation, member, only_check=False),)
-            if member is not None and again
-            else ()
-        )
-        return running(said(report) or f"{name} is searching the archive for the recovery target", None, *act)
-    if report.phase == "failed":
+        act = [_start(cluster, operation, member, Goal.PREPARE)] if member and is_silent(cluster, report, begun) else []
+        return running(report.message if report else f"{name} is {SEARCHING}", None, *act)
+    if report.phase is JobPhase.FAILED:
         return failed(report.message)
     if (leader := cluster.observed.leader) is not None and leader.is_healthy:
         fix = f"pgherd restore {cluster.observed.key.name} --confirm removes what was restored; then repeat the command"
@@ -209,23 +221,6 @@ def _suggest_clone(cluster: Cluster, operation: PostgresOperation, reason: str) 
     return f"{reason}. To fix: pgherd restore {name} --at {target_time} restores into a new cluster"
 
 
-def _start_without_server(
-    cluster: Cluster, operation: PostgresOperation, member: Instance, *, only_check: bool
-) -> StartUpgrade:
-    return StartUpgrade(
-        reason=f"requested by PostgresOperation {operation.metadata.name}",
-        namespace=cluster.observed.key.namespace,
-        member=member.name,
-        uid=member.uid,
-        target=cluster.postgresql.spec.postgresql.version,
-        target_time=operation.spec.arguments["at"],
-        members=len(cluster.observed.instances),
-        operation=f"{operation.metadata.name}{FIRST if only_check else ''}",
-        only_check=only_check,
-        no_server=True,
-    )
-
-
 def roll_back(cluster: Cluster, operation: PostgresOperation) -> Progress:
     """Roll the cluster back to the data that a member kept."""
     begun = operation.step(ROLL_BACK)
@@ -256,11 +251,12 @@ def roll_back(cluster: Cluster, operation: PostgresOperation) -> Progress:
     if waits is not None and (waits[1].identifier != begun.before["identifier"] or waits[1].spare == "true"):
         waits = None
     if waits is not None or leader is None or leader.server_version != version or not leader.is_healthy:
-        report = report_on(cluster, operation)
-        if report is not None and report.phase == "failed":
+        report = report_on(cluster, operation, begun)
+        if report is not None and report.phase is JobPhase.FAILED:
             return failed(f"{report.message}; the cluster still runs on the current data")
         pod = next((instance for instance in cluster.observed.instances if instance.name == member), None)
-        again = _rollback_steps(cluster, operation, pod, begun) if report is None else ()
+        is_due = report is None or (is_preparing(report) and is_silent(cluster, report, begun))
+        again = _rollback_steps(cluster, operation, pod, begun) if is_due else ()
         return running(f"{member} is rolling back to its previous data, PostgreSQL {version}", None, *again)
     others = [
         instance.name
@@ -281,7 +277,7 @@ def confirm(cluster: Cluster, operation: PostgresOperation) -> Progress:
         return succeeded("no previous data remains")
     if operation.spec.arguments.get(EXPIRED) and (unique := kept_already(cluster, "upgrade", unique_only=True)):
         return failed(unique)
-    steps = tuple(forget(cluster, operation))
+    steps = tuple(delete_previous_data(cluster, operation))
     if not steps:
         return pending(f"{kept[0].name} keeps the previous data but is not running")
     return Progress(Phase.RUNNING, f"{steps[0].member} is deleting the previous data", act=steps)
@@ -302,7 +298,8 @@ def _rollback_steps(
     if begun.before.get("follow"):
         if instance is None or not instance.is_healthy:
             return ()
-        change = exchange(cluster, operation, instance, version, returns=True)
+        request = Request(kind=ROLLBACK, id=job_id(operation), goal=Goal.PAUSE, arguments={"version": version})
+        change = step_in(instance, operation, TakeOver, request=request, address=instance.address, target=version)
     resource = cluster.observed.resource
     is_marked = operation.step(ROLL_BACK) and resource is not None and FAILED_AT in resource.metadata.annotations
     if is_marked or cluster.postgresql.spec.postgresql.version == version:

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from pgherd.plan.steps import Impact, Manifest, PatchObject, Step
+from pgjobs import ROLLBACK, Goal, Request
 
 
 def is_bookkeeping(step: Step) -> bool:
@@ -124,7 +125,7 @@ class RebuildMember(_MemberStep):
 
 
 @dataclass(frozen=True, kw_only=True)
-class _PodStep(Step):
+class PodStep(Step):
     """Base class of commands that run in a pod, conditional on its uid."""
 
     namespace: str
@@ -137,125 +138,101 @@ class _PodStep(Step):
 
 
 @dataclass(frozen=True, kw_only=True)
-class StartUpgrade(_PodStep):
-    """Start the job that checks and upgrades the primary to version ``target``. It runs once per ``operation``.
+class SubmitJob(PodStep):
+    """Base class of requests to a pod (:mod:`pgjobs`), which are safe to repeat. The pod documents the arguments."""
 
-    * ``rollback``: a replica keeps the previous data.
-    * ``target_time``: restore to this point in time from the archive instead of upgrading.
-    * ``logical``: replicate logically to the new version until a :class:`TakeOver`.
-    * ``no_server``: no server is running, so the restored data waits for a :class:`NameData`.
-    """
+    request: Request = field(hash=False)
 
-    target: str
-    members: int
-    operation: str
-    only_check: bool = False
-    rollback: bool = True
-    target_time: str = ""
-    logical: bool = False
-    no_server: bool = False
+    @property
+    def only_check(self) -> bool:
+        return self.request.goal is Goal.CHECK
+
+    @property
+    def version(self) -> str:
+        """The major version of the data that the request concerns."""
+        return str(self.request.arguments.get("version", ""))
 
     @property
     def impact(self) -> Impact:
-        is_silent = self.only_check or self.logical or self.no_server
-        return Impact.NONE if is_silent else Impact.RESTART_PRIMARY
+        return Impact.RESTART_PRIMARY if self.request.goal is Goal.PAUSE else Impact.NONE
 
+
+class StartUpgrade(SubmitJob):
     def describe(self) -> str:
-        if self.target_time and self.only_check:
-            return f"check whether the data of {self.target_time} can be restored in {self.member}"
-        if self.no_server:
-            return f"restore the data of {self.target_time} in {self.member}, next to the current data"
-        if self.target_time:
-            return f"restore the data of {self.target_time} in {self.member}, next to the current data, then swap them"
         if self.only_check:
-            return f"check whether {self.member} can be upgraded to PostgreSQL {self.target}"
-        if self.logical:
-            return f"replicate to PostgreSQL {self.target} in {self.member}, once every check has passed"
-        return f"upgrade {self.member} to PostgreSQL {self.target}, once every check has passed"
+            return f"check whether {self.member} can be upgraded to PostgreSQL {self.version}"
+        if self.request.goal is Goal.PREPARE:
+            return f"replicate to PostgreSQL {self.version} in {self.member}, once every check has passed"
+        return f"upgrade {self.member} to PostgreSQL {self.version}, once every check has passed"
 
 
-@dataclass(frozen=True, kw_only=True)
-class ExchangeData(_PodStep):
-    """Swap in the data that :class:`StartUpgrade` prepared. The server stops, and pooler clients wait.
-
-    The write pause is already counted for that step. ``version`` is the version of the prepared data.
-    """
-
-    address: str
-    operation: str
-    version: str
+class StartRestore(SubmitJob):
+    """Restore from the archive. If no server is running, the restored data waits for a :class:`NameData`."""
 
     def describe(self) -> str:
-        return f"switch to the prepared data in {self.member}"
+        data = f"the data of {self.request.arguments['time']}"
+        if self.only_check:
+            return f"check whether {data} can be restored in {self.member}"
+        then = "" if self.request.goal is Goal.PREPARE else ", then swap them"
+        return f"restore {data} in {self.member}, next to the current data{then}"
 
 
-def copy_of(operation: str) -> str:
-    """Return the name under which replicas report the progress of a :class:`CopyBeside`."""
-    return f"{operation}:copy"
-
-
-@dataclass(frozen=True, kw_only=True)
-class CopyBeside(_PodStep):
-    """Create a standby of the new ``version`` next to a replica's data. Safe to repeat."""
-
-    version: str
-    operation: str
+class CopyBeside(SubmitJob):
+    """Create a standby of the new version next to a replica's data."""
 
     def describe(self) -> str:
         return f"copy PostgreSQL {self.version} to {self.member}, next to its data"
 
 
-@dataclass(frozen=True, kw_only=True)
-class GiveUp(_PodStep):
+class GiveUp(SubmitJob):
     """Cancel a pod's upgrade preparations. The current version keeps running."""
 
     def describe(self) -> str:
         return f"cancel the upgrade preparations in {self.member}"
 
 
-@dataclass(frozen=True, kw_only=True)
-class TakeOver(_PodStep):
-    """Cut over to the other version in the pod, which logical replication has kept up to date.
-
-    Pooler clients wait during the cutover. ``returns`` marks a rollback to the previous ``version``.
-    """
-
-    address: str
-    version: str
-    operation: str
-    returns: bool = False
-
-    @property
-    def impact(self) -> Impact:
-        return Impact.RESTART_PRIMARY
-
-    def describe(self) -> str:
-        again = " again" if self.returns else ""
-        return f"PostgreSQL {self.version} takes over{again} in {self.member}, with every row"
-
-
-@dataclass(frozen=True, kw_only=True)
-class ReadUpgrade(_PodStep):
-    """Read the progress of Spilo's upgrade script and record it on the pod."""
-
-    operation: str
-
-    def describe(self) -> str:
-        return f"read the upgrade progress of {self.member}"
-
-
-@dataclass(frozen=True, kw_only=True)
-class ForgetFormerData(_PodStep):
-    """Delete the data that a member kept of a previous ``version``. A rollback is no longer possible afterwards."""
-
-    version: str
+class DeletePreviousData(SubmitJob):
+    """A rollback is no longer possible afterwards."""
 
     def describe(self) -> str:
         return f"remove the data of PostgreSQL {self.version} that {self.member} kept"
 
 
 @dataclass(frozen=True, kw_only=True)
-class RunTransfer(_PodStep):
+class ExchangeData(SubmitJob):
+    """Swap in the prepared data of version ``target``. The step that started the job counts the write pause."""
+
+    address: str
+    target: str
+
+    def describe(self) -> str:
+        return f"switch to the prepared data in {self.member}"
+
+
+@dataclass(frozen=True, kw_only=True)
+class TakeOver(SubmitJob):
+    """Cut over to version ``target``, which logical replication has kept up to date. Pooler clients wait meanwhile."""
+
+    address: str
+    target: str
+
+    def describe(self) -> str:
+        again = " again" if self.request.kind == ROLLBACK else ""
+        return f"PostgreSQL {self.target} takes over{again} in {self.member}, with every row"
+
+
+@dataclass(frozen=True, kw_only=True)
+class ReadUpgrade(PodStep):
+    """Read the progress of Spilo's upgrade script and record it on the pod."""
+
+    job: str
+
+    def describe(self) -> str:
+        return f"read the upgrade progress of {self.member}"
+
+
+@dataclass(frozen=True, kw_only=True)
+class RunTransfer(PodStep):
     """Start the worker of an import or export, unless it runs with this ``request``. ``secret`` holds the URL."""
 
     cluster: str

@@ -13,28 +13,28 @@ import hashlib
 import json
 from collections.abc import Iterator
 from dataclasses import replace
-from datetime import datetime, timedelta
 from typing import Any
 
 from pgherd.api import quantity
 from pgherd.api.manifest.transfer import Transfer
 from pgherd.api.operation import Phase
+from pgherd.facts.jobs import job_report
 from pgherd.facts.observed import Observed
 from pgherd.facts.operations import OperationStep, PostgresOperation
-from pgherd.facts.transfers import UNSTARTED, TransferReport, transfer_report
 from pgherd.plan.cluster import Cluster
+from pgherd.plan.operations.pod_job import is_silent, step_in
 from pgherd.plan.operations.progress import Progress, failed, pending, succeeded
 from pgherd.plan.operations.steps import AbandonTransfer, CreateOperation, RedirectSecrets, RunTransfer
 from pgherd.plan.operations.version import annotate, no_operations, operation_manifest
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step
+from pgjobs import TRANSFER, Report
+from pgjobs import Phase as JobPhase
 
 ACTIONS = ("Import", "Export")
 COMPLETED = "pgherd.io/{}-completed"
 """Annotation that keeps a section from starting a second transfer. It is removed with the section."""
-SILENT_FOR = timedelta(seconds=45)
-"""The worker is started again if it has not reported for this long."""
-STEPS = ("start", "copy", "compare", "ready", "switch")
+STEPS = (JobPhase.START, JobPhase.COPY, JobPhase.COMPARE, JobPhase.READY, JobPhase.SWITCH)
 """Phases that are recorded as steps of the operation."""
 SWITCHED, BACK = "switched", "back"
 """Steps that are recorded once the applications' Secrets lead to the target, or to the source again."""
@@ -109,16 +109,15 @@ def transfer(cluster: Cluster, operation: PostgresOperation) -> Progress:
     if leader is None or not leader.is_healthy:
         return _running("waiting for a healthy primary") if has_begun else pending("there is no healthy primary")
     request = request_of(action, arguments["id"], section, operation.metadata.uid)
-    report = transfer_report(leader.annotations, request["token"])
+    report = job_report(leader.annotations, TRANSFER, request["token"])
     secret = section.secret_name if section is not None else arguments["secretName"]
     if report is not None and (followed := _follow_writes(cluster, operation, report, secret)):
         return followed
-    if report is None or _is_old(cluster, report):
-        run = RunTransfer(
-            reason=f"requested by PostgresOperation {operation.metadata.name}",
-            namespace=operation.metadata.namespace,
-            member=leader.name,
-            uid=leader.uid,
+    if report is None or is_silent(cluster, report):
+        run = step_in(
+            leader,
+            operation,
+            RunTransfer,
             cluster=cluster.observed.key.name,
             secret=secret,
             request=request,
@@ -127,7 +126,7 @@ def transfer(cluster: Cluster, operation: PostgresOperation) -> Progress:
         )
         return Progress(Phase.RUNNING, report.message if report else f"starting in {leader.name}", act=(run,))
     is_new = report.phase in STEPS and operation.step(report.phase) is None
-    return _running(report.message, *([OperationStep(name=report.phase)] if is_new else []))
+    return _running(report.message, *([OperationStep(name=str(report.phase))] if is_new else []))
 
 
 def has_switched(operation: PostgresOperation) -> bool:
@@ -157,42 +156,37 @@ def before_deletion(observed: Observed) -> Iterator[Step]:
             )
 
 
-def _follow_writes(
-    cluster: Cluster, operation: PostgresOperation, report: TransferReport, secret: str
-) -> Progress | None:
+def _follow_writes(cluster: Cluster, operation: PostgresOperation, report: Report, secret: str) -> Progress | None:
     """Redirect the applications before the status shows that the writes have moved, or that the transfer has ended."""
+    moved = report.result.get("moved")
     redirect = RedirectSecrets(
         reason=report.message,
         namespace=operation.metadata.namespace,
         cluster=cluster.observed.key.name,
         secret=secret,
         direction=operation.spec.action.lower(),
-        moved=report.moved,
+        moved=moved,
     )
     if ended := _ended(cluster, operation, report):
         return replace(ended, act=(replace(redirect, is_last=True), *ended.act), harmless=True)
     # An old report may be from an earlier time as the leader.
-    if report.moved is not None and not _is_old(cluster, report) and bool(report.moved) != has_switched(operation):
-        step = OperationStep(name=SWITCHED if report.moved else BACK)
+    if moved is not None and not is_silent(cluster, report) and bool(moved) != has_switched(operation):
+        step = OperationStep(name=SWITCHED if moved else BACK)
         return replace(_running(report.message, step), act=(redirect,), harmless=True)
     return None
 
 
-def _is_old(cluster: Cluster, report: TransferReport) -> bool:
-    return bool(report.at) and cluster.now - datetime.fromisoformat(report.at) > SILENT_FOR
-
-
-def _ended(cluster: Cluster, operation: PostgresOperation, report: TransferReport) -> Progress | None:
+def _ended(cluster: Cluster, operation: PostgresOperation, report: Report) -> Progress | None:
     action = operation.spec.action
     is_wanted = _section(cluster, action) is not None
-    if report.phase == "done":
+    if report.phase is JobPhase.DONE:
         note = annotate(cluster, {COMPLETED.format(action.lower()): operation.metadata.name}, report.message)
         return succeeded(report.message, *([note] if is_wanted else []))
-    if report.phase == "cancelled" and report.moved is None and has_switched(operation):
+    if report.phase is JobPhase.CANCELLED and report.result.get("moved") is None and has_switched(operation):
         return succeeded("complete")  # a previous worker cleaned up, and its report was lost
-    if report.phase == "cancelled":
+    if report.phase is JobPhase.CANCELLED:
         return failed(report.message)
-    if report.phase == UNSTARTED and not is_wanted and not operation.status.steps:
+    if report.phase is JobPhase.UNSTARTED and not is_wanted and not operation.status.steps:
         return failed("cancelled before it began")
     return None
 

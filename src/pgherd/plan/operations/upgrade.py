@@ -10,48 +10,44 @@ manifest (spec lifecycle 6.3).
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from dataclasses import replace
+from functools import partial
 
-import msgspec
-
+import pgjobs
 from pgherd.api.operation import Phase
 from pgherd.desired.version import raised_version
 from pgherd.facts.instances import Instance
+from pgherd.facts.jobs import runs_script
 from pgherd.facts.members import MemberRole, PatroniCluster
 from pgherd.facts.operations import OperationStep, PostgresOperation
 from pgherd.facts.template_check import Outcome
-from pgherd.facts.upgrades import UpgradeReport, upgrades_by_script
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.extensions import lacking_members
 from pgherd.plan.operations.cutover import exchange_data, given_up, is_logical, take_over
 from pgherd.plan.operations.pod_job import (
-    ASKED_AGAIN_AFTER,
-    CHECK,
-    CHECKING,
-    FIRST,
-    FIRST_CHECK,
-    MEMBERS,
-    UPGRADE,
-    asked_again,
+    await_preparation,
     end_pause,
     is_lost,
-    lost_the_lead,
+    job_id,
     only_checks,
     report_on,
-    said,
-    start,
+    step_in,
 )
-from pgherd.plan.operations.previous_data import forget, kept_already, rollback_hint
+from pgherd.plan.operations.previous_data import delete_previous_data, kept_already, rollback_hint
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
-from pgherd.plan.operations.steps import ReadUpgrade
+from pgherd.plan.operations.steps import ReadUpgrade, StartUpgrade
 from pgherd.plan.operations.version import (
     FAILED_AT,
     SUCCEEDED_AT,
     annotate,
 )
 from pgherd.plan.windows import held_until_window
+from pgjobs import Goal, Report, Request
+from pgjobs import Phase as JobPhase
 
+FIRST_CHECK = "check before the former data go"
+CHECK, UPGRADE, MEMBERS = "check", "upgrade the primary", "members follow"
+CHECKING = "running preflight checks"
 MAX_LAG = 16 * 1024 * 1024
 
 
@@ -60,20 +56,11 @@ def upgrade(cluster: Cluster, operation: PostgresOperation) -> Progress:
     progress = _upgrade(cluster, operation)
     if progress.phase is not Phase.RUNNING:
         return progress
-    return replace(progress, act=(*progress.act, *_read(cluster, operation)))
-
-
-def _read(cluster: Cluster, operation: PostgresOperation) -> Iterator[ReadUpgrade]:
-    """Poll Spilo's upgrade script, which does not report its progress on the pod."""
-    for instance in cluster.observed.instances:
-        if instance.running and upgrades_by_script(instance, operation.metadata.name):
-            yield ReadUpgrade(
-                reason=f"PostgresOperation {operation.metadata.name} waits for it",
-                namespace=cluster.observed.key.namespace,
-                member=instance.name,
-                uid=instance.uid,
-                operation=operation.metadata.name,
-            )
+    # Spilo's script does not report its progress, so it is polled.
+    job, reason = job_id(operation), f"PostgresOperation {operation.metadata.name} waits for it"
+    polled = (one for one in cluster.observed.instances if one.running and runs_script(one.annotations, job))
+    reads = (step_in(one, operation, ReadUpgrade, job=job, reason=reason) for one in polled)
+    return replace(progress, act=(*progress.act, *reads))
 
 
 def _upgrade(cluster: Cluster, operation: PostgresOperation) -> Progress:
@@ -82,33 +69,32 @@ def _upgrade(cluster: Cluster, operation: PostgresOperation) -> Progress:
     if not target.isdecimal():
         return failed("arguments.to is not a major version")
     version = raised_version(cluster.context)
-    begun, report = operation.step(CHECK), report_on(cluster, operation)
-    if begun is None:
+    if (begun := operation.step(CHECK)) is None:
         if not only_check and (version is None or version[1] != target):
             if is_logical(operation) and cluster.context.server_version == target:
                 return succeeded(f"PostgreSQL {target} is already running")
             return failed("spec.postgresql.version no longer requests this version")
         return _begin(cluster, operation, only_check=only_check)
-    if is_logical(operation) and version is None and not only_check and report and report.phase in ("check", "ready"):
+    report = report_on(cluster, operation, begun, check=only_check)
+    phase = report.phase if report is not None else None
+    if is_logical(operation) and version is None and not only_check and phase in (JobPhase.CHECK, JobPhase.READY):
         return given_up(cluster, operation, "spec.postgresql.version no longer requests this version")
     if report is None and not only_check and cluster.context.server_version == target:
-        # The pod that had the report has been recreated.
-        report = UpgradeReport(
-            operation=operation.metadata.name, phase="done", message=f"PostgreSQL {target} is running"
-        )
-    if (report is None or report.phase in ("check", "ready")) and (error := lost_the_lead(cluster, begun)):
+        return _follow(cluster, operation, begun, None)
+    start = partial(_start, cluster, operation, only_check=only_check)
+    if (waiting := await_preparation(cluster, begun, report, start, CHECKING)) is not None:
         # An in-place upgrade is retried on the new primary. A logical one is not, because the retry would be in place.
-        return _refused(cluster, operation, error) if is_logical(operation) else failed(error)
-    if report is None or report.phase == "check":
-        return running(said(report) or CHECKING, None, *asked_again(cluster, operation, begun))
-    if report.phase == "failed":
+        is_final = waiting.phase is Phase.FAILED and is_logical(operation)
+        return _refused(cluster, operation, waiting.message) if is_final else waiting
+    assert report is not None
+    if phase is JobPhase.FAILED:
         return _refused(cluster, operation, report.message)
-    if report.phase == "ready":
+    if phase is JobPhase.READY:
         progress = take_over(cluster, operation, report.message, UPGRADE)
         return _refused(cluster, operation, progress.message) if progress.phase is Phase.FAILED else progress
     if only_check:
         return Progress(Phase.SUCCEEDED, report.message, harmless=True)
-    return _follow(cluster, operation, target, report)
+    return _follow(cluster, operation, begun, report)
 
 
 def _begin(cluster: Cluster, operation: PostgresOperation, *, only_check: bool) -> Progress:
@@ -144,12 +130,17 @@ def _begin(cluster: Cluster, operation: PostgresOperation, *, only_check: bool) 
         return pending(f"not caught up with the primary: {', '.join(behind)}")
     if not only_check and kept_already(cluster, "upgrade"):
         return _confirm_last_upgrade(cluster, operation, leader)
-    return _check(cluster, operation, leader, CHECK)
+    step = OperationStep(name=CHECK, before={"member": leader.name})
+    return running(CHECKING, step, _start(cluster, operation, leader, only_check=only_check))
 
 
-def _check(cluster: Cluster, operation: PostgresOperation, leader: Instance, name: str) -> Progress:
-    step = OperationStep(name=name, before={"member": leader.name})
-    return running(CHECKING, step, start(cluster, operation, leader))
+def _start(cluster: Cluster, operation: PostgresOperation, leader: Instance, *, only_check: bool) -> StartUpgrade:
+    given, logical = operation.spec.arguments, is_logical(operation)
+    arguments = {"version": given["to"], "members": len(cluster.observed.instances), "logical": logical}
+    goal = Goal.CHECK if only_check else Goal.PREPARE if logical else Goal.PAUSE
+    arguments["rollback"] = only_check or logical or given.get("wayBack") != "false"
+    request = Request(kind=pgjobs.UPGRADE, id=job_id(operation), goal=goal, arguments=arguments)
+    return step_in(leader, operation, StartUpgrade, request=request)
 
 
 def _confirm_last_upgrade(cluster: Cluster, operation: PostgresOperation, leader: Instance) -> Progress:
@@ -157,22 +148,15 @@ def _confirm_last_upgrade(cluster: Cluster, operation: PostgresOperation, leader
 
     If they fail, the cluster stays on its current version and can still roll back.
     """
-    name = f"{operation.metadata.name}{FIRST}"
-    check = msgspec.structs.replace(
-        operation,
-        metadata=msgspec.structs.replace(operation.metadata, name=name),
-        spec=msgspec.structs.replace(operation.spec, arguments={**operation.spec.arguments, "check": "true"}),
-    )
-    begun, report = operation.step(FIRST_CHECK), report_on(cluster, check)
-    if begun is None:
-        return _check(cluster, check, leader, FIRST_CHECK)
-    if (report is None or report.phase == "check") and (error := lost_the_lead(cluster, begun)):
-        return failed(error)
-    if report is None or report.phase == "check":
-        return running(said(report) or CHECKING, None, *asked_again(cluster, check, begun))
-    if report.phase == "failed":
+    start = partial(_start, cluster, operation, only_check=True)
+    if (begun := operation.step(FIRST_CHECK)) is None:
+        return running(CHECKING, OperationStep(name=FIRST_CHECK, before={"member": leader.name}), start(leader))
+    report = report_on(cluster, operation, begun, check=True)
+    if (waiting := await_preparation(cluster, begun, report, start, CHECKING)) is not None:
+        return waiting
+    if report is not None and report.phase is JobPhase.FAILED:
         return _refused(cluster, operation, report.message)
-    return running("deleting the data from before the last upgrade", None, *forget(cluster, operation))
+    return running("deleting the data from before the last upgrade", None, *delete_previous_data(cluster, operation))
 
 
 def _timeline(leader: Instance) -> int:
@@ -180,17 +164,19 @@ def _timeline(leader: Instance) -> int:
     return timeline if isinstance(timeline, int) else 0
 
 
-def _follow(cluster: Cluster, operation: PostgresOperation, target: str, report: UpgradeReport) -> Progress:
-    """Track the upgrade from the primary's shutdown until all members run the new version."""
-    upgrading = operation.step(UPGRADE)
-    if upgrading is None or report.phase == "stop":
-        begins = OperationStep(name=UPGRADE) if upgrading is None else None
-        return running(report.message, begins, *exchange_data(cluster, operation, report))
+def _follow(cluster: Cluster, operation: PostgresOperation, begun: OperationStep, report: Report | None) -> Progress:
+    """Track the upgrade from the primary's shutdown until all members run the new version.
+
+    A released pod or Spilo's loses its report when it is replaced. Then the members' versions decide alone.
+    """
+    upgrading, target = operation.step(UPGRADE), operation.spec.arguments["to"]
+    message = report.message if report is not None else f"PostgreSQL {target} is running"
+    exchange = list(exchange_data(cluster, operation, report))
+    if upgrading is None or exchange:
+        return running(message, None if upgrading else OperationStep(name=UPGRADE), *exchange)
     leader = cluster.observed.leader
     if leader is None or leader.server_version != target or not leader.is_healthy:
-        if upgrading.age(cluster.now) > ASKED_AGAIN_AFTER and is_lost(cluster, operation):
-            return _give_up(cluster, operation)
-        return running(report.message)
+        return _give_up(cluster, operation) if is_lost(cluster, begun, upgrading) else running(message)
     if operation.step(MEMBERS) is None:
         return running(f"{leader.name} runs PostgreSQL {target}", OperationStep(name=MEMBERS))
     others = [
@@ -200,9 +186,9 @@ def _follow(cluster: Cluster, operation: PostgresOperation, target: str, report:
     ]
     if others:
         return running(f"PostgreSQL {target} is running; {', '.join(others)} is rejoining")
-    if report.phase != "done":
+    if report is not None and report.phase is not JobPhase.DONE:
         return running(f"PostgreSQL {target} is running; statistics and extensions follow")
-    message = f"{report.message}; {rollback_hint(cluster)}"
+    message = f"{message}; {rollback_hint(cluster)}"
     now = cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ")
     mark = annotate(cluster, {SUCCEEDED_AT: now}, f"upgraded to PostgreSQL {target}")
     return Progress(Phase.SUCCEEDED, message, act=(mark,), harmless=True)

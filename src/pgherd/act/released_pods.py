@@ -1,0 +1,182 @@
+"""Translates requests for pods that lack the job protocol: those of earlier releases, and Spilo's.
+
+Upgrades use the Zalando operator's interface (spec lifecycle 6.4). The program runs in the background, and logs to
+``last_upgrade.log``. pgherd's images publish their progress themselves (:mod:`pgjobs.released`). Spilo's script only
+writes that log, so the operator publishes for it.
+"""
+
+from __future__ import annotations
+
+import json
+import shlex
+from typing import Any
+
+import pgjobs
+from pgherd.errors import JobError
+from pgherd.facts.jobs import SCRIPT
+from pgherd.facts.volume_layout import VolumeLayout
+from pgherd.kube.client import Kube
+from pgherd.kube.execute import Command, execute
+from pgherd.kube.jobs import CONTAINER
+from pgherd.kube.resources import Ref
+from pgjobs import Goal, Phase, Report, Request, released
+
+CRITICAL = "critical-operation"
+"""Label of pods that may not be evicted (spec objects 7). Patroni takes it off where it runs."""
+BY_SCRIPT = "by its script"
+"""Output that identifies an image whose script does not report its progress."""
+# PGHERD_POD_ROOT is empty in a container; under localkube it holds the pod's files. Spilo may run as root. In
+# restricted pods the home directory is read-only, but /run is writable.
+AS_POSTGRES = """
+for folder in "$PGHERD_POD_ROOT${{PGHOME:-/home/postgres}}" "$PGHERD_POD_ROOT"/run; do
+  if [ -w "$folder" ]; then break; fi
+done
+cd "$folder" || exit 1
+export program="$PGHERD_POD_ROOT"/scripts/inplace_upgrade.py
+test -e "$program" || {{ echo "this image has no /scripts/inplace_upgrade.py" >&2; exit 1; }}
+script={script}
+if [ "$(id -u)" = 0 ]; then exec su postgres -c "$script"; else exec sh -c "$script"; fi
+"""
+# Spilo's script takes only the number of members, and prefers the bin directory in SPILO_CONFIGURATION to PGVERSION
+# (spec instance 1.19). It is started once per operation.
+START = f"""
+export PGVERSION={{version}} PGHERD_OPERATION={{operation}}
+: >last_upgrade.log || exit 1
+if grep -q pgherd_instance "$program"; then
+  setsid python3 "$program" {{arguments}} >last_upgrade.log 2>&1 </dev/null &
+  exit
+fi
+echo {BY_SCRIPT}
+if {{unsupported}} || [ "$(cat last_upgrade.operation 2>/dev/null)" = "$PGHERD_OPERATION" ]; then exit; fi
+export SPILO_CONFIGURATION="$(printf %s "$SPILO_CONFIGURATION" |
+  sed 's|/usr/lib/postgresql/[0-9]*/bin|/usr/lib/postgresql/{{version}}/bin|')"
+rm -f last_upgrade.status last_upgrade.pid
+echo "$PGHERD_OPERATION" >last_upgrade.operation
+setsid sh -c 'echo $$ >last_upgrade.pid; python3 "$program" {{members}}; echo $? >last_upgrade.status' \\
+  >last_upgrade.log 2>&1 </dev/null &
+until [ -s last_upgrade.pid ]; do sleep 0.1; done
+"""
+IN_BACKGROUND = """
+export PGVERSION={version} PGHERD_OPERATION={operation}
+setsid python3 "$program" {arguments} >>last_upgrade.log 2>&1 </dev/null &
+"""
+# Check the process before the status file, because it may exit in between.
+READ = """
+if [ "$(cat last_upgrade.operation 2>/dev/null)" != {operation} ]; then echo gone; exit; fi
+if kill -0 "$(cat last_upgrade.pid)" 2>/dev/null; then state=runs; else state=gone; fi
+if [ -s last_upgrade.status ]; then cat last_upgrade.status; else echo $state; fi
+tail -n 1 last_upgrade.log
+"""
+SIGNALS = {
+    Goal.PAUSE: 'exec python3 "$program" --go',
+    Goal.SWITCH: f'touch "{VolumeLayout.ROOT_IN_SHELL}/upgrade/held"',
+    Goal.CANCEL: 'exec python3 "$program" --give-up',
+}
+"""Scripts that change the goal of a running job."""
+TRANSFER_MODES = {kind: mode for mode, kind in released.TRANSFER_MODES.items()}
+
+
+async def submit(kube: Kube, pod: Ref[Any], request: Request, timeout: float) -> Any:
+    """Return the result of a query, and True for a job. Raises JobError with the program's output."""
+    given = request.arguments
+    if request.kind in TRANSFER_MODES:
+        return await _transfer(kube, pod, request, timeout)
+    if request.kind == pgjobs.NAME_DATA:
+        await _run(kube, pod, Command(_script("name_data.sh", given["identifier"]), CONTAINER, timeout=timeout))
+    elif request.kind == pgjobs.DELETE_PREVIOUS_DATA:
+        await _as_postgres(kube, pod, 'exec python3 "$program" --confirm', timeout)
+    elif pgjobs.group_of(request.kind) != pgjobs.UPGRADE:
+        raise JobError(
+            f"the image does not know the request {request.kind}. To fix: use pgherd's image of this release"
+        )
+    elif not given:
+        await _as_postgres(kube, pod, SIGNALS[request.goal], timeout)
+    elif request.kind in (pgjobs.COPY, pgjobs.ROLLBACK):
+        flags = "--copy" if request.kind == pgjobs.COPY else "--back --wait"
+        await _as_postgres(kube, pod, IN_BACKGROUND.format(**_variables(request), arguments=flags), timeout)
+    else:
+        await _start(kube, pod, request, timeout)
+    return True
+
+
+def _variables(request: Request) -> dict[str, str]:
+    name = released.name_of(request.id, request.goal)
+    return {"version": shlex.quote(request.arguments["version"]), "operation": shlex.quote(name)}
+
+
+async def _start(kube: Kube, pod: Ref[Any], request: Request, timeout: float) -> None:
+    """Begin an upgrade or a restore, unless the pod works on one already."""
+    given, only_check = request.arguments, request.goal is Goal.CHECK
+    flags = {
+        "--check": only_check,
+        "--logical": given.get("logical"),
+        # The first release knows this option for every kind, and waits only in a logical upgrade.
+        "--wait": not only_check,
+        "--no-way-back": not (only_check or given.get("rollback", True)),
+        "--no-server": given.get("no_server"),
+    }
+    words = [str(given["members"]), *filter(flags.get, flags), *(["--past", given["time"]] if "time" in given else [])]
+    lacking = (
+        "restore in place" if "time" in given else "upgrade by logical replication" if given.get("logical") else ""
+    )
+    unsupported = "true" if only_check or lacking else "false"
+    script = START.format(
+        **_variables(request), arguments=shlex.join(words), members=given["members"], unsupported=unsupported
+    )
+    if BY_SCRIPT not in await _as_postgres(kube, pod, script, timeout):
+        return
+    phase, message = Phase.RUN, "the image's own script checks and upgrades"
+    if lacking:
+        phase, message = Phase.FAILED, f"only pgherd's own image can {lacking}"
+    elif only_check:
+        phase = Phase.DONE
+        message = (
+            "the image's own script has no check-only mode; it checks when the upgrade starts, before any downtime"
+        )
+    await _publish(kube, pod, Report(id=released.name_of(request.id, request.goal), phase=phase, message=message))
+
+
+async def publish_script_progress(kube: Kube, pod: Ref[Any], job: str, timeout: float) -> None:
+    """Copy the progress of Spilo's script to the pod's annotation."""
+    name = released.name_of(job, None)
+    answer = await _as_postgres(kube, pod, READ.format(operation=shlex.quote(name)), timeout)
+    state, _, line = (part.strip() for part in answer.partition("\n"))
+    phase, message = {
+        "runs": (Phase.RUN, line or "the image's own script checks"),
+        "0": (Phase.DONE, "the image's own script has finished"),
+        "gone": (Phase.FAILED, "the container stopped while the script ran; see the pod's log for the running version"),
+    }.get(state, (Phase.FAILED, line or f"the script exited with {state}"))
+    await _publish(kube, pod, Report(id=name, phase=phase, message=message))
+
+
+async def _publish(kube: Kube, pod: Ref[Any], report: Report) -> None:
+    annotations = {SCRIPT: json.dumps(released.encode(pgjobs.UPGRADE, report))}
+    labels = {CRITICAL: "true" if report.phase is Phase.RUN else None}
+    await kube.patch(pod, {"metadata": {"annotations": annotations, "labels": labels}})
+
+
+async def _transfer(kube: Kube, pod: Ref[Any], request: Request, timeout: float) -> Any:
+    argv, stdin = _script("transfer.sh", TRANSFER_MODES[request.kind]), json.dumps(request.arguments).encode()
+    lacking = "the image cannot import or export. To fix: use pgherd's image of this release"
+    return json.loads(await _run(kube, pod, Command(argv, CONTAINER, stdin, timeout), lacking) or "true")
+
+
+def _script(name: str, argument: str) -> list[str]:
+    return ["sh", "-c", f'exec "$PGHERD_POD_ROOT"/scripts/{name} "$@"', name, argument]
+
+
+async def _as_postgres(kube: Kube, pod: Ref[Any], script: str, timeout: float) -> str:
+    """Run a script as ``postgres`` in that user's directory and return its output."""
+    argv = ["sh", "-c", AS_POSTGRES.format(script=shlex.quote(script))]
+    return await _run(kube, pod, Command(argv, CONTAINER, timeout=timeout))
+
+
+async def _run(kube: Kube, pod: Ref[Any], command: Command, lacking: str = "") -> str:
+    """Return the output. ``lacking`` is the error for an image without the program."""
+    done = await execute(kube, pod, command)
+    if lacking and done.exit_code in (126, 127):
+        raise JobError(lacking)
+    if done.exit_code:
+        last = done.stderr.decode("utf-8", "replace").strip().rpartition("\n")[2]
+        raise JobError(last.partition(" ERROR root: ")[2] or last or f"the command exited with status {done.exit_code}")
+    return done.stdout.decode("utf-8", "replace")

@@ -1,0 +1,24 @@
+"""The reports that jobs publish on their pods (:mod:`pgjobs`)."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from pgjobs import UPGRADE, Phase, Report, annotation_of, released
+
+SCRIPT = "pgherd.io/upgrade-script"
+"""Report for Spilo's upgrade script, which sets no annotation itself. The operator derives it from the log."""
+URL = "url"
+"""Key of the Secret that an import or export names."""
+
+
+def job_report(annotations: Mapping[str, str], kind: str, job: str, *, check: bool = False) -> Report | None:
+    """Return a pod's report on the job, or on its ``check``. None if the pod did not take part."""
+    reports = (released.decode(annotations.get(name, "")) for name in (SCRIPT, annotation_of(kind)))
+    return next((one for one in reports if one is not None and released.is_about(one, job, check=check)), None)
+
+
+def runs_script(annotations: Mapping[str, str], job: str) -> bool:
+    """True if Spilo's script is running, so the operator must poll its progress."""
+    report = job_report({SCRIPT: annotations.get(SCRIPT, "")}, UPGRADE, job)
+    return report is not None and report.phase is Phase.RUN
