@@ -1,0 +1,89 @@
+"""``/scripts/job.sh`` in a real pod: submitting is idempotent, and the last report outlives the pod."""
+
+from __future__ import annotations
+
+import json
+import os
+import signal
+from typing import Any
+
+import pytest
+
+from tests.pgherd_instance.pods import Pod, Pods, wait
+from tests.support.servers.postgresql_server import binaries
+
+pytestmark = pytest.mark.cluster
+
+REPORT = "pgherd.io/upgrade"
+
+
+def submit(pod: Pod, **request: Any) -> dict[str, Any]:
+    script = 'printf "%s\\n" "$1" | "$0" || true'
+    return dict(json.loads(pod.run("sh", "-c", script, f"{pod.root}/scripts/job.sh", json.dumps(request))))
+
+
+def report(pods: Pods, pod: Pod) -> dict[str, Any]:
+    annotations = pods.api.call("GET", f"pods/{pod.name}")["metadata"].get("annotations", {})
+    return dict(json.loads(annotations.get(REPORT, "{}")))
+
+
+def replace_pod(pods: Pods, pod: Pod) -> None:
+    """Start again with only the volume."""
+    pod.signal(signal.SIGTERM)
+    pod.ended()
+    (pod.root / "run/postgres.yml").unlink()
+    pods.api.call("PATCH", f"pods/{pod.name}", {"metadata": {"annotations": {REPORT: None}}})
+    assert report(pods, pod) == {}
+    pod.start()
+
+
+def test_a_job_runs_once_and_its_report_outlives_the_pod(pods: Pods) -> None:
+    pod = pods.make("once-0", 18, KUBERNETES_USE_CONFIGMAPS="true")
+    pod.start()
+    wait("it leads", pod.is_primary, pod)
+    assert submit(pod, kind="brew") == {"error": "the image does not know the request brew", "is_unknown": True}
+    assert "one line of JSON" in submit(pod, kind=7)["error"]
+    assert submit(pod, kind="upgrade", goal="cancel") == {"result": False}
+    transfer = {"id": "abc", "url": "postgresql://app:secret@[source"}
+    assert "secret" not in submit(pod, kind="transfer", id="t", goal="prepare", arguments=transfer)["error"]
+
+    request = {"kind": "restore", "id": "a/1", "goal": "pause", "arguments": {"time": "2026-01-01T00:00:00Z"}}
+    assert submit(pod, **request) == {"result": True}
+    wait("it is refused", lambda: report(pods, pod)["phase"] == "failed", pod)
+    refused = report(pods, pod)
+    assert (refused["id"], refused["message"]) == ("a/1", "this cluster has no archive")
+    replace_pod(pods, pod)
+    wait("it is published again", lambda: report(pods, pod) == refused, pod)
+    assert submit(pod, **request) == {"result": False}
+    assert submit(pod, **{**request, "id": "a/2"}) == {"result": True}
+
+
+@pytest.mark.long
+def test_a_job_waits_for_its_goal_and_starts_again_in_a_new_pod(pods: Pods) -> None:
+    pod = pods.make("goals-0", 17, KUBERNETES_USE_CONFIGMAPS="true")
+    (pod.root / "usr/lib/postgresql/18").symlink_to(binaries(18))
+    pod.start()
+    wait("it leads", pod.is_primary, pod)
+    job = {"kind": "upgrade", "id": "a/1"}
+    prepare = {**job, "goal": "prepare", "arguments": {"version": "18", "members": 1}}
+    assert submit(pod, **prepare) == {"result": True}
+    assert submit(pod, **prepare) == {"result": False}
+    wait("it is ready", lambda: report(pods, pod)["phase"] == "ready", pod)
+    first = report(pods, pod)["at"]
+    wait("its heart beats", lambda: report(pods, pod)["at"] > first, pod)
+    assert submit(pod, kind="upgrade", id="a/2", goal="switch") == {"result": False}
+
+    for pid in pod.running("pgherd_instance job"):
+        os.kill(pid, signal.SIGKILL)
+    wait("a goal starts nothing", lambda: submit(pod, **job, goal="pause") == {"result": False}, pod)
+    assert report(pods, pod)["message"] == "the preparation was interrupted"
+    replace_pod(pods, pod)
+    wait("it is published again", lambda: report(pods, pod).get("phase") == "check" and pod.is_primary(), pod)
+    assert submit(pod, **prepare) == {"result": True}
+    wait("it is ready", lambda: report(pods, pod)["phase"] == "ready", pod)
+    assert submit(pod, **job, goal="pause") == {"result": True}
+    wait("it waits for the poolers", lambda: report(pods, pod)["phase"] == "stop", pod)
+    assert submit(pod, **job, goal="switch") == {"result": True}
+    wait("all is done", lambda: report(pods, pod)["phase"] == "done", pod)
+    assert pod.sql("SHOW server_version_num").startswith("18")
+    assert submit(pod, **prepare) == {"result": False}
