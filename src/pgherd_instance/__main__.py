@@ -32,7 +32,6 @@ COMMANDS = {
     "from-archive": "pgherd_instance.jobs.copy.from_archive:main",
     "begin-timeline": "pgherd_instance.generations.timelines:main",
     "upgrade": "pgherd_instance.jobs.released_commands:upgrade",
-    "name-data": "pgherd_instance.jobs.released_commands:name_data",
     "finish-upgrade": "pgherd_instance.jobs.upgrade.finish:main",
     "follow-upgrade": "pgherd_instance.jobs.logical_upgrade.rollback:main",
     "forget-upgrade": "pgherd_instance.jobs.logical_upgrade.preparation:clean_up",

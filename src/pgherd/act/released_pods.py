@@ -81,9 +81,7 @@ async def submit(kube: Kube, pod: Ref[Any], request: Request, timeout: float) ->
     given = request.arguments
     if request.kind in TRANSFER_MODES:
         return await _transfer(kube, pod, request, timeout)
-    if request.kind == pgjobs.NAME_DATA:
-        await _run(kube, pod, Command(_script("name_data.sh", given["identifier"]), CONTAINER, timeout=timeout))
-    elif request.kind == pgjobs.DELETE_PREVIOUS_DATA:
+    if request.kind == pgjobs.DELETE_PREVIOUS_DATA:
         await _as_postgres(kube, pod, 'exec python3 "$program" --confirm', timeout)
     elif pgjobs.group_of(request.kind) != pgjobs.UPGRADE:
         raise JobError(
@@ -156,13 +154,10 @@ async def _publish(kube: Kube, pod: Ref[Any], report: Report) -> None:
 
 
 async def _transfer(kube: Kube, pod: Ref[Any], request: Request, timeout: float) -> Any:
-    argv, stdin = _script("transfer.sh", TRANSFER_MODES[request.kind]), json.dumps(request.arguments).encode()
+    argv = ["sh", "-c", f'exec "$PGHERD_POD_ROOT"/scripts/transfer.sh {TRANSFER_MODES[request.kind]}']
+    stdin = json.dumps(request.arguments).encode()
     lacking = "the image cannot import or export. To fix: use pgherd's image of this release"
     return json.loads(await _run(kube, pod, Command(argv, CONTAINER, stdin, timeout), lacking) or "true")
-
-
-def _script(name: str, argument: str) -> list[str]:
-    return ["sh", "-c", f'exec "$PGHERD_POD_ROOT"/scripts/{name} "$@"', name, argument]
 
 
 async def _as_postgres(kube: Kube, pod: Ref[Any], script: str, timeout: float) -> str:

@@ -89,9 +89,3 @@ def transfer(arguments: Sequence[str]) -> int:
     result = main.handle(request)
     sys.stdout.write("" if request.kind == pgjobs.TRANSFER else json.dumps(result))
     return 0
-
-
-def name_data(arguments: Sequence[str]) -> int:
-    """``name-data IDENTIFIER``."""
-    main.handle(Request(kind=pgjobs.NAME_DATA, arguments={"identifier": " ".join(arguments)}))
-    return 0

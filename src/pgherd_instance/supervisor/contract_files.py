@@ -39,7 +39,6 @@ SCRIPTS: Mapping[str, str] = {
     "postgres_backup.sh": "base-backup",
     "job.sh": "job",
     "transfer.sh": "transfer",
-    "name_data.sh": "name-data",
 }
 RESTORE = "restore_command.sh"
 ENVDIR = """for file in "$1"/*; do IFS= read -r value < "$file"; export "${file##*/}=$value"; done

@@ -251,10 +251,11 @@ def test_a_member_says_why_it_cannot_use_etcd(pods: Pods, name: str, variables: 
 @pytest.mark.parametrize("family", ["ETCD3", "ETCD"])
 def test_the_data_is_named_without_patroni(pods: Pods, etcd: Etcd, family: str) -> None:
     pod = on_etcd(pods, etcd, f"named{family.lower()}-0", family=family)
-    command = (pod.sandbox.python, "-m", "pgherd_instance", "name-data")
+    request = '{"kind": "name-data", "arguments": {"identifier": "%s"}}'
+    command = ("sh", "-c", f"printf '{request}' $1 | $0 -m pgherd_instance job", pod.sandbox.python)
     for identifier in ("7001", "7002", "7002"):
         pod.run(*command, identifier)
         assert annotations(pods, f"configmaps/{pod.variables['SCOPE']}-config")["initialize"] == identifier
     with etcd.down(), pytest.raises(subprocess.CalledProcessError) as refused:
         pod.run(*command, "7003")
-    assert "cannot write the system identifier" in refused.value.stderr
+    assert "cannot write the system identifier" in refused.value.stdout

@@ -31,6 +31,7 @@ from pgherd_instance.jobs.transfer.definitions import Definitions, Entry
 from pgherd_instance.jobs.transfer.new_database import create_database
 from pgherd_instance.jobs.transfer.sides import Link, Transfer
 from pgherd_instance.jobs.transfer.tables import Table
+from pgjobs import Phase
 
 logger = logging.getLogger(__name__)
 
@@ -51,7 +52,7 @@ class Report(NamedTuple):
     ``moved`` maps the databases whose writes go to the target to their names there. It is None while that is unknown.
     """
 
-    phase: str
+    phase: Phase
     message: str
     moved: Mapping[str, str] | None = None
 
@@ -80,14 +81,14 @@ class Follower:
             released = (
                 f"{link.source} retained more than {readable(limit)} of WAL, so its slots and its copy were dropped"
             )
-            return Report("paused", f"{released}. To fix: raise --max-retained-wal, which starts the copy again")
+            return Report(Phase.PAUSED, f"{released}. To fix: raise --max-retained-wal, which starts the copy again")
         if link.source.get(guard.EXCEEDED):
             link.source.delete(guard.EXCEEDED)
         if not link.target.has_state():
             return None
         reason = self._outdated()
         if not reason and (keys := changes.pending(self.definitions.of(link.source), link.target)):
-            self._say(waiting := self._report("copy", f"replacing {keys[0]}, which has changed"))
+            self._say(waiting := self._report(Phase.COPY, f"replacing {keys[0]}, which has changed"))
             self._connect()
             outcome = changes.remove(link, self.definitions.of(link.source), self._is_current)
             if outcome == changes.BEHIND and self._failures < STUCK_AFTER:
@@ -119,12 +120,12 @@ class Follower:
         self._begin()
         missing = definitions.missing(entries, link.target)
         if early := [entry for entry in missing if entry.early]:
-            self._say(self._report("copy", "copying roles and definitions"))
+            self._say(self._report(Phase.COPY, "copying roles and definitions"))
             roles.copy(link, self._transfer.request)
             definitions.restore(early, link.target)
         fence.install(link.target)
         if not self._transfer.request.replicates:
-            return Report("ready", "the definitions are copied; the rows are copied during the switch")
+            return Report(Phase.READY, "the definitions are copied; the rows are copied during the switch")
         present = {table.name for table in tables.read(link.target)}
         replicated = [table for table in tables.replicated(link.source) if table.name in present]
         self._subscribe()
@@ -135,7 +136,7 @@ class Follower:
             return waiting
         return self._complete([entry for entry in missing if not entry.early]) or self._compare(replicated)
 
-    def _report(self, phase: str, text: str) -> Report:
+    def _report(self, phase: Phase, text: str) -> Report:
         again = self.link.source.get("again")
         return Report(
             phase, f"{self.link.source.name}: {text}" + (f" (started again, because {again})" if again else "")
@@ -158,7 +159,7 @@ class Follower:
     def _subscribe(self) -> None:
         link = self.link
         if not replication.subscription(link.target):
-            self._say(self._report("copy", "waiting for the source's running transactions to end"))
+            self._say(self._report(Phase.COPY, "waiting for the source's running transactions to end"))
             replication.publish(link)
             replication.replace_slot(link)
             replication.subscribe(self._transfer, link, copy=True)
@@ -202,7 +203,7 @@ class Follower:
         if waiting and (limit := link.source.get(guard.COPY_EXCEEDED)):
             problem = f"the copy of a table made {link.source.server} retain more than {readable(int(limit))} of WAL"
             kept = f"{sum(subscribed.values())} of {len(replicated)} tables are complete and keep following"
-            return self._report("paused", f"{problem}; {kept}. To fix: raise --max-retained-wal")
+            return self._report(Phase.PAUSED, f"{problem}; {kept}. To fix: raise --max-retained-wal")
         if not waiting or self._failures >= STUCK_AFTER:
             return None
         if held := self._backlog():
@@ -234,7 +235,7 @@ class Follower:
         if retained <= limit // 2:
             return None
         problem = f"the source retains {readable(retained)} of at most {readable(limit)} of WAL"
-        return self._report("copy", f"{problem}; further tables and indexes wait until the target has caught up")
+        return self._report(Phase.COPY, f"{problem}; further tables and indexes wait until the target has caught up")
 
     def _is_current(self) -> bool:
         is_current, worker = replication.catches_up(self.link, 2.0), replication.apply_worker(self.link)
@@ -257,13 +258,17 @@ class Follower:
             text += f", {duration((total - done) * elapsed / (done - before))} left"
         if failed := replication.failed_copies(self.link):
             text += f"; {failed} attempts failed, and the log of {self.link.target.server} shows why"
-        return self._report("copy", text)
+        return self._report(Phase.COPY, text)
 
     def _lagging(self, *, is_current: bool) -> Report | None:
         if self._failures >= STUCK_AFTER and not self.link.target.get("failed over"):
-            return self._report("blocked", f"changes cannot be applied; the log of {self.link.target.server} shows why")
+            return self._report(
+                Phase.BLOCKED, f"changes cannot be applied; the log of {self.link.target.server} shows why"
+            )
         return (
-            None if is_current else self._report("copy", f"catching up, {readable(replication.lag(self.link))} behind")
+            None
+            if is_current
+            else self._report(Phase.COPY, f"catching up, {readable(replication.lag(self.link))} behind")
         )
 
     def _complete(self, late: Sequence[Entry]) -> Report | None:
@@ -272,7 +277,7 @@ class Follower:
         rate.remove(target)
         deferred = target.group(definitions.DEFERRED)
         if late := [entry for entry in late if entry.key not in deferred]:
-            self._say(self._report("copy", f"creating {len(late)} indexes, constraints and other objects"))
+            self._say(self._report(Phase.COPY, f"creating {len(late)} indexes, constraints and other objects"))
             indexes = [entry for entry in late if entry.is_index]
             for start in range(0, len(indexes), INDEX_JOBS):
                 if waiting := self._backlog():
@@ -291,8 +296,8 @@ class Follower:
         for number, table in enumerate(unproven):
             attempt = (table.name, table.file, compare.timeline(link.target))
             if self._repairs[attempt] >= TRIES:
-                return self._report("blocked", link.target.get("difference"))
-            self._say(self._report("compare", f"comparing {table.name}, table {number + 1} of {len(unproven)}"))
+                return self._report(Phase.BLOCKED, link.target.get("difference"))
+            self._say(self._report(Phase.COMPARE, f"comparing {table.name}, table {number + 1} of {len(unproven)}"))
             result = compare.run(link, table, max_rate=self._transfer.request.max_rate)
             if result is None:
                 self._busy[table.name] += 1
@@ -302,15 +307,15 @@ class Follower:
                 logger.warning("%s: %s", link.target, difference)
                 if self._repairs[attempt] < TRIES:
                     replication.withdraw(link.source, [table])
-                return self._report("compare", f"{difference}; copying it again")
+                return self._report(Phase.COMPARE, f"{difference}; copying it again")
         busy = compare.unproven(link, replicated)
         if any(self._busy[table.name] < TRIES for table in busy):
-            return self._report("compare", f"waiting for a moment to compare {busy[0].name}")
+            return self._report(Phase.COMPARE, f"waiting for a moment to compare {busy[0].name}")
         if not busy:
             link.target.delete("failed over")
         self._began = None
         postponed = f"; too busy, and compared during the switch: {', '.join(t.name for t in busy)}" if busy else ""
-        return Report("ready", f"{link.source.name}: {len(replicated) - len(busy)} tables are equal{postponed}")
+        return Report(Phase.READY, f"{link.source.name}: {len(replicated) - len(busy)} tables are equal{postponed}")
 
 
 def create_late(link: Link, late: Sequence[Entry], *, may_defer: bool = False) -> None:

@@ -92,7 +92,7 @@ def _work(job: Job) -> None:
     transfer, directory = _transfer(job), job.directory
 
     def say(report: Report) -> None:
-        job.say(Phase(report.phase), report.message[:LONGEST_MESSAGE], moved=report.moved)
+        job.say(report.phase, report.message[:LONGEST_MESSAGE], moved=report.moved)
 
     def prepare() -> None:
         post_init.run(os.environ.get("HUMAN_ROLE") or "zalandos", make_conninfo("", **connection.local()))

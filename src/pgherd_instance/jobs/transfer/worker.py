@@ -31,13 +31,13 @@ from pgherd_instance.jobs.transfer.guard import Guard
 from pgherd_instance.jobs.transfer.sides import Link, Server, Transfer, first_line
 from pgherd_instance.jobs.transfer.switch import RETURNED, SWITCHED
 from pgherd_instance.system.errors import InstanceError
+from pgjobs import Phase
 
 logger = logging.getLogger(__name__)
 
-FINAL = ("done", "cancelled")
-URGENCY = ("paused", "blocked", "copy", "compare", "ready")
+URGENCY = (Phase.PAUSED, Phase.BLOCKED, Phase.COPY, Phase.COMPARE, Phase.READY)
 """Of several databases, the report describes the one whose phase comes first."""
-PAUSES = {"copy": 2.0, "compare": 0.5}
+PAUSES = {Phase.COPY: 2.0, Phase.COMPARE: 0.5}
 IDLE_PAUSE = 10.0
 RETRY_PAUSES = (1.0, 2.0, 5.0, 10.0, 30.0)
 """They grow, because clients queue behind each attempt to lock a table."""
@@ -68,9 +68,9 @@ class Worker:
             failures = 0
             while True:
                 self._publish(report := self.round())
-                if report.phase in FINAL or not goes_on(report):
+                if report.phase.is_final or not goes_on(report):
                     return
-                failures = min(failures + 1, len(RETRY_PAUSES)) if report.phase == "interrupted" else 0
+                failures = min(failures + 1, len(RETRY_PAUSES)) if report.phase == Phase.INTERRUPTED else 0
                 time.sleep(RETRY_PAUSES[failures - 1] if failures else PAUSES.get(report.phase, IDLE_PAUSE))
 
     def close(self) -> None:
@@ -84,7 +84,7 @@ class Worker:
         except (psycopg.Error, InstanceError, OSError) as error:
             logger.warning("%s", first_line(error))
             self._disconnect()
-            report = Report("interrupted", f"{first_line(error)}; trying again")
+            report = Report(Phase.INTERRUPTED, f"{first_line(error)}; trying again")
         return report._replace(moved=self._moved)
 
     def _say(self, report: Report) -> None:
@@ -119,16 +119,18 @@ class Worker:
             self._moved = _names(links) if stage == SWITCHED else {}
         if stage == RETURNED:
             switch.settle([link.back for link in links], RETURNED)
-            return self._end(Report("done", f"returned to {transfer.source} with every row{self._pause}"))
+            return self._end(Report(Phase.DONE, f"returned to {transfer.source} with every row{self._pause}"))
         if stage == SWITCHED:
             return self._after_switch(links)
         for link in links:
             if link.source.exists():
                 switch.undo(link)
         if wanted == "end":
-            return self._end(Report("cancelled", f"cancelled; {transfer.source} is as before, and the copy is dropped"))
+            return self._end(
+                Report(Phase.CANCELLED, f"cancelled; {transfer.source} is as before, and the copy is dropped")
+            )
         if wanted in ("confirm", "back") and not any(link.target.has_state() for link in links):
-            return self._end(Report("done", "nothing is left to move or to clean up"))
+            return self._end(Report(Phase.DONE, "nothing is left to move or to clean up"))
         return self._before_switch(links)
 
     def _links(self) -> list[Link]:
@@ -140,19 +142,19 @@ class Worker:
         return [follower.link for follower in self._followers]
 
     def _tell(self, report: Report) -> None:
-        self._say(Report("refused", self._refusal) if self._refusal else report)
+        self._say(Report(Phase.REFUSED, self._refusal) if self._refusal else report)
 
     def _before_switch(self, links: Sequence[Link]) -> Report:
         self._guard.watch([link.source for link in links])
         if not links or not all(link.source.exists() for link in links):
             self._followers = []
-            return self._check() or Report("interrupted", "the databases have changed; trying again")
+            return self._check() or Report(Phase.INTERRUPTED, "the databases have changed; trying again")
         held = [follower.discard_if_outdated() for follower in self._followers]
         state = [definitions.checksum(follower.definitions.of(follower.link.source)) for follower in self._followers]
         reports: list[Report] = []
         for follower, hold in zip(self._followers, held, strict=True):
             is_new = not hold and not follower.link.target.has_state()
-            if is_new and any(report.phase == "copy" for report in reports):
+            if is_new and any(report.phase == Phase.COPY for report in reports):
                 continue  # one database at a time, so that the source stays usable
             if (is_new or state != self._checked) and (blocked := self._check()):
                 return blocked
@@ -160,17 +162,17 @@ class Worker:
             reports.append(hold or follower.advance())
         report = min(reports, key=lambda one: URGENCY.index(one.phase))
         if self._refusal:
-            return Report("refused", self._refusal)
-        if report.phase != "ready":
+            return Report(Phase.REFUSED, self._refusal)
+        if report.phase != Phase.READY:
             return report
         if self._transfer.request.stage == "switch":
             return self._attempt("the switch", self._switch)
-        return Report("ready", f"ready to switch. {'. '.join(dict.fromkeys(one.message for one in reports))}")
+        return Report(Phase.READY, f"ready to switch. {'. '.join(dict.fromkeys(one.message for one in reports))}")
 
     def _check(self) -> Report | None:
         obstacles = check.run(self._transfer).obstacles
         more = f" (and {len(obstacles) - SHOWN} more; --check lists all)" if len(obstacles) > SHOWN else ""
-        return Report("blocked", ". ".join(obstacles[:SHOWN]) + more) if obstacles else None
+        return Report(Phase.BLOCKED, ". ".join(obstacles[:SHOWN]) + more) if obstacles else None
 
     def _switch(self) -> float:
         if not self._transfer.request.is_export:
@@ -186,7 +188,7 @@ class Worker:
 
     def _attempt(self, what: str, move: Callable[[], float]) -> Report:
         """Try once, because each attempt disconnects the clients. The next round observes the outcome."""
-        self._say(Report("switch", f"{what} is in progress"))
+        self._say(Report(Phase.SWITCH, f"{what} is in progress"))
         try:
             began = move()
             self._pause = f"; writes paused for at most {time.monotonic() - began:.1f} s"
@@ -205,12 +207,12 @@ class Worker:
         for link in links:
             fence.open_(link.target)  # after an attempt to return that ended without a decision
         if wanted in ("confirm", "end"):
-            return self._end(Report("done", f"complete; the databases of {transfer.source} stay read-only"))
+            return self._end(Report(Phase.DONE, f"complete; the databases of {transfer.source} stay read-only"))
         if wanted == "back":
-            return Report("refused", self._refusal) if self._refusal else self._attempt("the return", self._return)
+            return Report(Phase.REFUSED, self._refusal) if self._refusal else self._attempt("the return", self._return)
         reasons = [switch.watch_way_back(link, known) for link, known in zip(links, self._targets, strict=True)]
         way_back = f"there is no way back: {reason}" if (reason := max(reasons)) else f"{transfer.source} follows it"
-        return Report("switched", f"{transfer.target} takes the writes{self._pause}; {way_back}")
+        return Report(Phase.SWITCHED, f"{transfer.target} takes the writes{self._pause}; {way_back}")
 
     def _end(self, report: Report) -> Report:
         """Clean up the target last, because its state holds the decision."""
@@ -235,13 +237,13 @@ class Worker:
             return None
         states = [(one.get("settled"), fence.is_closed(one)) for one in transfer.local.databases()]
         if not states and transfer.request.stage == "end":
-            return Report("cancelled", f"cancelled; no copy was in progress, and {unreachable}")
+            return Report(Phase.CANCELLED, f"cancelled; no copy was in progress, and {unreachable}")
         if set(states) == {(SWITCHED, transfer.request.is_export)}:
-            report = Report("done", "complete")
+            report = Report(Phase.DONE, "complete")
             if not transfer.request.is_export:
                 self._moved = {one.get("source"): one.name for one in transfer.local.databases()}
         elif transfer.request.is_export and set(states) == {("", False)} and transfer.request.stage == "end":
-            report = Report("cancelled", "cancelled")
+            report = Report(Phase.CANCELLED, "cancelled")
         else:
             return None
         self._guard.watch([])
