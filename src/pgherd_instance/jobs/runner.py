@@ -153,6 +153,8 @@ def run(job: Job, job_type: JobType, *, detached: bool = False) -> bool:
             _work(job, job_type)
         elif child := os.fork():
             lock.hand_to(job.directory, child)
+            while os.getsid(child) != child:  # until then, the end of the exec could kill it
+                time.sleep(0.01)
         else:
             _work_detached(job, job_type)
     return True
