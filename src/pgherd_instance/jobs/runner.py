@@ -132,7 +132,8 @@ def submit(job: Job, job_type: JobType) -> bool:
     job_type.validate(job)
     stored = reports.read(job.layout, job.request.kind)
     if stored is not None and stored.phase.is_final:
-        if _is_same(job.request, stored):
+        # A released caller's job has only the operation's name, which may have been used again.
+        if stored.id == job.request.id and _is_same(job.request, stored):
             reports.publish_again(job.layout, job.dcs, job.request.kind)
             return False
         lock.await_release(job.directory, seconds=5.0)  # the last job is exiting

@@ -55,7 +55,9 @@ def test_a_job_runs_once_and_its_report_outlives_the_pod(pods: Pods) -> None:
     replace_pod(pods, pod)
     wait("it is published again", lambda: report(pods, pod) == refused, pod)
     assert submit(pod, **request) == {"result": False}
-    assert submit(pod, **{**request, "id": "a/2"}) == {"result": True}
+    for job in ("a", "a/2"):
+        assert submit(pod, **{**request, "id": job}) == {"result": True}
+        wait("it is refused", lambda: report(pods, pod)["phase"] == "failed", pod)
 
 
 @pytest.mark.long
