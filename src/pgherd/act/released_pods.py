@@ -20,6 +20,7 @@ from pgherd.kube.execute import Command, execute
 from pgherd.kube.jobs import CONTAINER
 from pgherd.kube.resources import Ref
 from pgjobs import Goal, Phase, Report, Request, released
+from pgjobs.released_queries import error_in
 
 CRITICAL = "critical-operation"
 """Label of pods that may not be evicted (spec objects 7). Patroni takes it off where it runs."""
@@ -173,5 +174,5 @@ async def _run(kube: Kube, pod: Ref[Any], command: Command, lacking: str = "") -
         raise JobError(lacking)
     if done.exit_code:
         last = done.stderr.decode("utf-8", "replace").strip().rpartition("\n")[2]
-        raise JobError(last.partition(" ERROR root: ")[2] or last or f"the command exited with status {done.exit_code}")
+        raise JobError(error_in(last) or last or f"the command exited with status {done.exit_code}")
     return done.stdout.decode("utf-8", "replace")

@@ -13,8 +13,8 @@ import pytest
 import urllib3
 
 from tests.pgherd_instance.etcd_pods import annotations, on_etcd, pair
+from tests.pgherd_instance.members import role_label
 from tests.pgherd_instance.pods import Pod, Pods, wait
-from tests.pgherd_instance.test_pods import role_label
 from tests.support.servers.etcd_server import Etcd, etcd_server
 
 pytestmark = pytest.mark.cluster
