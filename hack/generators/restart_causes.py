@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from pgherd.api.operation_kinds import KINDS
+from pgherd.fields.operation_kinds import KINDS
 from pgherd.plan.members.causes import RECREATE_POD, RESTART_POSTGRESQL, Cause
 
 PAGE = """\
 # When pods restart
 
-<!-- Generated from plan/members/causes.py and api/operation_kinds.py by reference_docs.py. Do not edit. -->
+<!-- Generated from plan/members/causes.py and fields/operation_kinds.py by reference_docs.py. Do not edit. -->
 
 This page lists every reason for which the operator recreates a database pod or restarts PostgreSQL.
 `pgherd plan --why` shows the reason before a change, and `pgherd why NAME` shows it afterwards.

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Literal
 from pydantic import Field
 
 from pgherd.api.base import ApiModel
-from pgherd.api.operation_kinds import KINDS, describe_actions, describe_arguments
 from pgherd.api.types import Int32, Int64
+from pgherd.fields.operation_kinds import KINDS, describe_actions, describe_arguments
 
 GROUP = "pgherd.io"
 VERSION = "v1alpha1"

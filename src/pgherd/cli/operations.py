@@ -11,7 +11,6 @@ from dataclasses import dataclass
 from typing import Any
 
 from pgherd.api.conditions import ConditionType
-from pgherd.api.operation_kinds import KINDS
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.polling import on_interrupt
@@ -23,6 +22,7 @@ from pgherd.client.views.members import Members, read_members, readable
 from pgherd.client.views.overview import find
 from pgherd.errors import Overloaded, PgherdError, Unreachable
 from pgherd.facts.operations import PostgresOperation
+from pgherd.fields.operation_kinds import KINDS
 from pgherd.kube.resources import POSTGRES_OPERATIONS
 from pgherd.plan.operations.steps import ForOperation
 from pgherd.plan.steps import Impact

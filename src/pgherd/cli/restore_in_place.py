@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 from datetime import UTC, datetime
 
-from pgherd.api.operation_kinds import PAUSE_IMPACT
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.operations import perform
@@ -20,6 +19,7 @@ from pgherd.client.session import Session
 from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
+from pgherd.fields.operation_kinds import PAUSE_IMPACT
 from pgherd.kube.resources import POSTGRESQLS
 
 STARTS_WITHIN, PAUSE = 60.0, 1.0

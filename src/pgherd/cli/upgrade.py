@@ -10,7 +10,6 @@ import json
 from dataclasses import dataclass
 from typing import Any
 
-from pgherd.api.operation_kinds import PAUSE_IMPACT
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.operations import OperationRequest, ask, follow, perform
@@ -28,6 +27,7 @@ from pgherd.client.views.preview import Scenario
 from pgherd.errors import PgherdError
 from pgherd.facts.operations import PostgresOperation
 from pgherd.facts.upgrades import PreviousData, read_previous_data
+from pgherd.fields.operation_kinds import PAUSE_IMPACT
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.plan.operations.version import FAILED_AT, upgrade_name

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from datetime import datetime, timedelta
 
-from pgherd.api.operation_kinds import KINDS, UNKNOWN, OperationKind, Queueing
 from pgherd.facts.view import Part, View
+from pgherd.fields.operation_kinds import KINDS, UNKNOWN, OperationKind, Queueing
 
 
 class OperationStep(Part, frozen=True, kw_only=True):

@@ -7,5 +7,6 @@ Two files hold it. They are generated from the models, and a test fails if one i
 ``costs.json``      what a change costs, as the planner computes it
 ==================  ================================================================================
 
-:mod:`pgherd.fields.paths` formats field paths and values for messages.
+:mod:`pgherd.fields.paths` formats field paths and values for messages. :mod:`pgherd.fields.operation_kinds` describes
+the actions of a ``PostgresOperation``.
 """

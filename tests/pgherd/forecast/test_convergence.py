@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from pgherd.api.operation_kinds import KINDS
 from pgherd.facts.unknown import LoginRefused
+from pgherd.fields.operation_kinds import KINDS
 from pgherd.forecast.forecast import Forecast, forecast
 from tests.pgherd.plan.transfers import IMPORT, SECTION, reporting
 from tests.pgherd.plan.upgrades import NAME, SPEC, WAS, begun

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from pgherd.api.operation_kinds import KINDS
+from pgherd.fields.operation_kinds import KINDS
 from pgherd.plan.steps import PatchObject
 from tests.pgherd.plan.worlds import LEADER, REPLICA, plan
 from tests.support.kube.operation_objects import operation

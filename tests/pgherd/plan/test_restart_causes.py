@@ -6,7 +6,7 @@ import re
 from pathlib import Path
 
 import pgherd.plan
-from pgherd.api.operation_kinds import KINDS
+from pgherd.fields.operation_kinds import KINDS
 
 
 def test_every_operation_is_listed_or_restarts_nothing() -> None:

@@ -17,9 +17,9 @@ from typing import Any
 import msgspec
 
 from pgherd.api.operation import KIND, Phase
-from pgherd.api.operation_kinds import Queueing
 from pgherd.facts.operations import OperationStep, PostgresOperation
 from pgherd.facts.unknown import Unknown
+from pgherd.fields.operation_kinds import Queueing
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.backup import back_up
 from pgherd.plan.operations.cluster_role import demote, promote
@@ -59,7 +59,7 @@ PLANNERS: Mapping[str, Callable[[Cluster, PostgresOperation], Progress]] = {
     "Import": transfer,
     "Export": transfer,
 }
-"""The planning function for each action of :data:`pgherd.api.operation_kinds.KINDS`."""
+"""The planning function for each action of :data:`pgherd.fields.operation_kinds.KINDS`."""
 
 
 class Queue:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import asyncio
 
-from pgherd.api.operation_kinds import KINDS
 from pgherd.client.views.overview import find, overview
 from pgherd.client.views.performance import read_incidents
+from pgherd.fields.operation_kinds import KINDS
 from pgherd.history.timeline import in_order
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.observe.history import read_history

@@ -5,7 +5,6 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any
 
-from pgherd.api.operation_kinds import KINDS
 from pgherd.client.manifests.apply import change
 from pgherd.client.operations import requests
 from pgherd.client.operations.windows import open_window
@@ -13,6 +12,7 @@ from pgherd.client.views.members import Members, read_members
 from pgherd.client.views.overview import find
 from pgherd.client.views.preview import Scenario, preview_cluster
 from pgherd.errors import NotFound
+from pgherd.fields.operation_kinds import KINDS
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.ui.forecast_view import forecast_view
 from pgherd.ui.page_request import Page, PageRequest, address, go_to
