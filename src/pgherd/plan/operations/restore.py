@@ -43,8 +43,8 @@ from pgherd.plan.operations.pod_job import (
 from pgherd.plan.operations.previous_data import EXPIRED, delete_previous_data, kept_already
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
 from pgherd.plan.operations.steps import NameData, StartRestore, TakeOver
-from pgherd.plan.operations.version import FAILED_AT
-from pgherd.plan.steps import PatchObject, Step
+from pgherd.plan.operations.version import FAILED_AT, annotate
+from pgherd.plan.steps import Step
 from pgjobs import RESTORE, ROLLBACK, Goal, Report, Request
 from pgjobs import Phase as JobPhase
 
@@ -304,19 +304,7 @@ def _rollback_steps(
     is_marked = operation.step(ROLL_BACK) and resource is not None and FAILED_AT in resource.metadata.annotations
     if is_marked or cluster.postgresql.spec.postgresql.version == version:
         return (change,)
-    return _block_upgrade(cluster, operation), change
-
-
-def _block_upgrade(cluster: Cluster, operation: PostgresOperation) -> PatchObject:
-    key, now = cluster.observed.key, cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ")
-    return PatchObject(
-        reason=f"requested by PostgresOperation {operation.metadata.name}",
-        kind="postgresql",
-        namespace=key.namespace,
-        name=key.name,
-        patch={"metadata": {"annotations": {FAILED_AT: now}}},
-        what=f"note {FAILED_AT}",
-    )
+    return annotate(cluster, {FAILED_AT: cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ")}, operation.reason), change
 
 
 def _switch_to(cluster: Cluster, operation: PostgresOperation, version: str, identifier: str) -> NameData:
@@ -324,7 +312,7 @@ def _switch_to(cluster: Cluster, operation: PostgresOperation, version: str, ide
     key = cluster.observed.key
     members = sorted(cluster.observed.instances, key=lambda instance: not instance.is_leader)
     return NameData(
-        reason=f"requested by PostgresOperation {operation.metadata.name}",
+        reason=operation.reason,
         kind=cluster.context.store.objects,
         namespace=key.namespace,
         name=f"{key.name}-config",
