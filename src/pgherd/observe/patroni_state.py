@@ -10,13 +10,15 @@ from __future__ import annotations
 import json
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from pgherd.facts.observed import Children
 from pgherd.facts.patroni_state import NO_CONFIGURATION, Lock, PatroniState, StateKey, StateObject, SwitchoverRequest
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import View
 from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, Resource
+
+if TYPE_CHECKING:  # it imports the models, which reading commands avoid
+    from pgherd.facts.observed import Children
 
 RESOURCES: tuple[Resource[Any], ...] = (CONFIG_MAPS, ENDPOINTS)
 COPY_OF = "pgherd.io/copy-of"
