@@ -250,7 +250,9 @@ def test_a_preparation_that_dies_leaves_nothing(pods: Pods) -> None:
         session.execute("INSERT INTO before VALUES (0, 'open')")
         script = f"{pod.root}/scripts/inplace_upgrade.py"
         preparation = pod.begin(f"PGVERSION={TARGET}", "python3", script, "1", "--logical")
-        wait("it waits", lambda: pod.sql("SELECT count(*) FROM pg_event_trigger") == "2", pod)
+        triggers = "SELECT count(*) FROM pg_event_trigger"
+        wait("it waits", lambda: preparation.poll() is not None or pod.sql(triggers) == "2", pod)
+        assert preparation.poll() is None, report(pods, pod)
         with pytest.raises(subprocess.CalledProcessError) as refusal:
             pod.sql("CREATE TABLE more (id int)")
         assert "DDL is not allowed while PostgreSQL is being upgraded: public.more" in refusal.value.stderr

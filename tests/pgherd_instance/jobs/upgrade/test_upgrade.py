@@ -14,6 +14,8 @@ from pathlib import Path
 import pytest
 
 from localkube.node.packages import MAJORS, PREVIEWS
+from pgarchive.history import SwitchKind
+from pgherd_instance.generations import history
 from pgherd_instance.jobs.upgrade import finish
 from tests.pgherd_instance.jobs.upgrade.upgrades import (
     DEATHS,
@@ -68,6 +70,8 @@ def test_upgrade_and_rollback(pods: Pods) -> None:
     assert file_of(second, "before").stat().st_ino == inode
     for pod in made:
         is_sound(pod, TARGET)
+    assert [switch.kind for switch in history.read(first.data).switches] == [SwitchKind.CREATE, SwitchKind.IN_PLACE]
+    assert history.read(second.data) == history.read(third.data) == history.read(first.data)
     assert first.sql("SHOW work_mem") == "5MB"
     assert first.sql("SELECT count(*) FROM pg_stats WHERE tablename = 'before'") == "2"
 
@@ -219,6 +223,25 @@ def test_the_other_members_continue_without_the_upgraded_one(pods: Pods) -> None
     assert first.sql("SELECT n FROM since") == "1"
     assert report(pods, first)["phase"] == "failed"
     is_sound(second, SOURCE)
+
+
+@pytest.mark.long
+def test_a_rollback_to_a_member_that_never_saw_the_new_data_is_recorded(pods: Pods) -> None:
+    """The upgraded member is lost after the commit. It may have archived its switch, so the rollback needs one too."""
+    first, second = cluster(pods, "lost", 2, **dying(pods.sandbox, "after:finish"))
+    upgrade(first, 2)
+    wait("it dies", lambda: first.process is not None and first.process.poll() is not None, first, lives=False)
+    first.end()
+    own = wait("the replica offers its data", lambda: report(pods, second, "former-data"), second)["identifier"]
+    pods.api.call("PATCH", "configmaps/lost-config", {"metadata": {"annotations": {"initialize": own}}})
+    wait("the previous version serves", lambda: serves(second, SOURCE), second)
+    lost, last = (history.read(pod.data).switches[-1] for pod in (first, second))
+    assert last.source is not None
+    assert last.kind == SwitchKind.ROLLBACK
+    assert (last.source.identifier, last.target.identifier) == (lost.target.identifier, own)
+    first.start()
+    wait("the lost member joins", lambda: follows(first, SOURCE), first, second)
+    assert report(pods, first, "former-data") == {"version": str(TARGET), "identifier": lost.target.identifier}
 
 
 @everything
