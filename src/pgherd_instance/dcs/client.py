@@ -110,7 +110,7 @@ class Dcs:
         The list of synchronous replicas bars all other members. Only a member that has ``swapped`` in previous data
         clears it. For any other member, the list may still name the replicas that have all commits.
         """
-        forget_position(self._writes)
+        clear_position(self._writes)
         if swapped:
             self._clear_synchronous()
 
@@ -135,14 +135,14 @@ class Dcs:
             logger.warning("cannot annotate the pod with %s: %s", name, error)
 
 
-def forget_position(writes: Writes) -> None:
+def clear_position(writes: Writes) -> None:
     """Clear the last leader's WAL position and the ``failsafe_mode`` member list.
 
     Either could keep the member with the cluster's data from becoming the leader. A leader that stopped last is alone
     in that list.
     """
     try:
-        writes.forget_position()
+        writes.clear_position()
     except Exception as error:  # each DCS has its own errors
         logger.warning("cannot clear the previous leader's position in the DCS: %s", error)
 

@@ -33,7 +33,7 @@ class EtcdWrites:
         }
         return self._keys.change({INITIALIZE: identifier}, unchanged)
 
-    def forget_position(self) -> None:
+    def clear_position(self) -> None:
         """The key ``status`` also has the positions of the slots, which stay."""
         present = self._keys.get("status")
         status = json.dumps({**json.loads(present.value if present else "{}"), "optime": 0})

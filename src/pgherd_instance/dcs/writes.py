@@ -22,7 +22,7 @@ class Writes(Protocol):
     def identify(self, cluster: Cluster, identifier: str) -> bool:
         """Write the system identifier, unless it or the dynamic configuration has changed since ``cluster``."""
 
-    def forget_position(self) -> None:
+    def clear_position(self) -> None:
         """Clear the last leader's WAL position and the ``failsafe_mode`` member list."""
 
     def own_bootstrap(self) -> str | None:
@@ -58,7 +58,7 @@ class KubernetesWrites:
         version = str(cluster.config.version) if cluster.config else None
         return bool(self._dcs.patch_or_create_config({INITIALIZE: identifier}, version))
 
-    def forget_position(self) -> None:
+    def clear_position(self) -> None:
         self._dcs.patch_or_create(self._dcs.leader_path, {"optime": "0", "failsafe": None}, patch=True)
 
     def own_bootstrap(self) -> str | None:

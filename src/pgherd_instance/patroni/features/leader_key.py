@@ -18,7 +18,7 @@ from __future__ import annotations
 import logging
 from typing import Any, NamedTuple
 
-from pgherd_instance.dcs.client import forget_position
+from pgherd_instance.dcs.client import clear_position
 from pgherd_instance.dcs.writes import writes_of
 from pgherd_instance.patroni.features.upgrades import has_other_data
 from pgherd_instance.system.patching import Original, add, wrap
@@ -48,7 +48,7 @@ def note_shutdown(shutdown: Original, ha: Any) -> None:
 def _release_if_lossless(release: Original, dcs: Any, leader: Any, last_lsn: int | None = None) -> Any:
     shutdown = dcs.own_shutdown
     if shutdown and shutdown.is_rollback:
-        forget_position(writes_of(dcs, shutdown.ha.patroni.config))
+        clear_position(writes_of(dcs, shutdown.ha.patroni.config))
         return release(dcs, leader)
     if not shutdown or failover_is_lossless(shutdown.ha, last_lsn):
         return release(dcs, leader, last_lsn)
