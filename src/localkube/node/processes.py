@@ -129,8 +129,11 @@ def _listens(pid: int) -> bool:
         status, waits = (Path(f"/proc/{pid}/{name}").read_text() for name in ("status", "wchan"))
     except OSError:
         return False
-    masks = [int(mask, 16) for mask in re.findall(r"(?m)^Sig(?:Cgt|Blk):\s*(\w+)", status)]
-    return "sigtimedwait" in waits or any(mask >> (signal.SIGTERM - 1) & 1 for mask in masks)
+    blocked, caught = (int(mask, 16) for mask in re.findall(r"(?m)^Sig(?:Blk|Cgt):\s*(\w+)", status))
+    # A shell blocks every signal while it starts a command, and then discards this one.
+    if blocked >> (signal.SIGSEGV - 1) & 1:
+        blocked = 0
+    return "sigtimedwait" in waits or bool((blocked | caught) >> (signal.SIGTERM - 1) & 1)
 
 
 async def ended(pid: int) -> None:
