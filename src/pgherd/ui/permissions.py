@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import time
+from collections import OrderedDict
 from collections.abc import Hashable, Iterable, Mapping
 from dataclasses import dataclass
 
@@ -68,13 +69,17 @@ class Permissions:
     """Cache of access reviews, per user."""
 
     def __init__(self) -> None:
-        self._answers: dict[tuple[Hashable, Right, str], tuple[float, bool]] = {}
+        self._answers: OrderedDict[tuple[Hashable, Right, str], tuple[float, bool]] = OrderedDict()
 
     async def allowed(self, person: Person, kube: Kube, right: Right, namespace: str = "") -> bool:
         """Check a permission. ``kube`` acts as the user. An empty ``namespace`` means all."""
         place, now = (person.key, right, namespace), time.monotonic()
-        if place not in self._answers or self._answers[place][0] < now - FRESH:
-            self._answers[place] = (now, await may(kube, right, namespace))
+        # The oldest answers come first.
+        while self._answers and next(iter(self._answers.values()))[0] < now - FRESH:
+            self._answers.popitem(last=False)
+        if place not in self._answers:
+            answer = await may(kube, right, namespace)
+            self._answers.setdefault(place, (time.monotonic(), answer))
         return self._answers[place][1]
 
     async def visible(self, person: Person, kube: Kube, namespaces: Iterable[str]) -> frozenset[str]:
@@ -90,8 +95,3 @@ class Permissions:
         answers = await asyncio.gather(*(self.allowed(person, kube, right, namespace) for right in RIGHTS.values()))
         missing = {offer: right for (offer, right), answer in zip(RIGHTS.items(), answers, strict=True) if not answer}
         return Offers(namespace, missing, read_only=not person.identity.writes)
-
-    def evict_expired(self) -> None:
-        """Remove expired entries."""
-        now = time.monotonic()
-        self._answers = {place: entry for place, entry in self._answers.items() if entry[0] >= now - FRESH}
