@@ -56,7 +56,7 @@ def test_a_policy_that_allows_only_the_version_directory(scripted: tuple[Scripte
     proxy, variables = scripted
     own = below(variables, "wal/17")
     denied = Fault(403, "AccessDenied", "Access Denied")
-    with proxy.meeting(denied, when=lambda call: "wal/17" not in call.path.replace("%2F", "/")):
+    with proxy.meeting(denied, when=lambda call: "wal/17" not in call.path + call.query.get("prefix", "")):
         switches.upload(open_archive(own).stores, ROLLED_BACK)
         assert read_catalog(directories_of(own)).history == ROLLED_BACK
 
