@@ -15,6 +15,7 @@ from pathlib import Path
 
 import pytest
 
+from pgherd_instance.patroni import fixes
 from tests.support.host.scratch import scratch_folder
 from tests.support.servers import patroni_cluster
 from tests.support.servers.etcd_server import Etcd, etcd_server
@@ -32,6 +33,7 @@ SERVERS = {
     "replayed_settings": ("etcd", "postgresql"),
     "standby_timeline": ("etcd", "postgresql"),
     "termination": (),
+    "wal_summaries": ("etcd", "postgresql"),
 }
 QUICK = ("configuration_files", "etcd_lock", "leader_race", "termination")
 """The other fixes also have a test with whole pods, which ``make test`` runs."""
@@ -48,6 +50,13 @@ def folder() -> Iterator[Path]:
     folder = scratch_folder("defects-")
     yield folder
     shutil.rmtree(folder)
+
+
+def test_each_fix_has_its_cases() -> None:
+    def modules(package: Path) -> set[str]:
+        return {file.stem for file in package.glob("[!_]*.py")}
+
+    assert modules(Path(fixes.__file__).parent) == modules(Path(__file__).with_name("defects")) == set(SERVERS)
 
 
 @pytest.mark.parametrize("fix", [pytest.param(fix, marks=() if fix in QUICK else pytest.mark.long) for fix in SERVERS])
