@@ -41,7 +41,7 @@ def mixed(machine: LocalkubePlatform, *, operator: str, pods: str, **spec: Any) 
     run_operator(machine, sources[operator])
     cluster = Cluster(machine.api, "acid-mixed").create(**spec)
     cluster.wait_settled(members=spec.get("numberOfInstances", 2))
-    assert bool(list(machine.home.glob("pods/*/scripts/job.sh"))) is not bool(pods)
+    assert bool(list(machine.home.glob("pods/*/postgres/scripts/job.sh"))) is not bool(pods)
     return cluster, sources[operator]
 
 
