@@ -114,6 +114,14 @@ class Dcs:
         if swapped:
             self._clear_synchronous()
 
+    def release_own_lock(self) -> None:
+        """Release the leader lock if this member has it. No server may run. A failure leaves the lock to expire."""
+        if (leader := self.read().leader) and leader.name == self.name:
+            try:
+                self._dcs.delete_leader(leader)
+            except Exception as error:  # as above
+                logger.warning("cannot release the leader lock: %s", error)
+
     def _clear_synchronous(self) -> None:
         for _ in range(TRIES):
             sync = self.read().sync

@@ -101,19 +101,15 @@ def follow(layout: InstanceLayout, dcs: Dcs) -> None:
                 _join(layout, dcs, own, leader)
             return
         if not awaited:
-            _begin_waiting(layout, dcs, cluster)
+            logger.warning("the local system identifier differs from the cluster's; waiting for its leader")
+            # If the leader and the new data are lost, the user can roll back to this data.
+            dcs.annotate(previous.ANNOTATION, previous.describe(layout, layout.data))
+        if cluster.leader and cluster.leader.name == dcs.name and desired in Record.read(layout.data).identifiers:
+            # This leader was killed during a rollback, or its release of the lock met another write.
+            dcs.reset_after_switch(swapped=False)
+            dcs.release_own_lock()
         awaited = desired
         wait()
-
-
-def _begin_waiting(layout: InstanceLayout, dcs: Dcs, cluster: Cluster) -> None:
-    logger.warning("the local system identifier differs from the cluster's; waiting for its leader")
-    # If the leader and the new data are lost, the user can roll back to this data.
-    dcs.annotate(previous.ANNOTATION, previous.describe(layout, layout.data))
-    has_lock = cluster.leader and cluster.leader.name == dcs.name
-    if has_lock and cluster.initialize in Record.read(layout.data).identifiers:
-        # This leader was killed during a rollback, before it could clear the position of the abandoned data.
-        dcs.reset_after_switch(swapped=False)
 
 
 def _stop_waiting(layout: InstanceLayout, dcs: Dcs, awaited: str, *, is_rollback: bool) -> None:

@@ -132,8 +132,6 @@ def test_the_kept_data_survives_a_leader_that_notices_the_rollback_late(pods: Po
     pods.api.call("PATCH", f"configmaps/{name}-leader", {"metadata": {"annotations": stale}})
     if name == "killed":
         first.end()
-        # The lock is not released, so it must expire.
-        pods.api.call("PATCH", f"configmaps/{name}-leader", {"metadata": {"annotations": {"ttl": "5"}}})
         first.start()
     else:
         signal_all(patroni, signal.SIGCONT)
