@@ -21,6 +21,8 @@ from pathlib import Path
 from typing import Any, ClassVar
 from urllib.parse import urlsplit
 
+import yaml
+
 from pgherd.api.crd import crds
 from pgherd.api.release import released
 from pgherd.facts.fingerprint import stamped
@@ -76,6 +78,14 @@ class Platform(ABC):
     def logs(self) -> Sequence[Path]:
         """Return the logs to show when a test fails."""
         return [self.operator.log]
+
+    def kubeconfig_with_namespace(self) -> Path:
+        """On real Kubernetes, other tests' operators run too. The namespace says whose configuration to show."""
+        kubeconfig, file = yaml.safe_load(self.kubeconfig.read_text()), self.home / "kubeconfig-with-namespace"
+        for context in kubeconfig["contexts"]:
+            context["context"]["namespace"] = self.api.namespace
+        file.write_text(yaml.safe_dump(kubeconfig))
+        return file
 
     @property
     def own_address(self) -> str:

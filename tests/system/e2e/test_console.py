@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-import yaml
 from playwright.sync_api import Browser, Page, expect
 
 from pgherd.history.sentences import deviations
@@ -43,12 +42,7 @@ def picture(page: Page, name: str) -> None:
 
 @pytest.fixture(scope="module")
 def console(shared: Platform, browser: Browser, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Visitor]:
-    """On real Kubernetes, other tests' operators run too. The namespace says whose configuration to show."""
-    folder, kubeconfig = tmp_path_factory.mktemp("console"), yaml.safe_load(shared.kubeconfig.read_text())
-    for context in kubeconfig["contexts"]:
-        context["context"]["namespace"] = shared.api.namespace
-    (folder / "kubeconfig").write_text(yaml.safe_dump(kubeconfig))
-    with visiting(browser, folder / "kubeconfig", folder) as one:
+    with visiting(browser, shared.kubeconfig_with_namespace(), tmp_path_factory.mktemp("console")) as one:
         yield one
 
 

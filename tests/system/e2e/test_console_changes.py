@@ -66,7 +66,7 @@ def place() -> Iterator[Platform]:
 
 @pytest.fixture(scope="module")
 def console(place: Platform, browser: Browser, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Visitor]:
-    with visiting(browser, place.kubeconfig, tmp_path_factory.mktemp("console")) as one:
+    with visiting(browser, place.kubeconfig_with_namespace(), tmp_path_factory.mktemp("console")) as one:
         yield one
 
 

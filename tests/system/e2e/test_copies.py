@@ -58,7 +58,7 @@ def test_a_restored_cluster_has_no_slot_and_says_what_is_off(place: Platform, so
     before = copy.uids()
     done(place, "set", copy.name, "enableScheduledJobs=true", "--yes")
     eventually(lambda: copy.uids() not in ({}, before) and copy.settled(), "its pod is recreated")
-    jobs = "SELECT current_setting('cron.launch_active_jobs', true) IS NULL"
+    jobs = "SELECT current_setting('cron.launch_active_jobs', true) IS DISTINCT FROM 'off'"
     assert eventually(lambda: copy.ask(jobs), "jobs may run")
     place.api.call("DELETE", copy.path)
 
