@@ -12,10 +12,10 @@ END_OF_THE_PAUSE = """
 import sys, time
 from patroni.dcs import get_dcs
 from pgherd_instance.dcs.writes import writes_of
+from tests.support.host.polling import eventually
 
 def read(dcs, is_current):
-    while not is_current(cluster := dcs.get_cluster()):
-        time.sleep(0.02)
+    (cluster,) = eventually(lambda: list(filter(is_current, [dcs.get_cluster()])), "the client sees the write")
     return cluster
 
 for api in ("etcd", "etcd3"):
