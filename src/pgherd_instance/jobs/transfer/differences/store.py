@@ -1,0 +1,36 @@
+"""Keeps the last comparison in a file of the pod, so that reading it needs no connection.
+
+Nothing depends on the file: each worker compares again before it switches.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from datetime import UTC, datetime
+
+import msgspec
+
+from pgherd_instance.jobs.transfer.sides import Transfer
+from pgherd_instance.system import whole_files
+from pgjobs.differences import Comparison, Difference
+
+
+def read(transfer: Transfer) -> Comparison | None:
+    """Return the last comparison; None if this pod has made none for the transfer."""
+    try:
+        return msgspec.json.decode((transfer.directory / _file(transfer)).read_bytes(), type=Comparison)
+    except (FileNotFoundError, msgspec.DecodeError):
+        return None
+
+
+def write(transfer: Transfer, differences: Iterable[Difference]) -> None:
+    comparison = Comparison(at=f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}", differences=tuple(differences))
+    whole_files.write(transfer.directory / _file(transfer), msgspec.json.encode(comparison).decode(), 0o600)
+
+
+def delete(transfer: Transfer) -> None:
+    (transfer.directory / _file(transfer)).unlink(missing_ok=True)
+
+
+def _file(transfer: Transfer) -> str:
+    return f"{transfer.request.name}.differences"
