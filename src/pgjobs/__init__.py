@@ -20,6 +20,7 @@ UPGRADE, RESTORE, ROLLBACK, COPY, TRANSFER = "upgrade", "restore", "rollback", "
 """Kinds of jobs. ``copy`` gives a replica the new version during a logical upgrade."""
 DELETE_PREVIOUS_DATA, NAME_DATA = "delete-previous-data", "name-data"
 CHECK_TRANSFER, COMPARE_TRANSFER, ABANDON_TRANSFER = "check-transfer", "compare-transfer", "abandon-transfer"
+READ_TRANSFER = "read-transfer"
 REQUEST_BACKUP, READ_ARCHIVE, READ_LOG, READ_SAMPLES = "request-backup", "read-archive", "read-log", "read-samples"
 """Kinds of queries."""
 HEARTBEAT = 15.0

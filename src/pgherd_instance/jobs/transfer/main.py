@@ -17,6 +17,7 @@ from pgherd_instance.jobs.bootstrap import post_init
 from pgherd_instance.jobs.runner import Job, JobType
 from pgherd_instance.jobs.transfer import check, cleanup, compare, replication, switch, tables
 from pgherd_instance.jobs.transfer.follow import Report
+from pgherd_instance.jobs.transfer.progress import query as progress
 from pgherd_instance.jobs.transfer.request import Request
 from pgherd_instance.jobs.transfer.sides import Server, Transfer, first_line
 from pgherd_instance.jobs.transfer.worker import Worker
@@ -46,6 +47,16 @@ def check_servers(job: Job) -> object:
 @_query
 def compare_tables(job: Job) -> object:
     return {"tables": compared(_transfer(job, "compare"))}
+
+
+@_query
+def read_progress(job: Job) -> object:
+    """Use the worker's URL, so that the caller needs no right to read its Secret."""
+    try:
+        job.request.arguments["url"] = (job.directory / "url").read_text()
+    except FileNotFoundError:
+        raise InstanceError("the worker is not running in this pod yet") from None
+    return progress.answer(_transfer(job, "progress"), job.request.arguments)
 
 
 @_query

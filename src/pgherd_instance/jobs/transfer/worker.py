@@ -21,6 +21,7 @@ import contextlib
 import logging
 import time
 from collections.abc import Callable, Sequence
+from functools import partial
 
 import psycopg
 
@@ -28,6 +29,7 @@ from pgherd_instance.jobs.transfer import check, cleanup, definitions, fence, re
 from pgherd_instance.jobs.transfer.definitions import Definitions
 from pgherd_instance.jobs.transfer.follow import Follower, Report, Say
 from pgherd_instance.jobs.transfer.guard import Guard
+from pgherd_instance.jobs.transfer.progress.journal import Journal
 from pgherd_instance.jobs.transfer.sides import Link, Server, Transfer, first_line
 from pgherd_instance.jobs.transfer.switch import RETURNED, SWITCHED
 from pgherd_instance.system.errors import InstanceError
@@ -55,6 +57,7 @@ class Worker:
         self._transfer, self._publish, self._prepare = transfer, say, prepare
         self._moved: dict[str, str] | None = None
         self._guard = Guard(transfer.request.max_retained_wal)
+        self._journal = Journal(transfer.directory)
         self._followers: list[Follower] = []
         self._targets: list[Definitions] = []
         self._evicted: set[str] = set()
@@ -137,11 +140,13 @@ class Worker:
         if not self._followers:
             begun_only = self._transfer.request.stage == "end"
             links = [link for link in self._transfer.links() if not begun_only or link.target.has_state()]
-            self._followers = [Follower(self._transfer, link, self._tell) for link in links]
+            self._journal.begin(links)
+            self._followers = [Follower(self._transfer, link, partial(self._tell, link)) for link in links]
             self._targets = [Definitions() for _ in links]
         return [follower.link for follower in self._followers]
 
-    def _tell(self, report: Report) -> None:
+    def _tell(self, link: Link, report: Report) -> None:
+        self._journal.note(link, report.phase, report.message)
         self._say(Report(Phase.REFUSED, self._refusal) if self._refusal else report)
 
     def _before_switch(self, links: Sequence[Link]) -> Report:
@@ -160,6 +165,7 @@ class Worker:
                 return blocked
             self._checked = state
             reports.append(hold or follower.advance())
+            self._journal.note(follower.link, reports[-1].phase, reports[-1].message)
         report = min(reports, key=lambda one: URGENCY.index(one.phase))
         if self._refusal:
             return Report(Phase.REFUSED, self._refusal)

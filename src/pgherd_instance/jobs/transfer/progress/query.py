@@ -1,0 +1,141 @@
+"""Reads the progress: the journal, the lag, and the tables of one database. It changes nothing on either server."""
+
+from __future__ import annotations
+
+import contextlib
+import math
+import re
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple
+
+import msgspec
+
+from pgherd_instance.jobs.transfer import compare, replication, tables
+from pgherd_instance.jobs.transfer.progress import journal
+from pgherd_instance.jobs.transfer.progress.readings import Readings
+from pgherd_instance.jobs.transfer.sides import Database, Link, Server, Transfer
+from pgherd_instance.replication.slots import Slots
+from pgherd_instance.system.errors import InstanceError
+from pgjobs import Phase
+from pgjobs.transfer_progress import PAGE_SIZE, DatabaseProgress, Progress, Selection, TableProgress, Tables, TableState
+
+
+class Original(NamedTuple):
+    """A table at the source: its bytes, and why it cannot be replicated, if so."""
+
+    size: int
+    unreplicated: str
+
+
+class Copy(NamedTuple):
+    """A table at the target, with its bytes."""
+
+    size: int
+    state: TableState
+
+
+LAGS = Readings("lags", dict[str, int], seconds=5, factor=20)
+ORIGINALS = Readings("originals", dict[str, Original], seconds=60, factor=100)
+COPIES = Readings("copies", dict[str, Copy], seconds=3, factor=10)
+ORDER = {state: rank for rank, state in enumerate(TableState)}
+
+
+def answer(transfer: Transfer, arguments: Mapping[str, object]) -> Progress:
+    """Answer a request with the further arguments ``selection`` and ``is_switched``."""
+    try:
+        selection = msgspec.convert(arguments.get("selection", {}), Selection)
+    except msgspec.ValidationError as error:
+        raise InstanceError(f"the argument selection is invalid: {error}") from None
+    return read(transfer, selection, is_switched=bool(arguments.get("is_switched")))
+
+
+def read(transfer: Transfer, selection: Selection, *, is_switched: bool) -> Progress:
+    """After the switch, the lag is that of the way back, and no tables are listed."""
+    databases, unread = journal.read(transfer.directory), []
+    if databases and transfer.request.replicates:
+        publisher = transfer.target if is_switched else transfer.source
+        lags = LAGS.get(journal.folder_in(transfer.directory), str(publisher), lambda: _lags(publisher))
+        unread += [f"the lag: {lags.problem}"] if lags.problem else []
+        databases = [
+            msgspec.structs.replace(one, lag=(lags.value or {}).get(one.target if is_switched else one.source))
+            for one in databases
+        ]
+    selected = None if is_switched else _select(databases, selection.database)
+    found = _tables(transfer, selected, selection, unread) if selected else None
+    name = selected.source if selected else ""
+    return Progress(remote=str(transfer.remote), databases=databases, selected=name, tables=found, unread=unread)
+
+
+def _select(databases: Sequence[DatabaseProgress], name: str) -> DatabaseProgress | None:
+    return min(databases, key=lambda one: (one.source != name, one.phase in ("", Phase.READY)), default=None)
+
+
+def _lags(publisher: Server) -> dict[str, int]:
+    """Return the lag of each database. One connection sees the slots of all."""
+    with publisher.connect() as session:
+        slots = Slots(session, f"^{re.escape(publisher.name)}")
+        lags = slots.lag()
+        usable = (slot for slot in slots.read() if slot.restart and slot.name in lags)
+        return {slot.database or "": max(0, lags[slot.name]) for slot in usable}
+
+
+def _tables(transfer: Transfer, database: DatabaseProgress, selection: Selection, unread: list[str]) -> Tables | None:
+    folder = journal.folder_in(transfer.directory)
+    link = Link(Database(transfer.source, database.source), Database(transfer.target, database.target))
+    with contextlib.closing(link):
+        originals = ORIGINALS.get(folder, database.source, lambda: _originals(link.source))
+        copies = COPIES.get(folder, database.source, lambda: _copies(link))
+    for side, problem in ((link.source, originals.problem), (link.target, copies.problem)):
+        unread += [f"the tables in {side}: {problem}"] if problem else []
+    if originals.value is None or copies.value is None:
+        return None
+    rows = _combine(originals.value, copies.value, replicates=transfer.request.replicates)
+    found = [row for row in rows if selection.search.casefold() in row.name.casefold()]
+    page = max(1, min(selection.page, math.ceil(len(found) / PAGE_SIZE)))
+    return Tables(
+        at=copies.at,
+        counts=dict(Counter(row.state for row in rows)),
+        size=sum(row.size for row in rows),
+        copied=sum(row.copied for row in rows),
+        found=len(found),
+        page=page,
+        rows=found[(page - 1) * PAGE_SIZE : page * PAGE_SIZE],
+    )
+
+
+def _originals(source: Database) -> dict[str, Original]:
+    sizes = tables.sizes(source)
+    return {one.name: Original(sizes.get(one.name, 0), one.unreplicated) for one in tables.read(source) if one.has_rows}
+
+
+def _copies(link: Link) -> dict[str, Copy]:
+    if not link.target.has_state():
+        return {}
+    subscribed, results = replication.subscribed(link), link.target.group(compare.RECORD)
+    timeline = compare.timeline(link.target)
+
+    def state_of(name: str) -> TableState:
+        if results.get(name) == "":
+            return TableState.DIFFERS
+        if not subscribed.get(name):
+            return TableState.COPYING if name in subscribed else TableState.WAITING
+        return TableState.EQUAL if results.get(name, "").startswith(f"{timeline} ") else TableState.COPIED
+
+    return {name: Copy(size, state_of(name)) for name, size in tables.sizes(link.target).items()}
+
+
+def _combine(originals: Mapping[str, Original], copies: Mapping[str, Copy], *, replicates: bool) -> list[TableProgress]:
+    """Return the tables by state, and then the largest first."""
+    # The reading of the source is older, so it can lack a new table.
+    new = {name: Original(copy.size, "") for name, copy in copies.items() if copy.state != TableState.WAITING}
+    rows = []
+    for name, original in {**new, **originals}.items():
+        present, state = copies.get(name, (0, TableState.WAITING))
+        if state == TableState.WAITING and (original.unreplicated or not replicates):
+            state = TableState.IN_SWITCH
+        # The sizes of equal tables differ, because the source has dead rows and free space.
+        copied = original.size if state in (TableState.COPIED, TableState.EQUAL) else min(present, original.size)
+        note = original.unreplicated if replicates and state == TableState.IN_SWITCH else ""
+        rows.append(TableProgress(name, state, original.size, copied, note))
+    return sorted(rows, key=lambda row: (ORDER[row.state], -row.size, row.name))
