@@ -514,6 +514,13 @@ spec:
                     pattern: ^[a-z0-9][-.a-z0-9]*$
                     description: 'Secret whose key `url` connects to the other server: `postgresql://USER:PASSWORD@HOST:PORT/DATABASE`.
                       Keep it until the operation has ended.'
+                  accepted:
+                    type: array
+                    items:
+                      type: string
+                      pattern: ^[-.:_a-zA-Z0-9]+$
+                    description: Ids of the differences between source and target that the switch may leave. Any other difference
+                      refuses it. The status of the operation lists them.
                   address:
                     type: string
                     pattern: ^[-.:a-zA-Z0-9_\[\]]+:[0-9]{1,5}$
@@ -525,6 +532,18 @@ spec:
                       type: string
                     description: Databases to move, each as `NAME` or `SOURCE=TARGET`. The default is the database in the
                       URL of an import, or else all except `postgres`.
+                  excludeSchemas:
+                    type: array
+                    items:
+                      type: string
+                      pattern: ^.+$
+                    description: Schemas that stay behind, in every moved database.
+                  excludeTables:
+                    type: array
+                    items:
+                      type: string
+                      pattern: ^.+\..+$
+                    description: Tables that stay behind, each as `SCHEMA.TABLE`, in every moved database.
                   maxRate:
                     type: string
                     pattern: ^[1-9]\d{0,5}[MG]i?$

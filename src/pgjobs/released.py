@@ -18,6 +18,8 @@ FIRST = "-first"
 RESULTS = ("wal", "moved")
 TRANSFER_MODES = {"start": TRANSFER, "check": CHECK_TRANSFER, "compare": COMPARE_TRANSFER, "abandon": ABANDON_TRANSFER}
 """Argument of ``transfer.sh`` → kind of request."""
+IGNORED_IN_TRANSFERS = {"exclude_schemas": "exclude schemas", "exclude_tables": "exclude tables"}
+"""Arguments without which ``transfer.sh`` would move something else than requested → what it cannot do."""
 
 
 def name_of(job: str, goal: Goal | None) -> str:

@@ -186,12 +186,19 @@ spec:
     # Secret whose key `url` connects to the other server:
     # `postgresql://USER:PASSWORD@HOST:PORT/DATABASE`. Keep it until the operation has ended.
     secretName: "new-server"
+    # Ids of the differences between source and target that the switch may leave. Any other difference
+    # refuses it. The status of the operation lists them.
+    accepted: ["example"]
     # `HOST:PORT` at which the other server reaches this cluster's primary. An export needs it, and so
     # does the way back of an import.
     address: "db.example.org:5432"
     # Databases to move, each as `NAME` or `SOURCE=TARGET`. The default is the database in the URL of
     # an import, or else all except `postgres`.
     databases: ["example"]
+    # Schemas that stay behind, in every moved database.
+    excludeSchemas: ["example"]
+    # Tables that stay behind, each as `SCHEMA.TABLE`, in every moved database.
+    excludeTables: ["100Mi"]
     # Bytes per second that the copy and the comparison read from the source, such as `20Mi`. By
     # default, there is no limit. It does not apply while writes are stopped, or to a table whose copy
     # began without any limit.
@@ -249,12 +256,19 @@ spec:
     # Secret whose key `url` connects to the other server:
     # `postgresql://USER:PASSWORD@HOST:PORT/DATABASE`. Keep it until the operation has ended.
     secretName: "old-server"
+    # Ids of the differences between source and target that the switch may leave. Any other difference
+    # refuses it. The status of the operation lists them.
+    accepted: ["example"]
     # `HOST:PORT` at which the other server reaches this cluster's primary. An export needs it, and so
     # does the way back of an import.
     address: "db.example.org:5432"
     # Databases to move, each as `NAME` or `SOURCE=TARGET`. The default is the database in the URL of
     # an import, or else all except `postgres`.
     databases: ["example"]
+    # Schemas that stay behind, in every moved database.
+    excludeSchemas: ["example"]
+    # Tables that stay behind, each as `SCHEMA.TABLE`, in every moved database.
+    excludeTables: ["100Mi"]
     # Bytes per second that the copy and the comparison read from the source, such as `20Mi`. By
     # default, there is no limit. It does not apply while writes are stopped, or to a table whose copy
     # began without any limit.

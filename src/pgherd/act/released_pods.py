@@ -155,6 +155,10 @@ async def _publish(kube: Kube, pod: Ref[Any], report: Report) -> None:
 
 
 async def _transfer(kube: Kube, pod: Ref[Any], request: Request, timeout: float) -> Any:
+    for key, ability in released.IGNORED_IN_TRANSFERS.items():
+        if request.arguments.get(key):
+            fix = "update the cluster to pgherd's image of this release, or remove the exclusion"
+            raise JobError(f"the image of {pod} cannot {ability}. To fix: {fix}")
     argv = ["sh", "-c", f'exec "$PGHERD_POD_ROOT"/scripts/transfer.sh {TRANSFER_MODES[request.kind]}']
     stdin = json.dumps(request.arguments).encode()
     lacking = "the image cannot import or export. To fix: use pgherd's image of this release"

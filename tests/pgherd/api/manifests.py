@@ -169,9 +169,11 @@ spec:
   maxReplicaLag: 16Mi
   hibernated: false
   import: {secretName: old, address: "db.example.org:5432", databases: [shop], maxRetainedWal: 5Gi, method: logical,
-           maxRate: 20Mi, stage: follow, wayBack: true}
+           maxRate: 20Mi, stage: follow, wayBack: true, excludeSchemas: [audit], excludeTables: [public.log],
+           accepted: [1a2b3c]}
   export: {secretName: new, address: "db.example.org:5432", databases: [shop], maxRetainedWal: 5Gi, method: dump,
-           maxRate: 20Mi, stage: switch, wayBack: false}
+           maxRate: 20Mi, stage: switch, wayBack: false, excludeSchemas: [audit], excludeTables: [public.log],
+           accepted: [1a2b3c]}
   spiloRunAsGroup: 103
   spiloFSGroup: 103
   maintenanceWindows: ["01:00-06:00", "Sat:00:00-04:00"]

@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import json
 from typing import Any
 
+from pgherd.api.manifest.transfer import Transfer
+from pgherd.plan.operations.transfer import request_of
+from pgherd_instance.jobs.transfer.request import Request
 from tests.pgherd.plan.transfers import IMPORT, RUNNING, SECTION, reporting
 from tests.pgherd.plan.worlds import LEADER, REPLICA, One, lines, plan
 from tests.support.kube.operation_objects import operation
@@ -75,3 +79,16 @@ def test_only_operations_that_replace_the_data_wait() -> None:
         "set the phase to Pending on PostgresOperation/other (waits for wish)"
     ]
     assert any(line.startswith("switch") for line in steps(members, IMPORT, operation("Switchover", "other")))
+
+
+def test_exclusions_and_accepted_differences_reach_the_pod() -> None:
+    lists = {"excludeSchemas": ["audit"], "excludeTables": ["public.log"], "accepted": ["1a2b3c"]}
+    sent = request_of("Import", "abc", Transfer.model_validate({**SECTION, **lists}))
+    request = Request.of(json.loads(json.dumps({**sent, "url": ""})))
+    assert (request.exclude_schemas, request.exclude_tables) == (("audit",), ("public.log",))
+    assert request.accepted == ("1a2b3c",)
+
+
+def test_a_section_without_newer_fields_keeps_its_released_token() -> None:
+    """Otherwise an update of the operator would restart the worker, and a released command would miss its reports."""
+    assert request_of("Import", "abc", Transfer.model_validate(SECTION), "uid")["token"] == "d2b0d10143fb541d"

@@ -11,6 +11,7 @@ from pgherd.api.types import P_WAL_AMOUNT, WalAmount, matching
 
 P_ADDRESS = r"^[-.:a-zA-Z0-9_\[\]]+:[0-9]{1,5}$"
 P_SECRET = r"^[a-z0-9][-.a-z0-9]*$"
+P_SCHEMA, P_TABLE, P_DIFFERENCE = r"^.+$", r"^.+\..+$", r"^[-.:_a-zA-Z0-9]+$"
 Address = Annotated[
     str,
     AfterValidator(matching(P_ADDRESS, "HOST:PORT", "write it like db.example.org:5432")),
@@ -26,6 +27,21 @@ SecretName = Annotated[
     AfterValidator(matching(P_SECRET, "the name of a Secret", "name a Secret in this namespace")),
     Schema({"pattern": P_SECRET}),
 ]
+SchemaName = Annotated[
+    str,
+    AfterValidator(matching(P_SCHEMA, "the name of a schema", "write it like audit")),
+    Schema({"pattern": P_SCHEMA}),
+]
+TableName = Annotated[
+    str,
+    AfterValidator(matching(P_TABLE, "SCHEMA.TABLE", "write it like public.sessions")),
+    Schema({"pattern": P_TABLE}),
+]
+DifferenceId = Annotated[
+    str,
+    AfterValidator(matching(P_DIFFERENCE, "the id of a difference", "copy it from the list of differences")),
+    Schema({"pattern": P_DIFFERENCE}),
+]
 
 
 class Transfer(ApiModel):
@@ -35,6 +51,10 @@ class Transfer(ApiModel):
     """Secret whose key `url` connects to the other server: `postgresql://USER:PASSWORD@HOST:PORT/DATABASE`. Keep it
     until the operation has ended.
     """
+    accepted: list[DifferenceId] | None = None
+    """Ids of the differences between source and target that the switch may leave. Any other difference refuses it. The
+    status of the operation lists them.
+    """
     address: Address | None = None
     """`HOST:PORT` at which the other server reaches this cluster's primary. An export needs it, and so does the way
     back of an import.
@@ -43,6 +63,10 @@ class Transfer(ApiModel):
     """Databases to move, each as `NAME` or `SOURCE=TARGET`. The default is the database in the URL of an import, or
     else all except `postgres`.
     """
+    exclude_schemas: list[SchemaName] | None = Field(default=None, alias="excludeSchemas")
+    """Schemas that stay behind, in every moved database."""
+    exclude_tables: list[TableName] | None = Field(default=None, alias="excludeTables")
+    """Tables that stay behind, each as `SCHEMA.TABLE`, in every moved database."""
     max_rate: Rate | None = Field(default=None, alias="maxRate")
     """Bytes per second that the copy and the comparison read from the source, such as `20Mi`. By default, there is no
     limit. It does not apply while writes are stopped, or to a table whose copy began without any limit.

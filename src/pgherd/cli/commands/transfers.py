@@ -2,34 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Mapping
 from enum import StrEnum
-from typing import Annotated
+from inspect import Parameter, Signature
+from typing import Annotated, Any, NamedTuple
 
 import typer
 
 from pgherd.cli.arguments import Name, Yes, invocation_of
 from pgherd.cli.invocation import run
+from pgherd.client.transfers.section import Edit
 
 URL = "postgresql://USER@HOST:PORT/DATABASE. The password comes from $PGPASSWORD or a prompt."
-Databases = Annotated[
-    list[str] | None,
-    typer.Option("--database", "-d", help="Database to move, as NAME or SOURCE=TARGET. Can be repeated."),
-]
-AppSecrets = Annotated[
-    list[str] | None,
-    typer.Option("--app-secret", help="An application's Secret to point at the target in the switch. Can be repeated."),
-]
-Address = Annotated[str, typer.Option(help="HOST:PORT at which the other server reaches this cluster.")]
-MaxRate = Annotated[str, typer.Option(help="Bytes per second to read from the source, such as 20Mi.")]
-MaxWal = Annotated[str, typer.Option(help="Pause if the source retains more WAL than this. Default: 10Gi.")]
-WayBack = Annotated[bool, typer.Option("--way-back", help="Replicate to the source after the switch.")]
-Check = Annotated[bool, typer.Option("--check", help="Only list obstacles and their fixes.")]
-Compare = Annotated[bool, typer.Option("--compare", help="Compare the rows of both sides now.")]
-Switch = Annotated[bool, typer.Option("--switch", help="Move the writes to the target.")]
-Back = Annotated[bool, typer.Option("--back", help="Return the writes to the source.")]
-Confirm = Annotated[bool, typer.Option("--confirm", help="Finish after the switch, and end the way back.")]
-Cancel = Annotated[bool, typer.Option("--cancel", help="Stop before the switch, and drop the copy.")]
+MODES = {
+    "check": "Only list obstacles and their fixes.",
+    "compare": "Compare the rows of both sides now.",
+    "switch": "Move the writes to the target.",
+    "back": "Return the writes to the source.",
+    "confirm": "Finish after the switch, and end the way back.",
+    "cancel": "Stop before the switch, and drop the copy.",
+}
 
 
 class Method(StrEnum):
@@ -38,51 +30,109 @@ class Method(StrEnum):
     STANDBY = "standby"
 
 
-MethodOption = Annotated[
-    Method | None,
-    typer.Option(
-        help="dump needs no logical replication, but stops writes for the whole copy. "
-        "standby prints the steps to import a whole server by physical replication."
+class Setting(NamedTuple):
+    """A flag whose effect outlasts the command. ``--no-FLAG`` withdraws it. ``field`` is in the manifest's section."""
+
+    flag: str
+    field: str
+    kind: type
+    help: str
+    opposite: str
+
+
+APP_SECRETS = "appSecrets"
+"""Not a field: these Secrets get a label."""
+SETTINGS = (
+    Setting("database", "databases", list, "Database to move, as NAME or SOURCE=TARGET.", "Do not move this database."),
+    Setting(
+        "app-secret",
+        APP_SECRETS,
+        list,
+        "An application's Secret to point at the target in the switch.",
+        "Leave this Secret alone.",
     ),
-]
+    Setting("exclude-schema", "excludeSchemas", list, "Schema that stays behind.", "Move this schema."),
+    Setting("exclude-table", "excludeTables", list, "Table that stays behind, as SCHEMA.TABLE.", "Move this table."),
+    Setting("accept", "accepted", list, "Id of a difference that the switch may leave.", "Refuse this difference."),
+    Setting(
+        "method",
+        "method",
+        Method,
+        "dump needs no logical replication, but stops writes for the whole copy. "
+        "standby prints the steps to import a whole server by physical replication.",
+        "Use logical replication.",
+    ),
+    Setting("max-rate", "maxRate", str, "Bytes per second to read from the source, such as 20Mi.", "Remove the limit."),
+    Setting(
+        "max-retained-wal",
+        "maxRetainedWal",
+        str,
+        "Pause if the source retains more WAL than this. Default: 10Gi.",
+        "Use the default.",
+    ),
+    Setting("way-back", "wayBack", bool, "Replicate to the source after the switch.", "Switch without a way back."),
+    Setting(
+        "address", "address", str, "HOST:PORT at which the other server reaches this cluster.", "Remove the address."
+    ),
+)
 
 
-def _command(direction: str, url_option: object) -> Callable[..., None]:
-    """Return the command for one direction. ``url_option`` is the annotation of the only option that differs."""
+def _parameters(url: object) -> Iterator[tuple[str, Any, object]]:
+    """Yield the name, the annotation and the default of each parameter. ``url`` is the only option that differs."""
+    yield "context", typer.Context, Parameter.empty
+    yield "name", Name, Parameter.empty
+    yield "url", Annotated[str, url], ""
+    for one in SETTINGS:
+        kind: Any = {list: list[str] | None, bool: bool}.get(one.kind, one.kind | None)
+        text = f"{one.help} Can be repeated." if one.kind is list else one.help
+        option = typer.Option(f"--{one.flag}", *(["-d"] if one.flag == "database" else []), help=text)
+        yield one.field, Annotated[kind, option], False if one.kind is bool else None
+    for mode, text in MODES.items():
+        yield mode, Annotated[bool, typer.Option(f"--{mode}", help=text)], False
+    yield "yes", Yes, False
+    for one in SETTINGS:
+        kind, default = (list[str] | None, None) if one.kind is list else (bool, False)
+        option = typer.Option(f"--no-{one.flag}", help=one.opposite, rich_help_panel="Withdraw an option")
+        yield f"no_{one.field}", Annotated[kind, option], default
 
-    def command(  # noqa: PLR0913
-        context: typer.Context,
-        name: Name,
-        url: str = "",
-        database: Databases = None,
-        app_secret: AppSecrets = None,
-        method: MethodOption = None,
-        max_rate: MaxRate = "",
-        max_retained_wal: MaxWal = "",
-        way_back: WayBack = False,
-        address: Address = "",
-        check: Check = False,
-        compare: Compare = False,
-        switch: Switch = False,
-        back: Back = False,
-        confirm: Confirm = False,
-        cancel: Cancel = False,
-        yes: Yes = False,
-    ) -> None:
+
+def edit_of(given: Mapping[str, Any]) -> Edit:
+    """Return what the flags change in the section. Raises BadParameter if a flag comes with its opposite."""
+    values, added, removed = {}, {}, {}
+    for one in SETTINGS:
+        value, opposite = given[one.field], given[f"no_{one.field}"]
+        if value and opposite and (one.kind is not list or set(value) & set(opposite)):
+            raise typer.BadParameter(f"--{one.flag} conflicts with --no-{one.flag}. Pass only one")
+        if one.field == APP_SECRETS:
+            continue
+        if one.kind is list and opposite:
+            removed[one.field] = opposite
+        if one.kind is list and value and one.field != "databases":
+            added[one.field] = value
+        elif value or opposite is True:
+            values[one.field] = str(value) if isinstance(value, Method) else value or None
+    return Edit(values, added, removed)
+
+
+def _command(direction: str, url: object) -> Callable[..., None]:
+    def command(**given: Any) -> None:
         from pgherd.cli.transfer.command import transfer
         from pgherd.cli.transfer.options import TransferOptions
 
-        modes = {"check": check, "compare": compare, "switch": switch, "back": back, "confirm": confirm}
-        chosen = [mode for mode, is_set in {**modes, "cancel": cancel}.items() if is_set]
+        chosen = [mode for mode in MODES if given[mode]]
         if len(chosen) > 1:
             raise typer.BadParameter(f"--{chosen[0]} conflicts with --{chosen[1]}. Pass only one")
-        limits = {"maxRate": max_rate, "maxRetainedWal": max_retained_wal}
-        fields = {"databases": database, "method": method and str(method), "wayBack": way_back, "address": address}
-        given = {key: value for key, value in {**fields, **limits}.items() if value}
-        options = TransferOptions(direction, "".join(chosen), url, given, tuple(app_secret or ()), yes)
-        run(transfer(invocation_of(context), name, options))
+        labelled, released = (tuple(given[key] or ()) for key in (APP_SECRETS, f"no_{APP_SECRETS}"))
+        mode, edit = "".join(chosen), edit_of(given)
+        options = TransferOptions(direction, mode, given["url"], edit, labelled, released, given["yes"])
+        run(transfer(invocation_of(given["context"]), given["name"], options))
 
-    command.__annotations__["url"] = url_option
+    listed = [
+        Parameter(name, Parameter.KEYWORD_ONLY, annotation=annotation, default=default)
+        for name, annotation, default in _parameters(url)
+    ]
+    vars(command)["__signature__"] = Signature(listed)
+    command.__annotations__ = {one.name: one.annotation for one in listed}
     return command
 
 
@@ -92,6 +142,6 @@ def add_to(app: typer.Typer) -> None:
         ("import", "--from", "source", "Move databases from any running PostgreSQL into a new or existing cluster."),
         ("export", "--to", "target", "Move a cluster's databases to any other PostgreSQL."),
     ):
-        url = Annotated[str, typer.Option(flag, help=f"The {side}, as {URL}", show_default=False)]
+        url = typer.Option(flag, help=f"The {side}, as {URL}", show_default=False)
         text = f"{purpose} Without options, show the progress."
         app.command(direction, help=text, rich_help_panel="Migration")(_command(direction, url))

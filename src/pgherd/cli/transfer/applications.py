@@ -59,7 +59,7 @@ def findings(secrets: Sequence[SecretObject], route: Route, cluster: str) -> tup
     return obstacles, notes
 
 
-async def label(session: Session, cluster: str, names: Sequence[str]) -> None:
+async def label(session: Session, cluster: str | None, names: Sequence[str]) -> None:
     for name in names:
         await session.kube.patch(SECRETS.at(session.namespace, name), {"metadata": {"labels": {LABEL: cluster}}})
 

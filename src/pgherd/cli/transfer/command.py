@@ -26,7 +26,7 @@ async def transfer(invocation: Invocation, name: str, options: TransferOptions) 
             if (said := await new_cluster.create(session, name, options, url)) is None:
                 return
             options = replace(options, yes=True)
-        elif options.fields.get("method") == "standby":
+        elif options.edit.values.get("method") == "standby":
             fix = "pgherd import NEW_NAME --from URL --method standby"
             raise PgherdError(f"--method standby only imports into a cluster that does not exist yet. To fix: {fix}")
         move = Move(session, await find(session, name), options, said or ())

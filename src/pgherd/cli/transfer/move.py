@@ -165,14 +165,15 @@ class Move:
         return POSTGRES_OPERATIONS.at(self._session.namespace, operation.metadata.name)
 
     def _wanted(self) -> dict[str, Any]:
-        return {"secretName": self._own_secret, **(self.section or {}), **self._options.fields}
+        return self._options.edit.applied_to({"secretName": self._own_secret, **(self.section or {})})
 
     def _request(self, section: Mapping[str, Any] | None, operation_uid: str = "") -> dict[str, Any]:
         return request_for(self._options.direction, self._id, section, operation_uid)
 
     async def _write(self, section: dict[str, Any] | None) -> None:
         self._request(section)
-        patch = {"spec": {self._options.direction: section}}
+        removed = dict.fromkeys(self.section or ())
+        patch = {"spec": {self._options.direction: section and removed | section}}
         await self._session.kube.patch(POSTGRESQLS.at(self._session.namespace, self._name), patch)
         self.section = section
 
@@ -188,6 +189,7 @@ class Move:
 
     async def _label(self, url: Secret | None, *, is_checked: bool) -> None:
         """Allow the operator to redirect the Secrets of ``--app-secret``."""
+        await applications.label(self._session, None, self._options.released_secrets)
         if not self._options.app_secrets:
             return
         if (operation := await self.operation()) and has_switched(operation):

@@ -69,8 +69,9 @@ kubectl -n {namespace} apply -f - <<'END'
 
 async def create(session: Session, name: str, options: TransferOptions, url: Secret) -> list[str] | None:
     """Check the source and create a fitting cluster. Return the printed notes, or None if no cluster was wanted."""
-    is_standby = options.fields.get("method") == "standby"
-    fields = {**options.fields, "method": "dump"} if is_standby else options.fields
+    fields = options.edit.applied_to({})
+    is_standby = fields.get("method") == "standby"
+    fields |= {"method": "dump"} if is_standby else {}
     request = request_for("import", secrets.token_hex(4), {**fields, "secretName": "none"})
     apps = await applications.secrets_of(session, name, options.app_secrets)
     route = partial(Route.of, "import", session.namespace, name, url)
@@ -92,7 +93,7 @@ async def create(session: Session, name: str, options: TransferOptions, url: Sec
     if not source.no_standby and str(source.major) in STABLE:
         notes.append("physical replication is possible too: --method standby prints the steps")
     require_no_obstacles(name, options, [*source.findings.obstacles, *obstacles], [*source.findings.notes, *notes])
-    manifest = _for_import(name, source, way_back=bool(options.fields.get("wayBack")))
+    manifest = _for_import(name, source, way_back=bool(fields.get("wayBack")))
     await _require_valid(session, manifest)
     output.say(f"{name} does not exist, so the import creates it:")
     sys.stdout.write(dump(manifest))

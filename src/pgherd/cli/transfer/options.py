@@ -14,6 +14,7 @@ from pydantic import ValidationError
 
 from pgherd.api.manifest.transfer import Transfer
 from pgherd.cli import output
+from pgherd.client.transfers.section import Edit
 from pgherd.errors import PgherdError
 from pgherd.facts.secret import Secret
 from pgherd.plan.operations.transfer import request_of
@@ -21,13 +22,14 @@ from pgherd.plan.operations.transfer import request_of
 
 @dataclass(frozen=True)
 class TransferOptions:
-    """``mode`` is one of the flags such as ``switch``, or empty. ``fields`` are those of the manifest's section."""
+    """``mode`` is one of the flags such as ``switch``, or empty. ``edit`` changes the manifest's section."""
 
     direction: str
     mode: str
     url: str
-    fields: Mapping[str, object]
+    edit: Edit
     app_secrets: tuple[str, ...]
+    released_secrets: tuple[str, ...]
     yes: bool
 
 

@@ -60,6 +60,9 @@ def request_of(action: str, identifier: str, section: Transfer | None, operation
             "way_back": bool(section.way_back),
             "secret": section.secret_name,
         }
+        # Without these fields, the token is the one that released operators and commands compute.
+        lists = section.model_dump(include={"exclude_schemas", "exclude_tables", "accepted"})
+        request |= {key: names for key, names in lists.items() if names}
     token = hashlib.sha256(json.dumps([request, operation_uid], sort_keys=True).encode()).hexdigest()[:16]
     return {**request, "token": token}
 

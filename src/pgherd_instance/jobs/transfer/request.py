@@ -20,6 +20,10 @@ class Request:
     * ``max_rate`` limits the bytes per second that the copy and the comparison read; 0 is no limit.
     * ``logins`` are those of the applications, each as (Secret, user, password, database or empty).
     * ``address`` is the ``HOST:PORT`` at which the other server reaches this cluster.
+    * ``exclude_schemas`` and ``exclude_tables`` (``SCHEMA.TABLE``) stay behind, in every database.
+    * ``accepted`` are the ids of the differences that the switch may leave.
+
+    With the stage ``end``, only ``id``, ``url`` and ``direction`` are set.
     """
 
     id: str
@@ -33,13 +37,17 @@ class Request:
     logins: Sequence[Sequence[str]] = field(default=(), repr=False)
     address: str = ""
     way_back: bool = False
+    exclude_schemas: tuple[str, ...] = ()
+    exclude_tables: tuple[str, ...] = ()
+    accepted: tuple[str, ...] = ()
 
     @classmethod
     def of(cls, given: Mapping[str, Any]) -> Request:
         """Keys from a newer operator are ignored. Raises InstanceError, which never quotes a value."""
         try:
             known = {one.name: given[one.name] for one in fields(cls) if one.name in given}
-            return cls(**{**known, "databases": tuple(known.get("databases", ()))})
+            lists = {one.name: tuple(known.get(one.name, ())) for one in fields(cls) if one.default == ()}
+            return cls(**{**known, **lists})
         except TypeError:
             raise InstanceError("the request must be a JSON object with the keys id and url") from None
 

@@ -1,0 +1,1 @@
+"""Imports and exports, as the command line and the console see and steer them."""
