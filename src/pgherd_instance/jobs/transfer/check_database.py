@@ -8,7 +8,7 @@ import psycopg
 from psycopg import sql
 
 from pgarchive.progress import readable
-from pgherd_instance.jobs.transfer import direct, tables
+from pgherd_instance.jobs.transfer import direct, tables, triggers
 from pgherd_instance.jobs.transfer.request import PREFIX, Request
 from pgherd_instance.jobs.transfer.sides import Database, Link
 from pgherd_instance.jobs.transfer.tables import Table
@@ -68,6 +68,7 @@ def of_source(request: Request, source: Database) -> Iterator[Finding]:
             yield Obstacle(f"the tables of the extension {name} cannot be moved", "use its own migration tools")
         elif not tables.is_transferred(name) and name not in tables.MONITORING:
             yield f"the extension {name} belongs to the service and is left out"
+    yield from triggers.findings(request, source)
     for trigger, change in limits.firing_triggers(source.session):
         yield Obstacle(f"the trigger {trigger} would fire for copied rows, too", in_database(source.name, change))
     for (name,) in source.run(SUBSCRIPTIONS, source.server.name).fetchall():

@@ -46,7 +46,7 @@ def clean(server: Server) -> None:
             _drop(database)
         elif database.get("stage") and fence.is_closed(database):
             # The retired side keeps its fence, so that a forgotten client fails instead of writing to it.
-            database.run("DROP TABLE {name}.state, {name}.marks")
+            database.drop_state()
         else:
             fence.open_(database)
             fence.remove(database)

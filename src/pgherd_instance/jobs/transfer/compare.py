@@ -85,7 +85,7 @@ def run(link: Link, table: Table, *, is_fenced: bool = False, max_rate: int = 0)
 def _take_snapshots(link: Link, table: Table, source: Database, target: Database) -> bool:
     if not replication.catches_up(link, CATCHES_UP_WITHIN):
         return False
-    # The marks need the link's own session.
+    # Catching up needs the link's own session.
     with link.source.again() as holder, holder.session.transaction(force_rollback=True):
         try:
             holder.run("LOCK TABLE ONLY {table} IN SHARE MODE", table=table.identifier)

@@ -18,9 +18,9 @@ from dataclasses import dataclass, field
 from typing import LiteralString
 
 import psycopg
-from psycopg import errors, sql
+from psycopg import errors
 
-from pgherd_instance.jobs.transfer import tables
+from pgherd_instance.jobs.transfer import catalogs, tables
 from pgherd_instance.jobs.transfer.request import PREFIX
 from pgherd_instance.jobs.transfer.sides import Database, first_line
 from pgherd_instance.system.errors import InstanceError
@@ -37,10 +37,6 @@ TRAILER = re.compile(r"^(?:-- Completed on .*\n\n)?--\n-- PostgreSQL database du
 NEXT_SETTINGS = re.compile(r"(?:\n+SET default_\w+ = [^\n]*;)*\s*\Z")
 OWNERSHIP = re.compile(r"^ALTER [^\n]* OWNER TO [^\n]*;\Z", re.MULTILINE)
 DROPS = re.compile(r"^(?:DROP|ALTER|CREATE OR REPLACE VIEW) .*?;$", re.MULTILINE | re.DOTALL)
-CATALOGS = """pg_class pg_attribute pg_attrdef pg_constraint pg_index pg_inherits pg_trigger pg_rewrite pg_policy
-pg_type pg_enum pg_sequence pg_namespace pg_extension pg_description pg_default_acl pg_ts_config_map
-pg_operator pg_cast pg_collation pg_statistic_ext pg_foreign_server pg_foreign_table pg_event_trigger
-"""
 OPTIONAL = frozenset({"ACL", "DEFAULT ACL", "COMMENT"})
 """Entries that may refer to an object that is not transferred."""
 RECORD, DEFERRED = "definition:", "deferred:"
@@ -78,19 +74,14 @@ class Definitions:
     """The definitions of one database. They are dumped again only if a catalog has changed."""
 
     def __init__(self) -> None:
-        self._catalogs: object = None
+        self._catalogs: catalogs.Fingerprint | None = None
         self._entries: list[Entry] = []
 
     def of(self, database: Database) -> list[Entry]:
-        summary = sql.SQL("SELECT count(*), sum(xmin::text::bigint) FROM {}")
-        parts = [summary.format(sql.Identifier(name)) for name in CATALOGS.split()]
-        # Closing the fence replaces its function, and must not cause a dump while writes are stopped.
-        others = sql.SQL("pg_proc WHERE oid IS DISTINCT FROM to_regprocedure({})::oid")
-        parts.append(summary.format(others.format(f"{database.server.name}.fence()")))
-        query = sql.SQL(" UNION ALL ").join(parts)
-        catalogs = sorted(database.session.execute(query).fetchall(), key=str)
-        if catalogs != self._catalogs:
-            self._entries, self._catalogs = dump(database), catalogs
+        now = catalogs.fingerprint(database, self._catalogs)
+        if now != self._catalogs:
+            self._entries = dump(database)
+        self._catalogs = now
         return self._entries
 
 

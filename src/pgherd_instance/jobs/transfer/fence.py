@@ -24,7 +24,9 @@ from pgherd_instance.system.errors import InstanceError
 
 FUNCTION: LiteralString = "CREATE OR REPLACE FUNCTION {name}.fence() RETURNS trigger LANGUAGE plpgsql AS {body}"
 ALLOWS = "BEGIN RETURN NULL; END"
-REFUSES = """BEGIN
+# The transfer's own sessions write only through an event trigger of the user that they cannot silence.
+REFUSES: LiteralString = """BEGIN
+  IF pg_catalog.strpos(pg_catalog.current_setting('application_name'), {own}) = 1 THEN RETURN NULL; END IF;
   RAISE EXCEPTION 'cannot write to this copy of the database: pgherd is moving it, or has moved it'
     USING ERRCODE = 'read_only_sql_transaction', HINT = 'Connect to the other server.';
 END"""
@@ -77,7 +79,7 @@ def close(database: Database) -> str:
     """Refuse new writes, and return a token for :func:`has_held`. Call :func:`drain` to wait for running writes."""
     token = secrets.token_hex(8)
     with database.session.transaction():
-        database.run(FUNCTION, body=sql.Literal(REFUSES))
+        database.run(FUNCTION, body=sql.Literal(sql.SQL(REFUSES).format(own=database.server.name).as_string()))
         database.run("ALTER DATABASE {it} SET default_transaction_read_only = on", it=sql.Identifier(database.name))
         database.put("closed", token)
     return token

@@ -26,6 +26,7 @@ from pgherd_instance.jobs.transfer import (
     replication,
     roles,
     tables,
+    triggers,
 )
 from pgherd_instance.jobs.transfer.definitions import Definitions, Entry
 from pgherd_instance.jobs.transfer.new_database import create_database
@@ -96,7 +97,7 @@ class Follower:
             reason = "" if outcome == changes.REMOVED else f"{keys[0]} has changed"
         if reason:
             logger.warning("copying %s again, because %s", link.source, reason)
-            link.source.begin()
+            link.source.keep_state_in_catalog()
             link.source.put("again", reason)
             cleanup.discard(link)
             self._failures, self._began = 0, None
@@ -152,7 +153,7 @@ class Follower:
             target.begin(
                 source=source.name, method=method, created="true" if is_new else "", timeline=compare.timeline(target)
             )
-        source.begin()
+        source.keep_state_in_catalog()
         if not fence.is_closed(target):
             fence.close(target)
 
@@ -171,6 +172,7 @@ class Follower:
         if not self._is_connected and replication.subscription(self.link.target):
             replication.reconnect(self._transfer, self.link)
             self._is_connected = True
+        triggers.resume(self.link.target)
         replication.enable(self.link)
 
     def _withdraw_broken(self, replicated: Sequence[Table]) -> None:

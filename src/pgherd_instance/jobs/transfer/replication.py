@@ -7,6 +7,7 @@ clone of this cluster cannot consume the slot's changes.
 from __future__ import annotations
 
 import contextlib
+import hashlib
 import re
 import secrets
 import zlib
@@ -15,10 +16,10 @@ from collections.abc import Iterator, Sequence
 from psycopg import errors, sql
 from psycopg.conninfo import make_conninfo
 
-from pgherd_instance.jobs.transfer import tables
+from pgherd_instance.jobs.transfer import tables, triggers
 from pgherd_instance.jobs.transfer.sides import Database, Link, Server, Transfer
 from pgherd_instance.jobs.transfer.tables import Table
-from pgherd_instance.replication import catch_up, publishable, subscriptions
+from pgherd_instance.replication import catch_up, event_triggers, publishable, subscriptions
 from pgherd_instance.replication.slots import Slots, create_slot
 from pgherd_instance.system import whole_files
 from pgherd_instance.system.errors import InstanceError
@@ -31,7 +32,15 @@ WHERE r.srsubid IN (SELECT subid FROM pg_stat_subscription WHERE subname = %s) A
 """
 PUBLISHED = "SELECT schemaname, tablename FROM pg_publication_tables WHERE pubname = %s AND schemaname <> %s"
 APPLY_WORKER = "SELECT max(pid) FROM pg_stat_subscription WHERE subname = %s AND relid IS NULL"
-MARK = "INSERT INTO {name}.marks AS m VALUES (1, 1) ON CONFLICT (id) DO UPDATE SET mark = m.mark + 1 RETURNING mark"
+# A server without the slot has replaced the source, and its positions mean something else.
+POSITION = "SELECT pg_current_wal_insert_lsn()::text FROM pg_replication_slots WHERE slot_name = %s"
+# A keepalive reports the end of what was sent. A change is reported before it is applied, so it must be a later one.
+ARRIVED = """
+SELECT bool_or(latest_end_lsn >= %s::pg_lsn OR received_lsn > %s::pg_lsn) FROM pg_stat_subscription
+WHERE subname = %s AND relid IS NULL
+"""
+# This changes only the catalog. So the commit is flushed at once, and no consumer of changes or event trigger sees it.
+FLUSH = "SELECT lo_unlink(lo_create(0))"
 # Dropping a table, which is frequent for temporary ones, leaves the keys of the others alone.
 WITHDRAW = """
 CREATE FUNCTION {name}.withdraw() RETURNS event_trigger LANGUAGE plpgsql SECURITY DEFINER
@@ -64,13 +73,13 @@ def store_password(transfer: Transfer) -> None:
 
 
 def publish(link: Link) -> None:
-    """Create the publication, which starts with only the marks."""
+    """Create the publication, which starts without tables."""
     source = link.source
     if source.value("SELECT 1 FROM pg_publication WHERE pubname = %s", source.server.name) is None:
         # PostgreSQL 10 cannot apply TRUNCATE.
         options = sql.SQL(" WITH (publish = 'insert, update, delete')" if link.target.major < 11 else "")
         with source.session.transaction():
-            source.run("CREATE PUBLICATION {name} FOR TABLE {name}.marks{options}", options=options)
+            source.run("CREATE PUBLICATION {name}{options}", options=options)
             _watch_ddl(source)
 
 
@@ -169,7 +178,7 @@ def enable(link: Link) -> None:
 
 def refresh(link: Link) -> None:
     """Start copying the tables that were published, and stop applying those that were withdrawn."""
-    with patiently(link.target):
+    with patiently(link.target), triggers.suspended(link.target):
         link.target.run("ALTER SUBSCRIPTION {it} REFRESH PUBLICATION", it=sql.Identifier(name_of(link)))
 
 
@@ -209,21 +218,38 @@ def lag(link: Link) -> int:
 def catches_up(link: Link, seconds: float) -> bool:
     """True if every transaction that the source has committed so far is visible at the target within the timeout.
 
-    Changes are applied in commit order, so the arrival of a new mark proves it.
+    Changes are applied in commit order, so the arrival of a later position in the source's WAL proves it.
     """
-    mark = link.source.value(MARK)
-    return catch_up.within(seconds, lambda: (link.target.value("SELECT mark FROM {name}.marks") or 0) >= mark)
+    position = link.source.value(POSITION, name_of(link))
+    if position is None:
+        return False
+
+    def has_arrived() -> bool:
+        return bool(link.target.value(ARRIVED, position, position, name_of(link)))
+
+    if has_arrived():
+        return True
+    _send_later_position(link.source)
+    return catch_up.within(seconds, has_arrived)
+
+
+def _send_later_position(source: Database) -> None:
+    try:
+        source.run(FLUSH)
+    except errors.InsufficientPrivilege:
+        source.run("SELECT txid_current()")  # the WAL writer flushes this commit within a second
 
 
 @contextlib.contextmanager
 def patiently(database: Database) -> Iterator[None]:
     """Wait for locks without a timeout. Use this only where no client can queue behind the lock."""
-    database.run("SET lock_timeout = 0")
-    try:
-        yield
-    finally:
-        if not database.session.closed:
-            database.run("SET lock_timeout = '2s'")
+    with database.kept() as session:
+        session.execute("SET lock_timeout = 0")
+        try:
+            yield
+        finally:
+            if not session.closed:
+                session.execute("SET lock_timeout = '2s'")
 
 
 def _publisher(transfer: Transfer, source: Database) -> str:
@@ -232,22 +258,40 @@ def _publisher(transfer: Transfer, source: Database) -> str:
         return source.server.conninfo(source.name, passfile=str(transfer.directory / "pgpass"), application_name="")
     host, _, port = transfer.request.address.rpartition(":")
     login = {"user": source.server.name, "password": _login(source)}
+    if source.major >= event_triggers.LOGIN_TRIGGERS_SINCE:
+        login["options"] = "-c event_triggers=off"
     return make_conninfo(host=host.strip("[]"), port=port, dbname=source.name, connect_timeout="10", **login)
 
 
 def _login(source: Database) -> str:
     """Create the role with which the other server reads from this cluster, and return its password."""
-    known = (database.get("password") for database in source.server.databases())
-    password = next(filter(None, known), "") or secrets.token_urlsafe(32)
-    source.put("password", password)
+    password = _password(source)
     if source.value("SELECT 1 FROM pg_roles WHERE rolname = %s", source.server.name) is None:
         source.run("CREATE ROLE {name} LOGIN REPLICATION BYPASSRLS")
     source.run("ALTER ROLE {name} PASSWORD {password}", password=sql.Literal(password))
     # Only the first copy reads tables. The way back has none, so it also works with older versions.
     if source.major >= READ_ALL_SINCE:
         source.run("GRANT pg_read_all_data TO {name}")
+    if source.major >= event_triggers.LOGIN_TRIGGERS_SINCE:
+        source.run("GRANT SET ON PARAMETER event_triggers TO {name}")
     source.run("GRANT CONNECT ON DATABASE {it} TO {name}", it=sql.Identifier(source.name))
     return password
+
+
+def _password(source: Database) -> str:
+    """Derive the password from the random verifier of a role that cannot log in.
+
+    Every user can read the state. Only a superuser can read a verifier, and a promoted replica has the same one.
+    """
+    query, key = "SELECT rolpassword FROM pg_authid WHERE rolname = %s", _key_role(source.server)
+    if source.value(query, key) is None:
+        parts = {"it": sql.Identifier(key), "secret": sql.Literal(secrets.token_urlsafe(32))}
+        source.run("CREATE ROLE {it} PASSWORD {secret}", **parts)
+    return hashlib.sha256(source.value(query, key).encode()).hexdigest()
+
+
+def _key_role(local: Server) -> str:
+    return f"{local.name}_key"
 
 
 def revoke_login(database: Database) -> None:
@@ -257,5 +301,8 @@ def revoke_login(database: Database) -> None:
 
 
 def drop_login(local: Server) -> None:
-    with local.connect() as session:
-        session.execute(sql.SQL("DROP ROLE IF EXISTS {}").format(sql.Identifier(local.name)))
+    with contextlib.closing(Database(local, "postgres")) as database:
+        exists = database.value("SELECT 1 FROM pg_roles WHERE rolname = %s", local.name)
+        if exists and database.major >= event_triggers.LOGIN_TRIGGERS_SINCE:
+            database.run("REVOKE ALL ON PARAMETER event_triggers FROM {name}")
+        database.run("DROP ROLE IF EXISTS {name}, {key}", key=sql.Identifier(_key_role(local)))

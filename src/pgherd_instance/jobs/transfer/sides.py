@@ -1,6 +1,9 @@
-"""The two servers of a transfer, their databases, and the state that each database stores.
+"""The two servers of a transfer, and their databases, each with its :mod:`state`.
 
-The state is a table in the database itself. So it is never ahead of the rows that it describes, even after a failover.
+A session does not fire the user's event triggers (:mod:`pgherd_instance.replication.event_triggers`).
+
+The number of sessions does not grow with the databases. A thread keeps its most recently used ones, and closes an older
+one that is idle. So only a transaction, :meth:`Database.kept` and :meth:`Database.again` keep a session's settings.
 """
 
 from __future__ import annotations
@@ -10,16 +13,18 @@ import os
 import threading
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
-from functools import cached_property
 from pathlib import Path
 from typing import Any, LiteralString
 
 import psycopg
 from psycopg import sql
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
+from psycopg.pq import TransactionStatus
 
+from pgherd_instance.jobs.transfer import state
 from pgherd_instance.jobs.transfer.request import Request
-from pgherd_instance.replication import Session
+from pgherd_instance.replication import Session, event_triggers
+from pgherd_instance.replication.event_triggers import SILENCE, QuietSession
 from pgherd_instance.system.errors import InstanceError
 
 # These override the settings of the role and the database. Both sides must print values in the same way.
@@ -35,12 +40,9 @@ LIBPQ = {"connect_timeout": "10", "keepalives_idle": "10", "keepalives_interval"
 DATABASES = "SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate ORDER BY 1"
 REACHABLE = "SELECT datname FROM pg_database WHERE datallowconn AND has_database_privilege(oid, 'CONNECT') ORDER BY 1"
 SERVICE_DATABASES = frozenset({"rdsadmin", "cloudsqladmin", "alloydbadmin", "azure_maintenance", "azure_sys", "_dodb"})
-BEGIN: tuple[LiteralString, ...] = (
-    "CREATE SCHEMA IF NOT EXISTS {name}",
-    "CREATE TABLE {name}.state (key text PRIMARY KEY, value text NOT NULL)",
-    "CREATE TABLE {name}.marks (id int PRIMARY KEY, mark bigint NOT NULL)",
-)
-PUT: LiteralString = "INSERT INTO {name}.state VALUES (%s, %s) ON CONFLICT (key) DO UPDATE SET value = excluded.value"
+RECENT = 2
+"""Sessions of databases that a thread keeps open in one server."""
+WRITABLE = "-c default_transaction_read_only=off"
 
 
 @dataclass(frozen=True)
@@ -57,6 +59,8 @@ class Server:
     application: str = ""
     for_clients: Mapping[str, str] = field(default_factory=dict)
     _kept: dict[int, Session] = field(default_factory=dict, repr=False, compare=False)
+    _recent: dict[int, list[Database]] = field(default_factory=dict, repr=False, compare=False)
+    _options: dict[str, str] = field(default_factory=dict, repr=False, compare=False)
 
     @classmethod
     def of_url(cls, request: Request, programs: Path, application: str = "") -> Server:
@@ -77,6 +81,10 @@ class Server:
         """Return a connection string without the password."""
         keywords = {**LIBPQ, **self.libpq, "dbname": database, "application_name": self.application or self.name}
         keywords.pop("password", None)
+        if "user" not in more and any(self._options.values()):
+            keywords["options"] = " ".join(
+                [keywords.get("options", "-c standard_conforming_strings=on"), *self._options.values()]
+            )
         return make_conninfo("", **{**keywords, **more})
 
     @property
@@ -85,16 +93,40 @@ class Server:
         options = "-c standard_conforming_strings=on"
         return {**os.environ, "PGPASSWORD": self.libpq.get("password", ""), "PGOPTIONS": options}
 
-    def connect(self, database: str = "") -> Session:
+    def connect(self, database: str = "", **more: str) -> Session:
         """Open a session in autocommit mode. The default is the database of the URL."""
-        conninfo = self.conninfo(database or self.libpq.get("dbname", "postgres"), client_encoding="UTF8")
-        session = psycopg.connect(conninfo, password=self.libpq.get("password"), autocommit=True)
+        session = self._log_in(database or self.libpq.get("dbname", "postgres"), more)
         try:
-            session.execute(SETTINGS + (f"; {QUIET}" if self.is_local else ""))
+            session.execute(f"{SETTINGS}; {SILENCE}" + (f"; {QUIET}" if self.is_local else ""))
+            if not self._options.get("silent"):
+                self._options["silent"] = event_triggers.login_options(session, always=self.is_local)
         except BaseException:
             session.close()
             raise
         return session
+
+    def _log_in(self, database: str, more: Mapping[str, str]) -> Session:
+        conninfo = self.conninfo(database, client_encoding="UTF8", **more)
+        try:
+            return QuietSession.connect(conninfo, password=self.libpq.get("password"), autocommit=True)
+        except psycopg.OperationalError as error:
+            # A trigger on logins has tried to write to a fenced database.
+            if "read-only" not in str(error) or "writable" in self._options:
+                raise
+        self._options["writable"] = WRITABLE
+        return self._log_in(database, more)
+
+    def recent(self) -> list[Database]:
+        """Return the databases whose sessions this thread keeps, the most recently used one last."""
+        return self._recent.setdefault(threading.get_ident(), [])
+
+    def has_database(self, name: str) -> bool:
+        query = "SELECT 1 FROM pg_database WHERE datname = %s"
+        for other in self.recent()[-1:]:
+            with contextlib.suppress(psycopg.OperationalError):
+                if other.is_idle:  # saves a login
+                    return other.value(query, name) is not None
+        return bool(self.rows(query, name))
 
     def rows(self, query: LiteralString, *parameters: object) -> list[tuple[Any, ...]]:
         """Run one query in a session of its own, or in that of :meth:`one_session`."""
@@ -124,15 +156,34 @@ class Server:
 class Database:
     """One database, with a session that opens on first use. Not thread-safe; other threads use :meth:`again`."""
 
-    def __init__(self, server: Server, name: str) -> None:
+    def __init__(self, server: Server, name: str, *, is_kept: bool = False) -> None:
         self.server, self.name = server, name
+        self._session: Session | None = None
+        self._is_kept = is_kept
+        self._among: list[Database] = []
 
     def __str__(self) -> str:
         return f"database {self.name} of {self.server}"
 
-    @cached_property
+    @property
     def session(self) -> Session:
-        return self.server.connect(self.name)
+        if self._session is None:
+            if not self._is_kept:
+                self._among = self.server.recent()
+                idle = [other for other in self._among if other.is_idle]
+                for other in idle[: max(0, len(self._among) + 1 - RECENT)]:
+                    other.close()
+            self._session = self.server.connect(self.name)
+        if self in self._among:
+            self._among.remove(self)
+        self._among.append(self)
+        return self._session
+
+    @property
+    def is_idle(self) -> bool:
+        """True if the session can be closed without an effect."""
+        busy = (TransactionStatus.ACTIVE, TransactionStatus.INTRANS, TransactionStatus.INERROR)
+        return not self._is_kept and self._session is not None and self._session.info.transaction_status not in busy
 
     @property
     def major(self) -> int:
@@ -140,12 +191,24 @@ class Database:
 
     def close(self) -> None:
         """Close the session. The next statement opens a new one."""
-        if "session" in self.__dict__:
-            self.__dict__.pop("session").close()
+        if self._session is not None:
+            self._session.close()
+            self._session = None
+            self._among.remove(self)
+
+    @contextlib.contextmanager
+    def kept(self) -> Iterator[Session]:
+        """Keep the session, with its settings, while other databases are used."""
+        session, before = self.session, self._is_kept
+        self._is_kept = True
+        try:
+            yield session
+        finally:
+            self._is_kept = before
 
     def again(self) -> contextlib.closing[Database]:
-        """Return the same database with another session."""
-        return contextlib.closing(Database(self.server, self.name))
+        """Return the same database with another session, which stays open until it is closed."""
+        return contextlib.closing(Database(self.server, self.name, is_kept=True))
 
     def run(self, statement: LiteralString, *parameters: object, **parts: sql.Composable) -> psycopg.Cursor[Any]:
         """Run a statement in which ``{name}`` is the transfer's name and other braces are ``parts``."""
@@ -158,35 +221,44 @@ class Database:
         return row[0] if row else None
 
     def exists(self) -> bool:
-        is_open = "session" in self.__dict__
-        return is_open or bool(self.server.rows("SELECT 1 FROM pg_database WHERE datname = %s", self.name))
+        return self._session is not None or self.server.has_database(self.name)
 
     def has_state(self) -> bool:
-        return self.exists() and self.value("SELECT to_regclass(%s)", f"{self.server.name}.state") is not None
+        return self.exists() and state.of(self.session, self.server.name) is not None
 
-    def begin(self, **state: str) -> None:
-        """Create the state with these values, unless it exists."""
+    def begin(self, **values: str) -> None:
+        """Create the state of a copy with these values, unless it exists."""
         if not self.has_state():
-            with self.session.transaction():
-                for statement in BEGIN:
-                    self.run(statement)
-                for key, value in state.items():
-                    self.put(key, value)
+            state.create_table(self.session, self.server.name, values)
+
+    def keep_state_in_catalog(self) -> None:
+        """Create the state of a database that clients write to, or convert that of a copy."""
+        state.keep_in_catalog(self.session, self.server.name)
+
+    def drop_state(self) -> None:
+        state.drop(self.session, self.server.name)
 
     def get(self, key: str) -> str:
         """Return a value of the state; empty if there is none."""
-        return str((self.has_state() and self.value("SELECT value FROM {name}.state WHERE key = %s", key)) or "")
+        found = state.of(self.session, self.server.name) if self.exists() else None
+        return found.get(key) if found else ""
 
     def put(self, key: str, value: str) -> None:
-        self.run(PUT, key, value)
+        self._state().put({key: value})
+
+    def put_all(self, values: Mapping[str, str]) -> None:
+        self._state().put(values)
 
     def group(self, prefix: str) -> dict[str, str]:
         """Return the values whose keys start with the prefix, by the rest of the key."""
-        rows = self.run("SELECT key, value FROM {name}.state WHERE strpos(key, %s) = 1", prefix).fetchall()
-        return {key.removeprefix(prefix): value for key, value in rows}
+        return {key.removeprefix(prefix): value for key, value in self._state().starting_with(prefix).items()}
 
     def delete(self, key: str) -> None:
-        self.run("DELETE FROM {name}.state WHERE key = %s", key)
+        self._state().delete(key)
+
+    def _state(self) -> state.InTable | state.InCatalog:
+        """Without a state, the table's statements raise psycopg.Error."""
+        return state.of(self.session, self.server.name) or state.InTable(self.session, self.server.name)
 
 
 @dataclass(frozen=True)

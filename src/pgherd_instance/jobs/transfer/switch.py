@@ -116,6 +116,7 @@ def settle(links: Sequence[Link], stage: str) -> None:
         target.put("stage", stage)
     for target in opening:
         replication.unsubscribe(target)
+        target.keep_state_in_catalog()
         fence.open_(target)
     for link in links:
         if is_behind(link.source):
