@@ -2,12 +2,18 @@
 
 from __future__ import annotations
 
+import dataclasses
 import json
+import re
 from typing import Any
 
+import msgspec
+import pytest
+
 from pgherd.api.manifest.transfer import Transfer
-from pgherd.plan.operations.transfer import request_of
+from pgherd.plan.operations.transfer import request_of, transfer_id
 from pgherd_instance.jobs.transfer.request import Request
+from pgjobs.differences import Difference
 from tests.pgherd.plan.transfers import IMPORT, RUNNING, SECTION, reporting
 from tests.pgherd.plan.worlds import LEADER, REPLICA, One, lines, plan
 from tests.support.kube.operation_objects import operation
@@ -92,3 +98,73 @@ def test_exclusions_and_accepted_differences_reach_the_pod() -> None:
 def test_a_section_without_newer_fields_keeps_its_released_token() -> None:
     """Otherwise an update of the operator would restart the worker, and a released command would miss its reports."""
     assert request_of("Import", "abc", Transfer.model_validate(SECTION), "uid")["token"] == "d2b0d10143fb541d"
+
+
+def planned(members: list[One], *operations: Any, section: Any = SECTION, **around: Any) -> str:
+    """Return the steps with all their content."""
+    made = plan(members, spec={"import": section} if section else {}, extra=operations, **around)
+    parts = [
+        one
+        for part in made.sections
+        if part.concern in ("operations", "transfers")
+        for one in (*part.steps, *part.blocked)
+    ]
+    return str([(type(one).__name__, dataclasses.asdict(one)) for one in parts])
+
+
+def new_id(generation: int, *operations: Any, **annotations: str) -> str:
+    metadata = {"uid": "u", "generation": generation, "annotations": annotations}
+    other = operation("Reload", "other", status={"phase": "Succeeded"})
+    return re.findall(r"'id': '(\w+)'", planned([LEADER], other, *operations, metadata=metadata))[0]
+
+
+def test_each_import_of_a_cluster_has_its_own_names() -> None:
+    first, second, released = new_id(2), new_id(5), transfer_id("u", "Import")
+    assert len({first, second, released}) == 3
+    tokens = {request_of("Import", one, None, "uid")["token"] for one in (first, released)}
+    assert len(tokens) == 1, "a released command finds the reports"
+
+
+@pytest.mark.parametrize("identifier", [transfer_id("u", "Import"), transfer_id("u", "Import", 2)])
+def test_an_import_keeps_its_names_if_its_operation_is_deleted(identifier: str) -> None:
+    running = operation("Import", status=RUNNING, id=identifier, secretName="old")
+    noted = {"pgherd.io/import-id": identifier}
+    assert str(noted) in planned([LEADER], running, metadata={"uid": "u"})
+    assert "import-id" not in str(steps([LEADER], running, metadata={"uid": "u", "annotations": noted}))
+    assert new_id(7, **noted) == identifier
+    ended = operation("Import", status={"phase": "Failed"}, id=identifier, secretName="old")
+    assert new_id(7, ended, **noted) == new_id(7) == new_id(7, **{"pgherd.io/import-id": "of-another-cluster"})
+
+
+def test_a_new_section_waits_for_the_cleanup_of_the_previous_one() -> None:
+    assert "'name': 'end'" in planned([reporting(LEADER, "ready")], IMPORT, section=None)
+    ending = operation("Import", status={**RUNNING, "steps": [{"name": "end"}]}, id="abc", secretName="old")
+    other = {"secretName": "other"}
+    assert f"import in acid-demo-0: clean up both servers {ASKED}" in steps([LEADER], ending, section=other)
+    assert "'secret': 'old'" in planned([LEADER], ending, section=other)
+    assert "import-completed" not in planned([reporting(LEADER, "done", section=None)], ending, section=other)
+
+
+def test_a_database_that_comes_after_the_switch_is_named() -> None:
+    switched = operation("Import", status={**RUNNING, "steps": [{"name": "switched"}]}, id="abc", secretName="old")
+    both = {**SECTION, "databases": ["photos=pictures", "wiki"]}
+    members = [reporting(LEADER, "switched", both, moved={"photos": "pictures"})]
+    assert "wiki is not moved, because it was added after the switch" in str(steps(members, switched, section=both))
+
+
+def test_a_completed_section_that_names_other_databases_is_blocked() -> None:
+    (written,) = re.findall(r"'pgherd.io/import-moved': '(\w+)'", planned([reporting(LEADER, "done")], IMPORT))
+    metadata = {"annotations": {**COMPLETED["annotations"], "pgherd.io/import-moved": written}}
+    assert "Blocked" not in planned([LEADER], section={**SECTION, "stage": "confirm"}, metadata=metadata)
+    assert "remove the section" in planned([LEADER], section={**SECTION, "databases": ["wiki"]}, metadata=metadata)
+
+
+def test_the_status_names_the_differences_that_need_acceptance() -> None:
+    bob, note = (
+        Difference.of("", [name], "it is no superuser", "It has fewer rights", "", needs_acceptance=needs)
+        for name, needs in (("role bob", True), ("role eve", False))
+    )
+    result = {"differences": msgspec.to_builtins([bob, note]), "unaccepted": 1}
+    status = str(steps([reporting(LEADER, "ready", result=result)], IMPORT))
+    assert f"spec.import.accepted: {bob.id} (role bob: it is no superuser)" in status
+    assert "eve" not in status

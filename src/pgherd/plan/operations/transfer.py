@@ -11,9 +11,12 @@ from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Iterator
+import re
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from typing import Any
+
+import msgspec
 
 from pgherd.api import quantity
 from pgherd.api.manifest.transfer import Transfer
@@ -30,25 +33,56 @@ from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step
 from pgjobs import TRANSFER, Report
 from pgjobs import Phase as JobPhase
+from pgjobs.differences import Difference, unaccepted
 
 ACTIONS = ("Import", "Export")
 COMPLETED = "pgherd.io/{}-completed"
 """Annotation that keeps a section from starting a second transfer. It is removed with the section."""
+MOVED = "pgherd.io/{}-moved"
+"""Annotation with a digest of what the completed section asked to move."""
+BEGUN = "pgherd.io/{}-id"
+"""Annotation with the id of the unfinished transfer. If its operation is deleted, the next one continues the work."""
+ABANDONED = "pgherd.io/{}-abandon"
+"""Annotation with the id of a transfer that may end without the other server."""
 STEPS = (JobPhase.START, JobPhase.COPY, JobPhase.COMPARE, JobPhase.READY, JobPhase.SWITCH)
 """Phases that are recorded as steps of the operation."""
 SWITCHED, BACK = "switched", "back"
 """Steps that are recorded once the applications' Secrets lead to the target, or to the source again."""
+END = "end"
+"""Step that is recorded when the section is removed. A later section belongs to the next transfer."""
+OF_CLUSTER = 8
+"""Characters at the start of an id that identify the cluster. The ids of released operators have no others."""
+NAMED = 10
+"""Differences that the status names."""
 DEFAULT_WAL = "10Gi"
 
 
-def transfer_id(cluster_uid: str, action: str) -> str:
-    """Return the part of the slots' names that is unique to this cluster."""
-    return hashlib.sha256(f"{cluster_uid} {action}".encode()).hexdigest()[:8]
+def transfer_id(cluster_uid: str, action: str, generation: int | None = None) -> str:
+    """Return the unique part of the names of a transfer that begins at this generation of the manifest.
+
+    Without a generation, return the part that all transfers of the cluster in this direction share.
+    """
+    shared = _digest(f"{cluster_uid} {action}")[:OF_CLUSTER]
+    return shared if generation is None else shared + _digest(f"{shared} {generation}")[:6]
+
+
+def next_id(
+    action: str, uid: str, generation: int, annotations: Mapping[str, str], operations: Iterable[PostgresOperation]
+) -> str:
+    """Return the id for a new operation of the cluster with this metadata."""
+    begun = annotations.get(BEGUN.format(action.lower()), "")
+    # The annotation may have been copied from another cluster's manifest.
+    is_own = re.fullmatch(transfer_id(uid, action) + "([0-9a-f]{6})?", begun)
+    has_ended = any(one.is_finished and one.spec.arguments.get("id") == begun for one in operations)
+    return begun if is_own and not has_ended else transfer_id(uid, action, generation)
 
 
 def request_of(action: str, identifier: str, section: Transfer | None, operation_uid: str = "") -> dict[str, Any]:
-    """Return the request for the pod, without the URL. Its ``token`` changes with the section."""
-    request: dict[str, Any] = {"id": identifier, "direction": action.lower(), "stage": "end"}
+    """Return the request for the pod, without the URL. Its ``token`` changes with the section.
+
+    For a section without newer fields, the token is the one that released operators and commands compute.
+    """
+    request: dict[str, Any] = {"id": identifier[:OF_CLUSTER], "direction": action.lower(), "stage": "end"}
     if section is not None:
         request |= {
             "stage": section.stage or "follow",
@@ -60,11 +94,29 @@ def request_of(action: str, identifier: str, section: Transfer | None, operation
             "way_back": bool(section.way_back),
             "secret": section.secret_name,
         }
-        # Without these fields, the token is the one that released operators and commands compute.
         lists = section.model_dump(include={"exclude_schemas", "exclude_tables", "accepted"})
         request |= {key: names for key, names in lists.items() if names}
-    token = hashlib.sha256(json.dumps([request, operation_uid], sort_keys=True).encode()).hexdigest()[:16]
-    return {**request, "token": token}
+    token = _digest(json.dumps([request, operation_uid], sort_keys=True))[:16]
+    return {"accepted": [], **request, "id": identifier, "token": token}
+
+
+def current_request(
+    operation: PostgresOperation, section: Transfer | None, annotations: Mapping[str, str]
+) -> dict[str, Any]:
+    """Return the request of an unfinished operation. ``section`` and ``annotations`` are those of the cluster."""
+    action, identifier = operation.spec.action, operation.spec.arguments["id"]
+    request = request_of(action, identifier, None if operation.step(END) else section, operation.metadata.uid)
+    if request["stage"] == "end" and annotations.get(ABANDONED.format(action.lower())) == identifier:
+        request |= {"abandons": True, "token": _digest(request["token"])[:16]}
+    return request
+
+
+def differences_in(report: Report) -> list[Difference]:
+    """Return the first differences between source and target. Released pods report none."""
+    try:
+        return msgspec.convert(report.result.get("differences") or [], list[Difference])
+    except msgspec.ValidationError:
+        return []
 
 
 def plan_transfers(cluster: Cluster) -> Iterator[Step | Blocked]:
@@ -77,8 +129,7 @@ def plan_transfers(cluster: Cluster) -> Iterator[Step | Blocked]:
     for action in ACTIONS:
         section, field = _section(cluster, action), f"spec.{action.lower()}"
         if _is_completed(cluster, action):
-            if section is None:
-                yield annotate(cluster, {COMPLETED.format(action.lower()): None}, f"{field} was removed")
+            yield from _after_completion(cluster, action, section)
         elif section is None or action in open_actions:
             continue
         elif operations is None:
@@ -91,18 +142,46 @@ def plan_transfers(cluster: Cluster) -> Iterator[Step | Blocked]:
             is_busy, taken, number = True, {operation.metadata.name for operation in operations}, 1
             while (name := f"{cluster.observed.key.name}-{action.lower()}-{number}") in taken:
                 number += 1
-            arguments = {"id": transfer_id(resource.metadata.uid, action), "secretName": section.secret_name}
+            metadata = resource.metadata
+            identifier = next_id(action, metadata.uid, metadata.generation, metadata.annotations, operations)
+            arguments = {"id": identifier, "secretName": section.secret_name}
             yield CreateOperation(
                 reason=f"{field} is set", manifest=operation_manifest(cluster, name, action, arguments)
             )
 
 
+def _after_completion(cluster: Cluster, action: str, section: Transfer | None) -> Iterator[Step | Blocked]:
+    direction, field = action.lower(), f"spec.{action.lower()}"
+    if section is None:
+        notes: dict[str, str | None] = dict.fromkeys(name.format(direction) for name in (COMPLETED, MOVED))
+        yield annotate(cluster, notes, f"{field} was removed")
+    elif _annotations(cluster).get(MOVED.format(direction)) not in (None, _subject(section)):
+        fix = "remove the section, then add it again"
+        yield Blocked(field, f"it was changed after the {direction} was complete, so nothing moves. To fix: {fix}")
+
+
 def transfer(cluster: Cluster, operation: PostgresOperation) -> Progress:
     """Keep a worker running on the leader, and report its progress."""
-    action, arguments = operation.spec.action, operation.spec.arguments
-    section, has_begun = _section(cluster, action), operation.status.phase == Phase.RUNNING
-    if not {"id", "secretName"} <= arguments.keys():
+    action, resource = operation.spec.action, cluster.observed.resource
+    if not {"id", "secretName"} <= operation.spec.arguments.keys():
         return failed(f"the operator creates this operation. To fix: run pgherd {action.lower()}")
+    progress = _progress(cluster, operation)
+    if progress.phase is not Phase.RUNNING or resource is None:
+        return progress
+    if _section(cluster, action) is None and not operation.step(END):
+        progress = replace(progress, steps=(*progress.steps, OperationStep(name=END)))
+    identifier, name = operation.spec.arguments["id"], BEGUN.format(action.lower())
+    if identifier.startswith(transfer_id(resource.metadata.uid, action)) and (
+        resource.metadata.annotations.get(name) != identifier
+    ):
+        note = annotate(cluster, {name: identifier}, f"the {action.lower()} has begun")
+        progress = replace(progress, act=(*progress.act, note) if progress.harmless else (note, *progress.act))
+    return progress
+
+
+def _progress(cluster: Cluster, operation: PostgresOperation) -> Progress:
+    action, arguments = operation.spec.action, operation.spec.arguments
+    section, has_begun = _own_section(cluster, operation), operation.status.phase == Phase.RUNNING
     if not has_begun and (section is None or _is_completed(cluster, action)):
         return failed("cancelled before it began")
     for other in cluster.observed.operations or ():
@@ -111,7 +190,7 @@ def transfer(cluster: Cluster, operation: PostgresOperation) -> Progress:
     leader = cluster.observed.leader
     if leader is None or not leader.is_healthy:
         return _running("waiting for a healthy primary") if has_begun else pending("there is no healthy primary")
-    request = request_of(action, arguments["id"], section, operation.metadata.uid)
+    request = current_request(operation, section, _annotations(cluster))
     report = job_report(leader.annotations, TRANSFER, request["token"])
     secret = section.secret_name if section is not None else arguments["secretName"]
     if report is not None and (followed := _follow_writes(cluster, operation, report, secret)):
@@ -129,7 +208,23 @@ def transfer(cluster: Cluster, operation: PostgresOperation) -> Progress:
         )
         return Progress(Phase.RUNNING, report.message if report else f"starting in {leader.name}", act=(run,))
     is_new = report.phase in STEPS and operation.step(report.phase) is None
-    return _running(report.message, *([OperationStep(name=str(report.phase))] if is_new else []))
+    return _running(_message(report, request), *([OperationStep(name=str(report.phase))] if is_new else []))
+
+
+def _message(report: Report, request: Mapping[str, Any]) -> str:
+    """Add to the report what users of the manifest see nowhere else."""
+    direction, sentences = request["direction"], [report.message]
+    if moved := report.result.get("moved"):
+        for name in (entry.partition("=")[0] for entry in request.get("databases", ())):
+            if name not in moved:
+                fix = f"finish this {direction}, then start another"
+                sentences.append(f"Database {name} is not moved, because it was added after the switch. To fix: {fix}")
+    elif open_ := unaccepted(differences_in(report), request["accepted"]):
+        named = [f"{one.id} ({one.object}: {one.what})" for one in open_[:NAMED]]
+        if more := max(report.result.get("unaccepted", 0), len(open_)) - len(named):
+            named.append(f"and {more} more")
+        sentences.append(f"Fix these differences, or add their ids to spec.{direction}.accepted: {'; '.join(named)}")
+    return ". ".join(sentences)
 
 
 def has_switched(operation: PostgresOperation) -> bool:
@@ -180,18 +275,27 @@ def _follow_writes(cluster: Cluster, operation: PostgresOperation, report: Repor
 
 
 def _ended(cluster: Cluster, operation: PostgresOperation, report: Report) -> Progress | None:
-    action = operation.spec.action
-    is_wanted = _section(cluster, action) is not None
+    direction, section = operation.spec.action.lower(), _own_section(cluster, operation)
+    notes: dict[str, str | None] = {}
     if report.phase is JobPhase.DONE:
-        note = annotate(cluster, {COMPLETED.format(action.lower()): operation.metadata.name}, report.message)
-        return succeeded(report.message, *([note] if is_wanted else []))
-    if report.phase is JobPhase.CANCELLED and report.result.get("moved") is None and has_switched(operation):
-        return succeeded("complete")  # a previous worker cleaned up, and its report was lost
-    if report.phase is JobPhase.CANCELLED:
-        return failed(report.message)
-    if report.phase is JobPhase.UNSTARTED and not is_wanted and not operation.status.steps:
-        return failed("cancelled before it began")
-    return None
+        progress = succeeded(report.message)
+        if section is not None:
+            notes = {COMPLETED.format(direction): operation.metadata.name, MOVED.format(direction): _subject(section)}
+    elif report.phase is JobPhase.CANCELLED and report.result.get("moved") is None and has_switched(operation):
+        progress = succeeded("complete")  # a previous worker cleaned up, and its report was lost
+    elif report.phase is JobPhase.CANCELLED:
+        progress = failed(report.message)
+    elif report.phase is JobPhase.UNSTARTED and section is None and _has_done_nothing(operation):
+        progress = failed("cancelled before it began")
+    else:
+        return None
+    obsolete = (name.format(direction) for name in (BEGUN, ABANDONED))
+    notes |= {name: None for name in obsolete if name in _annotations(cluster)}
+    return replace(progress, act=(annotate(cluster, notes, report.message),) if notes else ())
+
+
+def _has_done_nothing(operation: PostgresOperation) -> bool:
+    return all(step.name == END for step in operation.status.steps)
 
 
 def _running(message: str, *steps: OperationStep) -> Progress:
@@ -204,6 +308,22 @@ def _section(cluster: Cluster, action: str) -> Transfer | None:
     return spec.import_ if action == "Import" else spec.export
 
 
+def _own_section(cluster: Cluster, operation: PostgresOperation) -> Transfer | None:
+    return None if operation.step(END) else _section(cluster, operation.spec.action)
+
+
 def _is_completed(cluster: Cluster, action: str) -> bool:
+    return COMPLETED.format(action.lower()) in _annotations(cluster)
+
+
+def _annotations(cluster: Cluster) -> Mapping[str, str]:
     resource = cluster.observed.resource
-    return resource is not None and COMPLETED.format(action.lower()) in resource.metadata.annotations
+    return resource.metadata.annotations if resource is not None else {}
+
+
+def _subject(section: Transfer) -> str:
+    return _digest(json.dumps([section.secret_name, sorted(section.databases or ())]))[:16]
+
+
+def _digest(text: str) -> str:
+    return hashlib.sha256(text.encode()).hexdigest()
