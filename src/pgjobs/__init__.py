@@ -20,9 +20,11 @@ UPGRADE, RESTORE, ROLLBACK, COPY, TRANSFER = "upgrade", "restore", "rollback", "
 """Kinds of jobs. ``copy`` gives a replica the new version during a logical upgrade."""
 DELETE_PREVIOUS_DATA, NAME_DATA = "delete-previous-data", "name-data"
 CHECK_TRANSFER, COMPARE_TRANSFER, ABANDON_TRANSFER = "check-transfer", "compare-transfer", "abandon-transfer"
-READ_TRANSFER = "read-transfer"
+READ_TRANSFER, FIND_TRANSFER = "read-transfer", "find-transfer"
 REQUEST_BACKUP, READ_ARCHIVE, READ_LOG, READ_SAMPLES = "request-backup", "read-archive", "read-log", "read-samples"
 """Kinds of queries."""
+NO_WAY_BACK = "there is no way back: "
+"""Precedes the reason in the report of a switched transfer. Released pods write it too."""
 HEARTBEAT = 15.0
 """Seconds after which a working job repeats its report."""
 

@@ -7,6 +7,7 @@ these keys to each report, so both kinds of readers understand it.
 from __future__ import annotations
 
 import json
+from collections.abc import Mapping
 from typing import Any
 
 import msgspec
@@ -42,6 +43,13 @@ def decode(text: str) -> Report | None:
         return msgspec.convert({"id": given.get("operation", given.get("token")), "result": result, **given}, Report)
     except (ValueError, TypeError, AttributeError, msgspec.MsgspecError):
         return None
+
+
+def staying_in(findings: Mapping[str, Any]) -> list[str]:
+    """Return the databases that a transfer leaves at its source. A released check has them only in a note."""
+    start = "these databases are not moved: "
+    listed = (note.removeprefix(start).split(", ") for note in findings["notes"] if note.startswith(start))
+    return list(findings["staying"]) if "staying" in findings else next(listed, [])
 
 
 def is_about(report: Report, job: str, *, check: bool) -> bool:

@@ -155,6 +155,8 @@ async def _publish(kube: Kube, pod: Ref[Any], report: Report) -> None:
 
 
 async def _transfer(kube: Kube, pod: Ref[Any], request: Request, timeout: float) -> Any:
+    if refusal := request.arguments.get("refusal"):
+        raise JobError(refusal)
     for key, ability in released.IGNORED_IN_TRANSFERS.items():
         if request.arguments.get(key):
             fix = "update the cluster to pgherd's image of this release, or remove the exclusion"

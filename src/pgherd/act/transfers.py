@@ -7,7 +7,9 @@ nowhere else.
 from __future__ import annotations
 
 import json
+from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
+from typing import Any
 
 from pgherd.act import jobs
 from pgherd.desired import redirect
@@ -35,15 +37,29 @@ async def run(kube: Kube, step: TransferStep) -> None:
             await _abandon(kube, step)
 
 
+def arguments_of(
+    request: Mapping[str, Any], namespace: str, cluster: str, url: Secret, applications: Sequence[SecretObject]
+) -> dict[str, Any]:
+    """Add the URL and what the applications' Secrets contribute to the request. Never print the result."""
+    route = redirect.Route.of(request["direction"], namespace, cluster, url, {})
+    logins = [login for secret in applications for login in redirect.logins(secret, route)]
+    arguments = {**request, "url": url.reveal().strip(), "logins": logins}
+    for secret in applications if request["stage"] == "switch" else ():
+        if (keys := redirect.unnamed(secret, route)) and not redirect.stated(secret):
+            name = secret.metadata.name
+            problem = f"the key {keys[0]} of Secret {name} leads to the source, but its database is unknown"
+            fix = f"kubectl -n {namespace} annotate secret {name} {redirect.DATABASES}=DATABASE"
+            return arguments | {"refusal": f"{problem}. To fix: {fix}, then request the switch again"}
+    return arguments
+
+
 async def _start(kube: Kube, step: RunTransfer) -> None:
     """Start the worker, or report on the pod why that is impossible. Raises Conflict if the pod was replaced."""
     ref = await jobs.pod_of(kube, step)
     if not (url := await _url(kube, step)):
         problem = f"Secret {step.secret} with the key {URL} does not exist. To fix: create it"
     else:
-        route = redirect.Route.of(step.request["direction"], step.namespace, step.cluster, url, {})
-        logins = [login for secret in await _labelled(kube, step) for login in redirect.logins(secret, route)]
-        arguments = {**step.request, "url": url.reveal().strip(), "logins": logins}
+        arguments = arguments_of(step.request, step.namespace, step.cluster, url, await _labelled(kube, step))
         try:
             await jobs.submit(kube, ref, transfer_request(TRANSFER, arguments), STARTED_WITHIN)
         except JobError as error:

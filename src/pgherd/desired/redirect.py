@@ -3,6 +3,9 @@
 Only a Secret with the label :data:`LABEL` is read or changed. No field of the manifest names it, so the author of a
 manifest cannot redirect an application without the right to edit its Secret.
 
+A connection changes only if its database is known to move: it names that database, or the annotation :data:`DATABASES`
+does. Applications name their keys freely, so a key that is not understood may name any database.
+
 Only the address, the database's name and a disabled TLS change. The login stays, and no value of the cluster's own
 Secrets is copied. The previous values are written in the same update, under the key :data:`PREVIOUS`.
 """
@@ -11,10 +14,12 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 from urllib.parse import parse_qsl, quote, unquote, urlsplit
+
+import msgspec
 
 from pgherd.desired.databases.secrets import encoded_secret
 from pgherd.facts.config_and_storage import SecretObject
@@ -23,6 +28,8 @@ from pgherd.facts.secret import Secret
 
 LABEL = "pgherd.io/redirect"
 """Its value is the name of the cluster."""
+DATABASES = "pgherd.io/redirect-databases"
+"""Annotation with the databases, separated by commas, that the connections without a database's name may use."""
 PREVIOUS = ".pgherd-previous"
 PORT = "5432"
 _URL = re.compile(
@@ -80,10 +87,18 @@ class Route:
     def begins_at(self, fields: Fields) -> bool:
         return bool(re.fullmatch(self.old, fields["host"], re.IGNORECASE)) and fields.get("port", PORT) == self.old_port
 
+    def keeps_names(self, databases: Sequence[str]) -> bool:
+        """True if there are databases, and each moves under its own name."""
+        return bool(databases) and all(self.databases.get(name) == name for name in databases)
+
+    def of_secret(self, secret: SecretObject) -> Route:
+        """Return the route for this Secret's connections, in which the empty name stands for those that it states."""
+        return replace(self, databases={**self.databases, "": ""}) if self.keeps_names(stated(secret)) else self
+
     def changes(self, fields: Fields) -> Fields:
-        """Return the fields that change; none if the connection leads elsewhere or to a database that stays."""
+        """Return the fields that change; none unless the connection leads to a database that is known to move."""
         database = fields.get("database", "")
-        if not self.begins_at(fields) or (database and database not in self.databases):
+        if not self.begins_at(fields) or database not in self.databases:
             return {}
         new = {"host": self.host, "port": self.port, "database": self.databases.get(database, "")}
         if self.has_tls and fields.get("sslmode", "").lower() == "disable":
@@ -99,9 +114,40 @@ def unusable(secret: SecretObject) -> str:
     return "it belongs to a cluster" if APPLIED in secret.metadata.annotations else ""
 
 
+def stated(secret: SecretObject) -> list[str]:
+    """Return the databases of the annotation."""
+    return [name.strip() for name in secret.metadata.annotations.get(DATABASES, "").split(",") if name.strip()]
+
+
+def stating(secret: SecretObject, databases: Iterable[str]) -> SecretObject:
+    """Return a copy with these databases in its annotation."""
+    annotations = {**secret.metadata.annotations, DATABASES: ",".join(databases)}
+    return msgspec.structs.replace(secret, metadata=msgspec.structs.replace(secret.metadata, annotations=annotations))
+
+
+def unnamed(secret: SecretObject, route: Route) -> list[str]:
+    """Return the keys of the connections to the source that name no database."""
+    return sorted(
+        {key for key, fields in _connections(secret) if route.begins_at(fields) and not fields.get("database")}
+    )
+
+
+def naming(secret: SecretObject, route: Route, databases: Collection[str]) -> list[str]:
+    """Return the keys that belong to no connection and have one of these names, if a key with only a host changes.
+
+    The application may use that host for these databases too.
+    """
+    data, route = _texts(secret), route.of_secret(secret)
+    spread = list(_spread(data))
+    if not any(route.changes(one.fields) for one in spread):
+        return []
+    understood = {key for one in spread for key in one.keys.values()}
+    return sorted(key for key in data.keys() - understood if data[key].strip() in databases)
+
+
 def rewritten(secret: SecretObject, route: Route) -> dict[str, Secret]:
     """Return the keys that change, with their new values."""
-    data = _texts(secret)
+    data, route = _texts(secret), route.of_secret(secret)
     new = {key: _rewrite_text(value, route) for key, value in data.items()}
     for fields, keys in _spread(data):
         changes = route.changes(fields)
@@ -123,22 +169,24 @@ def left(secret: SecretObject, route: Route) -> list[str]:
 def logins(secret: SecretObject, route: Route) -> list[tuple[str, str, str, str]]:
     """Return (Secret, user, password, database) for each complete login at the source. Never print the result."""
     found = (
-        (secret.metadata.name, fields["user"], fields["password"], fields.get("database", ""))
-        for fields in _connections(secret)
+        (secret.metadata.name, fields["user"], fields["password"], database)
+        for _, fields in _connections(secret)
+        for database in [fields.get("database") or min(stated(secret), default="")]
         if route.begins_at(fields) and fields.get("user") and fields.get("password")
     )
     return sorted(set(found))
 
 
 def verifies_certificate(secret: SecretObject, route: Route) -> bool:
-    return any("verify" in one.get("sslmode", "").lower() for one in _connections(secret) if route.changes(one))
+    changes = route.of_secret(secret).changes
+    return any("verify" in one.get("sslmode", "").lower() for _, one in _connections(secret) if changes(one))
 
 
 def patch(secret: SecretObject, route: Route | None, *, is_last: bool) -> dict[str, Any]:
     """Return the merge patch that follows the route. Empty if nothing changes.
 
     A route without databases restores the previous values, and None keeps the current ones. With ``is_last``, the
-    previous values and the label are removed.
+    previous values, the label and the annotation are removed.
     """
     previous = _previous(secret)
     data: dict[str, Secret | None] = {}
@@ -151,7 +199,12 @@ def patch(secret: SecretObject, route: Route | None, *, is_last: bool) -> dict[s
     if previous and not secret.immutable and (is_last or (route is not None and not route.databases)):
         data[PREVIOUS] = None
     changed = {key: None if value is None else encoded_secret(value) for key, value in data.items()}
-    return ({"data": changed} if changed else {}) | ({"metadata": {"labels": {LABEL: None}}} if is_last else {})
+    return ({"data": changed} if changed else {}) | ({"metadata": released(secret)} if is_last else {})
+
+
+def released(secret: SecretObject) -> dict[str, Any]:
+    """Return the merge patch of the metadata after which no transfer changes the Secret."""
+    return {"labels": {LABEL: None}} | ({"annotations": {DATABASES: None}} if stated(secret) else {})
 
 
 def _previous(secret: SecretObject) -> Fields:
@@ -168,12 +221,13 @@ def _texts(secret: SecretObject) -> Fields:
     return {key: value for key, value in values.items() if "\ufffd" not in value}
 
 
-def _connections(secret: SecretObject) -> Iterator[Fields]:
+def _connections(secret: SecretObject) -> Iterator[tuple[str, Fields]]:
+    """Yield each connection with the key that has its host."""
     data = _texts(secret)
-    for value in data.values():
-        yield from map(_of_url, _URL.finditer(value))
-        yield from (fields for fields, _ in _of_keywords(value))
-    yield from (fields for fields, _ in _spread(data))
+    for key, value in data.items():
+        yield from ((key, _of_url(found)) for found in _URL.finditer(value))
+        yield from ((key, fields) for fields, _ in _of_keywords(value))
+    yield from ((keys["host"], fields) for fields, keys in _spread(data))
 
 
 def _rewrite_text(text: str, route: Route) -> str:
@@ -204,8 +258,15 @@ def _rewrite_url(found: re.Match[str], route: Route) -> str:
 def _of_url(found: re.Match[str]) -> Fields:
     user, _, password = (found["login"] or "").removesuffix("@").partition(":")
     parts = {"port": found["port"], "database": found["database"], "user": user, "password": password}
-    options = {name: value for name, value in parse_qsl((found["query"] or "")[1:]) if name in _WORDS}
-    return {**{name: unquote(value) for name, value in parts.items() if value}, **options, "host": found["host"]}
+    query = dict(parse_qsl((found["query"] or "")[1:]))
+    options = {name: value for name, value in query.items() if name in _WORDS}
+    fields = {**{name: unquote(value) for name, value in parts.items() if value}, **options, "host": found["host"]}
+    # Some drivers prefer these options to the URL's own parts, and they are not rewritten.
+    if query.keys() & {"host", "hostaddr", "port"}:
+        fields["host"] = ""
+    if query.keys() & {"dbname", "database"}:
+        fields.pop("database", None)
+    return fields
 
 
 def _pair_of(text: str) -> re.Pattern[str]:

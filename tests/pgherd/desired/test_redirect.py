@@ -66,6 +66,8 @@ def test_several_keys_hold_the_connection() -> None:
 def test_another_port() -> None:
     route = Route.of("export", "ns", "acid", Secret("postgresql://admin:x@new:6000"), {"shop": "shop"})
     one = secret(PGHOST="acid-pooler.ns", PGPORT="5432", ADDRESS="acid:5432", DSN="host=acid", ONLY_HOST="acid")
+    assert changes(one, route) == {}
+    one = redirect.stating(one, ["shop"])
     assert changes(one, route) == {
         "PGHOST": "new",
         "PGPORT": "6000",
@@ -83,6 +85,11 @@ def test_another_port() -> None:
         f"postgres://{OLD},second/shop",
         f"https://{OLD}/shop",
         f"host={OLD} dbname=other",
+        f"postgres://{OLD}/shop?dbname=other",
+        f"postgres://{OLD}/shop?dbname=shop",
+        f"postgres://{OLD}/shop?host=second",
+        f"postgres://shop@{OLD}",
+        f"host={OLD} user=shop",
     ],
 )
 def test_other_connections_stay_and_are_reported(value: str) -> None:
@@ -102,3 +109,20 @@ def test_the_previous_values_are_kept_until_the_end() -> None:
         "data": {PREVIOUS: None},
         "metadata": {"labels": {"pgherd.io/redirect": None}},
     }
+
+
+@pytest.mark.parametrize("key", ["DB_DATABASE_NAME", "CATALOG", "anything"])
+def test_a_host_stays_unless_its_database_is_known_to_move(key: str) -> None:
+    route = Route.of("import", "ns", "acid", URL, {"photos": "photos", "shop": "store"})
+    one = secret(DB_HOSTNAME=OLD, DB_USERNAME="photos", DB_PASSWORD="x", **{key: "wiki"})
+    assert redirect.patch(one, route, is_last=False) == {}
+    assert redirect.unnamed(one, route) == ["DB_HOSTNAME"]
+    for stated in (["wiki"], ["shop"], ["photos", "wiki"]):
+        assert changes(redirect.stating(one, stated), route) == {}
+    assert changes(redirect.stating(one, ["photos"]), route) == {"DB_HOSTNAME": NEW}
+
+
+def test_a_host_that_serves_two_databases_is_found() -> None:
+    one = secret(DB_HOST=OLD, DB_NAME="shop", DB_USER="blog", SECOND="wiki", url=f"postgres://{OLD}/blog")
+    assert redirect.naming(one, ROUTE, ["wiki", "blog"]) == ["SECOND"]
+    assert redirect.naming(secret(url=f"postgres://{OLD}/shop", SECOND="wiki"), ROUTE, ["wiki"]) == []

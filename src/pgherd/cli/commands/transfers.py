@@ -21,6 +21,7 @@ MODES = {
     "back": "Return the writes to the source.",
     "confirm": "Finish after the switch, and end the way back.",
     "cancel": "Stop before the switch, and drop the copy.",
+    "abandon": "End a cleanup that fails because the other server is gone.",
 }
 
 
@@ -48,7 +49,7 @@ SETTINGS = (
         "app-secret",
         APP_SECRETS,
         list,
-        "An application's Secret to point at the target in the switch.",
+        "An application's Secret to point at the target in the switch, as NAME or NAME=DATABASE.",
         "Leave this Secret alone.",
     ),
     Setting("exclude-schema", "excludeSchemas", list, "Schema that stays behind.", "Move this schema."),

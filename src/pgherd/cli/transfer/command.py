@@ -6,9 +6,11 @@ from dataclasses import replace
 
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation
+from pgherd.cli.transfer import queries
 from pgherd.cli.transfer.move import Move
 from pgherd.cli.transfer.options import TransferOptions, with_password
-from pgherd.client.views.overview import find
+from pgherd.client.transfers.decisions import refusal
+from pgherd.client.transfers.state import read_state
 from pgherd.errors import PgherdError
 from pgherd.kube.resources import POSTGRESQLS
 
@@ -29,20 +31,17 @@ async def transfer(invocation: Invocation, name: str, options: TransferOptions) 
         elif options.edit.values.get("method") == "standby":
             fix = "pgherd import NEW_NAME --from URL --method standby"
             raise PgherdError(f"--method standby only imports into a cluster that does not exist yet. To fix: {fix}")
-        move = Move(session, await find(session, name), options, said or ())
-        if move.section is None and options.mode in ("", "cancel") and url is None and await move.operation():
-            await move.finish()  # the section is gone, but the cleanup has not ended
-        elif move.section is None and (url is None or options.mode not in ("", "check")):
-            option = "--from" if options.direction == "import" else "--to"
-            raise PgherdError(f"{name} has no {options.direction}. To start one: {move.command} {option} URL")
-        elif options.mode == "check":
+        state = await read_state(session, name, options.direction)
+        move = Move(session, state, options, said or ())
+        is_running = state.section is not None and not state.is_complete and not state.is_ending
+        if options.mode in ("check", "compare") and not is_running and (url is None or options.mode == "compare"):
+            raise PgherdError(refusal(state, "switch"))
+        if options.mode == "check":
             await move.check(url)
             output.say("no obstacles")
         elif options.mode == "compare":
-            await move.compare()
+            await queries.compare(session, state)
         elif options.mode:
-            if url is not None:
-                raise PgherdError(f"--{options.mode} takes no URL. To change it: {move.command} with only the URL")
-            await move.advance()
+            await move.decide(url)
         else:
             await move.start(url)

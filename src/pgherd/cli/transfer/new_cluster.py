@@ -16,14 +16,15 @@ from pgherd.api.types import POSTGRES_VERSIONS, PREVIEW_VERSIONS
 from pgherd.cli import output
 from pgherd.cli.invocation import confirm
 from pgherd.cli.polling import is_ready, on_interrupt, report_until
-from pgherd.cli.transfer import applications
-from pgherd.cli.transfer.options import TransferOptions, request_for, require_no_obstacles
+from pgherd.cli.transfer.options import TransferOptions, require_no_obstacles
 from pgherd.client.manifests.apply import as_new, send
 from pgherd.client.manifests.findings import findings
 from pgherd.client.manifests.line_numbers import Document
 from pgherd.client.manifests.yaml_text import dump
 from pgherd.client.session import Session
 from pgherd.client.settings import readable
+from pgherd.client.transfers import applications
+from pgherd.client.transfers.validation import request_for
 from pgherd.desired.names import expand
 from pgherd.desired.redirect import Route, logins
 from pgherd.errors import PgherdError
@@ -32,6 +33,7 @@ from pgherd_instance.jobs.transfer import survey
 from pgherd_instance.jobs.transfer.request import Request
 from pgherd_instance.jobs.transfer.survey import Survey
 from pgherd_instance.system.errors import InstanceError
+from pgjobs import released
 
 STABLE = [version for version in POSTGRES_VERSIONS if int(version) >= 14 and version not in PREVIEW_VERSIONS]
 """Versions that an import keeps. Older ones lack some of its features, such as a limit on the rate."""
@@ -87,13 +89,14 @@ async def create(session: Session, name: str, options: TransferOptions, url: Sec
     if is_standby:
         sys.stdout.write(await _standby_steps(session, name, options.url, source))
         return None
-    obstacles, notes = applications.findings(
-        apps if source.findings.databases else (), route(source.findings.databases), name
+    moved = source.findings.databases
+    obstacles, notes, _ = applications.review(
+        apps if moved else (), route(moved), name, released.staying_in(vars(source.findings))
     )
     if not source.no_standby and str(source.major) in STABLE:
         notes.append("physical replication is possible too: --method standby prints the steps")
     require_no_obstacles(name, options, [*source.findings.obstacles, *obstacles], [*source.findings.notes, *notes])
-    manifest = _for_import(name, source, way_back=bool(fields.get("wayBack")))
+    manifest = _for_import(name, source, way_back=_may_go_back(options))
     await _require_valid(session, manifest)
     output.say(f"{name} does not exist, so the import creates it:")
     sys.stdout.write(dump(manifest))
@@ -106,6 +109,12 @@ async def create(session: Session, name: str, options: TransferOptions, url: Sec
     with on_interrupt(f"{name} starts without this command; repeat the command to start the import"):
         await report_until(session, name, partial(is_ready, session, name))
     return [*source.findings.notes, *notes]
+
+
+def _may_go_back(options: TransferOptions) -> bool:
+    """True unless the way back is ruled out. Preparing the cluster for it later would restart its members."""
+    given = options.edit.values
+    return given.get("wayBack", True) is not None and given.get("method") != "dump"
 
 
 async def _require_valid(session: Session, manifest: Mapping[str, Any]) -> None:

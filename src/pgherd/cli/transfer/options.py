@@ -4,25 +4,24 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any
 from urllib.parse import parse_qs, quote, urlsplit
 
 import typer
-from pydantic import ValidationError
 
-from pgherd.api.manifest.transfer import Transfer
 from pgherd.cli import output
 from pgherd.client.transfers.section import Edit
 from pgherd.errors import PgherdError
 from pgherd.facts.secret import Secret
-from pgherd.plan.operations.transfer import request_of
 
 
 @dataclass(frozen=True)
 class TransferOptions:
-    """``mode`` is one of the flags such as ``switch``, or empty. ``edit`` changes the manifest's section."""
+    """``mode`` is one of the flags such as ``switch``, or empty. ``edit`` changes the manifest's section.
+
+    ``app_secrets`` are each ``NAME`` or ``NAME=DATABASE``. ``released_secrets`` lose their label.
+    """
 
     direction: str
     mode: str
@@ -55,20 +54,6 @@ def with_password(url: str) -> Secret:
     user, _, place = parts.netloc.rpartition("@")
     login = f"{user.replace('@', '%40')}:{quote(password, safe='')}"
     return Secret(parts._replace(netloc=f"{login}@{place}").geturl())
-
-
-def request_for(
-    direction: str, identifier: str, section: Mapping[str, Any] | None, operation_uid: str = ""
-) -> dict[str, Any]:
-    """Return the request for the pod. Raises PgherdError if the section is invalid."""
-    try:
-        parsed = Transfer.model_validate(section) if section is not None else None
-    except ValidationError as error:
-        first = error.errors()[0]
-        place = ".".join(map(str, ("spec", direction, *first["loc"])))
-        fix = f". To fix: {fix}" if (fix := first.get("ctx", {}).get("fix")) else ""
-        raise PgherdError(f"{place}: {first['msg']}{fix}") from None
-    return request_of(direction.capitalize(), identifier, parsed, operation_uid)
 
 
 def require_no_obstacles(name: str, options: TransferOptions, obstacles: Sequence[str], notes: Sequence[str]) -> None:
