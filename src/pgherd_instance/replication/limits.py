@@ -11,16 +11,19 @@ UNSUPPORTED_EXTENSIONS = ("citus", "timescaledb")
 FIRING = """
 SELECT n.nspname, c.relname, t.tgname
 FROM pg_trigger AS t JOIN pg_class AS c ON c.oid = t.tgrelid JOIN pg_namespace AS n ON n.oid = c.relnamespace
-WHERE t.tgenabled IN ('A', 'R') AND NOT t.tgisinternal ORDER BY 1, 2, 3
+WHERE t.tgenabled IN ('A', 'R') AND NOT t.tgisinternal AND coalesce(c.oid = ANY (%s::oid[]), true) ORDER BY 1, 2, 3
 """
 
 
-def firing_triggers(session: Session) -> list[tuple[str, str]]:
-    """Return the triggers that fire for replicated rows, as "TRIGGER of TABLE" with the statement that ends this."""
+def firing_triggers(session: Session, tables: list[int] | None = None) -> list[tuple[str, str]]:
+    """Return the triggers that fire for replicated rows, as "TRIGGER of TABLE" with the statement that ends this.
+
+    ``tables`` are OIDs. The default is all tables.
+    """
     change = sql.SQL("ALTER TABLE {} ENABLE TRIGGER {}")
     return [
         (f"{name} of {schema}.{table}", change.format(sql.Identifier(schema, table), sql.Identifier(name)).as_string())
-        for schema, table, name in session.execute(FIRING).fetchall()
+        for schema, table, name in session.execute(FIRING, (tables,)).fetchall()
     ]
 
 

@@ -12,13 +12,14 @@ import json
 import logging
 import re
 from collections.abc import Callable, Collection, Iterator, Sequence
+from dataclasses import replace
 
 import psycopg
 from psycopg import sql
 
 from pgherd_instance.jobs.transfer import compare, definitions, replication, tables
 from pgherd_instance.jobs.transfer.definitions import DEFERRED, OPTIONAL, RECORD, Entry
-from pgherd_instance.jobs.transfer.sides import Database, Link, first_line
+from pgherd_instance.jobs.transfer.sides import Database, Link, Selection, first_line
 
 logger = logging.getLogger(__name__)
 
@@ -41,6 +42,8 @@ def pending(entries: Sequence[Entry], target: Database) -> list[str]:
 def remove(link: Link, entries: Sequence[Entry], is_current: Callable[[], bool]) -> str:
     """Take the next steps, and return REMOVED, FAILED, or BEHIND if changes of a table are still on their way."""
     target = link.target
+    if not definitions.programs_for(target.server.programs, target.major):
+        return FAILED
     _replace_routines(entries, target)
     with definitions.archive(target) as file:
         present = definitions.entries_of(target, file)
@@ -114,7 +117,9 @@ def _unsubscribe(link: Link, names: Collection[str]) -> None:
     and a renamed table gets a placeholder, until the last change has passed.
     """
     source, target = link.source, link.target
-    at_source, published = tables.read(source), replication.published(source)
+    # A table that has just been excluded is still published.
+    with Database(replace(source.server, selection=Selection()), source.name).again() as unfiltered:
+        at_source, published = tables.read(unfiltered), replication.published(source)
     known = {table.name for table in tables.read(target)}
     with replication.patiently(target):
         for table in at_source:
@@ -147,7 +152,8 @@ def _reversal(entry: Entry) -> Iterator[str]:
 
 def _delete_records_of_removed(target: Database, changed: Collection[str]) -> bool:
     """Forget the objects that are gone, including those that were dropped with others. False if a stale one remains."""
-    remaining = {entry.key for entry in definitions.dump(target)}
+    with definitions.archive(target) as file:
+        remaining = {entry.key for entry in definitions.entries_of(target, file)}
     before, recorded = set(json.loads(target.get(PRESENT))), target.group(RECORD)
     if stuck := [key for key in remaining if recorded.get(key) == STALE]:
         logger.warning("cannot remove %s from %s", stuck[0], target)

@@ -8,7 +8,7 @@ import psycopg
 from psycopg import sql
 
 from pgarchive.progress import readable
-from pgherd_instance.jobs.transfer import direct, tables, triggers
+from pgherd_instance.jobs.transfer import direct, left_out, services, tables, triggers
 from pgherd_instance.jobs.transfer.request import PREFIX, Request
 from pgherd_instance.jobs.transfer.sides import Database, Link
 from pgherd_instance.jobs.transfer.tables import Table
@@ -31,12 +31,16 @@ OWNER = "SELECT pg_has_role(datdba, 'USAGE'), datdba::regrole::text FROM pg_data
 USER_OBJECTS = """
 SELECT n.nspname, o.name FROM (
   SELECT oid, relnamespace, relname FROM pg_class UNION ALL SELECT oid, pronamespace, proname FROM pg_proc
-) o (oid, schema, name) JOIN pg_namespace n ON n.oid = o.schema
-WHERE n.nspname !~ %s AND NOT EXISTS (SELECT FROM pg_depend WHERE objid = o.oid AND deptype IN ('e', 'i')) LIMIT 1
+) o (oid, schema, name) JOIN pg_namespace n ON n.oid = o.schema WHERE n.nspname !~ %s AND o.oid <> ALL (%s::oid[])
+  AND NOT EXISTS (SELECT FROM pg_depend WHERE objid = o.oid AND deptype IN ('e', 'i')) LIMIT 1
+"""
+SERVICE_SCHEMAS = """
+SELECT nspname::text, pg_get_userbyid(nspowner)::text FROM pg_namespace n WHERE nspname !~ %s AND nspname <> 'public'
+  AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = n.tableoid AND objid = n.oid AND deptype = 'e') ORDER BY 1
 """
 COLLATIONS = """
 SELECT DISTINCT collname::text FROM pg_attribute JOIN pg_collation c ON c.oid = attcollation
-WHERE attrelid >= 16384 AND collnamespace = 'pg_catalog'::regnamespace AND NOT attisdropped
+WHERE attrelid = ANY (%s::oid[]) AND collnamespace = 'pg_catalog'::regnamespace AND NOT attisdropped
 """
 FOREIGN_LARGE_OBJECTS = """
 SELECT DISTINCT lomowner::regrole::text FROM pg_largeobject_metadata WHERE NOT pg_has_role(lomowner, 'USAGE')
@@ -57,6 +61,18 @@ def find(request: Request, link: Link) -> Iterator[Finding]:
     yield from _of_extensions(link)
 
 
+def of_exclusions(request: Request, sources: Sequence[Database]) -> Iterator[Finding]:
+    """A name that matches nothing is probably misspelled. Once the copy has begun, the object may have been dropped."""
+    unknown = {f"schema {name}" for name in request.exclude_schemas}
+    unknown |= {f"table {name}" for name in request.exclude_tables}
+    for source in sources:
+        if unknown:
+            unknown -= {cause.name for cause in left_out.causes(source)}
+    for name in sorted(unknown):
+        problem = f"no moved database has the {name}"
+        yield problem if sources[0].has_state() else Obstacle(problem, f"correct --exclude-{name.partition(' ')[0]}")
+
+
 def of_source(request: Request, source: Database) -> Iterator[Finding]:
     """Yield the findings that do not depend on the target."""
     found, sizes = tables.read(source), tables.sizes(source)
@@ -66,10 +82,9 @@ def of_source(request: Request, source: Database) -> Iterator[Finding]:
     for name in limits.extensions(source.session):
         if name in limits.UNSUPPORTED_EXTENSIONS:
             yield Obstacle(f"the tables of the extension {name} cannot be moved", "use its own migration tools")
-        elif not tables.is_transferred(name) and name not in tables.MONITORING:
-            yield f"the extension {name} belongs to the service and is left out"
+    yield from _of_service(source)
     yield from triggers.findings(request, source)
-    for trigger, change in limits.firing_triggers(source.session):
+    for trigger, change in limits.firing_triggers(source.session, [table.oid for table in found]):
         yield Obstacle(f"the trigger {trigger} would fire for copied rows, too", in_database(source.name, change))
     for (name,) in source.run(SUBSCRIPTIONS, source.server.name).fetchall():
         disable = sql.SQL("ALTER SUBSCRIPTION {} DISABLE").format(sql.Identifier(name)).as_string()
@@ -87,21 +102,43 @@ def _of_rights(source: Database, found: Sequence[Table]) -> Iterator[Finding]:
         "SELECT quote_ident(rolname), rolsuper OR rolbypassrls FROM pg_roles WHERE rolname = current_user"
     ).fetchall()[0]
     ((owns_database, owner),) = source.run(OWNER).fetchall()
-    owned = {table.owner: f"the table {table.name}" for table in found if not (table.is_owned or table.of_extension)}
+    foreign = [table for table in found if not (table.is_owned or table.of_extension)]
+    reserved = services.reserved(source, {table.owner for table in foreign})
+    yield from _of_reserved(user, [table for table in foreign if table.owner in reserved], found)
+    owned = {table.owner: f"the table {table.name}" for table in foreign if table.owner not in reserved}
     owned |= {role: "large objects" for (role,) in source.run(FOREIGN_LARGE_OBJECTS).fetchall()}
     owned |= {} if owns_database else {owner: f"database {source.name}"}
     for role, what in owned.items():
         yield Obstacle(f"{user} lacks the rights of {role}, the owner of {what}", f"GRANT {role} TO {user}")
     for table in found:
-        if table.hides_rows and not bypasses:
+        if table.hides_rows and not bypasses and table.owner not in reserved:
             yield Obstacle(f"row security hides rows of {table.name} from {user}", f"ALTER ROLE {user} BYPASSRLS")
+
+
+def _of_reserved(user: str, reserved: Sequence[Table], found: Sequence[Table]) -> Iterator[Finding]:
+    """The writes to such a table cannot be stopped, and no user can get its owner's rights."""
+    mixed = {table.parts[0] for table in set(found) - set(reserved)} | {"public"}
+    for table in reserved:
+        schema = table.parts[0]
+        what, name = ("table", ".".join(table.parts)) if schema in mixed else ("schema", schema)
+        problem = f"the {what} {name} belongs to the service, which does not give {user} the rights of its owner"
+        yield Obstacle(problem, f"pass --exclude-{what} {name}, and copy what you need of it with pg_dump")
+
+
+def _of_service(source: Database) -> Iterator[Finding]:
+    schemas = source.run(SERVICE_SCHEMAS, tables.ignored(source)).fetchall()
+    reserved = services.reserved(source, {owner for _, owner in schemas})
+    for name, owner in schemas:
+        if owner in reserved:
+            yield f"the schema {name} of the service's role {owner} moves too, unless you pass --exclude-schema {name}"
 
 
 def _of_target(link: Link) -> Iterator[Finding]:
     source, target = link.source, link.target
     encoding, collation, _, provider, locale = source.run(LOCALE, source.name).fetchall()[0]
     if target.exists() and not target.has_state():
-        if row := target.run(USER_OBJECTS, tables.ignored(target)).fetchone():
+        helpers = [oid for cause in left_out.causes(target) for _, oid in cause.objects]
+        if row := target.run(USER_OBJECTS, tables.ignored(target), helpers).fetchone():
             fix = f"drop that database, or choose another name: --database {source.name}=NAME"
             yield Obstacle(f"{target} is not empty: it has {tables.name_of(*row)}", fix)
         there = target.run(LOCALE, target.name).fetchall()[0]
@@ -115,20 +152,23 @@ def _of_target(link: Link) -> Iterator[Finding]:
     known = {name for (name,) in target.server.rows("SELECT DISTINCT collname::text FROM pg_collation")}
     if provider == "i" and "und-x-icu" not in known:
         yield f"{target.server} lacks ICU, so text in {target.name} may sort differently"
-    for (name,) in source.run(COLLATIONS).fetchall():
+    for (name,) in source.run(COLLATIONS, [table.oid for table in tables.read(source)]).fetchall():
         if name not in known:
             yield Obstacle(f"{target.server} lacks the collation {name}", "use a target image that has it")
 
 
 def _of_extensions(link: Link) -> Iterator[Finding]:
     source, server = link.source, link.target.server
-    available = {name for (name,) in server.rows("SELECT name FROM pg_available_extensions")}
-    for name in limits.extensions(source.session):
-        if not tables.is_transferred(name) or name in limits.UNSUPPORTED_EXTENSIONS:
+    staying = left_out.causes(source)
+    for name, oid in left_out.extensions(source).items():
+        if name in limits.UNSUPPORTED_EXTENSIONS:
             continue
         drop = in_database(source.name, sql.SQL("DROP EXTENSION {}").format(sql.Identifier(name)).as_string())
-        if name not in available:
-            yield Obstacle(f"{server} lacks the extension {name}", f"install it there, or {drop}")
+        if causes := [cause for cause in staying if (left_out.EXTENSION, oid) in cause.objects]:
+            needing = {oid for cause in causes if cause.why is left_out.Why.UNAVAILABLE for oid in cause.needed_by}
+            if names := sorted(".".join(one.parts) for one in tables.read(source) if one.oid in needing):
+                problem = f"{server} lacks the extension {name}, which the table {names[0]} needs"
+                yield Obstacle(problem, f"install it there, or pass --exclude-table {names[0]}")
         elif not link.target.has_state() and (error := _refusal(link.target, name)):
             reason = error.diag.message_primary or type(error).__name__
             # dfmgr.c loads libraries. Other errors can depend on the database or on a concurrent session.

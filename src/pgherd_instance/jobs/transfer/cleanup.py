@@ -50,9 +50,13 @@ def clean(server: Server) -> None:
         else:
             fence.open_(database)
             fence.remove(database)
-            database.run("DROP SCHEMA {name} CASCADE")
+            drop_schema(database)
     if server.is_local:
         replication.drop_login(server)
+
+
+def drop_schema(database: Database) -> None:
+    database.run("DROP SCHEMA {name} CASCADE")
 
 
 def abandon(transfer: Transfer) -> None:

@@ -1,6 +1,6 @@
-"""Copies the definitions of a database, one object at a time.
+"""Reads the definitions of a database, one object at a time.
 
-``pg_dump`` provides the statements. Each runs in one transaction with a record of its checksum, so none runs twice.
+``pg_dump`` provides the statements. :mod:`restore` runs each in one transaction with a record of its checksum.
 The records also show how the source has changed since: logical replication carries no DDL, and without a superuser
 nothing can forbid it. New objects are added, and changed ones are replaced (:mod:`changes`).
 """
@@ -9,40 +9,37 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
-import logging
 import re
 import subprocess
 import tempfile
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field
-from typing import LiteralString
+from pathlib import Path
 
-import psycopg
-from psycopg import errors
+from psycopg import sql
 
-from pgherd_instance.jobs.transfer import catalogs, tables
+from pgherd_instance.jobs.transfer import catalogs, left_out
+from pgherd_instance.jobs.transfer.failures import Failure
 from pgherd_instance.jobs.transfer.request import PREFIX
-from pgherd_instance.jobs.transfer.sides import Database, first_line
+from pgherd_instance.jobs.transfer.sides import Database
 from pgherd_instance.system.errors import InstanceError
-
-logger = logging.getLogger(__name__)
 
 OMITTED = ("--no-publications", "--no-subscriptions", "--no-security-labels", "--no-tablespaces")
 HEADER = re.compile(
-    r"^--\n-- TOC entry (\d+) \(class \d+ OID \d+\)\n(?:-- Dependencies:(.*)\n)?"
+    r"^--\n-- TOC entry (\d+) \(class (\d+) OID (\d+)\)\n(?:-- Dependencies:(.*)\n)?"
     r"-- Name: (.*); Type: ([A-Z ]+); Schema: (.*); Owner: .*\n(?:-- Data Pos: .*\n)?--\n",
     re.MULTILINE,
 )
 TRAILER = re.compile(r"^(?:-- Completed on .*\n\n)?--\n-- PostgreSQL database dump complete\n--\n", re.MULTILINE)
 NEXT_SETTINGS = re.compile(r"(?:\n+SET default_\w+ = [^\n]*;)*\s*\Z")
-OWNERSHIP = re.compile(r"^ALTER [^\n]* OWNER TO [^\n]*;\Z", re.MULTILINE)
 DROPS = re.compile(r"^(?:DROP|ALTER|CREATE OR REPLACE VIEW) .*?;$", re.MULTILINE | re.DOTALL)
 OPTIONAL = frozenset({"ACL", "DEFAULT ACL", "COMMENT"})
 """Entries that may refer to an object that is not transferred."""
 RECORD, DEFERRED = "definition:", "deferred:"
-RESTORING: LiteralString = """
-SET lock_timeout = 0; SET check_function_bodies = off; SET search_path = ''; SET session_replication_role = replica"""
-"""The replica role keeps the source's event triggers from firing."""
+NAMES = """
+SELECT n.nspname, c.relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+WHERE c.oid = ANY (%s::oid[]) AND c.relkind IN ('r', 'p') AND n.nspname <> ALL (%s)
+"""
 
 
 @dataclass(frozen=True)
@@ -50,6 +47,7 @@ class Entry:
     """One object. An ``early`` one is needed before the rows arrive.
 
     ``number`` identifies it within one dump, and ``needs`` are the numbers of the entries that it depends on.
+    ``address`` is its place in the catalogs; privileges, comments and attachments have the catalog 0.
     """
 
     key: str
@@ -60,6 +58,7 @@ class Entry:
     name: str
     number: str
     needs: frozenset[str]
+    address: left_out.Address = (0, 0)
 
     @property
     def checksum(self) -> str:
@@ -75,31 +74,57 @@ class Definitions:
 
     def __init__(self) -> None:
         self._catalogs: catalogs.Fingerprint | None = None
-        self._entries: list[Entry] = []
+        self._offered = frozenset[str]()
+        self.entries: list[Entry] = []
 
     def of(self, database: Database) -> list[Entry]:
         now = catalogs.fingerprint(database, self._catalogs)
-        if now != self._catalogs:
-            self._entries = dump(database)
-        self._catalogs = now
-        return self._entries
+        offered = database.server.selection.extensions()
+        if (now, offered) != (self._catalogs, self._offered):
+            self.entries = dump(database)
+        self._catalogs, self._offered = now, offered
+        return self.entries
 
 
 def dump(database: Database) -> list[Entry]:
-    """Return the entries in the order of their dependencies. Raises InstanceError if pg_dump fails."""
-    with archive(database) as file:
-        return entries_of(database, file)
+    """Return the entries that move, in the order of their dependencies. Raises InstanceError if pg_dump fails."""
+    staying = {address for cause in left_out.causes(database) for address in cause.objects}
+    with archive(database, [oid for catalog, oid in staying if catalog == left_out.RELATION]) as file:
+        entries = entries_of(database, file)
+    numbers = {entry.number for entry in entries if entry.address in staying}
+    for entry in entries:
+        if not entry.address[0] and entry.needs & numbers:
+            numbers.add(entry.number)
+    return [entry for entry in entries if entry.number not in numbers]
 
 
 @contextlib.contextmanager
-def archive(database: Database) -> Iterator[str]:
-    """Dump the definitions into a temporary file, and yield its name."""
-    excluded = [f"--exclude-schema={schema}" for schema in tables.own_schemas(database)]
+def archive(database: Database, without: Sequence[int] = ()) -> Iterator[str]:
+    """Dump the definitions into a temporary file, and yield its name.
+
+    pg_dump locks each table, which needs a privilege. So it skips excluded schemas, and the tables with these OIDs.
+    """
+    schemas = left_out.schemas(database)
+    excluded = [f"--exclude-schema={PREFIX}*", *(f"--exclude-schema={sql.Identifier(s).as_string()}" for s in schemas)]
+    names = database.run(NAMES, list(without), schemas).fetchall() if without else ()
+    excluded += [f"--exclude-table={sql.Identifier(*parts).as_string()}" for parts in names]
     options = ["--schema-only", "--format=custom", "--encoding=UTF8", "--quote-all-identifiers", *OMITTED, *excluded]
     with tempfile.NamedTemporaryFile() as file:
         conninfo = database.server.conninfo(database.name)
         _run(database, "pg_dump", *options, "--lock-wait-timeout=10s", f"--file={file.name}", f"--dbname={conninfo}")
         yield file.name
+
+
+def programs_for(own: Path, major: int) -> Path | None:
+    """Return the folder with a pg_dump that reads this version: ``own``, or that of a newer one beside it."""
+
+    def version(folder: Path) -> int:
+        return int(found[0]) if (found := re.match(r"\d+", folder.parent.name)) else 0
+
+    if not 0 < version(own) < major:
+        return own
+    newer = [file.parent for file in own.parent.parent.glob("*/bin/pg_dump") if version(file.parent) >= major]
+    return min(sorted(newer, reverse=True), key=version, default=None)
 
 
 def entries_of(database: Database, file: str) -> list[Entry]:
@@ -109,14 +134,15 @@ def entries_of(database: Database, file: str) -> list[Entry]:
     early = _listed(_run(database, "pg_restore", "--list", "--section=pre-data", file))
     *_, end = TRAILER.finditer(script)
     _, *parts = HEADER.split(script[: end.start()])
-    numbers = parts[::6]
+    numbers = parts[::8]
     if sorted(numbers) != sorted(everything):
         raise InstanceError(
             f"the dump of {database} does not match its table of contents. To fix: report this as a bug"
         )
     entries: dict[str, Entry] = {}
-    for number, needs, name, kind, schema, text in zip(*(parts[start::6] for start in range(6)), strict=True):
-        if _is_omitted(kind, name):
+    for start in range(0, len(parts), 8):
+        number, catalog, oid, needs, name, kind, schema, text = parts[start : start + 8]
+        if kind in ("TRIGGER", "EVENT TRIGGER") and f" {PREFIX}" in f" {name}":
             continue
         key = f"{kind} {name}"[:500] + ("" if schema == "-" else f" in schema {schema}")
         while key in entries:
@@ -126,7 +152,8 @@ def entries_of(database: Database, file: str) -> list[Entry]:
         is_identity = kind in ("INDEX", "CONSTRAINT") and bool(re.search("PRIMARY KEY|REPLICA IDENTITY", statement))
         # Attaching a partition creates the indexes that it lacks, and their own entries would then fail.
         is_early = (number in early and kind != "TABLE ATTACH") or is_identity
-        entries[key] = Entry(key, kind, statement, is_early, schema, name, number, frozenset((needs or "").split()))
+        needed, address = frozenset((needs or "").split()), (int(catalog), int(oid))
+        entries[key] = Entry(key, kind, statement, is_early, schema, name, number, needed, address)
     return list(entries.values())
 
 
@@ -155,56 +182,18 @@ def changed(entries: Sequence[Entry], target: Database) -> list[str]:
     return [key for key, recorded in target.group(RECORD).items() if present.get(key) != recorded]
 
 
-def restore(entries: Sequence[Entry], target: Database, *, may_defer: bool = False) -> None:
-    """Create the objects in a session of their own. Raises InstanceError with the object that failed.
-
-    With ``may_defer``, a violated foreign key is left out. It refers to a table that is copied only at the switch.
-    """
-    if not entries:
-        return
-    with target.again() as database:
-        database.session.execute(RESTORING)
-        for entry in entries:
-            try:
-                _restore(entry, database)
-            except psycopg.Error as error:
-                if not (may_defer and isinstance(error, errors.ForeignKeyViolation)):
-                    raise InstanceError(f"cannot create {entry.key} in {target}: {first_line(error)}") from None
-                database.put(DEFERRED + entry.key, "true")
-
-
-def _restore(entry: Entry, target: Database) -> None:
-    with target.session.transaction():
-        target.put(RECORD + entry.key, entry.checksum)
-        # Only a superuser can assign every owner.
-        for statement in (entry.statement, OWNERSHIP.sub("", entry.statement)):
-            try:
-                with target.session.transaction():
-                    target.session.execute(statement.encode())
-                return
-            except errors.DuplicateSchema:  # the operator has created it
-                return
-            except psycopg.ProgrammingError as error:
-                is_denied = isinstance(error, errors.InsufficientPrivilege) and bool(OWNERSHIP.search(statement))
-                if entry.kind not in OPTIONAL and not is_denied:
-                    raise
-                logger.warning("%s is not copied completely to %s: %s", entry.key, target, first_line(error))
-
-
-def _is_omitted(kind: str, name: str) -> bool:
-    if kind == "EXTENSION" or (kind == "COMMENT" and name.startswith("EXTENSION ")):
-        return not tables.is_transferred(name.removeprefix("EXTENSION ").strip('"'))
-    return kind in ("TRIGGER", "EVENT TRIGGER") and f" {PREFIX}" in f" {name}"
-
-
 def _listed(listing: str) -> set[str]:
     return set(re.findall(r"^(\d+);", listing, re.MULTILINE))
 
 
 def _run(database: Database, program: str, *arguments: str) -> str:
     server = database.server
+    if not (programs := programs_for(server.programs, database.major)):
+        raise Failure(
+            f"this cluster's image has no pg_dump for {database}", f"use an image with PostgreSQL {database.major}"
+        )
     done = subprocess.run(
-        [str(server.programs / program), *arguments], env=server.environment, capture_output=True, check=False
+        [str(programs / program), *arguments], env=server.environment, capture_output=True, check=False
     )
     if done.returncode:
         lines = done.stderr.decode(errors="replace").splitlines()

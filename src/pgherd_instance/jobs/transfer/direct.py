@@ -1,4 +1,4 @@
-"""Copies what logical replication omits: some tables, large objects, sequences and materialized views.
+"""Copies what logical replication omits: some tables, large objects and sequences.
 
 The source must be fenced for the result to be complete. Each function replaces the target's content, so it is safe to
 repeat.
@@ -7,13 +7,18 @@ repeat.
 from __future__ import annotations
 
 import subprocess
+import time
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
 
-from psycopg import errors, sql
+import psycopg
+from psycopg import sql
 
-from pgherd_instance.jobs.transfer import tables
-from pgherd_instance.jobs.transfer.sides import SETTINGS, Database, Link, first_line
+from pgherd_instance.jobs.transfer import failures, remedies, tables
+from pgherd_instance.jobs.transfer.failures import Failure
+from pgherd_instance.jobs.transfer.remedies import AS_REPLICA
+from pgherd_instance.jobs.transfer.sides import SETTINGS, Database, Link
 from pgherd_instance.jobs.transfer.tables import Table
 from pgherd_instance.replication import sequences
 from pgherd_instance.system.errors import InstanceError
@@ -22,23 +27,68 @@ JOBS = 4
 CHUNK = 2**20
 SMALL = 256 * 2**20
 """Bytes that may be copied while writes are stopped, unless the user chose the dump method."""
-AS_REPLICA = "SET LOCAL session_replication_role = replica; SET LOCAL lock_timeout = '1min'"
-"""Turns off triggers, foreign keys and the fence."""
 LARGE_OBJECTS = "SELECT oid::bigint, pg_get_userbyid(lomowner) FROM pg_largeobject_metadata ORDER BY 1"
 LARGE_OBJECT_GRANTS = """
 SELECT m.oid::bigint, r.rolname, a.privilege_type FROM pg_largeobject_metadata m, aclexplode(m.lomacl) a
 LEFT JOIN pg_roles r ON r.oid = a.grantee
 """
-VIEWS = """
-SELECT n.nspname, c.relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-WHERE c.relkind = 'm' AND c.relispopulated AND n.nspname !~ %s ORDER BY c.oid
-"""
 
 
-def copy_tables(link: Link, chosen: Sequence[Table]) -> None:
-    """Replace the rows of these tables, several at a time."""
-    with ThreadPoolExecutor(JOBS) as pool:
-        list(pool.map(lambda table: _copy_table(link, table), chosen))
+@dataclass(frozen=True)
+class Reading:
+    """How a source that takes writes is read: in an exported ``snapshot``, and at ``max_rate`` bytes per second."""
+
+    snapshot: str = ""
+    max_rate: int = 0
+
+
+FENCED = Reading()
+
+
+def copy_rest(link: Link, chosen: Sequence[Table], reading: Reading = FENCED, *, adapts: bool = False) -> None:
+    """Copy these tables as :func:`copy_tables` does, then all large objects and sequences."""
+    copy_tables(link, chosen, reading, adapts=adapts)
+    with failures.concerning(f"cannot copy the large objects of {link.source}"):
+        copy_large_objects(link)
+    with failures.concerning(f"cannot copy the sequences of {link.source}"):
+        copy_sequences(link)
+
+
+def copy_tables(link: Link, chosen: Sequence[Table], reading: Reading = FENCED, *, adapts: bool = False) -> None:
+    """Replace the rows of these tables, several at a time. Raises Failure with a table that the target refuses.
+
+    With ``adapts``, the target's definitions are changed if that lets the rows arrive (:mod:`remedies`).
+    """
+    remedies.lift_unvalidated(link.target, chosen)
+    try:
+        while chosen:
+            with ThreadPoolExecutor(1 if reading.max_rate else JOBS) as pool:
+                outcomes = list(pool.map(lambda table: _copy_table(link, table, reading), chosen))
+            failed = [(table, error) for table, error in zip(chosen, outcomes, strict=True) if error]
+            # One remedy can help several tables.
+            if failed and not any([adapts and remedies.apply(link, error, table) for table, error in failed]):  # noqa: C419
+                raise refused(link, *failed[0])
+            chosen = [table for table, _ in failed]
+    finally:
+        remedies.reinstate(link.target)
+
+
+def try_table(link: Link, table: Table, reading: Reading) -> psycopg.Error | None:
+    """Copy the rows into a temporary table with the same rules, and return what the target refuses."""
+    trial = sql.Identifier("pg_temp", table.parts[1])
+    try:
+        with link.target.again() as target, target.session.transaction(force_rollback=True):
+            target.run(AS_REPLICA)
+            target.run("CREATE TABLE {trial} (LIKE {table} INCLUDING ALL)", trial=trial, table=table.identifier)
+            _stream(Link(link.source, target), table, trial, reading)
+    except psycopg.Error as error:
+        return _unless_transient(error, link, table)
+    return None
+
+
+def refused(link: Link, table: Table, error: psycopg.Error) -> Failure:
+    problem = f"the rows of {table.name} cannot arrive in {link.target}: {failures.message(error)}"
+    return Failure(problem, f"{failures.fix_for(error.sqlstate)}; or pass --exclude-table {'.'.join(table.parts)}")
 
 
 def clear(target: Database, table: Table) -> None:
@@ -48,27 +98,48 @@ def clear(target: Database, table: Table) -> None:
         target.run("DELETE FROM {rows}", rows=table.selection)
 
 
-def _copy_table(link: Link, table: Table) -> None:
-    source = link.source.server
-    with link.target.again() as target, target.session.transaction():
-        encoding = target.value("SHOW server_encoding")
-        read = sql.SQL("COPY (SELECT {} FROM {}) TO STDOUT (ENCODING {})")
-        columns = sql.SQL("({})").format(table.column_list) if table.columns else sql.SQL("")
-        write = sql.SQL("COPY {} {} FROM STDIN (ENCODING {})").format(table.identifier, columns, encoding)
-        # psql delivers large blocks. The driver would deliver one row at a time, which is several times slower.
-        command = [str(source.programs / "psql"), "-Xq", "-v", "ON_ERROR_STOP=1", "-c", SETTINGS, "-c"]
-        command += [read.format(table.column_list, table.selection, encoding).as_string(target.session)]
-        command += ["-d", source.conninfo(link.source.name, client_encoding="UTF8")]
-        clear(target, table)
-        with subprocess.Popen(command, env=source.environment, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as psql:
-            assert psql.stdout is not None
-            assert psql.stderr is not None
-            with target.session.cursor().copy(write) as copy:
-                while block := psql.stdout.read(CHUNK):
-                    copy.write(block)
-                reason = psql.stderr.read().decode(errors="replace").partition("\n")[0]
-                if psql.wait():
-                    raise InstanceError(f"cannot read the table {table.name} of {link.source}: {reason}")
+def _copy_table(link: Link, table: Table, reading: Reading) -> psycopg.Error | None:
+    try:
+        with link.target.again() as target, target.session.transaction():
+            clear(target, table)
+            _stream(Link(link.source, target), table, table.identifier, reading)
+    except psycopg.Error as error:
+        return _unless_transient(error, link, table)
+    return None
+
+
+def _unless_transient(error: psycopg.Error, link: Link, table: Table) -> psycopg.Error:
+    if failures.is_transient(error):
+        error.add_note(f"cannot copy {table.name} to {link.target}")
+        raise error
+    return error
+
+
+def _stream(link: Link, table: Table, into: sql.Identifier, reading: Reading) -> None:
+    source, target = link.source.server, link.target
+    encoding = target.value("SHOW server_encoding")
+    read = sql.SQL("COPY (SELECT {} FROM {}) TO STDOUT (ENCODING {})").format(
+        table.column_list, table.selection, encoding
+    )
+    columns = sql.SQL("({})").format(table.column_list) if table.columns else sql.SQL("")
+    write = sql.SQL("COPY {} {} FROM STDIN (ENCODING {})").format(into, columns, encoding)
+    # psql delivers large blocks. The driver would deliver one row at a time, which is several times slower.
+    command = [str(source.programs / "psql"), "-Xq", "-v", "ON_ERROR_STOP=1", "-c", SETTINGS]
+    if reading.snapshot:
+        begin = sql.SQL("BEGIN ISOLATION LEVEL REPEATABLE READ; SET TRANSACTION SNAPSHOT {}").format(reading.snapshot)
+        command += ["-c", begin.as_string()]
+    command += ["-c", read.as_string(target.session), "-d", source.conninfo(link.source.name, client_encoding="UTF8")]
+    with subprocess.Popen(command, env=source.environment, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as psql:
+        assert psql.stdout is not None
+        assert psql.stderr is not None
+        with target.session.cursor().copy(write) as copy:
+            while block := psql.stdout.read(CHUNK):
+                copy.write(block)
+                if reading.max_rate:
+                    time.sleep(len(block) / reading.max_rate)
+            reason = psql.stderr.read().decode(errors="replace").partition("\n")[0]
+            if psql.wait():
+                raise InstanceError(f"cannot read the table {table.name} of {link.source}: {reason}")
 
 
 def copy_sequences(link: Link) -> None:
@@ -93,21 +164,3 @@ def copy_large_objects(link: Link) -> None:
         grantee = sql.Identifier(role) if role else sql.SQL("PUBLIC")
         parts = {"what": sql.SQL(privilege), "oid": sql.Literal(oid), "role": grantee}
         target.run("GRANT {what} ON LARGE OBJECT {oid} TO {role}", **parts)
-
-
-def refresh_views(link: Link) -> None:
-    """Refresh the materialized views that the source has populated. One that reads another is tried again."""
-    waiting = link.source.run(VIEWS, tables.ignored(link.source)).fetchall()
-    while waiting:
-        postponed, reason = [], ""
-        for view in waiting:
-            try:
-                with link.target.session.transaction():
-                    link.target.run("SET LOCAL lock_timeout = '1min'; SET LOCAL search_path TO DEFAULT")
-                    link.target.run("REFRESH MATERIALIZED VIEW {view}", view=sql.Identifier(*view))
-            except errors.ObjectNotInPrerequisiteState as error:
-                postponed.append(view)
-                reason = first_line(error)
-        if len(postponed) == len(waiting):
-            raise InstanceError(f"cannot refresh {tables.name_of(*waiting[0])} in {link.target}: {reason}")
-        waiting = postponed

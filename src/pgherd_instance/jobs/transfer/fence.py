@@ -33,6 +33,7 @@ END"""
 TRIGGER: LiteralString = """
 CREATE TRIGGER {name} BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON {table}
 FOR EACH STATEMENT EXECUTE PROCEDURE {name}.fence()"""
+NO_TRIGGER: LiteralString = "DROP TRIGGER IF EXISTS {name} ON {table}"
 FENCED = """
 SELECT n.nspname, c.relname FROM pg_trigger t JOIN pg_class c ON c.oid = t.tgrelid
 JOIN pg_namespace n ON n.oid = c.relnamespace WHERE t.tgname = %s AND (t.tgenabled = 'O' OR %s)
@@ -61,7 +62,7 @@ def install(database: Database) -> None:
         database.run(FUNCTION, body=sql.Literal(ALLOWS))
     for table in unfenced(database):
         with tables.locked(database, table):
-            database.run("DROP TRIGGER IF EXISTS {name} ON {table}", table=table.identifier)
+            database.run(NO_TRIGGER, table=table.identifier)
             database.run(TRIGGER, table=table.identifier)
 
 
@@ -105,20 +106,29 @@ def drain(database: Database) -> None:
 def open_(database: Database) -> None:
     """Accept writes, if :func:`close` stopped them."""
     if is_closed(database):
-        with database.session.transaction():
-            database.run(FUNCTION, body=sql.Literal(ALLOWS))
-            database.run("ALTER DATABASE {it} RESET default_transaction_read_only", it=sql.Identifier(database.name))
-            database.put("closed", "")
-            database.put("stale sessions", "true")
+        reopen(database)
     if database.get("stale sessions"):
         _disconnect(database)
         database.delete("stale sessions")
 
 
+def reopen(database: Database) -> None:
+    """Commit the part of :func:`open_` that disconnects no client."""
+    with database.session.transaction():
+        database.run(FUNCTION, body=sql.Literal(ALLOWS))
+        database.run("ALTER DATABASE {it} RESET default_transaction_read_only", it=sql.Identifier(database.name))
+        database.put("closed", "")
+        database.put("stale sessions", "true")
+
+
+def has_triggers(database: Database) -> bool:
+    return database.value(FENCED + " LIMIT 1", database.server.name, True) is not None
+
+
 def remove(database: Database) -> None:
     """Drop the triggers. Each has its own transaction, so that clients never wait for more than one lock."""
     for row in database.run(FENCED, database.server.name, True).fetchall():
-        database.run("DROP TRIGGER {name} ON {table}", table=sql.Identifier(*row))
+        database.run(NO_TRIGGER, table=sql.Identifier(*row))
 
 
 def _writers(database: Database) -> dict[str, str]:

@@ -10,7 +10,6 @@ import logging
 import time
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
 
 from pgarchive.progress import duration, readable
@@ -23,7 +22,9 @@ from pgherd_instance.jobs.transfer import (
     fence,
     guard,
     rate,
+    remedies,
     replication,
+    restore,
     roles,
     tables,
     triggers,
@@ -31,12 +32,12 @@ from pgherd_instance.jobs.transfer import (
 from pgherd_instance.jobs.transfer.definitions import Definitions, Entry
 from pgherd_instance.jobs.transfer.new_database import create_database
 from pgherd_instance.jobs.transfer.sides import Link, Transfer
+from pgherd_instance.jobs.transfer.stuck import Diagnosis
 from pgherd_instance.jobs.transfer.tables import Table
 from pgjobs import Phase
 
 logger = logging.getLogger(__name__)
 
-INDEX_JOBS = 2
 STUCK_AFTER = 10
 """Observations of a new or missing apply worker, without progress, after which it counts as failing."""
 TRIES = 3
@@ -70,6 +71,7 @@ class Follower:
         self._worker: int | None = None
         self._failures = 0
         self._is_connected = False
+        self._diagnosis = Diagnosis(link, transfer.request.max_rate)
         self._busy: Counter[str] = Counter()
         self._repairs: Counter[tuple[str, str, str]] = Counter()
         self._began: tuple[float, int] | None = None
@@ -119,11 +121,11 @@ class Follower:
         """Take the next steps. The check must have passed."""
         link, entries = self.link, self.definitions.of(self.link.source)
         self._begin()
-        missing = definitions.missing(entries, link.target)
+        missing = restore.wanted(entries, link.target)
         if early := [entry for entry in missing if entry.early]:
             self._say(self._report(Phase.COPY, "copying roles and definitions"))
             roles.copy(link, self._transfer.request)
-            definitions.restore(early, link.target)
+            restore.create(link, early)
         fence.install(link.target)
         if not self._transfer.request.replicates:
             return Report(Phase.READY, "the definitions are copied; the rows are copied during the switch")
@@ -133,7 +135,7 @@ class Follower:
         self._withdraw_broken(replicated)
         held = self._start_copies(replicated)
         is_current = self._is_current()
-        if waiting := held or self._copying(replicated) or self._lagging(is_current=is_current):
+        if waiting := held or self._copying(replicated) or self._lagging(replicated, is_current=is_current):
             return waiting
         return self._complete([entry for entry in missing if not entry.early]) or self._compare(replicated)
 
@@ -219,6 +221,7 @@ class Follower:
             running.append(sizes.get(table.name, 0))
             if table.name in published or len(running) <= AT_ONCE or sum(running) <= BATCH:
                 chosen.append(table)
+        remedies.lift_unvalidated(link.target, chosen)
         for table in chosen:
             link.target.delete(compare.RECORD + table.name)
             link.target.delete("analyzed")
@@ -250,6 +253,8 @@ class Follower:
         ready = {table.name for table in replicated if subscribed.get(table.name)}
         if len(ready) == len(replicated) or self._failures >= STUCK_AFTER:
             return None
+        if problem := self._diagnosis.of_copies([table for table in replicated if table.name not in ready]):
+            return self._report(Phase.BLOCKED, problem)
         old, new = tables.sizes(self.link.source), tables.sizes(self.link.target)
         sizes = {table.name: old.get(table.name, 0) for table in replicated}
         done = sum(size if name in ready else min(size, new.get(name, 0)) for name, size in sizes.items())
@@ -258,15 +263,13 @@ class Follower:
         text = f"copied {len(ready)} of {len(replicated)} tables, {readable(done)} of {readable(total)}"
         if before < done < total and (elapsed := time.monotonic() - began) > MEASURED_FOR:
             text += f", {duration((total - done) * elapsed / (done - before))} left"
-        if failed := replication.failed_copies(self.link):
-            text += f"; {failed} attempts failed, and the log of {self.link.target.server} shows why"
         return self._report(Phase.COPY, text)
 
-    def _lagging(self, *, is_current: bool) -> Report | None:
+    def _lagging(self, replicated: Sequence[Table], *, is_current: bool) -> Report | None:
         if self._failures >= STUCK_AFTER and not self.link.target.get("failed over"):
-            return self._report(
-                Phase.BLOCKED, f"changes cannot be applied; the log of {self.link.target.server} shows why"
-            )
+            if problem := self._diagnosis.of_changes(replicated):
+                return self._report(Phase.BLOCKED, problem)
+            self._failures = 0
         return (
             None
             if is_current
@@ -277,15 +280,17 @@ class Follower:
         """Create the remaining objects. An index blocks the changes of its table, so each waits for a backlog."""
         target = self.link.target
         rate.remove(target)
+        remedies.reinstate(target)
         deferred = target.group(definitions.DEFERRED)
         if late := [entry for entry in late if entry.key not in deferred]:
             self._say(self._report(Phase.COPY, f"creating {len(late)} indexes, constraints and other objects"))
             indexes = [entry for entry in late if entry.is_index]
-            for start in range(0, len(indexes), INDEX_JOBS):
+            step = max(restore.INDEX_JOBS, len(indexes) // 100)
+            for start in range(0, len(indexes), step):
                 if waiting := self._backlog():
                     return waiting
-                create_late(self.link, indexes[start : start + INDEX_JOBS])
-            create_late(self.link, [entry for entry in late if not entry.is_index], may_defer=True)
+                restore.create_late(self.link, indexes[start : start + step])
+            restore.create(self.link, [entry for entry in late if not entry.is_index], restore.Mode.DEFERRING)
         if not target.get("analyzed"):
             with replication.patiently(target):
                 target.run("ANALYZE")
@@ -318,11 +323,3 @@ class Follower:
         self._began = None
         postponed = f"; too busy, and compared during the switch: {', '.join(t.name for t in busy)}" if busy else ""
         return Report(Phase.READY, f"{link.source.name}: {len(replicated) - len(busy)} tables are equal{postponed}")
-
-
-def create_late(link: Link, late: Sequence[Entry], *, may_defer: bool = False) -> None:
-    """Create the objects that follow the rows: first the indexes in parallel, then the others in order."""
-    with ThreadPoolExecutor(INDEX_JOBS) as pool:
-        indexes = [entry for entry in late if entry.is_index]
-        list(pool.map(lambda entry: definitions.restore([entry], link.target), indexes))
-    definitions.restore([entry for entry in late if not entry.is_index], link.target, may_defer=may_defer)

@@ -151,6 +151,10 @@ def is_of_copy(slot: str) -> bool:
 def unpublish(source: Database) -> None:
     """Drop the slots and the publication."""
     slots(source).drop()
+    drop_publication(source)
+
+
+def drop_publication(source: Database) -> None:
     source.run("DROP PUBLICATION IF EXISTS {name}; DROP FUNCTION IF EXISTS {name}.withdraw() CASCADE")
 
 

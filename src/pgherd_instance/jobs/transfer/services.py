@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Collection
 from dataclasses import dataclass
 
-from pgherd_instance.jobs.transfer.sides import Server
+from pgherd_instance.jobs.transfer.sides import Database, Server
 
-SERVICE_ROLE = re.compile(r"rds(_.*|admin|repladmin|topmgr)|cloudsql.*|alloydb.*|azure(_.*|su)|heroku_admin")
+SERVICE_ROLE = re.compile(
+    r"rds(_.*|admin|repladmin|topmgr)|cloudsql.*|alloydb.*|azure(_.*|su)|heroku_admin|supabase_.*|neon_s(uperuser|ervice)"
+)
 """Roles that belong to a service. Their copies cannot log in, and exist only so that grants can name them."""
-SERVICE_EXTENSION = re.compile(r"(aws|rds|google|azure|alloydb)_.*|azure|pgaadauth")
-"""Extensions that exist only at a service."""
+RESERVED = "SELECT current_setting('supautils.reserved_roles', true)"
+"""Supabase lists the roles that its users cannot change."""
 
 
 @dataclass(frozen=True)
@@ -61,6 +64,19 @@ BY_ROLE = {
         "set the server parameter {name} to {value}, then restart the server",
         admin="azure_pg_admin",
     ),
+    "supabase_admin": Service(
+        "Supabase",
+        "ask Supabase's support to set wal_level to logical",
+        "run supabase postgres-config update --config {name}={value}, which restarts the database",
+        "put the user postgres and the direct connection into the URL, not the pooler",
+    ),
+    "neon_superuser": Service(
+        "Neon",
+        "enable logical replication in the settings of the Neon project, which restarts its computes",
+        "move fewer databases at a time, because Neon does not let you set {name}",
+        "put a role that was created in the Neon console into the URL",
+        "neon_superuser",
+    ),
     "heroku_admin": Service(
         "Heroku",
         "pass --method dump, because Heroku offers no logical replication",
@@ -68,6 +84,14 @@ BY_ROLE = {
         "pass --method dump, because Heroku offers no logical replication",
     ),
 }
+
+
+def reserved(database: Database, roles: Collection[str]) -> set[str]:
+    """Return those of the roles that a service keeps for itself. In this cluster, they are only copies."""
+    if database.server.is_local or not roles:
+        return set()
+    listed = {name.strip().rstrip("*") for name in (database.value(RESERVED) or "").split(",")}
+    return {role for role in roles if role in listed or SERVICE_ROLE.fullmatch(role)}
 
 
 def of(server: Server) -> Service:

@@ -11,8 +11,9 @@ from __future__ import annotations
 import contextlib
 import os
 import threading
+import time
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, LiteralString
 
@@ -37,12 +38,36 @@ SET lc_monetary = 'C'; SET standard_conforming_strings = on; SET xmloption = con
 QUIET: LiteralString = "SET log_statement = none; SET log_min_error_statement = panic"
 """Keeps password hashes out of this cluster's log."""
 LIBPQ = {"connect_timeout": "10", "keepalives_idle": "10", "keepalives_interval": "5", "keepalives_count": "3"}
-DATABASES = "SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate ORDER BY 1"
-REACHABLE = "SELECT datname FROM pg_database WHERE datallowconn AND has_database_privilege(oid, 'CONNECT') ORDER BY 1"
+SCRATCH = "pgherd_scratch_"
+"""Prefix of the databases of a rehearsal. They can vanish at any time, so no list of databases has them."""
+LISTED: LiteralString = "SELECT datname FROM pg_database WHERE datallowconn AND datname !~ '^pgherd_scratch_'"
+DATABASES: LiteralString = LISTED + " AND NOT datistemplate ORDER BY 1"
+REACHABLE: LiteralString = LISTED + " AND has_database_privilege(oid, 'CONNECT') ORDER BY 1"
 SERVICE_DATABASES = frozenset({"rdsadmin", "cloudsqladmin", "alloydbadmin", "azure_maintenance", "azure_sys", "_dodb"})
 RECENT = 2
 """Sessions of databases that a thread keeps open in one server."""
 WRITABLE = "-c default_transaction_read_only=off"
+
+
+@dataclass
+class Selection:
+    """The user's exclusions and the target. They decide which objects of a source stay behind (:mod:`left_out`)."""
+
+    schemas: tuple[str, ...] = ()
+    tables: tuple[str, ...] = ()
+    target: Server | None = None
+    _offered: tuple[float, frozenset[str]] | None = field(default=None, repr=False, compare=False)
+
+    @classmethod
+    def of(cls, request: Request, target: Server | None = None) -> Selection:
+        return cls(request.exclude_schemas, request.exclude_tables, target)
+
+    def extensions(self) -> frozenset[str]:
+        """Return the extensions that the target offers. They are read at most once a minute."""
+        if self.target and (self._offered is None or time.monotonic() > self._offered[0] + 60):
+            rows = self.target.rows("SELECT name FROM pg_available_extensions")
+            self._offered = time.monotonic(), frozenset(name for (name,) in rows)
+        return self._offered[1] if self._offered else frozenset()
 
 
 @dataclass(frozen=True)
@@ -58,6 +83,7 @@ class Server:
     is_local: bool = False
     application: str = ""
     for_clients: Mapping[str, str] = field(default_factory=dict)
+    selection: Selection = field(default_factory=Selection, repr=False, compare=False)
     _kept: dict[int, Session] = field(default_factory=dict, repr=False, compare=False)
     _recent: dict[int, list[Database]] = field(default_factory=dict, repr=False, compare=False)
     _options: dict[str, str] = field(default_factory=dict, repr=False, compare=False)
@@ -163,7 +189,8 @@ class Database:
         self._among: list[Database] = []
 
     def __str__(self) -> str:
-        return f"database {self.name} of {self.server}"
+        it = "a scratch database" if self.name.startswith(SCRATCH) else f"database {self.name}"
+        return f"{it} of {self.server}"
 
     @property
     def session(self) -> Session:
@@ -213,7 +240,17 @@ class Database:
     def run(self, statement: LiteralString, *parameters: object, **parts: sql.Composable) -> psycopg.Cursor[Any]:
         """Run a statement in which ``{name}`` is the transfer's name and other braces are ``parts``."""
         composed = sql.SQL(statement).format(name=sql.Identifier(self.server.name), **parts)
-        return self.session.execute(composed, parameters or None)
+        with self._named(parts.get("table")):
+            return self.session.execute(composed, parameters or None)
+
+    @contextlib.contextmanager
+    def _named(self, table: sql.Composable | None = None) -> Iterator[None]:
+        """Note the place on an error, because PostgreSQL's message often lacks it."""
+        try:
+            yield
+        except psycopg.Error as error:
+            error.add_note(f"{table.as_string()} in {self}" if table else str(self))
+            raise
 
     def value(self, statement: LiteralString, *parameters: object, **parts: sql.Composable) -> Any:
         """Return the first column of the first row, or None."""
@@ -229,11 +266,13 @@ class Database:
     def begin(self, **values: str) -> None:
         """Create the state of a copy with these values, unless it exists."""
         if not self.has_state():
-            state.create_table(self.session, self.server.name, values)
+            with self._named():
+                state.create_table(self.session, self.server.name, values)
 
     def keep_state_in_catalog(self) -> None:
         """Create the state of a database that clients write to, or convert that of a copy."""
-        state.keep_in_catalog(self.session, self.server.name)
+        with self._named():
+            state.keep_in_catalog(self.session, self.server.name)
 
     def drop_state(self) -> None:
         state.drop(self.session, self.server.name)
@@ -285,6 +324,10 @@ class Transfer:
     local: Server
     remote: Server
     directory: Path
+
+    def __post_init__(self) -> None:
+        source = replace(self.source, selection=Selection.of(self.request, self.target))
+        object.__setattr__(self, "local" if self.request.is_export else "remote", source)
 
     @property
     def source(self) -> Server:

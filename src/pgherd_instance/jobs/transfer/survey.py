@@ -11,11 +11,12 @@ import psycopg
 from pgherd_instance.jobs.transfer import check, check_database
 from pgherd_instance.jobs.transfer.check import Facts, Findings
 from pgherd_instance.jobs.transfer.request import Request
-from pgherd_instance.jobs.transfer.sides import Database, Server, first_line, requested
+from pgherd_instance.jobs.transfer.sides import Database, Selection, Server, first_line, requested
 from pgherd_instance.system.errors import InstanceError
 
 SIZES = "SELECT datname, pg_database_size(oid) FROM pg_database WHERE has_database_privilege(oid, 'CONNECT')"
 TABLESPACES = "SELECT 1 FROM pg_tablespace WHERE spcname NOT IN ('pg_default', 'pg_global')"
+UNTRIED = "the definitions could not be tried, because the cluster does not exist yet; the import tries them first"
 
 
 @dataclass(frozen=True)
@@ -31,7 +32,7 @@ class Survey:
 
 def run(request: Request) -> Survey:
     """Raises InstanceError if the source cannot be read."""
-    source = Server.of_url(request, Path(), f"{request.name}_check")
+    source = replace(Server.of_url(request, Path(), f"{request.name}_check"), selection=Selection.of(request))
     try:
         if found := list(check.of_remote(request, source)):
             return Survey(Findings.of(found))
@@ -50,6 +51,7 @@ def _findings(request: Request, source: Facts) -> Findings:
         databases = [stack.enter_context(contextlib.closing(Database(source.server, old))) for old, _ in names]
         found = [f"from {source}", *(one for each in databases for one in check_database.of_source(request, each))]
         found += check.of_source(request, source, databases)
+        found.append(UNTRIED)
     return replace(Findings.of(found), databases=dict(names))
 
 

@@ -13,9 +13,23 @@ from collections.abc import Iterator, Sequence
 import psycopg
 
 from pgarchive.progress import readable
-from pgherd_instance.jobs.transfer import compare, definitions, direct, fence, guard, logins, replication, roles, tables
-from pgherd_instance.jobs.transfer.definitions import Definitions
-from pgherd_instance.jobs.transfer.follow import Follower, create_late
+from pgherd_instance.jobs.transfer import (
+    compare,
+    definitions,
+    direct,
+    fence,
+    guard,
+    logins,
+    refusals,
+    replication,
+    restore,
+    roles,
+    tables,
+    views,
+)
+from pgherd_instance.jobs.transfer.definitions import Definitions, Entry
+from pgherd_instance.jobs.transfer.failures import Failure
+from pgherd_instance.jobs.transfer.follow import Follower
 from pgherd_instance.jobs.transfer.sides import Database, Link, Transfer
 from pgherd_instance.replication import catch_up
 from pgherd_instance.system.errors import InstanceError
@@ -26,6 +40,8 @@ CATCHES_UP_WITHIN = 30.0
 SLOT_WITHIN = 10
 REPLICAS_WITHIN = 2.0
 NO_WAY_BACK = "no way back"
+REHEARSED = "rehearsed"
+"""Key of the target's state for what :mod:`rehearsal` has tried."""
 BEHIND = """
 SELECT count(*) FROM pg_stat_replication r WHERE flush_lsn < %s::pg_lsn
   AND NOT EXISTS (SELECT FROM pg_replication_slots WHERE active_pid = r.pid AND slot_type = 'logical')
@@ -54,10 +70,12 @@ def forward(transfer: Transfer, followers: Sequence[Follower]) -> float:
     for link in links:
         roles.copy(link, request)
         fence.install(link.source)
-        if request.replicates:
-            direct.refresh_views(link)
+        if request.replicates and views.materialized(link):
+            with _as_rehearsed(link):
+                direct.copy_tables(link, tables.copied_directly(link.source, replicates=True))
+                _refresh_views(link)
         if request.way_back:
-            _prepare_way_back(transfer, link)
+            prepare_way_back(transfer, link)
             baselines[link.target.name].of(link.target)
     if refused := next(logins.obstacles_at_target(transfer, links), None):
         raise InstanceError(str(refused))
@@ -65,22 +83,42 @@ def forward(transfer: Transfer, followers: Sequence[Follower]) -> float:
         follower.definitions.of(follower.link.source)  # now, so that the pause needs no dump
     with _paused(links, replicates=request.replicates) as began:
         for follower in followers:
-            link, entries = follower.link, follower.definitions.of(follower.link.source)
-            late = definitions.missing(entries, link.target)
-            expected = link.target.group(definitions.DEFERRED)
-            new = (one.key for one in late if one.early or (request.replicates and one.key not in expected))
-            if key := next(iter(definitions.changed(entries, link.target)), "") or next(new, ""):
-                raise InstanceError(f"{key} has just changed in {link.source}")
-            _copy_the_rest(link, replicates=request.replicates)
-            create_late(link, late)
-            if not request.replicates:
-                direct.refresh_views(link)
+            with _as_rehearsed(follower.link):
+                _complete(follower.link, follower.definitions.of(follower.link.source), replicates=request.replicates)
         for link in links if request.way_back else ():
             link.target.put("definitions", definitions.checksum(baselines[link.target.name].of(link.target)))
             replication.replace_slot(link.back, SLOT_WITHIN)
     links[0].target.put("stage", SWITCHED)
     _await_replicas(links[0].target)
     return began
+
+
+def _complete(link: Link, entries: Sequence[Entry], *, replicates: bool) -> None:
+    """Give the target the remaining rows and definitions of the fenced source."""
+    late, expected = restore.wanted(entries, link.target), link.target.group(definitions.DEFERRED)
+    new = (one.key for one in late if one.early or (replicates and one.key not in expected))
+    if key := next(iter(definitions.changed(entries, link.target)), "") or next(new, ""):
+        raise InstanceError(f"{key} has just changed in {link.source}")
+    _copy_the_rest(link, replicates=replicates)
+    restore.create_late(link, late, restore.Mode.FINAL)
+    restore.create_unvalidated(link, restore.unvalidated(entries, link.target))
+    if not replicates:
+        _refresh_views(link)
+
+
+def _refresh_views(link: Link) -> None:
+    """The user has accepted each refusal that is recorded."""
+    views.require_refreshed(link, {refusal.key for refusal in refusals.read(link.target)})
+
+
+@contextlib.contextmanager
+def _as_rehearsed(link: Link) -> Iterator[None]:
+    """Rows can have changed since the rehearsal. If the target refuses them, the next rehearsal looks for a remedy."""
+    try:
+        yield
+    except Failure:
+        link.target.put(REHEARSED, "outdated")
+        raise
 
 
 def back(links: Sequence[Link], current: Sequence[Definitions]) -> float:
@@ -92,13 +130,13 @@ def back(links: Sequence[Link], current: Sequence[Definitions]) -> float:
     for link in returning:
         for table in compare.unproven(link, tables.replicated(link.source)):
             compare.run(link, table)
-        direct.refresh_views(link)
+        views.require_refreshed(link)
         fence.install(link.source)
     with _paused(returning, replicates=True) as began:
         for link, known in zip(links, current, strict=True):
             if reason := watch_way_back(link, known):
                 raise InstanceError(reason)
-            _copy_the_rest(link.back, replicates=True)
+            _copy_the_rest(link.back, replicates=True, adapts=True)
     returning[0].target.put("stage", RETURNED)
     _await_replicas(returning[0].target)
     return began
@@ -161,7 +199,8 @@ def watch_way_back(link: Link, current: Definitions) -> str:
     return reason
 
 
-def _prepare_way_back(transfer: Transfer, link: Link) -> None:
+def prepare_way_back(transfer: Transfer, link: Link) -> None:
+    """Publish the target, and give the source a disabled subscription. :func:`undo` removes both."""
     link.target.put("way back", "true")
     replication.publish(link.back)
     for table in tables.replicated(link.target):
@@ -208,8 +247,8 @@ def _await_replicas(side: Database) -> None:
         catch_up.within(REPLICAS_WITHIN, lambda: not side.value(BEHIND, position))
 
 
-def _copy_the_rest(link: Link, *, replicates: bool) -> None:
-    """Make the target equal to the fenced source."""
+def _copy_the_rest(link: Link, *, replicates: bool, adapts: bool = False) -> None:
+    """Make the target equal to the fenced source. ``adapts`` is as for :func:`direct.copy_tables`."""
     with_rows = [table for table in tables.read(link.source) if table.has_rows]
     remaining = [table for table in with_rows if table.unreplicated or not replicates]
     replicated = [table for table in with_rows if replicates and not table.unreplicated]
@@ -225,6 +264,4 @@ def _copy_the_rest(link: Link, *, replicates: bool) -> None:
         sizes = tables.sizes(link.source)
         if large := [table.name for table in remaining if sizes[table.name] > direct.SMALL]:
             raise InstanceError(f"the table {large[0]} of {link.source} is too large to copy while writes are stopped")
-    direct.copy_tables(link, remaining)
-    direct.copy_large_objects(link)
-    direct.copy_sequences(link)
+    direct.copy_rest(link, remaining, adapts=adapts)

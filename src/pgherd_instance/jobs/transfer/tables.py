@@ -10,24 +10,16 @@ import contextlib
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass
+from typing import Any, LiteralString
 
 from psycopg import errors, sql
 
+from pgherd_instance.jobs.transfer import left_out
 from pgherd_instance.jobs.transfer.request import PREFIX
-from pgherd_instance.jobs.transfer.services import SERVICE_EXTENSION
 from pgherd_instance.jobs.transfer.sides import Database
 from pgherd_instance.replication import publishable
 from pgherd_instance.system.errors import InstanceError
 
-OWN_SCHEMAS = ("metric_helpers", "user_management", "pooler", "pgherd_upgrade", "heroku_ext", "_heroku")
-"""Schemas of pgherd, Spilo and services. They have no tables, so one with a table belongs to the user."""
-WITH_TABLES = """
-SELECT DISTINCT n.nspname::text FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-WHERE c.relkind IN ('r', 'p') AND n.nspname = ANY (%s)
-  AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = c.oid AND deptype = 'e')
-"""
-MONITORING = ("pg_stat_statements", "pg_stat_kcache", "set_user", "pg_auth_mon", "pg_mon", "plpgsql")
-"""Extensions that each server provides for itself."""
 # Of an extension's tables, only those that it marks as configuration hold user data, as in pg_dump.
 TABLES = """
 SELECT c.oid, n.nspname, c.relname, c.relkind, c.relpersistence,
@@ -43,11 +35,11 @@ LEFT JOIN pg_extension e ON e.oid = d.refobjid
 WHERE c.relkind IN ('r', 'p') AND n.nspname !~ %s AND (e.oid IS NULL OR c.oid = ANY (e.extconfig)) ORDER BY 1, 2
 """
 SIZES = """
-SELECT n.nspname, c.relname, coalesce(pg_table_size(c.oid), 0) FROM pg_class c
+SELECT c.oid, n.nspname, c.relname, coalesce(pg_table_size(c.oid), 0) FROM pg_class c
 JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind = 'r' AND n.nspname !~ %s
 """
 SEQUENCES = """
-SELECT n.nspname, c.relname, e.extname::text FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+SELECT c.oid, n.nspname, c.relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
 LEFT JOIN pg_depend d ON d.classid = 'pg_class'::regclass AND d.objid = c.oid AND d.deptype = 'e'
 LEFT JOIN pg_extension e ON e.oid = d.refobjid
 WHERE c.relkind = 'S' AND n.nspname !~ %s AND (e.oid IS NULL OR c.oid = ANY (e.extconfig)) ORDER BY 1, 2
@@ -92,30 +84,25 @@ class Table:
         return sql.SQL("ONLY {} {}").format(self.identifier, sql.SQL(self.condition))
 
 
-def own_schemas(database: Database) -> list[str]:
-    """Return the schemas of pgherd, Spilo and services, which are not transferred."""
-    used = {name for (name,) in database.run(WITH_TABLES, list(OWN_SCHEMAS)).fetchall()}
-    return [f"{PREFIX}*", *(name for name in OWN_SCHEMAS if name not in used)]
-
-
 def ignored(database: Database) -> str:
-    """Return a regular expression for all schemas that are not transferred."""
-    return f"^(pg_.*|information_schema|{'|'.join(own_schemas(database)).replace('*', '.*')})$"
+    """Return a regular expression for the schemas of which nothing is transferred."""
+    names = (re.sub(r"[^\w\x80-\U0010ffff]", r"\\\g<0>", name) for name in left_out.schemas(database))
+    return f"^(pg_.*|information_schema|{PREFIX}.*|{'|'.join(names)})$"
 
 
-def is_transferred(extension: str) -> bool:
-    return extension not in MONITORING and not SERVICE_EXTENSION.fullmatch(extension)
+def moved(database: Database, query: LiteralString) -> list[tuple[Any, ...]]:
+    """Run a query that takes :func:`ignored`, and drop the rows that start with the OID of a relation that stays."""
+    staying = left_out.relations(database)
+    return [row for row in database.run(query, ignored(database)).fetchall() if row[0] not in staying]
 
 
 def read(database: Database) -> list[Table]:
     """Return the user's tables, including partitioned ones."""
     tables = []
     problems = {problem.oid: problem for problem in publishable.problems(database.session)}
-    for row in database.run(TABLES, ignored(database)).fetchall():
+    for row in moved(database, TABLES):
         oid, schema, relation, kind, persistence, columns, key, file, *rest = row
         is_owned, owner, hides_rows, extension, condition = rest
-        if extension and not is_transferred(extension):
-            continue
         name, problem = sql.Identifier(schema, relation).as_string(), problems.get(oid)
         unreplicated, fix = (
             (f"it belongs to the extension {extension}", "") if extension
@@ -169,13 +156,15 @@ def replicated(database: Database) -> list[Table]:
     return [table for table in read(database) if table.has_rows and not table.unreplicated]
 
 
+def copied_directly(database: Database, *, replicates: bool) -> list[Table]:
+    """Return the tables whose rows are copied in the switch."""
+    return [table for table in read(database) if table.has_rows and (table.unreplicated or not replicates)]
+
+
 def sizes(database: Database) -> dict[str, int]:
     """Return the bytes of each table, without indexes."""
-    return {
-        name_of(schema, name): int(size) for schema, name, size in database.run(SIZES, ignored(database)).fetchall()
-    }
+    return {name_of(schema, name): int(size) for _, schema, name, size in moved(database, SIZES)}
 
 
 def sequences(database: Database) -> list[sql.Identifier]:
-    rows = database.run(SEQUENCES, ignored(database)).fetchall()
-    return [sql.Identifier(schema, name) for schema, name, owner in rows if not owner or is_transferred(owner)]
+    return [sql.Identifier(schema, name) for _, schema, name in moved(database, SEQUENCES)]

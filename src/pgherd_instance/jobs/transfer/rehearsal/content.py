@@ -1,0 +1,87 @@
+"""Copies what the switch copies, and creates what it creates, while the source takes writes.
+
+With replication this happens in the target, whose rows the switch replaces again. With the dump method it happens in a
+scratch copy of the target, so that the switch still loads empty tables without indexes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import psycopg
+from psycopg import sql
+
+from pgherd_instance.jobs.transfer import definitions, direct, refusals, remedies, restore, roles, tables, views
+from pgherd_instance.jobs.transfer.definitions import DEFERRED, Entry
+from pgherd_instance.jobs.transfer.rehearsal import scratch
+from pgherd_instance.jobs.transfer.request import Request
+from pgherd_instance.jobs.transfer.sides import Database, Link
+
+FOREIGN_KEY = """
+SELECT CASE WHEN c.relkind = 'r' THEN 'ONLY ' ELSE '' END || c.oid::regclass,
+  CASE WHEN p.relkind = 'r' THEN 'ONLY ' ELSE '' END || p.oid::regclass, 'c.' || quote_ident(a.attname),
+  'p.' || quote_ident(b.attname) || ' OPERATOR(' || o.oprnamespace::regnamespace || '.' || o.oprname || ')'
+FROM pg_constraint k JOIN pg_class c ON c.oid = conrelid JOIN pg_class p ON p.oid = confrelid,
+  unnest(conkey, confkey, conpfeqop) u (own, other, equals), pg_attribute a, pg_attribute b, pg_operator o
+WHERE k.oid = %s AND (a.attrelid, a.attnum, b.attrelid, b.attnum, o.oid) = (c.oid, own, p.oid, other, equals)
+"""
+
+
+def rehearse(request: Request, link: Link, entries: Sequence[Entry]) -> None:
+    """Record in the target what it refuses. Raises Failure if rows cannot arrive."""
+    roles.copy(link, request)
+    restore.create(link, [entry for entry in restore.wanted(entries, link.target) if entry.early])
+    if request.replicates:
+        _complete(request, link, entries)
+        return
+    with scratch.copy_of(link) as copy:
+        roles.copy(Link(link.source, copy), request)  # a copy lacks the settings of its template
+        _complete(request, Link(link.source, copy), entries)
+        remedies.repeat(copy, link.target)
+        for refusal in refusals.read(copy):
+            refusals.record(link.target, refusal)
+
+
+def _complete(request: Request, link: Link, entries: Sequence[Entry]) -> None:
+    source, target = link.source, link.target
+    chosen = tables.copied_directly(source, replicates=request.replicates)
+    with source.session.transaction():
+        source.run("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ")
+        reading = direct.Reading(source.value("SELECT pg_export_snapshot()"), request.max_rate)
+        direct.copy_rest(link, chosen, reading, adapts=True)
+    mode = restore.Mode.DEFERRING if request.replicates else restore.Mode.PLAIN
+    restore.create_late(link, restore.wanted(entries, target), mode)
+    # The replicated tables have moved on since the snapshot, so only the source can tell a violation from that.
+    deferred = target.group(DEFERRED)
+    violated = [entry for entry in restore.wanted(entries, target) if entry.key in deferred]
+    restore.create(link, [entry for entry in violated if _has_orphans(source, entry)])
+    for refusal in (*views.refresh(link, adapts=True), *views.broken(link)):
+        refusals.record(target, refusal)
+
+
+def forget_refusals(target: Database, entries: Sequence[Entry]) -> None:
+    """Let everything be tried again. An object that exists without its owner or a privilege keeps its record."""
+    present = {(entry.key, entry.checksum) for entry in entries}
+    restored = target.group(definitions.RECORD)
+    for refusal in refusals.read(target):
+        if not (refusal.is_partial and refusal.key in restored and (refusal.key, refusal.checksum) in present):
+            refusals.forget(target, refusal.key)
+
+
+def _has_orphans(source: Database, foreign_key: Entry) -> bool:
+    """True also if the source cannot tell, so that the target's refusal is shown."""
+    columns = source.run(FOREIGN_KEY, foreign_key.address[1]).fetchall()
+    if not columns:
+        return True
+    child, parent, *_ = columns[0]
+    parts = {
+        "child": child,
+        "parent": parent,
+        "complete": " AND ".join(f"{own} IS NOT NULL" for *_, own, _ in columns),
+        "equal": " AND ".join(f"{other} {own}" for *_, own, other in columns),
+    }
+    query = "SELECT 1 FROM {child} c WHERE {complete} AND NOT EXISTS (SELECT FROM {parent} p WHERE {equal}) LIMIT 1"
+    try:
+        return bool(source.value(query, **{name: sql.SQL(text) for name, text in parts.items()}))
+    except psycopg.ProgrammingError:
+        return True

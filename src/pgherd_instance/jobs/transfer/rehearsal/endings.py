@@ -1,0 +1,96 @@
+"""Tries the fence, the cleanup after ``--confirm`` or ``--cancel``, and the way back."""
+
+from __future__ import annotations
+
+import contextlib
+from collections import defaultdict
+from collections.abc import Iterator
+from typing import LiteralString
+
+from psycopg import errors
+
+from pgherd_instance.jobs.transfer import announced, cleanup, definitions, fence, replication, switch, tables
+from pgherd_instance.jobs.transfer.failures import Failure, concerning
+from pgherd_instance.jobs.transfer.sides import Database, Link, Transfer
+from pgherd_instance.jobs.transfer.tables import Table
+
+NO_WAY_BACK = "pass --no-way-back"
+TRIES = 5
+# Refreshing a view would lock out its readers, and a rollback does not undo setval. So these rights are only read.
+UNWRITABLE: LiteralString = """
+SELECT c.oid, c.oid::regclass::text, c.relowner::regrole::text, quote_ident(current_user)
+FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE n.nspname !~ %s AND CASE c.relkind
+  WHEN 'm' THEN NOT pg_has_role(c.relowner, 'USAGE') WHEN 'S' THEN NOT has_sequence_privilege(c.oid, 'UPDATE') END
+  AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = c.tableoid AND objid = c.oid AND deptype = 'e')
+"""
+
+
+def fence_and_cleanup(database: Database) -> list[str]:
+    """Close, open and remove the fence, and roll that back. Return notes. Raises Failure.
+
+    One table stands for those of its owner in its schema, because each trial takes a lock.
+    """
+    alike = defaultdict(list)
+    for table in tables.read(database):
+        if not table.of_extension:
+            alike[table.owner, table.parts[0], table.has_rows].append(table)
+    with database.session.transaction(force_rollback=True):
+        with concerning(f"cannot stop the writes to {database}"):
+            fence.close(database)
+            database.keep_state_in_catalog()
+            fence.reopen(database)
+        database.run("SET LOCAL lock_timeout = '1ms'")
+        busy = [group[0].name for group in alike.values() if not any(_fences(database, t) for t in _several(group))]
+        # Dropping the schema with triggers in place would lock all tables at once.
+        with concerning(f"cannot clean up {database}"), _unless_locked(database):
+            replication.drop_publication(database)
+            if not fence.has_triggers(database):
+                cleanup.drop_schema(database)
+    return [f"the fence could not be tried on {busy[0]} of {database.server}, which was locked"] if busy else []
+
+
+def way_back(transfer: Transfer, link: Link) -> None:
+    """Prepare the way back as the switch does, and remove it again. Raises Failure."""
+    source = link.source
+    for identity, statement in announced.pinned(link).items():
+        problem = f"for the way back: replication cannot call {identity}, which needs a search_path"
+        raise Failure(problem, f"in database {source.name} of {source.server}: {statement}; or {NO_WAY_BACK}")
+    for _, name, owner, user in tables.moved(source, UNWRITABLE):
+        problem = f"for the way back: {user} may not change {name} in {source}"
+        raise Failure(problem, f"GRANT {owner} TO {user}; or {NO_WAY_BACK}")
+    try:
+        with concerning(f"for the way back: {source} cannot follow {link.target.server}", NO_WAY_BACK):
+            definitions.dump(link.target)
+            _subscribe(transfer, link)
+            replication.replace_slot(link.back, switch.SLOT_WITHIN)
+    finally:
+        switch.undo(link)
+
+
+def _subscribe(transfer: Transfer, link: Link) -> None:
+    try:
+        switch.prepare_way_back(transfer, link)
+    except errors.ConnectionFailure as error:
+        reason = " ".join((error.diag.message_primary or "").split())
+        fix = f"let it reach {link.target.server}, and correct --address; or {NO_WAY_BACK}"
+        raise Failure(f"for the way back: {link.source.server} cannot subscribe: {reason}", fix) from None
+
+
+def _several(group: list[Table]) -> list[Table]:
+    return (group * TRIES)[: max(TRIES, min(len(group), TRIES**2))]
+
+
+def _fences(database: Database, table: Table) -> bool:
+    """False if the table is locked. One message holds all statements, so that the lock ends without a round trip."""
+    statements = f"SAVEPOINT trial; {fence.NO_TRIGGER}; {fence.TRIGGER}; {fence.NO_TRIGGER}; ROLLBACK TO trial"
+    problem = f"cannot stop the writes to {table.name} in {database}"
+    with concerning(problem, f"pass --exclude-table {'.'.join(table.parts)}"), _unless_locked(database):
+        database.run(statements, table=table.identifier)
+        return True
+    return False
+
+
+@contextlib.contextmanager
+def _unless_locked(database: Database) -> Iterator[None]:
+    with contextlib.suppress(errors.LockNotAvailable), database.session.transaction():
+        yield

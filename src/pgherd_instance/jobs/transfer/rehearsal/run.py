@@ -1,0 +1,98 @@
+"""Rehearses each database once it follows its source, and again only if something has changed or was refused."""
+
+from __future__ import annotations
+
+import hashlib
+import time
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+
+from pgarchive.progress import duration
+from pgherd_instance.jobs.transfer import definitions, logins, refusals
+from pgherd_instance.jobs.transfer.definitions import Entry
+from pgherd_instance.jobs.transfer.failures import Failure, Patience
+from pgherd_instance.jobs.transfer.follow import Follower, Report, Say
+from pgherd_instance.jobs.transfer.rehearsal import content, endings
+from pgherd_instance.jobs.transfer.sides import Link, Transfer
+from pgherd_instance.jobs.transfer.switch import REHEARSED
+from pgjobs import Phase
+
+NOTES = "notes of the rehearsal"
+SHOWN = 3
+
+
+@dataclass
+class _Attempt:
+    stamp: str
+    failure: str = ""
+    patience: Patience = field(default_factory=Patience)
+
+
+class Rehearsal:
+    """``say`` reports the start of a rehearsal."""
+
+    def __init__(self, transfer: Transfer, say: Say) -> None:
+        self._transfer, self._say = transfer, say
+        self._attempts: dict[str, _Attempt] = {}
+        self._logins_work = False
+
+    def after(self, follower: Follower, report: Report) -> Report:
+        """Return the follower's report, unless it is ready and the rehearsal fails."""
+        if report.phase != Phase.READY:
+            return report
+        link, entries = follower.link, follower.definitions.entries
+        stamp = self._stamp(entries)
+        attempt = self._attempts.get(link.target.name)
+        if attempt is None or attempt.stamp != stamp:
+            attempt = self._attempts[link.target.name] = _Attempt(stamp)
+        is_rehearsed = link.target.get(REHEARSED) == stamp
+        if (not is_rehearsed and not attempt.failure) or (self._problem(link, attempt) and attempt.patience.is_due):
+            self._attempt(link, entries, attempt)
+        if problem := self._problem(link, attempt):
+            return Report(Phase.BLOCKED, f"{link.source.name}: {problem}")
+        return report._replace(message=report.message + link.target.get(NOTES))
+
+    def of_logins(self, links: Sequence[Link]) -> Report | None:
+        """Return a report if the target refuses the login of an application. The switch tries them itself."""
+        if not self._logins_work and self._transfer.request.stage != "switch":
+            if refused := next(logins.obstacles_at_target(self._transfer, links), None):
+                return Report(Phase.BLOCKED, str(refused))
+            self._logins_work = True
+        return None
+
+    def _stamp(self, entries: Sequence[Entry]) -> str:
+        request = self._transfer.request
+        way_back = request.address if request.way_back else "none"
+        return hashlib.sha256(f"{definitions.checksum(entries)} {way_back}".encode()).hexdigest()
+
+    def _problem(self, link: Link, attempt: _Attempt) -> str:
+        found = refusals.blocking(link.source.name, refusals.read(link.target), self._transfer.request.accepted)
+        more = f" (and {len(found) - SHOWN} more)" if len(found) > SHOWN else ""
+        return attempt.failure or ". ".join(found[:SHOWN]) + more
+
+    def _attempt(self, link: Link, entries: Sequence[Entry], attempt: _Attempt) -> None:
+        if not self._problem(link, attempt) or not link.target.get(REHEARSED):
+            self._say(Report(Phase.COMPARE, f"{link.source.name}: rehearsing the switch"))
+        attempt.failure, self._logins_work = "", False
+        # The follower has just tried what it has recorded before the first rehearsal.
+        if link.target.get(REHEARSED):
+            content.forget_refusals(link.target, entries)
+        link.target.put(REHEARSED, "begun")
+        with attempt.patience.attempt():
+            try:
+                link.target.put(NOTES, "".join(f"; {note}" for note in self._rehearse(link, entries)))
+                link.target.put(REHEARSED, attempt.stamp)
+            except Failure as failure:
+                attempt.failure = str(failure)
+
+    def _rehearse(self, link: Link, entries: Sequence[Entry]) -> list[str]:
+        """Return the notes. The cheap steps come first."""
+        request = self._transfer.request
+        notes = [*endings.fence_and_cleanup(link.source), *endings.fence_and_cleanup(link.target)]
+        began = time.monotonic()
+        content.rehearse(request, link, entries)
+        if not request.replicates and not request.max_rate:
+            notes.append(f"their rehearsal took {duration(time.monotonic() - began)}")
+        if request.way_back:
+            endings.way_back(self._transfer, link)
+        return notes
