@@ -13,7 +13,7 @@ from pgherd_instance.generations.journal import Journal, Kind
 from pgherd_instance.jobs.cutover import checks
 from pgherd_instance.jobs.cutover.prepare import job_type
 from pgherd_instance.jobs.cutover.stop import stop_the_server
-from pgherd_instance.jobs.logical_upgrade import obstacles, preparation, publisher, rollback
+from pgherd_instance.jobs.logical_upgrade import differences, obstacles, preparation, publisher, rollback
 from pgherd_instance.jobs.runner import Job
 from pgherd_instance.postgres import postmaster
 from pgherd_instance.postgres.data_directory import delete_data
@@ -36,7 +36,8 @@ def upgrade(job: Job, request: Journal) -> None:
     checks.check(layout, dcs, request, obstacles.find, only=True)
     delete_data(layout.new)
     if job.only_checks:
-        job.say(Phase.DONE, "all checks passed; the previous version will replicate from the new one")
+        note = differences.note(preparation.Source.here(request.source).conninfo)
+        job.say(Phase.DONE, f"all checks passed; the previous version will replicate from the new one{note}")
         return
 
     def may_end() -> bool:

@@ -1,4 +1,4 @@
-"""Transfers the last changes and the sequences to the new server while no client can reach either server.
+"""Transfers the last changes, the sequences and the roles to the new server while no client can reach either server.
 
 Runs in the pod's main program after the old server has stopped. The old data is not harmed: until the directories are
 swapped, it serves again after any failure.
@@ -6,19 +6,22 @@ swapped, it serves again after any failure.
 
 from __future__ import annotations
 
+import logging
 from pathlib import Path
 
 import psycopg
 
 from pgherd_instance.generations.journal import Journal, Kind
 from pgherd_instance.generations.switch import Steps
-from pgherd_instance.jobs.logical_upgrade import publisher, rollback, subscriber
+from pgherd_instance.jobs.logical_upgrade import differences, publisher, rollback, subscriber
 from pgherd_instance.jobs.logical_upgrade.preparation import private_conninfo, subscriber_server
 from pgherd_instance.jobs.logical_upgrade.subscriber import PORT
 from pgherd_instance.postgres.data_directory import delete_data, recorded_limits
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.replay import private_server
 from pgherd_instance.system.errors import InstanceError
+
+logger = logging.getLogger(__name__)
 
 TIMEOUT = 30.0
 """Seconds allowed for the last changes. The lag was small, and clients are waiting."""
@@ -49,6 +52,10 @@ def complete(layout: InstanceLayout, entry: Journal) -> None:
                 publisher.require_complete(source)
                 publisher.await_last_change(source, TIMEOUT)
                 subscriber.take_sequences(new, source)
+                for refusal in differences.copy_properties(new, source):
+                    if entry.kind is Kind.LOGICAL:
+                        raise InstanceError(refusal)
+                    logger.warning("%s", refusal)  # a rollback must stay possible
                 subscriber.end(new)
                 if entry.kind is Kind.LOGICAL:
                     position = publisher.publish(new, holds=False)

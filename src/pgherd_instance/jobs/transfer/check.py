@@ -13,6 +13,7 @@ from psycopg import sql
 from pgarchive.progress import duration, readable
 from pgherd_instance.jobs.transfer import check_database, logins, rate, replication, roles, services, tables
 from pgherd_instance.jobs.transfer.check_database import DUMP, Finding
+from pgherd_instance.jobs.transfer.differences import forecast
 from pgherd_instance.jobs.transfer.request import Request
 from pgherd_instance.jobs.transfer.sides import (
     DATABASES,
@@ -25,6 +26,7 @@ from pgherd_instance.jobs.transfer.sides import (
     requested,
 )
 from pgherd_instance.postgres.obstacles import Obstacle
+from pgjobs.differences import Difference
 
 OLDEST = 10
 SPEED = 30 * 2**20
@@ -49,13 +51,14 @@ SELECT count(*) FROM pg_stat_replication WHERE NOT EXISTS (
 class Findings:
     """``logins`` maps each role that will have no password at the target to its flags.
 
-    ``databases`` maps the names at the source to those at the target.
+    ``databases`` maps the names at the source to those at the target. ``differences`` are those known so far.
     """
 
     obstacles: list[str]
     notes: list[str]
     logins: dict[str, list[str]] = field(default_factory=dict)
     databases: dict[str, str] = field(default_factory=dict)
+    differences: list[Difference] = field(default_factory=list)
 
     @classmethod
     def of(cls, found: Iterable[Finding]) -> Findings:
@@ -102,18 +105,18 @@ class Facts:
             yield Obstacle(problem, self.service.parameter.format(name=name, value=needed))
 
 
-def run(transfer: Transfer) -> Findings:
-    """Check both servers and each database."""
+def run(transfer: Transfer, *, foresees: bool = True) -> Findings:
+    """Check both servers and each database. With ``foresees``, also list the differences."""
     try:
         found = list(of_remote(transfer.request, transfer.remote))
     except psycopg.OperationalError as error:
         fix = "correct the URL, and allow this cluster's pods in the server's firewall and pg_hba.conf"
         return Findings.of([Obstacle(f"cannot connect to {transfer.remote}: {first_line(error)}", fix)])
     with transfer.source.one_session(), transfer.target.one_session():
-        return _of_servers(transfer, found)
+        return _of_servers(transfer, found, foresees=foresees)
 
 
-def _of_servers(transfer: Transfer, found: list[Finding]) -> Findings:
+def _of_servers(transfer: Transfer, found: list[Finding], *, foresees: bool) -> Findings:
     request, source, target = transfer.request, Facts.of(transfer.source), Facts.of(transfer.target)
     if target.major < source.major:
         problem = f"{target.server} runs PostgreSQL {target.major}, which is older than the source's {source.major}"
@@ -127,7 +130,11 @@ def _of_servers(transfer: Transfer, found: list[Finding]) -> Findings:
         repeated = requested(request, source.server) if request.databases else ()
         if found := [*of_names(source.server, names), *_of_repetitions(repeated)]:
             return Findings.of(found)
-        return replace(_of_links(transfer, source, target, links), databases=dict(names))
+        findings = replace(_of_links(transfer, source, target, links), databases=dict(names))
+        differences = forecast.of_transfer(transfer, links) if foresees else []
+        # An earlier command line prints only the notes.
+        notes = [*findings.notes, *(map(str, differences) if request.accepted is None else ())]
+        return replace(findings, notes=notes, differences=differences)
 
 
 def of_remote(request: Request, remote: Server) -> Iterator[Finding]:
@@ -203,20 +210,10 @@ def _of_links(transfer: Transfer, source: Facts, target: Facts, links: Sequence[
         found += check_database.find(request, link)
     found += of_source(request, source, [link.source for link in links])
     found += _of_volume(target, links)
-    can_login = dict(target.server.rows("SELECT rolname, rolcanlogin FROM pg_roles"))
-    foreign = can_login.keys() - logins.created_roles(target.server)
-    found += logins.obstacles_at_target(transfer, links, foreign)
-    wanted = [role for role in roles.read(links[0].source) if role.can_login]
-    existing = [role.name for role in wanted if role.name in foreign]
-    if kept := [name for name in existing if can_login[name]]:
-        found.append(f"these roles exist at the target and keep their passwords there: {', '.join(kept)}")
-    if barred := [name for name in existing if not can_login[name]]:
-        found.append(f"these roles cannot log in at the target, so their clients need other roles: {', '.join(barred)}")
-    known = {login.user for login in logins.of(request, [link.source.name for link in links])}
-    hidden = [role for role in wanted if role.name not in can_login.keys() | known and not role.password]
-    if hidden:
-        found.append(f"these roles need new passwords: {', '.join(role.name for role in hidden)}")
-    return replace(Findings.of(found), logins={role.name: list(role.flags) for role in hidden})
+    present = {name for (name,) in target.server.rows("SELECT rolname FROM pg_roles")}
+    found += logins.obstacles_at_target(transfer, links, present - roles.created(target.server))
+    hidden = roles.without_password(links[0], request, [link.source.name for link in links])
+    return replace(Findings.of(found), logins=hidden)
 
 
 def _of_old_versions(request: Request, source: Facts, target: Facts) -> Iterator[Finding]:

@@ -11,9 +11,6 @@ from pgherd_instance.jobs.transfer.request import Request
 from pgherd_instance.jobs.transfer.sides import Link, Server, Transfer, first_line
 from pgherd_instance.postgres.obstacles import Obstacle
 
-CREATED = "role:"
-"""Prefix of the state's keys for the roles that the transfer has created."""
-
 
 @dataclass(frozen=True)
 class Login:
@@ -29,10 +26,6 @@ def of(request: Request, databases: Sequence[str]) -> list[Login]:
     """Return the logins for these databases of the source."""
     given = (Login(secret, user, password, name or databases[0]) for secret, user, password, name in request.logins)
     return [login for login in given if login.database in databases]
-
-
-def created_roles(target: Server) -> set[str]:
-    return {role for database in target.databases() for role in database.group(CREATED)}
 
 
 def obstacles_at_source(request: Request, source: Server, databases: Sequence[str]) -> Iterator[Obstacle]:

@@ -16,6 +16,7 @@ from pgherd_instance.jobs import runner
 from pgherd_instance.jobs.bootstrap import post_init
 from pgherd_instance.jobs.runner import Job, JobType
 from pgherd_instance.jobs.transfer import check, cleanup, compare, replication, switch, tables
+from pgherd_instance.jobs.transfer.differences import store
 from pgherd_instance.jobs.transfer.follow import Report
 from pgherd_instance.jobs.transfer.progress import query as progress
 from pgherd_instance.jobs.transfer.request import Request
@@ -41,7 +42,7 @@ def _query(ask: Callable[[Job], object]) -> Callable[[pgjobs.Request], object]:
 
 @_query
 def check_servers(job: Job) -> object:
-    return dataclasses.asdict(check.run(_transfer(job, "check")))
+    return msgspec.to_builtins(check.run(_transfer(job, "check")))
 
 
 @_query
@@ -103,7 +104,7 @@ def _work(job: Job) -> None:
     transfer, directory = _transfer(job), job.directory
 
     def say(report: Report) -> None:
-        job.say(report.phase, report.message[:LONGEST_MESSAGE], moved=report.moved)
+        job.say(report.phase, report.message[:LONGEST_MESSAGE], moved=report.moved, **store.reported(transfer))
 
     def prepare() -> None:
         post_init.run(os.environ.get("HUMAN_ROLE") or "zalandos", make_conninfo("", **connection.local()))

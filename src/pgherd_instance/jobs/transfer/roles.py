@@ -1,168 +1,205 @@
-"""Copies roles, memberships, settings and the privileges on the databases.
+"""Copies roles with their attributes, passwords, memberships, settings and comments, and takes that back.
 
 Roles that the target already has keep their passwords and attributes, because Secrets depend on them. No role becomes a
-superuser, a replication role or a member of one. A statement that the target refuses is logged and skipped.
+superuser, a replication role or a member of one. :mod:`differences` reports what the target refuses.
+
+The record of the changes (:mod:`differences.ledger`) must outlive a dropped copy, so it is the comment of a role that
+has no other purpose. After the way back, that role is renamed, and the next transfer continues its record.
 """
 
 from __future__ import annotations
 
 import contextlib
-import logging
-from collections.abc import Iterator
-from dataclasses import dataclass, field, replace
+from collections.abc import Collection, Sequence
 
-import psycopg
-from psycopg import errors, sql
+from psycopg import sql
 
-from pgherd_instance.jobs.transfer import logins
+from pgherd_instance.jobs.transfer import logins, new_database, services
+from pgherd_instance.jobs.transfer.differences import ledger
+from pgherd_instance.jobs.transfer.differences.ledger import Ledger, Outcome
 from pgherd_instance.jobs.transfer.request import PREFIX, Request
-from pgherd_instance.jobs.transfer.services import SERVICE_ROLE
-from pgherd_instance.jobs.transfer.sides import Database, Link, first_line
+from pgherd_instance.jobs.transfer.sides import Database, Link, Server
+from pgherd_instance.replication import properties
+from pgherd_instance.replication.properties import Key, Kind, Properties
 
-logger = logging.getLogger(__name__)
-
-ROLES = """
-SELECT rolname, rolcanlogin, rolsuper OR rolreplication, rolinherit, rolcreatedb, rolcreaterole, rolbypassrls,
-       rolconnlimit, coalesce(rolvaliduntil::text, 'infinity')
-FROM pg_roles WHERE rolname !~ '^pg_' AND strpos(rolname, %s) <> 1 ORDER BY 1
+POWERS = ("SUPERUSER", "REPLICATION")
+FLAGS = ("CREATEDB", "CREATEROLE", "BYPASSRLS")
+RETURNED_RECORD = f"{PREFIX}returned_roles"
+RECORDS = """
+SELECT rolname::text, coalesce(shobj_description(oid, 'pg_authid'), '') FROM pg_roles
+WHERE rolname = %s OR rolname = %s AND (pg_has_role(oid, 'MEMBER') OR current_setting('server_version_num') < '160000')
 """
-MEMBERS = """
-SELECT r.rolname, m.rolname, bool_or(admin_option) FROM pg_auth_members a
-JOIN pg_roles r ON r.oid = roleid JOIN pg_roles m ON m.oid = member
-WHERE coalesce((to_jsonb(a) ->> 'set_option')::bool OR (to_jsonb(a) ->> 'inherit_option')::bool, true) GROUP BY 1, 2
-"""
-POWERFUL = "SELECT rolname FROM pg_roles WHERE rolsuper OR rolreplication AND rolname <> current_user"
-SETTINGS = """
-SELECT r.rolname, s.setdatabase <> 0, unnest(s.setconfig) FROM pg_db_role_setting s
-LEFT JOIN pg_roles r ON r.oid = s.setrole LEFT JOIN pg_database d ON d.oid = s.setdatabase
-WHERE d.datname = current_database() OR s.setdatabase = 0 AND s.setrole <> 0
-"""
-GRANTS = """
-SELECT r.rolname, a.privilege_type FROM pg_database d, aclexplode(d.datacl) a LEFT JOIN pg_roles r ON r.oid = a.grantee
-WHERE d.datname = current_database()
-"""
-OWNER = "SELECT pg_get_userbyid(datdba) FROM pg_database WHERE datname = current_database()"
-FLAGS = ("INHERIT", "CREATEDB", "CREATEROLE", "BYPASSRLS")
+OWNERS = "SELECT DISTINCT pg_get_userbyid(refobjid)::text FROM pg_shdepend WHERE deptype = 'o'"
+RELEASED = "role:"
+"""Prefix of the state's keys in which earlier releases recorded the roles that they created."""
 
 
-@dataclass(frozen=True)
-class Role:
-    """``password`` is the stored hash, if the source shows it."""
-
-    name: str
-    can_login: bool
-    flags: tuple[str, ...]
-    connections: int
-    valid_until: str
-    password: str | None = field(repr=False)
+def read(side: Database) -> Properties:
+    """Return the properties of the roles, without the roles of transfers."""
+    found = properties.of_roles(side.session)
+    return {
+        key: value
+        for key, value in found.items()
+        if not key.role.startswith(PREFIX) and not key.name.startswith(PREFIX)
+    }
 
 
-def read(source: Database) -> list[Role]:
-    passwords = {}
-    if source.value("SELECT has_table_privilege('pg_authid', 'SELECT')"):
-        passwords = dict(source.run("SELECT rolname, rolpassword FROM pg_authid").fetchall())
-    roles = []
-    for name, can_login, is_powerful, *flags, connections, until in source.run(ROLES, PREFIX).fetchall():
-        is_system = bool(SERVICE_ROLE.fullmatch(name)) or (source.server.is_local and (is_powerful or name == "pooler"))
-        words = () if is_system else tuple(word if on else f"NO{word}" for word, on in zip(FLAGS, flags, strict=True))
-        password = None if is_system else passwords.get(name)
-        roles.append(Role(name, can_login and not is_system, words, connections, until, password))
-    return roles
+def names(found: Properties) -> set[str]:
+    return {key.role for key in found if key.kind is Kind.ROLE}
+
+
+def having(found: Properties, *attributes: str) -> set[str]:
+    """Return the roles with one of these attributes."""
+    return {key.role for key in found if key.kind is Kind.ATTRIBUTE and key.name in attributes}
+
+
+def of_system(source: Database, found: Properties, request: Request) -> set[str]:
+    """Return the roles that run the source server. Their copies are empty, and exist so that grants can name them."""
+    if source.server.is_local:
+        system = having(found, *POWERS) - {name for (name,) in source.run(OWNERS).fetchall()} | {"pooler"}
+    elif services.BY_ROLE.keys() & names(found):
+        system = set(filter(services.SERVICE_ROLE.fullmatch, names(found)))
+    else:
+        system = set()
+    return (system & names(found)) - {user for _, user, *_ in request.logins}
+
+
+def created(target: Server) -> set[str]:
+    """Return the roles that this transfer has created, or an earlier one that has returned."""
+    records = target.rows(RECORDS, _record_of(target), RETURNED_RECORD)
+    return {key.role for _, text in records for key in ledger.decode(text) if key.kind is Kind.ROLE}
+
+
+def without_password(link: Link, request: Request, databases: Sequence[str]) -> dict[str, list[str]]:
+    """Return the flags of each role that will be new at the target, can log in, and has no known password."""
+    found = read(link.source)
+    known = {login.user for login in logins.of(request, databases)} | of_system(link.source, found, request)
+    known |= {name for (name,) in link.target.server.rows("SELECT rolname FROM pg_roles")}
+    return {
+        role: [
+            "NOINHERIT" if Key(Kind.ATTRIBUTE, role, "NOINHERIT") in found else "INHERIT",
+            *(flag if Key(Kind.ATTRIBUTE, role, flag) in found else f"NO{flag}" for flag in FLAGS),
+        ]
+        for role in sorted(having(found, "LOGIN") - known)
+        if Key(Kind.PASSWORD, role) not in found
+    }
 
 
 def copy(link: Link, request: Request) -> None:
-    """Create the missing roles, and update those that this transfer has created.
+    """Copy the roles, and the properties of the database."""
+    adopt_released(link.target)
+    copy_roles(link, request, [link.source.name])
+    new_database.copy_properties(link)
 
-    If the source hides a password, that of an application's Secret is used. The check has tried it at the source.
+
+def copy_roles(link: Link, request: Request, databases: Sequence[str], *, passwords: bool = True) -> Outcome:
+    """Make the target's roles like the source's. Any database of the target will do.
+
+    If the source hides a password, that of an application's Secret for one of the ``databases`` is used. The check has
+    tried it at the source.
     """
-    known = {login.user: login.password for login in logins.of(request, [link.source.name])}
-    source, target = link.source, link.target
-    present = {name for (name,) in target.run("SELECT rolname FROM pg_roles").fetchall()}
-    is_superuser = target.value("SHOW is_superuser") == "on"
-    for role in read(source):
-        it = sql.Identifier(role.name)
-        with _tolerated(target, f"role {role.name}"):
-            if role.name not in present:
-                target.run("CREATE ROLE {it}", it=it)
-                target.put(logins.CREATED + role.name, "true")
-                if not is_superuser:  # only a member of a role can give it objects
-                    target.run("GRANT {it} TO CURRENT_USER", it=it)
-        if target.get(logins.CREATED + role.name):
-            _update(target, role)
-        if (
-            role.name in known
-            and role.can_login
-            and not role.password
-            and role.name in logins.created_roles(target.server)
-        ):
-            verifier = target.session.pgconn.encrypt_password(known[role.name].encode(), b"", b"scram-sha-256")
-            _update(target, replace(role, password=verifier.decode()))
-    powerful = {name for (name,) in target.run(POWERFUL).fetchall()}
-    for group, member, is_admin in source.run(MEMBERS).fetchall():
-        is_system = member.startswith(("pg_", PREFIX)) or SERVICE_ROLE.fullmatch(member)
-        if not is_system and powerful.isdisjoint((group, member)):
-            with _tolerated(target, f"the membership of {member} in {group}"):
-                parts = {"group": sql.Identifier(group), "member": sql.Identifier(member)}
-                target.run("GRANT {group} TO {member}" + (" WITH ADMIN OPTION" if is_admin else ""), **parts)
-    _copy_settings(link, powerful)
-    _copy_database_privileges(link)
+    target, found = link.target, read(link.source)
+    present, record = read(target), _ledger(target)
+    ours = (names(found) - names(present)) | {key.role for key in record.previous if key.kind is Kind.ROLE}
+    system = of_system(link.source, found, request)
+    wanted = _wanted(found, present, ours, system, target.session.info.user)
+    refusals = record.apply(
+        {key: value for key, value in wanted.items() if passwords or not _is_password(key)}, present
+    )
+    for login in logins.of(request, databases) if passwords else ():
+        if login.user in ours and (key := Key(Kind.PASSWORD, login.user)) not in found:
+            verifier = target.session.pgconn.encrypt_password(login.password.encode(), b"", b"scram-sha-256")
+            if reason := properties.attempt(target.session, properties.statement(key, verifier.decode(), "", 0)):
+                refusals[key] = reason
+    return Outcome(found, read(target), refusals, frozenset(record.previous))
 
 
-def _update(target: Database, role: Role) -> None:
-    it = sql.Identifier(role.name)
-    limits = sql.SQL("CONNECTION LIMIT {} VALID UNTIL {}").format(role.connections, role.valid_until)
-    changes = [sql.SQL("LOGIN" if role.can_login else "NOLOGIN") + sql.SQL(" ") + limits]
-    changes += [
-        sql.Composed([sql.SQL(flag)]) for flag in role.flags if not flag.startswith("NO") or flag == "NOINHERIT"
-    ]
-    if role.password:
-        changes.append(sql.SQL("PASSWORD {}").format(role.password))
-    for change in changes:
-        with _tolerated(target, f"an attribute of role {role.name}"):
-            target.run("ALTER ROLE {it} {change}", it=it, change=change)
+def _is_password(key: Key) -> bool:
+    return key.kind is Kind.PASSWORD
 
 
-def _copy_settings(link: Link, powerful: set[str]) -> None:
-    target = link.target
-    database = sql.Identifier(target.name)
-    for role, in_database, entry in link.source.run(SETTINGS).fetchall():
-        setting, _, value = entry.partition("=")
-        is_fence = setting == "default_transaction_read_only" and role is None
-        if is_fence or role in powerful or SERVICE_ROLE.fullmatch(role or ""):
-            continue
-        subject = sql.SQL("DATABASE {}").format(database)
-        if role is not None:
-            template = sql.SQL("ROLE {0} IN DATABASE {1}" if in_database else "ROLE {0}")
-            subject = template.format(sql.Identifier(role), database)
-        # A literal would turn a list such as search_path into one element. FROM CURRENT keeps it.
-        is_list = setting.lower() in ("search_path", "temp_tablespaces") or setting.endswith("_libraries")
-        how = sql.SQL("FROM CURRENT") if is_list else sql.SQL("TO {}").format(value)
-        with _tolerated(target, f"the setting {setting}"):
-            if is_list:
-                target.run("SELECT pg_catalog.set_config(%s, %s, true)", setting, value)
-            target.run("ALTER {subject} SET {it} {how}", subject=subject, it=sql.Identifier(setting), how=how)
+def _wanted(
+    found: Properties, present: Properties, ours: Collection[str], system: Collection[str], user: str
+) -> Properties:
+    """Return the properties that move. ``user`` is the transfer's own at the target."""
+    superusers = having(present, "SUPERUSER")
+    powerful = superusers | (having(present, "REPLICATION") - {user})
+
+    def moves(key: Key) -> bool:
+        if key.kind is Kind.ROLE:
+            return key.role in ours
+        if key.role in system or key.role in powerful:
+            return False
+        if key.kind in (Kind.ATTRIBUTE, Kind.PASSWORD):
+            return key.role in ours and key.name not in POWERS
+        if key.kind is Kind.MEMBERSHIP:
+            # The transfer needs its own memberships to assign owners.
+            return key.name not in powerful and not (key.role == user and (key.name in ours or key in present))
+        # A setting for all roles would reach the target's other databases.
+        return bool(key.role) or key.kind is Kind.PRIVILEGE
+
+    return {key: value for key, value in found.items() if moves(key)}
 
 
-def _copy_database_privileges(link: Link) -> None:
-    target, it = link.target, sql.Identifier(link.target.name)
-    if target.get("created"):
-        with _tolerated(target, "the owner of the database"):
-            target.run("ALTER DATABASE {it} OWNER TO {owner}", it=it, owner=sql.Identifier(link.source.value(OWNER)))
-    if grants := link.source.run(GRANTS).fetchall():
-        with _tolerated(target, "the privileges on the database"):
-            target.run("REVOKE ALL ON DATABASE {it} FROM PUBLIC", it=it)
-            target.run("GRANT CONNECT ON DATABASE {it} TO CURRENT_USER", it=it)
-            for role, privilege in grants:
-                if not (role or "").startswith(PREFIX):
-                    parts = {"what": sql.SQL(privilege), "role": sql.Identifier(role) if role else sql.SQL("PUBLIC")}
-                    target.run("GRANT {what} ON DATABASE {it} TO {role}", it=it, **parts)
+def _record_of(server: Server) -> str:
+    return f"{server.name}_roles"
 
 
-@contextlib.contextmanager
-def _tolerated(target: Database, what: str) -> Iterator[None]:
-    """Run a transaction that the target may refuse. A lost connection and conflicts with other sessions propagate."""
-    try:
+def _ledger(target: Database) -> Ledger:
+    """Return this transfer's record. Its first change takes over the record of a transfer that has returned."""
+    name = _record_of(target.server)
+    records = dict(target.run(RECORDS, name, RETURNED_RECORD).fetchall())
+
+    def save(text: str) -> None:
+        if not target.value("SELECT 1 FROM pg_roles WHERE rolname = %s", name):
+            target.run("CREATE ROLE {it}", it=sql.Identifier(name))
+        target.run("COMMENT ON ROLE {it} IS {text}", it=sql.Identifier(name), text=sql.Literal(text))
+        if RETURNED_RECORD in records:
+            target.run("DROP ROLE IF EXISTS {it}", it=sql.Identifier(RETURNED_RECORD))
+
+    return Ledger(
+        target, "", ledger.decode(records.get(RETURNED_RECORD, "")) | ledger.decode(records.get(name, "")), save
+    )
+
+
+def adopt_released(target: Database) -> None:
+    """Add the roles that an earlier release has created for this database to the record."""
+    if adopted := target.group(RELEASED):
+        record = _ledger(target)
+        of_them = (key for key in read(target) if key.role in adopted and key.name not in POWERS)
         with target.session.transaction():
-            yield
-    except (psycopg.ProgrammingError, psycopg.DataError, psycopg.NotSupportedError, errors.InvalidGrantOperation) as e:
-        logger.warning("%s is not copied to %s: %s", what, target, first_line(e))
+            record.save(ledger.encode({**{key: None for key in of_them if not _is_password(key)}, **record.previous}))
+            for role in adopted:
+                target.delete(RELEASED + role)
+
+
+def before_cleanup(server: Server) -> None:
+    """Call this while the target's databases have their state. After a switch, :func:`remove` takes nothing back."""
+    for database in server.databases():
+        adopt_released(database)
+        if stage := database.get("stage"):
+            _keep(database, has_returned=stage == "returned")
+
+
+def _keep(target: Database, *, has_returned: bool) -> None:
+    name = _record_of(target.server)
+    with target.session.transaction():
+        records = dict(target.run(RECORDS, name, RETURNED_RECORD).fetchall())
+        if has_returned and name in records and RETURNED_RECORD not in records:
+            target.run("ALTER ROLE {it} RENAME TO {new}", it=sql.Identifier(name), new=sql.Identifier(RETURNED_RECORD))
+        else:
+            # After a switch, applications use the roles of the earlier transfer too.
+            for record in records.keys() - ({RETURNED_RECORD} if has_returned else set()):
+                target.run("DROP ROLE {it}", it=sql.Identifier(record))
+
+
+def remove(server: Server) -> None:
+    """Take back all recorded changes, after the copies are dropped. A role that another database uses stays."""
+    with contextlib.closing(Database(server, "")) as target:
+        if target.value("SELECT 1 FROM pg_roles WHERE rolname = %s", _record_of(server)):
+            record = _ledger(target)
+            record.apply({}, read(target))
+            if record.previous:
+                _keep(target, has_returned=True)
+            else:
+                target.run("DROP ROLE {it}", it=sql.Identifier(_record_of(server)))

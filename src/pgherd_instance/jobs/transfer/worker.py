@@ -1,7 +1,7 @@
 """The loop that leads a transfer to the requested stage. It reports these phases:
 
 ===========  ================================================================================
-blocked      An obstacle needs a fix. The worker keeps checking.
+blocked      An obstacle needs a fix, or a difference needs acceptance. The worker keeps checking.
 copy         Definitions, rows or indexes are being copied, or the target is catching up.
 compare      Tables are being compared.
 ready        The target follows the source, and a switch is possible.
@@ -25,8 +25,10 @@ from functools import partial
 
 import psycopg
 
-from pgherd_instance.jobs.transfer import check, cleanup, definitions, fence, replication, switch
+from pgherd_instance.jobs.transfer import check, cleanup, definitions, fence, replication, roles, switch
 from pgherd_instance.jobs.transfer.definitions import Definitions
+from pgherd_instance.jobs.transfer.differences import since_switch, store
+from pgherd_instance.jobs.transfer.differences.review import Review
 from pgherd_instance.jobs.transfer.follow import Follower, Report, Say
 from pgherd_instance.jobs.transfer.guard import Guard
 from pgherd_instance.jobs.transfer.progress.journal import Journal
@@ -58,6 +60,7 @@ class Worker:
         self._moved: dict[str, str] | None = None
         self._guard = Guard(transfer.request.max_retained_wal)
         self._journal = Journal(transfer.directory)
+        self._review = Review(transfer, prepare)
         self._followers: list[Follower] = []
         self._targets: list[Definitions] = []
         self._evicted: set[str] = set()
@@ -122,7 +125,8 @@ class Worker:
             self._moved = _names(links) if stage == SWITCHED else {}
         if stage == RETURNED:
             switch.settle([link.back for link in links], RETURNED)
-            return self._end(Report(Phase.DONE, f"returned to {transfer.source} with every row{self._pause}"))
+            left = since_switch.warning(links)
+            return self._end(Report(Phase.DONE, f"returned to {transfer.source} with every row{self._pause}{left}"))
         if stage == SWITCHED:
             return self._after_switch(links)
         for link in links:
@@ -171,18 +175,20 @@ class Worker:
             return Report(Phase.REFUSED, self._refusal)
         if report.phase != Phase.READY:
             return report
-        if self._transfer.request.stage == "switch":
+        report = self._review.ready(self._followers, ". ".join(dict.fromkeys(one.message for one in reports)))
+        if report.phase == Phase.READY and self._transfer.request.stage == "switch":
             return self._attempt("the switch", self._switch)
-        return Report(Phase.READY, f"ready to switch. {'. '.join(dict.fromkeys(one.message for one in reports))}")
+        return report
 
     def _check(self) -> Report | None:
-        obstacles = check.run(self._transfer).obstacles
+        obstacles = check.run(self._transfer, foresees=False).obstacles
         more = f" (and {len(obstacles) - SHOWN} more; --check lists all)" if len(obstacles) > SHOWN else ""
         return Report(Phase.BLOCKED, ". ".join(obstacles[:SHOWN]) + more) if obstacles else None
 
     def _switch(self) -> float:
         if not self._transfer.request.is_export:
             self._prepare()
+        self._review.before_decision(self._links())
         began = switch.forward(self._transfer, self._followers)
         switch.settle(self._links(), SWITCHED)
         return began
@@ -217,6 +223,8 @@ class Worker:
         if wanted == "back":
             return Report(Phase.REFUSED, self._refusal) if self._refusal else self._attempt("the return", self._return)
         reasons = [switch.watch_way_back(link, known) for link, known in zip(links, self._targets, strict=True)]
+        if not max(reasons):
+            self._review.after_switch(links)
         way_back = f"there is no way back: {reason}" if (reason := max(reasons)) else f"{transfer.source} follows it"
         return Report(Phase.SWITCHED, f"{transfer.target} takes the writes{self._pause}; {way_back}")
 
@@ -228,8 +236,11 @@ class Worker:
         self._followers = []
         for server in (transfer.target, transfer.source):
             cleanup.stop_subscriptions(server)
+        roles.before_cleanup(transfer.target)
         for server in (transfer.source, transfer.target):
             cleanup.clean(server)
+        roles.remove(transfer.target)
+        store.delete(transfer)
         return report
 
     def _end_alone(self) -> Report | None:
@@ -253,7 +264,10 @@ class Worker:
         else:
             return None
         self._guard.watch([])
+        roles.before_cleanup(transfer.local)
         cleanup.clean(transfer.local)
+        roles.remove(transfer.local)
+        store.delete(transfer)
         rest = f"drop its subscriptions and replication slots whose names start with {transfer.local.name}"
         return Report(report.phase, f"{report.message}, but {unreachable}. If it returns, {rest}")
 

@@ -9,6 +9,7 @@ import pytest
 from pgherd_instance.jobs.transfer import cleanup, switch
 from pgherd_instance.jobs.transfer.definitions import Definitions
 from pgherd_instance.jobs.transfer.main import compared
+from pgherd_instance.jobs.transfer.roles import RETURNED_RECORD
 from tests.pgherd_instance.jobs.transfer.servers import Move, Shop, managed, new_shop, run, traces
 from tests.support.servers.postgresql_server import Server
 
@@ -35,7 +36,7 @@ def test_the_way_back_keeps_the_rows_of_both_sides(service: Server, local: Serve
     client.assert_complete(service)
     assert traces(service, shop) == []
     assert traces(local, shop) == [move.request.name, "read-only"]
-    assert run(local, "postgres", "SELECT rolname FROM pg_roles WHERE rolname ~ '^pgherd'") == []
+    assert run(local, "postgres", "SELECT rolname FROM pg_roles WHERE rolname ~ '^pgherd'") == [(RETURNED_RECORD,)]
 
 
 def test_a_return_ends_although_its_cleanup_was_interrupted(service: Server, local: Server, directory: Path) -> None:

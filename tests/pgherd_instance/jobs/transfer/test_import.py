@@ -114,7 +114,7 @@ def test_the_check_names_each_obstacle_with_its_fix(service: Server, local: Serv
     ]
     assert any("public.audit (8.0 KiB) is copied during the switch" in note for note in findings.notes)
     assert "stranger" in findings.logins
-    assert "these roles cannot log in at the target, so their clients need other roles: admin" in findings.notes
+    assert any(str(one).startswith("role admin: has LOGIN only at the source. Its") for one in findings.differences)
     assert traces(service, shop) == []
 
     wrong = Move.of(local, service, directory, shop).transfer(url=f"postgresql://master:typo@127.0.0.1:{service.port}")

@@ -12,7 +12,9 @@ import msgspec
 
 from pgherd_instance.jobs.transfer.sides import Transfer
 from pgherd_instance.system import whole_files
-from pgjobs.differences import Comparison, Difference
+from pgjobs.differences import Comparison, Difference, unaccepted
+
+REPORTED = 30
 
 
 def read(transfer: Transfer) -> Comparison | None:
@@ -26,6 +28,16 @@ def read(transfer: Transfer) -> Comparison | None:
 def write(transfer: Transfer, differences: Iterable[Difference]) -> None:
     comparison = Comparison(at=f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}", differences=tuple(differences))
     whole_files.write(transfer.directory / _file(transfer), msgspec.json.encode(comparison).decode(), 0o600)
+
+
+def reported(transfer: Transfer) -> dict[str, object]:
+    """Return the start of the list for the job's report, whose size is limited."""
+    if (comparison := read(transfer)) is None:
+        return {}
+    waiting = unaccepted(comparison.differences, transfer.request.accepted or ())
+    first = [*dict.fromkeys([*waiting, *comparison.differences])][:REPORTED]
+    short = [msgspec.structs.replace(one, objects=()) for one in first]
+    return {"differences": msgspec.to_builtins(short), "unaccepted": len(waiting)}
 
 
 def delete(transfer: Transfer) -> None:
