@@ -1,4 +1,4 @@
-"""Finds what would prevent a transfer, each with its fix, and what the user should know. It changes nothing."""
+"""Finds what would prevent a transfer, each with its fix, and what the user should know. It leaves no change."""
 
 from __future__ import annotations
 
@@ -11,9 +11,19 @@ import psycopg
 from psycopg import sql
 
 from pgarchive.progress import duration, readable
-from pgherd_instance.jobs.transfer import check_database, logins, rate, replication, roles, services, tables
+from pgherd_instance.jobs.transfer import (
+    check_database,
+    definitions,
+    logins,
+    rate,
+    replication,
+    roles,
+    services,
+    tables,
+)
 from pgherd_instance.jobs.transfer.check_database import DUMP, Finding
 from pgherd_instance.jobs.transfer.differences import forecast
+from pgherd_instance.jobs.transfer.rehearsal import trial
 from pgherd_instance.jobs.transfer.request import Request
 from pgherd_instance.jobs.transfer.sides import (
     DATABASES,
@@ -106,7 +116,7 @@ class Facts:
 
 
 def run(transfer: Transfer, *, foresees: bool = True) -> Findings:
-    """Check both servers and each database. With ``foresees``, also list the differences."""
+    """Check both servers and each database. With ``foresees``, also try the definitions and list the differences."""
     try:
         found = list(of_remote(transfer.request, transfer.remote))
     except psycopg.OperationalError as error:
@@ -131,6 +141,11 @@ def _of_servers(transfer: Transfer, found: list[Finding], *, foresees: bool) -> 
         if found := [*of_names(source.server, names), *_of_repetitions(repeated)]:
             return Findings.of(found)
         findings = replace(_of_links(transfer, source, target, links), databases=dict(names))
+        if foresees:
+            tried = Findings.of([trial.UNTRIED] if findings.obstacles else trial.findings(request, links))
+            findings = replace(
+                findings, obstacles=findings.obstacles + tried.obstacles, notes=findings.notes + tried.notes
+            )
         differences = forecast.of_transfer(transfer, links) if foresees else []
         # An earlier command line prints only the notes.
         notes = [*findings.notes, *(map(str, differences) if request.accepted is None else ())]
@@ -179,6 +194,7 @@ def of_source(request: Request, source: Facts, databases: Sequence[Database]) ->
     if request.way_back:
         found = (*_of_subscriber(request, source, len(databases)), *_of_writer(source, creates=False))
         yield from _of_way_back(request, found)
+    yield from check_database.of_exclusions(request, databases)
     yield from logins.obstacles_at_source(request, source.server, names)
     others = [name for (name,) in source.server.rows(DATABASES) if name not in (*names, *SERVICE_DATABASES)]
     if others := [name for name in others if name != "postgres" or _postgres_has_tables(source.server)]:
@@ -205,7 +221,7 @@ def _of_links(transfer: Transfer, source: Facts, target: Facts, links: Sequence[
         found += _of_subscriber(request, target, len(links))
         found += _of_old_versions(request, source, target)
     if request.way_back:
-        found += _of_way_back(request, _of_publisher(target, len(links)))
+        found += _of_way_back(request, (*_of_publisher(target, len(links)), *_of_programs(target)))
     for link in links:
         found += check_database.find(request, link)
     found += of_source(request, source, [link.source for link in links])
@@ -222,6 +238,13 @@ def _of_old_versions(request: Request, source: Facts, target: Facts) -> Iterator
     if source.server.is_local and source.major < replication.READ_ALL_SINCE:
         problem = f"PostgreSQL {source.major} has no role that lets the other server read all tables"
         yield Obstacle(problem, f"upgrade this cluster first, or {DUMP}")
+
+
+def _of_programs(target: Facts) -> Iterator[Finding]:
+    """The way back ends if the target's definitions change, so they must be readable."""
+    if not definitions.programs_for(target.server.programs, target.major):
+        problem = f"this cluster's image has no pg_dump that reads PostgreSQL {target.major}"
+        yield Obstacle(problem, f"use an image with PostgreSQL {target.major}")
 
 
 def _of_volume(target: Facts, links: Sequence[Link]) -> Iterator[Finding]:

@@ -23,10 +23,6 @@ SELECT pg_encoding_to_char(encoding), datcollate::text, datctype::text, coalesce
   coalesce(j ->> 'datlocale', j ->> 'daticulocale', '')
 FROM pg_database d, to_jsonb(d) j WHERE datname = %s
 """
-HAS_LOCALE = """
-SELECT %s IN ('C', 'POSIX') OR EXISTS (
-  SELECT FROM pg_collation WHERE replace(lower(collcollate), '-', '') = replace(lower(%s), '-', ''))
-"""
 OWNER = "SELECT pg_has_role(datdba, 'USAGE'), datdba::regrole::text FROM pg_database WHERE datname = current_database()"
 USER_OBJECTS = """
 SELECT n.nspname, o.name FROM (
@@ -135,23 +131,16 @@ def _of_service(source: Database) -> Iterator[Finding]:
 
 def _of_target(link: Link) -> Iterator[Finding]:
     source, target = link.source, link.target
-    encoding, collation, _, provider, locale = source.run(LOCALE, source.name).fetchall()[0]
+    encoding = source.value(LOCALE, source.name)
     if target.exists() and not target.has_state():
         helpers = [oid for cause in left_out.causes(target) for _, oid in cause.objects]
         if row := target.run(USER_OBJECTS, tables.ignored(target), helpers).fetchone():
             fix = f"drop that database, or choose another name: --database {source.name}=NAME"
             yield Obstacle(f"{target} is not empty: it has {tables.name_of(*row)}", fix)
-        there = target.run(LOCALE, target.name).fetchall()[0]
-        if there[0] != encoding:
+        if (there := target.value(LOCALE, target.name)) != encoding:
             fix = "drop it and remove it from the manifest, so that it is created like the source"
-            yield Obstacle(f"{target} has the encoding {there[0]}, and the source has {encoding}", fix)
-        if (there[1], there[4]) != (collation, locale):
-            yield f"{target} sorts text by {there[4] or there[1]}, and the source by {locale or collation}"
-    elif target.server.rows(HAS_LOCALE, collation, collation) == [(False,)]:
-        yield f"{target.server} lacks the locale {collation}, so text in {target.name} may sort differently"
+            yield Obstacle(f"{target} has the encoding {there}, and the source has {encoding}", fix)
     known = {name for (name,) in target.server.rows("SELECT DISTINCT collname::text FROM pg_collation")}
-    if provider == "i" and "und-x-icu" not in known:
-        yield f"{target.server} lacks ICU, so text in {target.name} may sort differently"
     for (name,) in source.run(COLLATIONS, [table.oid for table in tables.read(source)]).fetchall():
         if name not in known:
             yield Obstacle(f"{target.server} lacks the collation {name}", "use a target image that has it")

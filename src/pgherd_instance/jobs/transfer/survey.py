@@ -10,6 +10,7 @@ import psycopg
 
 from pgherd_instance.jobs.transfer import check, check_database
 from pgherd_instance.jobs.transfer.check import Facts, Findings
+from pgherd_instance.jobs.transfer.differences import forecast
 from pgherd_instance.jobs.transfer.request import Request
 from pgherd_instance.jobs.transfer.sides import Database, Selection, Server, first_line, requested
 from pgherd_instance.system.errors import InstanceError
@@ -52,7 +53,8 @@ def _findings(request: Request, source: Facts) -> Findings:
         found = [f"from {source}", *(one for each in databases for one in check_database.of_source(request, each))]
         found += check.of_source(request, source, databases)
         found.append(UNTRIED)
-    return replace(Findings.of(found), databases=dict(names))
+        differences = forecast.of_source(request, databases)
+    return replace(Findings.of(found), databases=dict(names), differences=differences)
 
 
 def _no_standby(source: Facts) -> str:

@@ -1,9 +1,9 @@
 """The loop that leads a transfer to the requested stage. It reports these phases:
 
 ===========  ================================================================================
-blocked      An obstacle needs a fix, or a difference needs acceptance. The worker keeps checking.
+blocked      An obstacle or a repeated error needs a fix, or a difference needs acceptance. The worker keeps checking.
 copy         Definitions, rows or indexes are being copied, or the target is catching up.
-compare      Tables are being compared.
+compare      Tables are being compared, or the switch is being rehearsed.
 ready        The target follows the source, and a switch is possible.
 paused       The source retained too much WAL. Another limit resumes the copy.
 switch       Writes are moving to the other side.
@@ -25,13 +25,15 @@ from functools import partial
 
 import psycopg
 
-from pgherd_instance.jobs.transfer import check, cleanup, definitions, fence, replication, roles, switch
+from pgherd_instance.jobs.transfer import check, cleanup, definitions, failures, fence, replication, roles, switch
 from pgherd_instance.jobs.transfer.definitions import Definitions
 from pgherd_instance.jobs.transfer.differences import since_switch, store
 from pgherd_instance.jobs.transfer.differences.review import Review
 from pgherd_instance.jobs.transfer.follow import Follower, Report, Say
 from pgherd_instance.jobs.transfer.guard import Guard
 from pgherd_instance.jobs.transfer.progress.journal import Journal
+from pgherd_instance.jobs.transfer.rehearsal import scratch
+from pgherd_instance.jobs.transfer.rehearsal.run import Rehearsal
 from pgherd_instance.jobs.transfer.sides import Link, Server, Transfer, first_line
 from pgherd_instance.jobs.transfer.switch import RETURNED, SWITCHED
 from pgherd_instance.system.errors import InstanceError
@@ -61,6 +63,8 @@ class Worker:
         self._guard = Guard(transfer.request.max_retained_wal)
         self._journal = Journal(transfer.directory)
         self._review = Review(transfer, prepare)
+        self._rehearsal = Rehearsal(transfer, self._tell)
+        self._errors = failures.Repetitions()
         self._followers: list[Follower] = []
         self._targets: list[Definitions] = []
         self._evicted: set[str] = set()
@@ -71,13 +75,12 @@ class Worker:
     def run(self, goes_on: Callable[[Report], bool]) -> None:
         """Work until the transfer ends or ``goes_on`` returns False."""
         with contextlib.closing(self):
-            failures = 0
             while True:
                 self._publish(report := self.round())
                 if report.phase.is_final or not goes_on(report):
                     return
-                failures = min(failures + 1, len(RETRY_PAUSES)) if report.phase == Phase.INTERRUPTED else 0
-                time.sleep(RETRY_PAUSES[failures - 1] if failures else PAUSES.get(report.phase, IDLE_PAUSE))
+                errors = min(self._errors.count, len(RETRY_PAUSES))
+                time.sleep(RETRY_PAUSES[errors - 1] if errors else PAUSES.get(report.phase, IDLE_PAUSE))
 
     def close(self) -> None:
         self._guard.stop()
@@ -87,10 +90,13 @@ class Worker:
         """Observe both sides and take the next steps."""
         try:
             report = self._round()
+            self._errors.reset()
         except (psycopg.Error, InstanceError, OSError) as error:
-            logger.warning("%s", first_line(error))
+            logger.warning("%s", failures.describe(error))
             self._disconnect()
-            report = Report(Phase.INTERRUPTED, f"{first_line(error)}; trying again")
+            report = Report(Phase.INTERRUPTED, f"{failures.describe(error)}; trying again")
+            if self._errors.blocks(error):
+                report = Report(Phase.BLOCKED, failures.with_fix(error))
         return report._replace(moved=self._moved)
 
     def _say(self, report: Report) -> None:
@@ -105,6 +111,8 @@ class Worker:
         if str(server) not in self._evicted:
             while server.rows(PREDECESSORS, server.name):
                 time.sleep(replication.POLL_INTERVAL)
+            if server is self._transfer.target:
+                scratch.drop_abandoned(server)
             self._evicted.add(str(server))
 
     def _round(self) -> Report:
@@ -168,7 +176,7 @@ class Worker:
             if (is_new or state != self._checked) and (blocked := self._check()):
                 return blocked
             self._checked = state
-            reports.append(hold or follower.advance())
+            reports.append(hold or self._rehearsal.after(follower, follower.advance()))
             self._journal.note(follower.link, reports[-1].phase, reports[-1].message)
         report = min(reports, key=lambda one: URGENCY.index(one.phase))
         if self._refusal:
@@ -176,6 +184,7 @@ class Worker:
         if report.phase != Phase.READY:
             return report
         report = self._review.ready(self._followers, ". ".join(dict.fromkeys(one.message for one in reports)))
+        report = self._rehearsal.of_logins(links) or report
         if report.phase == Phase.READY and self._transfer.request.stage == "switch":
             return self._attempt("the switch", self._switch)
         return report
@@ -205,7 +214,7 @@ class Worker:
             began = move()
             self._pause = f"; writes paused for at most {time.monotonic() - began:.1f} s"
         except (psycopg.Error, InstanceError) as error:
-            self._refusal = f"{what} failed, and nothing has changed: {first_line(error)}"
+            self._refusal = f"{what} failed, and nothing has changed: {failures.describe(error)}"
             logger.warning("%s", self._refusal)
             self._disconnect()
             self._evicted.clear()  # a session whose connection broke may still commit the decision

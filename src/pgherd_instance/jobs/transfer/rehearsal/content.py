@@ -11,7 +11,17 @@ from collections.abc import Sequence
 import psycopg
 from psycopg import sql
 
-from pgherd_instance.jobs.transfer import definitions, direct, refusals, remedies, restore, roles, tables, views
+from pgherd_instance.jobs.transfer import (
+    definitions,
+    direct,
+    new_database,
+    refusals,
+    remedies,
+    restore,
+    roles,
+    tables,
+    views,
+)
 from pgherd_instance.jobs.transfer.definitions import DEFERRED, Entry
 from pgherd_instance.jobs.transfer.rehearsal import scratch
 from pgherd_instance.jobs.transfer.request import Request
@@ -35,7 +45,7 @@ def rehearse(request: Request, link: Link, entries: Sequence[Entry]) -> None:
         _complete(request, link, entries)
         return
     with scratch.copy_of(link) as copy:
-        roles.copy(Link(link.source, copy), request)  # a copy lacks the settings of its template
+        new_database.copy_properties(Link(link.source, copy))  # a copy lacks the settings of its template
         _complete(request, Link(link.source, copy), entries)
         remedies.repeat(copy, link.target)
         for refusal in refusals.read(copy):

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import hashlib
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
 from pgarchive.progress import duration
 from pgherd_instance.jobs.transfer import definitions, logins, refusals
 from pgherd_instance.jobs.transfer.definitions import Entry
 from pgherd_instance.jobs.transfer.failures import Failure, Patience
-from pgherd_instance.jobs.transfer.follow import Follower, Report, Say
+from pgherd_instance.jobs.transfer.follow import Follower, Report
 from pgherd_instance.jobs.transfer.rehearsal import content, endings
 from pgherd_instance.jobs.transfer.sides import Link, Transfer
 from pgherd_instance.jobs.transfer.switch import REHEARSED
@@ -31,7 +31,7 @@ class _Attempt:
 class Rehearsal:
     """``say`` reports the start of a rehearsal."""
 
-    def __init__(self, transfer: Transfer, say: Say) -> None:
+    def __init__(self, transfer: Transfer, say: Callable[[Link, Report], None]) -> None:
         self._transfer, self._say = transfer, say
         self._attempts: dict[str, _Attempt] = {}
         self._logins_work = False
@@ -72,7 +72,7 @@ class Rehearsal:
 
     def _attempt(self, link: Link, entries: Sequence[Entry], attempt: _Attempt) -> None:
         if not self._problem(link, attempt) or not link.target.get(REHEARSED):
-            self._say(Report(Phase.COMPARE, f"{link.source.name}: rehearsing the switch"))
+            self._say(link, Report(Phase.COMPARE, f"{link.source.name}: rehearsing the switch"))
         attempt.failure, self._logins_work = "", False
         # The follower has just tried what it has recorded before the first rehearsal.
         if link.target.get(REHEARSED):

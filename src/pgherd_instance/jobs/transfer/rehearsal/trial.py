@@ -26,6 +26,7 @@ from pgherd_instance.system.errors import InstanceError
 WITHIN = 120.0
 """Seconds for all databases. The user waits for the answer."""
 LATER = "the worker tries them before it copies rows"
+UNTRIED = "the definitions are tried in a scratch database once these obstacles are fixed"
 
 
 def findings(request: Request, links: Sequence[Link]) -> Iterator[Finding]:
