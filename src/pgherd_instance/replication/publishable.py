@@ -17,6 +17,7 @@ from typing import LiteralString
 
 import psycopg
 from psycopg import errors, sql
+from psycopg.pq import TransactionStatus
 
 from pgherd_instance.replication import Session
 
@@ -42,6 +43,7 @@ SUSPECTS: LiteralString = f"""
 SELECT c.oid, n.nspname, c.relname, u.reason, c.relreplident = 'f', bool_or(to_jsonb(a) ->> 'attgenerated' <> ''),
   array_remove(array_agg(DISTINCT a.atttypid::regtype::text), NULL), k.indrelid IS NOT NULL
 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace LEFT JOIN ({UNIDENTIFIED}) u ON u.oid = c.oid
+  AND (%(tables)s::oid[] IS NULL OR u.oid = ANY (%(tables)s::oid[]))
 LEFT JOIN pg_index k ON k.indrelid = c.oid AND k.indisprimary AND k.indimmediate
 LEFT JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped
 WHERE (u.oid IS NOT NULL OR c.relreplident = 'f' AND c.relkind = 'r' AND c.relpersistence = 'p')
@@ -89,7 +91,8 @@ class Problem:
 
 def problems(session: Session, tables: Collection[int] | None = None) -> list[Problem]:
     """Return the logged tables that cannot be published, by name: all, or those among these OIDs."""
-    rows = session.execute(SUSPECTS, {"tables": None if tables is None else list(tables)}).fetchall()
+    # The plan of a prepared statement would read all tables, however few are named.
+    rows = session.execute(SUSPECTS, {"tables": None if tables is None else list(tables)}, prepare=False).fetchall()
     incomparable = _without_equality(session, {name for *_, types, has_key in rows if not has_key for name in types})
     found = []
     for oid, schema, name, reason, is_full, has_generated, types, has_key in rows:
@@ -127,7 +130,7 @@ def attempt(session: Session, publishing: sql.Composed, tables: Collection[int])
 
 def _rejected(session: Session, tables: Collection[int]) -> dict[str, Problem]:
     """Return the writes that the publisher rejects. Other errors, such as a missing privilege, decide nothing."""
-    writes = session.execute(WRITES, (list(tables),)).fetchall()
+    writes = session.execute(WRITES, (list(tables),), prepare=False).fetchall()
     outcomes = _try(session, [statement for *_, statement in writes])
     return {
         statement: Problem(oid, (schema, name), f"would reject writes if it were published ({message})", ADD_KEY)
@@ -146,7 +149,8 @@ def _try(session: Session, statements: Sequence[str]) -> list[tuple[str, str]]:
     """Run and roll back each statement. Return its SQLSTATE and message."""
     if not statements:
         return []
-    with session.transaction(force_rollback=True):
+    # Only within the caller's transaction must the setting be undone. Monitoring would count the rollback otherwise.
+    with session.transaction(force_rollback=session.info.transaction_status != TransactionStatus.IDLE):
         session.execute("SET LOCAL row_security = on")
         session.execute("SELECT set_config('pgherd.trial', %s::text[]::text, true)", (statements,))
         session.execute(TRIAL)

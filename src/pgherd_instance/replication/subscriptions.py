@@ -67,6 +67,12 @@ def enable(session: Session, name: str) -> None:
         session.execute(sql.SQL("ALTER SUBSCRIPTION {} ENABLE").format(sql.Identifier(name)))
 
 
+def disable_one(session: Session, name: str) -> None:
+    """Disable the subscription, if it exists and is enabled. Its slot keeps the changes."""
+    if of_database(session).get(name):
+        session.execute(sql.SQL("ALTER SUBSCRIPTION {} DISABLE").format(sql.Identifier(name)))
+
+
 def drop(session: Session, name: str) -> None:
     """Drop the subscription if it exists. Its slot stays, so the publisher may be unreachable."""
     for statement in DROP if name in of_database(session) else ():

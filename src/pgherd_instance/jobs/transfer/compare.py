@@ -9,25 +9,34 @@ the target, and after a TRUNCATE, which PostgreSQL 10 does not replicate.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import contextlib
+import time
+from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from functools import partial
+from typing import LiteralString
 
 from psycopg import errors, sql
 
-from pgherd_instance.jobs.transfer import rate, replication
+from pgherd_instance.jobs.transfer import rate, replication, tables
 from pgherd_instance.jobs.transfer.sides import Database, Link
 from pgherd_instance.jobs.transfer.tables import Table
 
 RANGE = 100_000
 """Key values per range. A table without an integer key is one range."""
 MAX_RANGES = 10_000
+SMALL, AT_ONCE = 2**20, 100
+"""Tables of at most these bytes share their snapshots, so many at a time."""
+WRITTEN = """
+SELECT relation FROM pg_locks WHERE database = (SELECT oid FROM pg_database WHERE datname = current_database())
+  AND mode NOT IN ('AccessShareLock', 'RowShareLock', 'SIReadLock')
+"""
 CHECKSUMS = """
 SELECT {range}, count(*), sum(('x' || left(md5(ROW({columns})::text), 16))::bit(64)::bigint) FROM {rows} {pauses}
 GROUP BY 1
 """
-SNAPSHOT = "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1"
+BEGIN: LiteralString = "BEGIN ISOLATION LEVEL REPEATABLE READ"
 CATCHES_UP_WITHIN, HELD_FOR = 10.0, 1.0
 """Seconds to wait for the target before the table is locked, and while it is."""
 RECORD = "equal:"
@@ -65,14 +74,8 @@ def run(link: Link, table: Table, *, is_fenced: bool = False, max_rate: int = 0)
     """
     stamp = f"{timeline(link.target)} {table.file}"
     pauses = rate.pauses(link.target, table, max_rate)
-    with link.source.again() as source, link.target.again() as target:
-        # Before 12, floats had other digits. Fifteen digits are the same in all versions.
-        digits = "0" if min(source.major, target.major) < 12 else "3"
-        for side in (source, target):
-            side.run(
-                "SELECT set_config('extra_float_digits', %s, false), set_config('lock_timeout', '0', false)", digits
-            )
-        if not is_fenced and not _take_snapshots(link, table, source, target):
+    with _readers(link) as (source, target):
+        if not is_fenced and not _take_snapshots(link, [table], source, target):
             return None
         width = _width(source, table)
         with ThreadPoolExecutor(2) as pool:
@@ -82,22 +85,92 @@ def run(link: Link, table: Table, *, is_fenced: bool = False, max_rate: int = 0)
     return result
 
 
-def _take_snapshots(link: Link, table: Table, source: Database, target: Database) -> bool:
+def prove_small(link: Link, chosen: Sequence[Table], max_rate: int = 0) -> None:
+    """Compare the small ones among these tables together, and record those that are equal.
+
+    Those that differ or are being written to remain for :func:`run`.
+    """
+    sizes = tables.sizes(link.source) if len(chosen) > 1 else {}
+    small = [table for table in chosen if sizes.get(table.name, SMALL + 1) <= SMALL]
+    for batch in batches(small, sizes, max_rate):
+        now = timeline(link.target)
+        with _readers(link) as (source, target):
+            written = {oid for (oid,) in source.run(WRITTEN).fetchall()}
+            quiet = [table for table in batch if table.oid not in written]
+            if not quiet or not _take_snapshots(link, quiet, source, target):
+                continue
+            with ThreadPoolExecutor(2) as pool:
+                old, new = pool.map(partial(_totals, quiet), (source, target))
+        equal = (table for number, table in enumerate(quiet) if old.get(number) == new.get(number))
+        link.target.put_all({RECORD + table.name: f"{now} {table.file}" for table in equal})
+        keep_to(max_rate, quiet, sizes)
+
+
+def batches(chosen: Sequence[Table], sizes: Mapping[str, int], max_rate: int) -> Iterator[list[Table]]:
+    """Divide small tables into batches. With a rate, each takes about a second, or has one table."""
+    batch: list[Table] = []
+    size = 0
+    for table in chosen:
+        if batch and (len(batch) == AT_ONCE or size + sizes.get(table.name, 0) > (max_rate or AT_ONCE * SMALL)):
+            yield batch
+            batch, size = [], 0
+        batch.append(table)
+        size += sizes.get(table.name, 0)
+    if batch:
+        yield batch
+
+
+def keep_to(max_rate: int, batch: Sequence[Table], sizes: Mapping[str, int]) -> None:
+    """Sleep as long as reading the batch takes at that rate."""
+    if max_rate:
+        time.sleep(sum(sizes.get(table.name, 0) for table in batch) / max_rate)
+
+
+@contextlib.contextmanager
+def _readers(link: Link) -> Iterator[tuple[Database, Database]]:
+    """Yield new sessions of both sides that print values alike."""
+    with link.source.again() as source, link.target.again() as target:
+        # Before 12, floats had other digits. Fifteen digits are the same in all versions.
+        digits = "0" if min(source.major, target.major) < 12 else "3"
+        for side in (source, target):
+            side.run(
+                "SELECT set_config('extra_float_digits', %s, false), set_config('lock_timeout', '0', false)", digits
+            )
+        yield source, target
+
+
+def _take_snapshots(link: Link, chosen: Sequence[Table], source: Database, target: Database) -> bool:
+    """A rollback to a savepoint releases the writers, and keeps the snapshot."""
     if not replication.catches_up(link, CATCHES_UP_WITHIN):
         return False
-    # Catching up needs the link's own session.
-    with link.source.again() as holder, holder.session.transaction(force_rollback=True):
-        try:
-            holder.run("LOCK TABLE ONLY {table} IN SHARE MODE", table=table.identifier)
-        except (errors.LockNotAvailable, errors.DeadlockDetected):
-            return False
+    listed = sql.SQL(", ").join(sql.SQL("ONLY {}").format(table.identifier) for table in chosen)
+    # Waiting for one table while others are locked could deadlock a client.
+    waits = sql.SQL("NOWAIT" if len(chosen) > 1 else "")
+    # TRUNCATE would empty a table even for an older snapshot.
+    keep: LiteralString = "LOCK TABLE {listed} IN ACCESS SHARE MODE NOWAIT"
+    try:
+        source.run(f"{BEGIN}; SAVEPOINT held; SET LOCAL lock_timeout = '2s'")
+        source.run("LOCK TABLE {listed} IN SHARE MODE {waits}", listed=listed, waits=waits)
         if not replication.catches_up(link, HELD_FOR):
             return False
-        for side in (source, target):
-            side.run(SNAPSHOT)
-            # TRUNCATE would empty the table even for an older snapshot.
-            side.run("LOCK TABLE ONLY {table} IN ACCESS SHARE MODE NOWAIT", table=table.identifier)
+        target.run(f"{BEGIN}; SELECT 1; {keep}", listed=listed)
+        source.run(f"SELECT 1; ROLLBACK TO held; {keep}", listed=listed)
+    except (errors.LockNotAvailable, errors.DeadlockDetected):
+        return False
     return True
+
+
+def _totals(chosen: Sequence[Table], side: Database) -> dict[int, tuple[int, int]]:
+    """Return the count and checksum of each table that has rows, by its place in the list."""
+    none = sql.SQL("")
+    each = (
+        sql.SQL(CHECKSUMS).format(
+            range=sql.SQL("{}::int").format(number), columns=table.column_list, rows=table.selection, pauses=none
+        )
+        for number, table in enumerate(chosen)
+    )
+    rows = side.session.execute(sql.SQL(" UNION ALL ").join(each)).fetchall()
+    return {number: (count, checksum) for number, count, checksum in rows}
 
 
 def _width(source: Database, table: Table) -> int:

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 import psycopg
 from psycopg import sql
 
-from pgherd_instance.jobs.transfer import failures, remedies, tables
+from pgherd_instance.jobs.transfer import consumers, failures, remedies, tables
 from pgherd_instance.jobs.transfer.failures import Failure
 from pgherd_instance.jobs.transfer.remedies import AS_REPLICA
 from pgherd_instance.jobs.transfer.sides import SETTINGS, Database, Link
@@ -101,8 +101,13 @@ def clear(target: Database, table: Table) -> None:
 def _copy_table(link: Link, table: Table, reading: Reading) -> psycopg.Error | None:
     try:
         with link.target.again() as target, target.session.transaction():
-            clear(target, table)
-            _stream(Link(link.source, target), table, table.identifier, reading)
+            if table.columns and consumers.are_present(target):
+                target.run(AS_REPLICA)
+                with consumers.merging(target, table) as new:
+                    _stream(Link(link.source, target), table, new, reading)
+            else:
+                clear(target, table)
+                _stream(Link(link.source, target), table, table.identifier, reading)
     except psycopg.Error as error:
         return _unless_transient(error, link, table)
     return None

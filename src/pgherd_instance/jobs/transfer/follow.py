@@ -20,6 +20,7 @@ from pgherd_instance.jobs.transfer import (
     definitions,
     direct,
     fence,
+    first_copy,
     guard,
     rate,
     remedies,
@@ -28,6 +29,7 @@ from pgherd_instance.jobs.transfer import (
     roles,
     tables,
     triggers,
+    turns,
 )
 from pgherd_instance.jobs.transfer.definitions import Definitions, Entry
 from pgherd_instance.jobs.transfer.new_database import create_database
@@ -74,6 +76,7 @@ class Follower:
         self._diagnosis = Diagnosis(link, transfer.request.max_rate)
         self._busy: Counter[str] = Counter()
         self._repairs: Counter[tuple[str, str, str]] = Counter()
+        self._differences: dict[str, str] = {}
         self._began: tuple[float, int] | None = None
 
     def discard_if_outdated(self) -> Report | None:
@@ -131,7 +134,7 @@ class Follower:
             return Report(Phase.READY, "the definitions are copied; the rows are copied during the switch")
         present = {table.name for table in tables.read(link.target)}
         replicated = [table for table in tables.replicated(link.source) if table.name in present]
-        self._subscribe()
+        self._subscribe(replicated)
         self._withdraw_broken(replicated)
         held = self._start_copies(replicated)
         is_current = self._is_current()
@@ -159,13 +162,10 @@ class Follower:
         if not fence.is_closed(target):
             fence.close(target)
 
-    def _subscribe(self) -> None:
+    def _subscribe(self, replicated: Sequence[Table]) -> None:
         link = self.link
         if not replication.subscription(link.target):
-            self._say(self._report(Phase.COPY, "waiting for the source's running transactions to end"))
-            replication.publish(link)
-            replication.replace_slot(link)
-            replication.subscribe(self._transfer, link, copy=True)
+            first_copy.start(self._transfer, link, replicated, lambda text: self._say(self._report(Phase.COPY, text)))
             self._is_connected = True
         self._connect()
 
@@ -175,7 +175,8 @@ class Follower:
             replication.reconnect(self._transfer, self.link)
             self._is_connected = True
         triggers.resume(self.link.target)
-        replication.enable(self.link)
+        if replication.take_turn(self.link):
+            self._worker = replication.apply_worker(self.link)
 
     def _withdraw_broken(self, replicated: Sequence[Table]) -> None:
         """Take the tables out of the subscription whose copy must start again."""
@@ -212,6 +213,8 @@ class Follower:
             return None
         if held := self._backlog():
             return held
+        if turns.others_copy(link, replication.name_of(link)):
+            return self._report(Phase.COPY, "waiting for the copy of another database's tables")
         sizes = tables.sizes(link.source)
         running = [sizes.get(name, 0) for name, is_ready in subscribed.items() if not is_ready]
         # A refresh subscribes to every published table, so those come first and are always prepared.
@@ -297,24 +300,35 @@ class Follower:
             target.put("analyzed", "true")
         return None
 
-    def _compare(self, replicated: Sequence[Table]) -> Report:
-        link = self.link
-        unproven = [table for table in compare.unproven(link, replicated) if self._busy[table.name] < TRIES]
+    def _find_differences(self, replicated: Sequence[Table]) -> Report | None:
+        """Compare the tables without a result. Return a report if some differ, which are copied again."""
+        link, max_rate = self.link, self._transfer.request.max_rate
+        if unproven := [table for table in compare.unproven(link, replicated) if self._busy[table.name] < TRIES]:
+            self._say(self._report(Phase.COMPARE, f"comparing {len(unproven)} tables"))
+            compare.prove_small(link, unproven, max_rate)
+        unproven, timeline = compare.unproven(link, unproven), compare.timeline(link.target)
+        difference, again = "", list[Table]()
         for number, table in enumerate(unproven):
-            attempt = (table.name, table.file, compare.timeline(link.target))
+            attempt = (table.name, table.file, timeline)
             if self._repairs[attempt] >= TRIES:
-                return self._report(Phase.BLOCKED, link.target.get("difference"))
+                replication.withdraw(link.source, again)
+                return self._report(Phase.BLOCKED, self._differences[table.name])
             self._say(self._report(Phase.COMPARE, f"comparing {table.name}, table {number + 1} of {len(unproven)}"))
-            result = compare.run(link, table, max_rate=self._transfer.request.max_rate)
+            result = compare.run(link, table, max_rate=max_rate)
             if result is None:
                 self._busy[table.name] += 1
             elif result.difference:
                 self._repairs[attempt] += 1
-                link.target.put("difference", difference := f"{table.name} differs: {result.difference}")
+                self._differences[table.name] = difference = f"{table.name} differs: {result.difference}"
                 logger.warning("%s: %s", link.target, difference)
-                if self._repairs[attempt] < TRIES:
-                    replication.withdraw(link.source, [table])
-                return self._report(Phase.COMPARE, f"{difference}; copying it again")
+                again += [table] if self._repairs[attempt] < TRIES else []
+        replication.withdraw(link.source, again)
+        return self._report(Phase.COMPARE, f"{difference}; copying it again") if difference else None
+
+    def _compare(self, replicated: Sequence[Table]) -> Report:
+        link = self.link
+        if waiting := self._find_differences(replicated):
+            return waiting
         busy = compare.unproven(link, replicated)
         if any(self._busy[table.name] < TRIES for table in busy):
             return self._report(Phase.COMPARE, f"waiting for a moment to compare {busy[0].name}")

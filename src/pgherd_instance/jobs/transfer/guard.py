@@ -3,12 +3,17 @@
 * A slot that retains more WAL than the limit is dropped. Only that frees the disk; a pause alone would fill it. If it
   is the slot of one table's copy, the finished tables keep following. At half the limit, no new work starts.
 * A table that can no longer be published is withdrawn, unless the event trigger of :mod:`replication` has done so.
+
+It holds one session, and reads only slots and statistics of the whole server. It reads the catalog of a database after
+a rollback there, which may be a write that the publication has broken.
 """
 
 from __future__ import annotations
 
 import logging
+import random
 import threading
+import time
 from collections.abc import Sequence
 
 import psycopg
@@ -24,6 +29,13 @@ INTERVAL = 2.0
 EXCEEDED, COPY_EXCEEDED = "exceeded", "copy exceeded"
 """Keys of the state, for the main slot and for that of a table's copy. The value is the limit that was exceeded."""
 PUBLISHED = "SELECT prrelid FROM pg_publication_rel r JOIN pg_publication p ON p.oid = r.prpubid WHERE pubname = %s"
+OVERVIEW = """
+SELECT database::text, max(pg_current_wal_lsn() - restart_lsn),
+  CASE WHEN current_setting('track_counts')::bool THEN pg_stat_get_db_xact_rollback(datoid) END
+FROM pg_replication_slots WHERE strpos(slot_name, %s) = 1 OR slot_name ~ '_sync_' GROUP BY database, datoid
+"""
+THRIFT, LONGEST_WAIT = 20, 30.0
+"""Reading catalogs takes at most one in so many seconds, unless the next reading would wait longer than that."""
 
 
 class Guard:
@@ -32,6 +44,9 @@ class Guard:
     def __init__(self, limit: int) -> None:
         self._limit = limit
         self._databases: Sequence[Database] = ()
+        self._own: Database | None = None
+        self._rollbacks: dict[str, int | None] = {}
+        self._next_reading = 0.0
         self._stopped = threading.Event()
         self._thread = threading.Thread(target=self._run, name="guard", daemon=True)
         self._thread.start()
@@ -44,17 +59,47 @@ class Guard:
         self._thread.join()
 
     def _run(self) -> None:
-        own: dict[str, Database] = {}
         while not self._stopped.wait(INTERVAL):
-            for watched in self._databases:
-                database = own.setdefault(str(watched), Database(watched.server, watched.name))
-                try:
-                    protect(database, self._limit)
-                except psycopg.Error as error:
-                    logger.warning("cannot watch %s: %s", database, first_line(error))
-                    database.close()
-        for database in own.values():
-            database.close()
+            try:
+                self._look(self._databases)
+            except psycopg.Error as error:
+                logger.warning("cannot watch %s: %s", self._own, first_line(error))
+                self._leave()
+        self._leave()
+
+    def _look(self, databases: Sequence[Database]) -> None:
+        if not databases:
+            self._leave()
+            return
+        watched = {database.name: database for database in databases}
+        is_inside = self._own and self._own.server is databases[0].server and self._own.name in watched
+        # Any database shows all slots. One that refuses logins must not be chosen every time.
+        own = self._own if self._own and is_inside else self._enter(random.choice(databases))
+        found = [row for row in own.run(OVERVIEW, own.server.name).fetchall() if row[0] in watched]
+        for name, retained, _ in found:
+            if (retained or 0) > self._limit:
+                _limit_wal(self._enter(watched[name]), self._limit)
+        suspects = {name: count for name, _, count in found if count is None or count != self._rollbacks.get(name)}
+        if suspects and (began := time.monotonic()) >= self._next_reading:
+            # The dictionary has the order of the last readings.
+            order = list(self._rollbacks)
+            name = min(suspects, key=lambda one: order.index(one) if one in order else -1)
+            self._rollbacks.pop(name, None)
+            self._rollbacks[name] = None
+            _withdraw_unidentified(self._enter(watched[name]))
+            self._rollbacks[name] = suspects[name]
+            self._next_reading = began + min(LONGEST_WAIT, THRIFT * (time.monotonic() - began))
+
+    def _enter(self, database: Database) -> Database:
+        if self._own is None or self._own.server is not database.server or self._own.name != database.name:
+            self._leave()
+            self._own = Database(database.server, database.name, is_kept=True)
+        return self._own
+
+    def _leave(self) -> None:
+        if self._own:
+            self._own.close()
+        self._own = None
 
 
 def backlog(link: Link) -> int:
@@ -65,6 +110,11 @@ def backlog(link: Link) -> int:
 
 
 def protect(source: Database, limit: int) -> None:
+    _limit_wal(source, limit)
+    _withdraw_unidentified(source)
+
+
+def _limit_wal(source: Database, limit: int) -> None:
     if not source.has_state():
         return
     slots = replication.slots(source)
@@ -75,6 +125,9 @@ def protect(source: Database, limit: int) -> None:
                 source.put(COPY_EXCEEDED if is_of_copy else EXCEEDED, str(limit))
             finally:  # a full disk may refuse the record
                 (replication.named_slot(source, slot) if is_of_copy else slots).drop()
-    published = [oid for (oid,) in source.run(PUBLISHED, source.server.name).fetchall()]
-    for problem in publishable.problems(source.session, published):
+
+
+def _withdraw_unidentified(source: Database) -> None:
+    published = {oid for (oid,) in source.run(PUBLISHED, source.server.name).fetchall()}
+    for problem in (one for one in publishable.problems(source.session) if one.oid in published):
         source.run("ALTER PUBLICATION {name} DROP TABLE ONLY {table}", table=sql.Identifier(*problem.parts))

@@ -13,10 +13,11 @@ import secrets
 import zlib
 from collections.abc import Iterator, Sequence
 
+import psycopg
 from psycopg import errors, sql
 from psycopg.conninfo import make_conninfo
 
-from pgherd_instance.jobs.transfer import tables, triggers
+from pgherd_instance.jobs.transfer import tables, triggers, turns
 from pgherd_instance.jobs.transfer.sides import Database, Link, Server, Transfer
 from pgherd_instance.jobs.transfer.tables import Table
 from pgherd_instance.replication import catch_up, event_triggers, publishable, subscriptions
@@ -30,7 +31,11 @@ SELECT n.nspname, c.relname, r.srsubstate = 'r' FROM pg_subscription_rel r JOIN 
 JOIN pg_namespace n ON n.oid = c.relnamespace
 WHERE r.srsubid IN (SELECT subid FROM pg_stat_subscription WHERE subname = %s) AND n.nspname <> %s
 """
-PUBLISHED = "SELECT schemaname, tablename FROM pg_publication_tables WHERE pubname = %s AND schemaname <> %s"
+PUBLISHED = """
+SELECT n.nspname, c.relname FROM pg_publication p JOIN pg_publication_rel r ON r.prpubid = p.oid
+JOIN pg_class c ON c.oid = r.prrelid JOIN pg_namespace n ON n.oid = c.relnamespace
+WHERE p.pubname = %s AND n.nspname <> %s
+"""
 APPLY_WORKER = "SELECT max(pid) FROM pg_stat_subscription WHERE subname = %s AND relid IS NULL"
 # A server without the slot has replaced the source, and its positions mean something else.
 POSITION = "SELECT pg_current_wal_insert_lsn()::text FROM pg_replication_slots WHERE slot_name = %s"
@@ -47,14 +52,26 @@ CREATE FUNCTION {name}.withdraw() RETURNS event_trigger LANGUAGE plpgsql SECURIT
 SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
   lost regclass;
+  suspects oid[];
 BEGIN
-  IF tg_tag ~ '^(ALTER TABLE|DROP (?!TABLE))' THEN
-    FOR lost IN SELECT u.oid FROM ({unidentified}) u JOIN pg_publication_rel r ON r.prrelid = u.oid
-                JOIN pg_publication p ON p.oid = r.prpubid WHERE p.pubname = {text} LOOP
-      EXECUTE 'ALTER PUBLICATION {name} DROP TABLE ONLY ' || lost;
-    END LOOP;
+  IF tg_tag = 'ALTER TABLE' THEN
+    suspects := ARRAY(
+      WITH RECURSIVE altered (id) AS (
+        SELECT objid FROM pg_event_trigger_ddl_commands()
+        UNION SELECT inhrelid FROM pg_inherits JOIN altered ON inhparent = id)
+      SELECT id FROM altered);
+  ELSIF tg_tag ~ '^DROP (?!TABLE)' THEN
+    suspects := ARRAY(SELECT prrelid FROM pg_publication_rel);
+  ELSE
+    RETURN;
   END IF;
+  FOR lost IN SELECT u.oid FROM ({unidentified}) u JOIN pg_publication_rel r ON r.prrelid = u.oid
+              JOIN pg_publication p ON p.oid = r.prpubid WHERE p.pubname = {text} AND u.oid = ANY (suspects) LOOP
+    EXECUTE 'ALTER PUBLICATION {name} DROP TABLE ONLY ' || lost;
+  END LOOP;
 END $$"""
+AT_ONCE = 100
+"""Tables that one transaction publishes. Each takes an entry of the server's lock table."""
 READ_ALL_SINCE = 14
 """The first version with the role ``pg_read_all_data``."""
 ON_DDL = "CREATE EVENT TRIGGER {name} ON ddl_command_end EXECUTE PROCEDURE {name}.withdraw()"
@@ -108,9 +125,34 @@ def add(source: Database, table: Table) -> None:
             raise InstanceError(f"the table {table.name} of {source} {problem.reason}. To fix: {problem.fix}")
 
 
+def add_all(source: Database, wanted: Sequence[Table]) -> list[Table]:
+    """Publish the tables that can be published at once, and return them. No writer waits.
+
+    Call this only before the slot is created, which waits for the running transactions. :func:`add` explains a refusal.
+    """
+    added: list[Table] = []
+    for start in range(0, len(wanted), AT_ONCE):
+        batch = wanted[start : start + AT_ONCE]
+        with source.again() as own:  # a session caches all tables that it has used
+            added += batch if _add_at_once(own, batch) else [table for table in batch if _add_at_once(own, [table])]
+    return added
+
+
+def _add_at_once(source: Database, batch: Sequence[Table]) -> bool:
+    """It waits for no lock, because waiting with some of them could deadlock a client."""
+    listed = sql.SQL(", ").join(sql.SQL("ONLY {}").format(table.identifier) for table in batch)
+    adding = sql.SQL("ALTER PUBLICATION {} ADD TABLE {}").format(sql.Identifier(source.server.name), listed)
+    with contextlib.suppress(errors.LockNotAvailable, errors.UndefinedTable), source.session.transaction():
+        source.run("LOCK TABLE {listed} IN SHARE UPDATE EXCLUSIVE MODE NOWAIT", listed=listed)
+        if publishable.attempt(source.session, adding, [table.oid for table in batch]):
+            raise psycopg.Rollback
+        return True
+    return False
+
+
 def withdraw(source: Database, unwanted: Sequence[Table]) -> None:
     """Stop publishing these tables. The follower empties them at the target and copies them again."""
-    present = published(source)
+    present = published(source) if unwanted else set()
     for table in unwanted:
         if table.name in present:
             source.run("ALTER PUBLICATION {name} DROP TABLE ONLY {table}", table=table.identifier)
@@ -123,11 +165,29 @@ def has_slot(link: Link) -> bool:
 
 def replace_slot(link: Link, seconds: int = 0) -> None:
     """Create a new slot. This waits for all running write transactions of the server; ``seconds`` limits the wait."""
-    link.source.put("subscriber", str(link.target.value("SELECT system_identifier FROM pg_control_system()")))
-    slots(link.source).drop()
+    _drop_slots(link)
     with link.source.session.transaction():
         link.source.run("SELECT set_config('lock_timeout', %s, true)", f"{seconds}s")
         create_slot(link.source.session, name_of(link))
+
+
+@contextlib.contextmanager
+def new_slot(link: Link) -> Iterator[str]:
+    """As :func:`replace_slot`, and yield the name of the snapshot in which exactly the earlier commits are visible."""
+    _drop_slots(link)
+    server = link.source.server
+    conninfo = server.conninfo(link.source.name, replication="database")
+    with psycopg.connect(conninfo, password=server.libpq.get("password"), autocommit=True) as sender:
+        for timeout in ("lock_timeout", "statement_timeout", "idle_in_transaction_session_timeout"):
+            sender.execute(sql.SQL("SET {} = 0").format(sql.Identifier(timeout)))
+        create = sql.SQL("CREATE_REPLICATION_SLOT {} LOGICAL pgoutput EXPORT_SNAPSHOT")
+        snapshot = sender.execute(create.format(sql.Identifier(name_of(link)))).fetchall()[0][2]
+        yield snapshot.decode() if isinstance(snapshot, bytes) else snapshot
+
+
+def _drop_slots(link: Link) -> None:
+    link.source.put("subscriber", str(link.target.value("SELECT system_identifier FROM pg_control_system()")))
+    slots(link.source).drop()
 
 
 def slots(source: Database) -> Slots:
@@ -177,11 +237,18 @@ def reconnect(transfer: Transfer, link: Link) -> None:
 
 
 def enable(link: Link) -> None:
-    subscriptions.enable(link.target.session, name_of(link))
+    """Enable the subscription, if it exists and need not wait for its turn."""
+    turns.take_if_free(link, name_of(link))
+
+
+def take_turn(link: Link) -> bool:
+    """Make the subscription run. Return True if it has just started."""
+    return turns.take(link, name_of(link))
 
 
 def refresh(link: Link) -> None:
     """Start copying the tables that were published, and stop applying those that were withdrawn."""
+    take_turn(link)
     with patiently(link.target), triggers.suspended(link.target):
         link.target.run("ALTER SUBSCRIPTION {it} REFRESH PUBLICATION", it=sql.Identifier(name_of(link)))
 
@@ -227,6 +294,7 @@ def catches_up(link: Link, seconds: float) -> bool:
     position = link.source.value(POSITION, name_of(link))
     if position is None:
         return False
+    take_turn(link)
 
     def has_arrived() -> bool:
         return bool(link.target.value(ARRIVED, position, position, name_of(link)))

@@ -128,6 +128,7 @@ def back(links: Sequence[Link], current: Sequence[Definitions]) -> float:
         if reason := watch_way_back(link, known):
             raise InstanceError(reason)
     for link in returning:
+        compare.prove_small(link, compare.unproven(link, tables.replicated(link.source)))
         for table in compare.unproven(link, tables.replicated(link.source)):
             compare.run(link, table)
         views.require_refreshed(link)
@@ -203,8 +204,11 @@ def prepare_way_back(transfer: Transfer, link: Link) -> None:
     """Publish the target, and give the source a disabled subscription. :func:`undo` removes both."""
     link.target.put("way back", "true")
     replication.publish(link.back)
-    for table in tables.replicated(link.target):
-        replication.add(link.target, table)
+    wanted = tables.replicated(link.target)
+    added = {table.name for table in replication.add_all(link.target, wanted)}
+    for table in wanted:
+        if table.name not in added:
+            replication.add(link.target, table)
     replication.subscribe(transfer, link.back, copy=False)
 
 

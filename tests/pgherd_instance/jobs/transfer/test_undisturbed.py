@@ -54,7 +54,7 @@ def test_an_import_and_its_way_back_are_invisible_to_consumers_and_event_trigger
 ) -> None:
     if service.major < 16:
         pytest.skip("only a superuser can subscribe in a plain server before 16")
-    shop = new_shop(service, ITEMS + "ALTER TABLE audit ADD PRIMARY KEY (number)")
+    shop = new_shop(service, ITEMS + "INSERT INTO audit VALUES (1), (1), (2)")
     consume(service, shop)
     log_ddl(service, shop, "ENABLE")
     move = Move.of(local, service, directory, shop, way_back=True)
@@ -65,9 +65,10 @@ def test_an_import_and_its_way_back_are_invisible_to_consumers_and_event_trigger
 
     run(local, shop, "SET session_replication_role = replica; CREATE PUBLICATION everything FOR ALL TABLES")
     run(local, shop, f"SELECT pg_create_logical_replication_slot('{shop}', 'pgoutput')")
-    run(local, shop, "INSERT INTO items VALUES (3)", "app")
+    run(local, shop, "INSERT INTO items VALUES (3); INSERT INTO audit VALUES (1)", "app")
     move.reach("done", stage="back")
-    assert consumed(service, shop) == consumed(local, shop) == "I"
+    assert consumed(service, shop) == consumed(local, shop) == "II"
+    assert run(service, shop, "SELECT number FROM audit ORDER BY 1") == [(1,), (1,), (1,), (2,)]
     assert run(service, shop, "TABLE ddl_log") == run(local, shop, "TABLE ddl_log") == []
     run(service, shop, "CREATE TABLE later ()", "app")
     assert run(service, shop, "SELECT DISTINCT tag FROM ddl_log") == [("CREATE TABLE",)]
