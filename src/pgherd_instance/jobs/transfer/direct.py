@@ -27,7 +27,10 @@ JOBS = 4
 CHUNK = 2**20
 SMALL = 256 * 2**20
 """Bytes that may be copied while writes are stopped, unless the user chose the dump method."""
-LARGE_OBJECTS = "SELECT oid::bigint, pg_get_userbyid(lomowner) FROM pg_largeobject_metadata ORDER BY 1"
+LARGE_OBJECTS = """
+SELECT oid::bigint, pg_get_userbyid(lomowner), obj_description(oid, 'pg_largeobject')
+FROM pg_largeobject_metadata ORDER BY 1
+"""
 LARGE_OBJECT_GRANTS = """
 SELECT m.oid::bigint, r.rolname, a.privilege_type FROM pg_largeobject_metadata m, aclexplode(m.lomacl) a
 LEFT JOIN pg_roles r ON r.oid = a.grantee
@@ -152,11 +155,11 @@ def copy_sequences(link: Link) -> None:
 
 
 def copy_large_objects(link: Link) -> None:
-    """Replace all large objects, with their owners and privileges."""
+    """Replace all large objects, with their owners, comments and privileges."""
     source, target = link.source, link.target
-    for oid, _ in target.run(LARGE_OBJECTS).fetchall():
+    for oid, *_ in target.run(LARGE_OBJECTS).fetchall():
         target.run("SELECT lo_unlink(%s::oid)", oid)
-    for oid, owner in source.run(LARGE_OBJECTS).fetchall():
+    for oid, owner, comment in source.run(LARGE_OBJECTS).fetchall():
         with target.session.transaction():
             target.run("SET LOCAL synchronous_commit = off")  # the decision to switch flushes it
             target.run("SELECT lo_create(%s::oid)", oid)
@@ -164,6 +167,8 @@ def copy_large_objects(link: Link) -> None:
             while block := source.value("SELECT lo_get(%s::oid, %s::bigint, %s::int)", oid, offset, CHUNK):
                 target.run("SELECT lo_put(%s::oid, %s::bigint, %s)", oid, offset, block)
                 offset += len(block)
+            if comment:
+                target.run("COMMENT ON LARGE OBJECT {oid} IS {text}", oid=sql.Literal(oid), text=sql.Literal(comment))
             target.run("ALTER LARGE OBJECT {oid} OWNER TO {owner}", oid=sql.Literal(oid), owner=sql.Identifier(owner))
     for oid, role, privilege in source.run(LARGE_OBJECT_GRANTS).fetchall():
         grantee = sql.Identifier(role) if role else sql.SQL("PUBLIC")

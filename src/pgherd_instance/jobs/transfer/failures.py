@@ -35,7 +35,7 @@ REPEATS, TRANSIENT_REPEATS = 3, 8
 
 
 class Failure(InstanceError):
-    """A step that PostgreSQL refuses because of the object. Repeating it does not help, so it blocks at once."""
+    """A step that PostgreSQL refuses because of the object. It blocks when it occurs twice."""
 
     def __init__(self, problem: str, fix: str) -> None:
         super().__init__(f"{problem}{FIX}{fix}")
@@ -104,7 +104,7 @@ class Repetitions:
         self.count += 1
         needed = TRANSIENT_REPEATS if is_transient(error) or kind != self._last else REPEATS
         self._last = kind
-        return isinstance(error, Failure) or self.count >= needed
+        return self.count >= (2 if isinstance(error, Failure) else needed)
 
 
 class Patience:
@@ -120,5 +120,7 @@ class Patience:
     @contextmanager
     def attempt(self) -> Iterator[None]:
         began = time.monotonic()
-        yield
-        self._due = began + 10 * (time.monotonic() - began)
+        try:
+            yield
+        finally:
+            self._due = began + 10 * (time.monotonic() - began)

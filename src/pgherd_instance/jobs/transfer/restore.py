@@ -48,7 +48,7 @@ class Mode(Enum):
 
 def wanted(entries: Sequence[Entry], target: Database) -> list[Entry]:
     """Return the entries that the target lacks and has not refused."""
-    refused = {one.key: one.checksum for one in refusals.read(target)}
+    refused = {one.key: one.checksum for one in refusals.read(target) if not one.is_partial}
     return [entry for entry in definitions.missing(entries, target) if refused.get(entry.key) != entry.checksum]
 
 

@@ -23,7 +23,6 @@ from pgherd_instance.jobs.transfer import (
     refusals,
     replication,
     restore,
-    roles,
     tables,
     views,
 )
@@ -68,7 +67,6 @@ def forward(transfer: Transfer, followers: Sequence[Follower]) -> float:
     request, links = transfer.request, [follower.link for follower in followers]
     baselines = {link.target.name: Definitions() for link in links}
     for link in links:
-        roles.copy(link, request)
         fence.install(link.source)
         if request.replicates and views.materialized(link):
             with _as_rehearsed(link):

@@ -69,12 +69,16 @@ def _complete(request: Request, link: Link, entries: Sequence[Entry]) -> None:
         refusals.record(target, refusal)
 
 
-def forget_refusals(target: Database, entries: Sequence[Entry]) -> None:
-    """Let everything be tried again. An object that exists without its owner or a privilege keeps its record."""
-    present = {(entry.key, entry.checksum) for entry in entries}
+def forget_refusals(target: Database, entries: Sequence[Entry], *, is_first: bool) -> None:
+    """Let the refused objects be tried again. One that exists without its owner or a privilege keeps its record.
+
+    Before the first rehearsal, the follower has just built the indexes, which can take hours.
+    """
+    present = {(entry.key, entry.checksum): entry for entry in entries}
     restored = target.group(definitions.RECORD)
     for refusal in refusals.read(target):
-        if not (refusal.is_partial and refusal.key in restored and (refusal.key, refusal.checksum) in present):
+        entry = present.get((refusal.key, refusal.checksum))
+        if not entry or not (refusal.key in restored if refusal.is_partial else is_first and entry.is_index):
             refusals.forget(target, refusal.key)
 
 

@@ -7,18 +7,23 @@ import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
+import psycopg
+
 from pgarchive.progress import duration
-from pgherd_instance.jobs.transfer import definitions, logins, refusals
+from pgherd_instance.jobs.transfer import definitions, failures, logins, refusals
 from pgherd_instance.jobs.transfer.definitions import Entry
 from pgherd_instance.jobs.transfer.failures import Failure, Patience
 from pgherd_instance.jobs.transfer.follow import Follower, Report
 from pgherd_instance.jobs.transfer.rehearsal import content, endings
 from pgherd_instance.jobs.transfer.sides import Link, Transfer
 from pgherd_instance.jobs.transfer.switch import REHEARSED
+from pgherd_instance.system.errors import InstanceError
 from pgjobs import Phase
 
 NOTES = "notes of the rehearsal"
 SHOWN = 3
+LONG = 60.0
+"""Seconds after which each error of a rehearsal blocks."""
 
 
 @dataclass
@@ -74,16 +79,19 @@ class Rehearsal:
         if not self._problem(link, attempt) or not link.target.get(REHEARSED):
             self._say(link, Report(Phase.COMPARE, f"{link.source.name}: rehearsing the switch"))
         attempt.failure, self._logins_work = "", False
-        # The follower has just tried what it has recorded before the first rehearsal.
-        if link.target.get(REHEARSED):
-            content.forget_refusals(link.target, entries)
+        content.forget_refusals(link.target, entries, is_first=not link.target.get(REHEARSED))
         link.target.put(REHEARSED, "begun")
-        with attempt.patience.attempt():
-            try:
+        began = time.monotonic()
+        try:
+            with attempt.patience.attempt():
                 link.target.put(NOTES, "".join(f"; {note}" for note in self._rehearse(link, entries)))
                 link.target.put(REHEARSED, attempt.stamp)
-            except Failure as failure:
-                attempt.failure = str(failure)
+        except (psycopg.Error, InstanceError) as error:
+            # The worker would repeat a long rehearsal at once, and keep the source busy.
+            if not isinstance(error, Failure) and time.monotonic() - began < LONG:
+                raise
+            attempt.failure = failures.with_fix(error)
+            link.close()
 
     def _rehearse(self, link: Link, entries: Sequence[Entry]) -> list[str]:
         """Return the notes. The cheap steps come first."""
