@@ -35,8 +35,10 @@ from pgherd_instance.dcs.client import Dcs, wait
 from pgherd_instance.generations import history, journal, previous, snapshot
 from pgherd_instance.generations.history import Record
 from pgherd_instance.generations.journal import Journal, Kind, Phase
+from pgherd_instance.postgres import sessions
 from pgherd_instance.postgres.data_directory import CONTROL, control, delete_data, identifier
 from pgherd_instance.postgres.programs import InstanceLayout, run
+from pgherd_instance.postgres.sessions import Session
 from pgherd_instance.system import disk_space, whole_files
 from pgherd_instance.system.errors import ConfigurationError
 from pgherd_instance.system.lock import COPY
@@ -54,14 +56,13 @@ SELECT pg_catalog.current_setting('data_directory'), pg_catalog.current_setting(
 FROM pg_catalog.pg_control_system()
 WHERE system_identifier = %s AND NOT pg_catalog.pg_is_in_recovery()
 """
-Server = psycopg.Connection[tuple[Any, ...]]
 
 
 @dataclass(frozen=True)
 class Leader:
     """A connection to the leader. ``size`` is the total of its databases, in bytes."""
 
-    server: Server
+    server: Session
     data: str
     major: str
     size: int
@@ -161,19 +162,13 @@ def _leader(layout: InstanceLayout, cluster: Cluster, desired: str) -> Leader | 
     if member is None or not member.conn_url:
         return None
     try:
-        server = psycopg.connect(
-            member.conn_url,
-            user=layout.superuser.name,
-            password=layout.superuser.password,
-            dbname="postgres",
-            connect_timeout=5,
-            autocommit=True,
-        )
+        login = {"user": layout.superuser.name, "password": layout.superuser.password}
+        server = sessions.connect(member.conn_url, "postgres", connect_timeout=5, **login)
         row = server.execute(ABOUT, (int(desired),)).fetchone()
     except psycopg.Error as error:
         logger.info("leader %s: %s", member.name, str(error).strip())
         return None
-    return Leader(server, str(row[0]), str(row[1]), int(row[2])) if row else None
+    return Leader(server, row[0], str(row[1]), row[2]) if row else None
 
 
 def _join(layout: InstanceLayout, dcs: Dcs, own: str, leader: Leader) -> None:

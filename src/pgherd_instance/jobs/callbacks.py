@@ -15,11 +15,10 @@ import time
 from collections.abc import Sequence
 
 import psycopg
-from psycopg.conninfo import make_conninfo
 
 from pgherd_instance.jobs.bootstrap import post_init
 from pgherd_instance.jobs.upgrade import finish
-from pgherd_instance.postgres import connection, passwords
+from pgherd_instance.postgres import connection, passwords, sessions
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.restarts import repeat_after_restart
 from pgherd_instance.system.errors import InstanceError
@@ -48,7 +47,7 @@ def on_role_change(arguments: Sequence[str]) -> int:
             finish.begin()
         _begin(["mend-indexes"])
         return status
-    conninfo = make_conninfo(**connection.local())
+    conninfo = sessions.local()
     _wait_for_primary(conninfo)
     if upgraded:
         finish.begin()
@@ -85,8 +84,8 @@ def _wait_for_primary(conninfo: str) -> None:
     deadline = time.monotonic() + END_OF_RECOVERY
     while time.monotonic() < deadline:
         try:
-            with psycopg.connect(conninfo, autocommit=True) as server:
-                if server.execute("SELECT pg_catalog.pg_is_in_recovery()").fetchone() == (False,):
+            with sessions.connect(conninfo) as server:
+                if not sessions.value(server, sessions.IS_REPLICA):
                     return
         except psycopg.OperationalError as error:
             logger.info("waiting for the server: %s", str(error).strip())

@@ -5,16 +5,15 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 import psycopg
-from psycopg.conninfo import make_conninfo
 
-from pgherd_instance.postgres import connection
+from pgherd_instance.postgres import sessions
 from pgherd_instance.system.errors import InstanceError
 
 
 def main(_arguments: Sequence[str]) -> int:
     """Return once the checkpoint is complete."""
     try:
-        with psycopg.connect(make_conninfo(**connection.local()), autocommit=True) as server:
+        with sessions.connect(sessions.local()) as server:
             server.execute("CHECKPOINT")
     except psycopg.Error as error:
         raise InstanceError(f"no checkpoint before the shutdown: {error}") from None

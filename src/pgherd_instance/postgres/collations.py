@@ -13,20 +13,18 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Sequence
-from typing import Any
 
 import psycopg
 from psycopg import sql
-from psycopg.conninfo import make_conninfo
 
-from pgherd_instance.postgres import connection
+from pgherd_instance.postgres import sessions
 from pgherd_instance.postgres.restarts import repeat_after_restart
+from pgherd_instance.postgres.sessions import Session
 
 logger = logging.getLogger(__name__)
 
 LOCK = 6023498113
 """Advisory lock that prevents concurrent runs."""
-DATABASES = "SELECT datname FROM pg_catalog.pg_database WHERE datallowconn ORDER BY datname"
 DEFAULT = 100
 """OID of the database's default collation."""
 DATABASE_DIFFERS = """
@@ -52,41 +50,39 @@ AMCHECK = """
 SELECT n.nspname FROM pg_catalog.pg_extension JOIN pg_catalog.pg_namespace AS n ON n.oid = extnamespace
 WHERE extname = 'amcheck'
 """
-Server = psycopg.Connection[tuple[Any, ...]]
 
 
 def main(_: Sequence[str]) -> int:
     """Check all databases. Return 1 if an index could not be checked or rebuilt."""
-    conninfo = make_conninfo(**connection.local())
+    conninfo = sessions.local()
     return 0 if repeat_after_restart(conninfo, lambda: _repair_all(conninfo)) else 1
 
 
 def _repair_all(conninfo: str) -> bool:
     """Return True if all indexes are now in order, or if another run is checking them."""
     succeeded = True
-    with psycopg.connect(conninfo, autocommit=True) as server:
+    with sessions.connect(conninfo) as server:
         if server.execute("SELECT pg_catalog.pg_try_advisory_lock(%s)", (LOCK,)).fetchone() != (True,):
             return True
-        for (database,) in server.execute(DATABASES).fetchall():
+        for database in sessions.databases(server):
             try:
-                with psycopg.connect(make_conninfo(conninfo, dbname=str(database)), autocommit=True) as one:
-                    succeeded &= _repair(one, str(database))
+                with sessions.connect(conninfo, database) as one:
+                    succeeded &= _repair(one, database)
             except psycopg.Error as error:
                 logger.error("database %s: its indexes were not checked: %s", database, str(error).strip())
                 succeeded = False
     return succeeded
 
 
-def _repair(server: Server, database: str) -> bool:
+def _repair(server: Session, database: str) -> bool:
     """Repair one database. Return True if all of its indexes are now in order."""
     of_database = server.info.server_version >= 150000 and server.execute(DATABASE_DIFFERS).fetchone() == (True,)
-    rows = server.execute(COLLATIONS).fetchall()
-    collations = [(int(oid), sql.Identifier(str(schema), str(name))) for oid, schema, name in rows]
+    collations = [(oid, sql.Identifier(schema, name)) for oid, schema, name in server.execute(COLLATIONS)]
     changed = [oid for oid, _ in collations] + ([DEFAULT] if of_database else [])
     if not changed:
         return True
     found = server.execute(INDEXES, (changed,)).fetchall()
-    indexes = [(sql.Identifier(str(schema), str(name)), str(method)) for schema, name, method in found]
+    indexes = [(sql.Identifier(schema, name), method) for schema, name, method in found]
     logger.warning("database %s: a collation has changed; checking %d indexes", database, len(indexes))
     wrong = _out_of_order(server, indexes)
     if [index for index in wrong if not _rebuild(server, index)]:
@@ -99,21 +95,20 @@ def _repair(server: Server, database: str) -> bool:
     return True
 
 
-def _out_of_order(server: Server, indexes: list[tuple[sql.Identifier, str]]) -> list[sql.Identifier]:
+def _out_of_order(server: Session, indexes: list[tuple[sql.Identifier, str]]) -> list[sql.Identifier]:
     """Return the indexes that must be rebuilt."""
-    found = server.execute(AMCHECK).fetchone()
-    if found is None:
+    schema = sessions.value(server, AMCHECK)
+    if schema is None:
         server.execute("CREATE EXTENSION amcheck SCHEMA pg_catalog")
-    schema = str(found[0]) if found else "pg_catalog"
-    check = sql.SQL("SELECT {}(%s::regclass)").format(sql.Identifier(schema, "bt_index_check"))
+    check = sql.SQL("SELECT {}(%s::regclass)").format(sql.Identifier(schema or "pg_catalog", "bt_index_check"))
     try:
         return [index for index, method in indexes if method != "btree" or not _is_in_order(server, check, index)]
     finally:
-        if found is None:
+        if schema is None:
             server.execute("DROP EXTENSION amcheck")
 
 
-def _is_in_order(server: Server, check: sql.Composed, index: sql.Identifier) -> bool:
+def _is_in_order(server: Session, check: sql.Composed, index: sql.Identifier) -> bool:
     try:
         server.execute(check, (index.as_string(server),))
     except psycopg.errors.UndefinedTable:  # dropped meanwhile
@@ -124,7 +119,7 @@ def _is_in_order(server: Server, check: sql.Composed, index: sql.Identifier) -> 
     return True
 
 
-def _rebuild(server: Server, index: sql.Identifier) -> bool:
+def _rebuild(server: Session, index: sql.Identifier) -> bool:
     """Rebuild the index. On failure, typically caused by duplicates, log the reason and return False."""
     try:
         server.execute(sql.SQL("REINDEX INDEX CONCURRENTLY {}").format(index))

@@ -12,6 +12,8 @@ import psycopg
 from psycopg import sql
 
 from pgherd_instance.config.machine import has_locale
+from pgherd_instance.postgres import sessions
+from pgherd_instance.postgres.sessions import Session
 from pgherd_instance.system.errors import ConfigurationError
 from pgjobs.image_needs import NEEDS_VARIABLE, Need
 
@@ -24,8 +26,6 @@ SELECT default_version,
 FROM pg_available_extensions() AS e WHERE e.name = %(name)s
 """
 
-Server = psycopg.Connection[tuple[object, ...]]
-
 
 def read_needs(variables: Mapping[str, str]) -> tuple[Need, ...]:
     """Return the needs. Raises ConfigurationError if the variable is malformed."""
@@ -35,7 +35,7 @@ def read_needs(variables: Mapping[str, str]) -> tuple[Need, ...]:
         raise ConfigurationError(NEEDS_VARIABLE, "is not a list of needs", "remove it from spec.env") from None
 
 
-def problem(need: Need, connect: Callable[[], Server]) -> str:
+def problem(need: Need, connect: Callable[[], Session]) -> str:
     """Return why the server cannot provide this; empty if it can. Raises psycopg.Error if the server is gone.
 
     Each need gets a new session, because two versions of a library cannot be loaded into one.
@@ -52,12 +52,12 @@ def problem(need: Need, connect: Callable[[], Server]) -> str:
                 create = "CREATE COLLATION pg_temp.tried (provider = {}, locale = 'und')"
                 server.execute(sql.SQL(create).format(sql.Literal(need.name)))
         except psycopg.Error as error:
-            message = error.diag.message_primary or str(error)
+            message = sessions.message(error)
             return f"{need}, which the image lacks" if message.startswith(UNLOADABLE[-1]) else f"{need}: {message}"
     return ""
 
 
-def load(server: Server, library: str) -> None:
+def load(server: Session, library: str) -> None:
     """Load the library. Raises psycopg.Error if it is missing or broken."""
     try:
         server.execute(sql.SQL("LOAD {}").format(sql.Literal(f"$libdir/{library}")))
@@ -66,7 +66,7 @@ def load(server: Server, library: str) -> None:
             raise
 
 
-def _extension_problem(need: Need, server: Server) -> str:
+def _extension_problem(need: Need, server: Session) -> str:
     """An image supports a version if it can install it, or update from it."""
     row = server.execute(_VERSION, {"name": need.name, "version": need.version}).fetchone()
     if row is None:

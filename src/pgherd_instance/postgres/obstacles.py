@@ -9,11 +9,11 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-import psycopg
 from psycopg import sql
-from psycopg.conninfo import make_conninfo
 
-DATABASES = "SELECT datname FROM pg_catalog.pg_database WHERE datallowconn ORDER BY datname"
+from pgherd_instance.postgres import sessions
+from pgherd_instance.postgres.sessions import Session
+
 PREPARED = "SELECT gid, database FROM pg_catalog.pg_prepared_xacts ORDER BY prepared"
 EXTENSIONS = "SELECT extname FROM pg_catalog.pg_extension ORDER BY extname"
 # These types store OIDs that change in an upgrade. regclass, regrole and regtype are preserved.
@@ -44,32 +44,28 @@ class Obstacle:
 
 def find(conninfo: str, target: str, extension_directory: Path) -> Iterator[Obstacle]:
     """Yield the obstacles, given the directory with the new version's extension files. Raises psycopg.Error."""
-    with psycopg.connect(conninfo, autocommit=True) as server:
+    with sessions.connect(conninfo) as server:
         for gid, database in server.execute(PREPARED).fetchall():
             fix = sql.SQL("ROLLBACK PREPARED {}").format(sql.Literal(gid)).as_string(server)
             yield Obstacle(
                 f"the prepared transaction {gid} of database {database} is open",
                 f"{in_database(database, fix)}, or COMMIT PREPARED",
             )
-        databases = [str(name) for (name,) in server.execute(DATABASES).fetchall()]
-    for database in databases:
-        with psycopg.connect(make_conninfo(conninfo, dbname=database), autocommit=True) as server:
-            yield from _of_database(server, database, target, extension_directory)
+    for server in sessions.in_each_database(conninfo):
+        yield from _of_database(server, server.info.dbname, target, extension_directory)
 
 
-def _of_database(
-    server: psycopg.Connection[tuple[object, ...]], database: str, target: str, extension_directory: Path
-) -> Iterator[Obstacle]:
+def _of_database(server: Session, database: str, target: str, extension_directory: Path) -> Iterator[Obstacle]:
     for (name,) in server.execute(EXTENSIONS).fetchall():
         if not (extension_directory / f"{name}.control").exists():
-            drop = sql.SQL("DROP EXTENSION {}").format(sql.Identifier(str(name))).as_string(server)
+            drop = sql.SQL("DROP EXTENSION {}").format(sql.Identifier(name)).as_string(server)
             yield Obstacle(
                 f"the extension {name} of database {database} is not installed for PostgreSQL {target}",
                 f"{in_database(database, drop)}, or use an image that has it",
             )
     for schema, table, column, kind in server.execute(REG_COLUMNS).fetchall():
         change = sql.SQL("ALTER TABLE {} ALTER COLUMN {} TYPE text").format(
-            sql.Identifier(str(schema), str(table)), sql.Identifier(str(column))
+            sql.Identifier(schema, table), sql.Identifier(column)
         )
         yield Obstacle(
             f"the column {schema}.{table}.{column} of database {database} has the non-upgradable type {kind}",

@@ -16,10 +16,10 @@ import hmac
 import logging
 from collections.abc import Iterable
 
-import psycopg
 from psycopg import sql
 
 from pgherd_instance.config.environment import Role
+from pgherd_instance.postgres import sessions
 
 logger = logging.getLogger(__name__)
 
@@ -31,7 +31,7 @@ SETTINGS = (
 
 def keep(conninfo: str, roles: Iterable[Role]) -> None:
     """Set passwords that differ. Only the replication role can be missing; it is created. Raises psycopg.Error."""
-    with psycopg.connect(conninfo, autocommit=True) as server:
+    with sessions.connect(conninfo) as server:
         server.execute(SETTINGS)
         for role in roles:
             row = server.execute("SELECT rolpassword FROM pg_catalog.pg_authid WHERE rolname = %s", (role.name,))

@@ -12,6 +12,8 @@ from datetime import datetime
 
 import psycopg
 
+from pgherd_instance.postgres import sessions
+
 logger = logging.getLogger(__name__)
 
 RESTART = 600.0
@@ -42,9 +44,9 @@ def _start_time(conninfo: str) -> datetime | None:
     deadline = time.monotonic() + RESTART
     while True:
         try:
-            with psycopg.connect(conninfo, autocommit=True) as server:
-                row = server.execute(STARTED_AS_PRIMARY).fetchone()
-                return row[0] if row else None
+            with sessions.connect(conninfo) as server:
+                started: datetime | None = sessions.value(server, STARTED_AS_PRIMARY)
+                return started
         except psycopg.OperationalError as error:
             if time.monotonic() > deadline:
                 logger.error("cannot connect to the server: %s", str(error).strip())

@@ -7,15 +7,12 @@ import os
 import subprocess
 from collections.abc import Mapping, Sequence
 
-import psycopg
 from psycopg.conninfo import make_conninfo
 
-from pgherd_instance.postgres import connection
+from pgherd_instance.postgres import connection, sessions
 from pgherd_instance.postgres.restarts import repeat_after_restart
 
 logger = logging.getLogger(__name__)
-
-DATABASES = "SELECT datname FROM pg_catalog.pg_database WHERE datallowconn ORDER BY datname"
 
 
 def main(_: Sequence[str]) -> int:
@@ -44,8 +41,8 @@ def analyze_databases(server: Mapping[str, str], options: Sequence[str]) -> bool
 
     if vacuumdb("--all", "--maintenance-db", address):
         return True
-    with psycopg.connect(make_conninfo(**server), autocommit=True) as session:
-        databases = [name for (name,) in session.execute(DATABASES)]
+    with sessions.connect(make_conninfo(**server)) as session:
+        databases = sessions.databases(session)
     failed = [name for name in databases if not vacuumdb("--dbname", make_conninfo(address, dbname=name))]
     if failed:
         logger.warning("statistics are incomplete in these databases: %s", ", ".join(failed))

@@ -26,9 +26,9 @@ from psycopg import sql
 from pgherd_instance.config.configuration import configure
 from pgherd_instance.config.environment import Environment, parse
 from pgherd_instance.config.extension_images import Extension, declared
-from pgherd_instance.postgres import image_trials
+from pgherd_instance.postgres import image_trials, sessions
 from pgherd_instance.postgres.extended_installation import add_extensions
-from pgherd_instance.postgres.image_trials import Server
+from pgherd_instance.postgres.sessions import Session
 from pgherd_instance.supervisor import contract_files, entry
 from pgherd_instance.system import termination_log, user
 from pgherd_instance.system.errors import InstanceError
@@ -92,7 +92,7 @@ def check(environment: Environment, majors: Sequence[str]) -> list[str]:
     return list(filter(None, unmet))
 
 
-def _try(connect: Callable[..., Server], extension: Extension, major: str) -> None:
+def _try(connect: Callable[..., Session], extension: Extension, major: str) -> None:
     """Create the extension and load its libraries. Raises InstanceError."""
     try:
         if (extension.shared(major) / f"extension/{extension.name}.control").exists():
@@ -104,12 +104,12 @@ def _try(connect: Callable[..., Server], extension: Extension, major: str) -> No
                 with connect("template1") as server:
                     image_trials.load(server, library.name)
     except psycopg.Error as error:
-        reason = termination_log.one_line((error.diag.message_primary or str(error), error.diag.message_detail or ""))
+        reason = termination_log.one_line((sessions.message(error), error.diag.message_detail or ""))
         raise InstanceError(f"extension {extension.name} fails on PostgreSQL {major}: {reason}") from None
 
 
 @contextmanager
-def _server(paths: Paths, major: str, libraries: str) -> Iterator[Callable[..., Server]]:
+def _server(paths: Paths, major: str, libraries: str) -> Iterator[Callable[..., Session]]:
     """Run an empty server, and yield a function that connects to one of its databases."""
     programs, data, sockets = (
         paths.bin_dir(major),
@@ -138,8 +138,8 @@ def _server(paths: Paths, major: str, libraries: str) -> Iterator[Callable[..., 
         shutil.rmtree(data, ignore_errors=True)
 
 
-def _connect(sockets: Path, database: str = "postgres") -> Server:
-    return psycopg.connect(host=str(sockets), port=5432, dbname=database, user="postgres", options="", autocommit=True)
+def _connect(sockets: Path, database: str = "postgres") -> Session:
+    return sessions.connect("", database, host=str(sockets), port=5432, user="postgres", options="")
 
 
 def _start(programs: Path, data: Path, major: str) -> None:

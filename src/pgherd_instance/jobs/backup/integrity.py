@@ -23,7 +23,6 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import reduce
 from pathlib import Path
-from typing import Any
 
 import psycopg
 from google_crc32c import extend as crc32c
@@ -31,6 +30,8 @@ from psycopg.sql import SQL, Identifier, Literal
 
 from pgarchive import manifest
 from pgarchive.memory import CONTAINER, MEBIBYTE
+from pgherd_instance.postgres import sessions
+from pgherd_instance.postgres.sessions import Session
 
 MANIFEST = "backup_manifest"
 _TABLES = """
@@ -90,16 +91,8 @@ class _Login:
         own = (options for since, options in _OPTIONS.items() if since <= self.major)
         return " ".join((os.environ.get("PGOPTIONS", ""), *own))
 
-    def connect(self, database: str) -> psycopg.Connection[tuple[Any, ...]]:
-        # Without an encoding, a SQL_ASCII database would return names as bytes.
-        return psycopg.connect(
-            host=self.socket,
-            user=self.superuser,
-            dbname=database,
-            options=self.options,
-            client_encoding="UTF8",
-            autocommit=True,
-        )
+    def connect(self, database: str) -> Session:
+        return sessions.connect("", database, host=self.socket, user=self.superuser, options=self.options)
 
 
 def compare_files(data: Path, programs: Path) -> None:
@@ -170,14 +163,13 @@ def _run(command: list[str], damage: re.Pattern[str], options: str = "") -> None
 def _prepare(first: _Login) -> tuple[_Login, list[str]]:
     """Return the login for this server's version, and the databases to check.
 
-    An interrupted DROP DATABASE leaves a connection limit of -2. A prepared transaction would hold its locks forever.
+    A prepared transaction would hold its locks forever.
     """
     # Patroni needs this database, but template1 may be closed or dropped.
     with first.connect("postgres") as connection:
         connection.execute("SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'idle_session_timeout'")
         login = _Login(first.socket, first.superuser, connection.info.server_version // 10000)
-        usable = "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY 1"
-        databases = [str(name) for (name,) in connection.execute(usable)]
+        databases = sessions.databases(connection)
         prepared = connection.execute("SELECT database, gid FROM pg_prepared_xacts").fetchall()
     for database, name in prepared:
         if database in databases:
@@ -198,8 +190,7 @@ def _tables(login: _Login, database: str) -> Iterator[int]:
     """
     with login.connect(database) as connection:
         for schema, table, estimate, is_shorter in connection.execute(_TABLES).fetchall():
-            row = connection.execute(SQL("SELECT count(*) FROM ONLY {}").format(Identifier(schema, table))).fetchone()
-            assert row is not None
-            if is_shorter and row[0] < estimate / 2:
-                raise Unsound(f"{database}: {schema}.{table} has {row[0]} rows, and the source counted {estimate:.0f}")
-            yield int(row[0])
+            ((rows,),) = connection.execute(SQL("SELECT count(*) FROM ONLY {}").format(Identifier(schema, table)))
+            if is_shorter and rows < estimate / 2:
+                raise Unsound(f"{database}: {schema}.{table} has {rows} rows, and the source counted {estimate:.0f}")
+            yield rows

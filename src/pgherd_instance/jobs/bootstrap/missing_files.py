@@ -14,7 +14,8 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 import psycopg
 
 from pgherd_instance.postgres import connection
-from pgherd_instance.postgres.image_trials import UNLOADABLE, Server, load
+from pgherd_instance.postgres.image_trials import UNLOADABLE, load
+from pgherd_instance.postgres.sessions import Session
 from pgjobs.image_needs import MISSING_FILES
 
 logger = logging.getLogger(__name__)
@@ -35,7 +36,7 @@ WHERE name !~ '/' AND pg_proc.oid >= 16384 ORDER BY 1
 """
 
 
-def find(server: Server, ignored: Collection[str], connect: Callable[[], Server]) -> Iterator[str]:
+def find(server: Session, ignored: Collection[str], connect: Callable[[], Session]) -> Iterator[str]:
     """Yield what the connection's database lacks, except for the ``ignored`` extensions. Raises psycopg.Error.
 
     ``connect`` opens another session there. A library that cannot be loaded counts as missing.
@@ -47,7 +48,7 @@ def find(server: Server, ignored: Collection[str], connect: Callable[[], Server]
             yield f"library {library}"
 
 
-def _loads(library: str, connect: Callable[[], Server]) -> bool:
+def _loads(library: str, connect: Callable[[], Session]) -> bool:
     """Try it in a session of its own, because a sound library may end one that did not load it in the usual way."""
     with contextlib.closing(connect()) as server:
         try:

@@ -14,18 +14,17 @@ from pathlib import Path
 
 import psycopg
 from psycopg import sql
-from psycopg.conninfo import make_conninfo
 
 from pgherd_instance.jobs.bootstrap import post_init
-from pgherd_instance.postgres import connection
+from pgherd_instance.postgres import connection, sessions
 from pgherd_instance.postgres.programs import InstanceLayout
+from pgherd_instance.postgres.sessions import Session
 from pgherd_instance.system.errors import InstanceError
 
 logger = logging.getLogger(__name__)
 
 NOTE = "dropped-extensions"
 """Marker file in the upgrade directory: extensions were dropped from the current version."""
-DATABASES = "SELECT datname FROM pg_catalog.pg_database WHERE datallowconn ORDER BY datname"
 INSTALLED = "SELECT extname FROM pg_catalog.pg_extension WHERE extname = ANY(%s)"
 # Our own function is in the schema of the extension.
 OURS_ON_TOP: Mapping[str, sql.SQL] = {
@@ -37,18 +36,15 @@ HOLDS_DATA: Mapping[str, sql.SQL] = {"pg_cron": sql.SQL("SELECT 1 FROM cron.job 
 def drop(conninfo: str, extension_directory: Path) -> bool:
     """Drop our extensions that the new version lacks. Return True if any was dropped. Raises psycopg.Error."""
     missing = [name for name in post_init.CREATED_HERE if not (extension_directory / f"{name}.control").exists()]
-    with psycopg.connect(conninfo, autocommit=True) as server:
-        databases = [str(name) for (name,) in server.execute(DATABASES).fetchall()]
     dropped = False
-    for database in databases if missing else ():
-        with psycopg.connect(make_conninfo(conninfo, dbname=database), autocommit=True) as server:
-            server.execute(post_init.SETTINGS)
-            for (name,) in server.execute(INSTALLED, (missing,)).fetchall():
-                dropped |= _drop(server, str(name))
+    for server in sessions.in_each_database(conninfo) if missing else ():
+        server.execute(post_init.SETTINGS)
+        for (name,) in server.execute(INSTALLED, (missing,)).fetchall():
+            dropped |= _drop(server, name)
     return dropped
 
 
-def _drop(server: psycopg.Connection[tuple[object, ...]], name: str) -> bool:
+def _drop(server: Session, name: str) -> bool:
     if name in HOLDS_DATA and server.execute(HOLDS_DATA[name]).fetchone() is not None:
         return False
     try:
@@ -72,7 +68,7 @@ def create_again(layout: InstanceLayout) -> None:
         return
     command = shlex.split(connection.patroni()["bootstrap"]["post_init"])
     try:
-        post_init.run(command[-1], make_conninfo(**connection.local()))
+        post_init.run(command[-1], sessions.local())
     except (psycopg.Error, InstanceError) as error:
         # The next promotion tries it again.
         logger.warning("extensions that were dropped for the upgrade are missing: %s", str(error).strip())

@@ -21,6 +21,8 @@ from psycopg import sql
 from psycopg.conninfo import make_conninfo
 
 from pgherd_instance.jobs.bootstrap import missing_files, upgrade_objects
+from pgherd_instance.postgres import sessions
+from pgherd_instance.postgres.sessions import Session
 from pgherd_instance.system import supervision
 from pgherd_instance.system.errors import InstanceError
 
@@ -39,9 +41,6 @@ _SETTINGS = {
 SETTINGS = "; ".join(f"SET {name} = '{value}'" for name, value in _SETTINGS.items())
 _WITHOUT_LOADER = {"timescaledb.disable_load": "on"}
 """Keeps TimescaleDB from loading its library at the first statement of a session."""
-_DATABASES = """
-SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY datname <> 'template1', datname
-"""
 # Extension → SQL file with the objects that depend on it.
 IN_EACH_DATABASE = {"pg_stat_statements": "statements", "pg_stat_kcache": "", "set_user": "set_user"}
 # Our objects that depend on a view which the extension's update replaces. They are recreated after the update.
@@ -66,7 +65,6 @@ _RANDOM_OF_12 = {
     "random_rights": sql.SQL("SECURITY DEFINER"),
 }
 """Without an extension, PostgreSQL 12 has no function for strong random numbers."""
-Connection = psycopg.Connection[tuple[object, ...]]
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -76,7 +74,7 @@ def main(arguments: Sequence[str]) -> int:
     try:
         missing_files.publish(run(human_role, conninfo))
     except psycopg.Error as error:
-        raise InstanceError(f"post-init: {_message(error)}") from None
+        raise InstanceError(f"post-init: {sessions.message(error)}") from None
     finally:
         # The new primary may need a backup, whether or not these objects exist.
         supervision.schedule_backup_check()
@@ -97,7 +95,7 @@ def run(human_role: str, conninfo: str) -> dict[str, list[str]]:
         lock.execute("SELECT pg_advisory_lock(%s)", (LOCK,))
         with lock.transaction():
             _script(lock, "roles", human_role)
-        databases = [str(name) for (name,) in lock.execute(_DATABASES).fetchall()]
+        databases = sorted(sessions.databases(lock), key=lambda name: name != "template1")
         stages: list[tuple[str, Callable[[str], list[str] | None]]] = [
             *((name, _update_libraries) for name in databases),
             (lock.info.dbname, partial(_with_connection, _cluster_wide)),
@@ -108,7 +106,7 @@ def run(human_role: str, conninfo: str) -> dict[str, list[str]]:
                 if files := stage(make_conninfo(conninfo, dbname=database)):
                     missing[database] = files
             except psycopg.Error as error:
-                failed.setdefault(database, _message(error))
+                failed.setdefault(database, sessions.message(error))
     for database in failed.keys() & missing.keys():
         logger.error("post-init: incomplete in database %s: %s", database, failed.pop(database))
     if failed:
@@ -117,13 +115,13 @@ def run(human_role: str, conninfo: str) -> dict[str, list[str]]:
     return missing
 
 
-def _connect(conninfo: str, more: Mapping[str, str] | None = None) -> Connection:
+def _connect(conninfo: str, more: Mapping[str, str] | None = None) -> Session:
     """Connect without sending a statement."""
     options = " ".join(f"-c {name}={value}" for name, value in {**_SETTINGS, **(more or {})}.items())
-    return psycopg.connect(conninfo, autocommit=True, options=options)
+    return sessions.connect(conninfo, options=options)
 
 
-def _with_connection(create: Callable[[Connection], None], conninfo: str) -> None:
+def _with_connection(create: Callable[[Session], None], conninfo: str) -> None:
     with _connect(conninfo) as server:
         create(server)
 
@@ -143,18 +141,17 @@ def _update_libraries(conninfo: str) -> list[str]:
         return list(missing_files.find(catalog, CREATED_HERE, partial(_connect, conninfo, _WITHOUT_LOADER)))
 
 
-def _cluster_wide(server: Connection) -> None:
+def _cluster_wide(server: Session) -> None:
     if _extension(server, "pg_auth_mon", "public"):
         _dependent(server, "pg_auth_mon")
     if _extension(server, "pg_cron", "pg_catalog"):
         _dependent(server, "pg_cron")
     if _extension(server, "file_fdw", "public"):
         _dependent(server, "logs")
-        row = server.execute("SHOW log_filename").fetchone()
-        create_log_tables(server, hourly=row is not None and "%H" in str(row[0]))
+        create_log_tables(server, hourly="%H" in sessions.value(server, "SHOW log_filename"))
 
 
-def _in_database(server: Connection, human_role: str) -> None:
+def _in_database(server: Session, human_role: str) -> None:
     upgrade_objects.drop_abandoned(server)
     is_ours = _owns_its_schemas(server)
     if is_ours:
@@ -164,13 +161,13 @@ def _in_database(server: Connection, human_role: str) -> None:
     for extension, script in IN_EACH_DATABASE.items():
         if _extension(server, extension, "public") and script and is_ours:
             _dependent(server, script)
-    if _monitored(server):
+    if "pg_mon" in sessions.value(server, "SHOW shared_preload_libraries").split(","):
         _extension(server, "pg_mon", "public")
     if _installed(server, "hypopg"):
         _dependent(server, "hypopg")
 
 
-def _owns_its_schemas(server: Connection) -> bool:
+def _owns_its_schemas(server: Session) -> bool:
     """Return True unless a non-superuser owns one of our schemas.
 
     Our functions run as superuser and call each other. The schema's owner could replace one and become superuser.
@@ -184,7 +181,7 @@ def _owns_its_schemas(server: Connection) -> bool:
     return not owners
 
 
-def _script(server: Connection, name: str, human_role: str = "") -> None:
+def _script(server: Session, name: str, human_role: str = "") -> None:
     text = resources.files(__package__).joinpath("sql", f"{name}.sql").read_text()
     # Only scripts that name the role are templates. In the others, braces are literal.
     statement = sql.SQL(text)
@@ -192,16 +189,16 @@ def _script(server: Connection, name: str, human_role: str = "") -> None:
     server.execute(statement.format(human_role_name=sql.Literal(human_role), **random) if human_role else statement)
 
 
-def _dependent(server: Connection, name: str) -> None:
+def _dependent(server: Session, name: str) -> None:
     """Create the objects that depend on an extension. An unexpected version must not stop the bootstrap."""
     try:
         with server.transaction():
             _script(server, name)
     except psycopg.Error as error:
-        logger.warning("%s: skipped in database %s: %s", name, server.info.dbname, _message(error))
+        logger.warning("%s: skipped in database %s: %s", name, server.info.dbname, sessions.message(error))
 
 
-def _extension(server: Connection, name: str, schema: str) -> bool:
+def _extension(server: Session, name: str, schema: str) -> bool:
     """Create or update the extension. If it is unavailable or cannot be created, log this and return False."""
     available = server.execute("SELECT 1 FROM pg_catalog.pg_available_extensions WHERE name = %s", (name,)).fetchone()
     if available is None:
@@ -212,17 +209,19 @@ def _extension(server: Connection, name: str, schema: str) -> bool:
             statement = sql.SQL("CREATE EXTENSION IF NOT EXISTS {} SCHEMA {}")
             server.execute(statement.format(sql.Identifier(name), sql.Identifier(schema)))
     except psycopg.Error as error:
-        logger.warning("the extension %s: skipped in database %s: %s", name, server.info.dbname, _message(error))
+        logger.warning(
+            "the extension %s: skipped in database %s: %s", name, server.info.dbname, sessions.message(error)
+        )
         return False
     _update(server, name)
     return True
 
 
-def _installed(server: Connection, name: str) -> bool:
+def _installed(server: Session, name: str) -> bool:
     return server.execute("SELECT 1 FROM pg_catalog.pg_extension WHERE extname = %s", (name,)).fetchone() is not None
 
 
-def _is_outdated(server: Connection, name: str) -> bool:
+def _is_outdated(server: Session, name: str) -> bool:
     outdated = server.execute(
         "SELECT 1 FROM pg_catalog.pg_extension JOIN pg_catalog.pg_available_extensions ON name = extname"
         " WHERE extname = %s AND default_version <> extversion",
@@ -231,7 +230,7 @@ def _is_outdated(server: Connection, name: str) -> bool:
     return outdated.fetchone() is not None
 
 
-def _update(server: Connection, name: str) -> None:
+def _update(server: Session, name: str) -> None:
     if not _is_outdated(server, name):
         return
     try:
@@ -243,16 +242,13 @@ def _update(server: Connection, name: str) -> None:
         _log_not_updated(server, name, error)
 
 
-def _log_not_updated(server: Connection, name: str, error: psycopg.Error) -> None:
-    logger.warning("the extension %s: not updated in database %s: %s", name, server.info.dbname, _message(error))
+def _log_not_updated(server: Session, name: str, error: psycopg.Error) -> None:
+    logger.warning(
+        "the extension %s: not updated in database %s: %s", name, server.info.dbname, sessions.message(error)
+    )
 
 
-def _monitored(server: Connection) -> bool:
-    row = server.execute("SHOW shared_preload_libraries").fetchone()
-    return row is not None and "pg_mon" in str(row[0]).split(",")
-
-
-def create_log_tables(server: Connection, *, hourly: bool) -> None:
+def create_log_tables(server: Session, *, hourly: bool) -> None:
     """Create daily or hourly foreign tables over the CSV logs, and drop those of the other kind."""
     with server.transaction():
         for table in _tables(not hourly):
@@ -280,14 +276,14 @@ def _tables(hourly: bool) -> Iterator[str]:
             yield f"postgres_log_{day}"
 
 
-def _drop(server: Connection, kind: str, relkind: str, name: str) -> None:
+def _drop(server: Session, kind: str, relkind: str, name: str) -> None:
     """Drop the relation only if it has this kind: a day is a view in hourly mode and a table in daily mode."""
     same_kind = "SELECT FROM pg_catalog.pg_class WHERE oid = pg_catalog.to_regclass(%s) AND relkind = %s"
     if server.execute(same_kind, (f"public.{name}", relkind)).fetchone() is not None:
         server.execute(sql.SQL("DROP {} public.{} CASCADE").format(sql.SQL(kind), sql.Identifier(name)))
 
 
-def _log_table(server: Connection, table: str) -> None:
+def _log_table(server: Session, table: str) -> None:
     suffix = table.removeprefix("postgres_log_")
     name, view = sql.Identifier(table), sql.Identifier(f"failed_authentication_{suffix}")
     exists = server.execute("SELECT pg_catalog.to_regclass(%s)", (f"public.{table}",)).fetchone()
@@ -303,7 +299,3 @@ def _log_table(server: Connection, table: str) -> None:
         ).format(view, name)
     )
     server.execute(sql.SQL("GRANT SELECT ON public.{} TO robot_zmon").format(view))
-
-
-def _message(error: psycopg.Error) -> str:
-    return error.diag.message_primary or str(error).strip()

@@ -8,11 +8,11 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-import psycopg
-
 from pgherd_instance.generations import timelines
+from pgherd_instance.postgres import sessions
 from pgherd_instance.postgres.data_directory import delete_data
 from pgherd_instance.postgres.programs import InstanceLayout, run
+from pgherd_instance.postgres.sessions import Session, value
 from pgherd_instance.system.errors import InstanceError
 
 TEMPLATE = "SELECT pg_catalog.row_to_json(d) FROM pg_catalog.pg_database AS d WHERE datname = 'template0'"
@@ -23,7 +23,6 @@ LIMITS = (
 )  # fmt: skip
 NEVER_PRELOADED = frozenset({"bg_mon"})
 """Libraries that would open their own port, even in the servers that ``pg_upgrade`` starts."""
-Server = psycopg.Connection[tuple[Any, ...]]
 
 
 def create_cluster(layout: InstanceLayout, target: str, conninfo: str) -> None:
@@ -32,7 +31,7 @@ def create_cluster(layout: InstanceLayout, target: str, conninfo: str) -> None:
     :raises InstanceError: ``initdb`` failed.
     """
     delete_data(layout.new)
-    with psycopg.connect(conninfo, autocommit=True) as server:
+    with sessions.connect(conninfo) as server:
         options = initdb_options(server, int(target))
         configuration = settings(server, layout, target)
     made = run(layout, [layout.program(target, "initdb"), "-D", str(layout.new), *options])
@@ -49,15 +48,15 @@ def create_cluster(layout: InstanceLayout, target: str, conninfo: str) -> None:
         timelines.begin(layout, layout.new, target, timeline)
 
 
-def initdb_options(server: Server, target: int) -> list[str]:
+def initdb_options(server: Session, target: int) -> list[str]:
     """Return the options for major version ``target``. ``server`` is a superuser connection to the old server."""
-    template: dict[str, Any] = _one(server, TEMPLATE)
-    segment = int(_one(server, "SELECT setting FROM pg_catalog.pg_settings WHERE name = 'wal_segment_size'"))
+    template: dict[str, Any] = value(server, TEMPLATE)
+    segment = int(value(server, "SELECT setting FROM pg_catalog.pg_settings WHERE name = 'wal_segment_size'"))
     options = [
         f"--username={server.info.user}",
         "--auth=trust",
         "--no-sync",
-        f"--encoding={_one(server, 'SHOW server_encoding')}",
+        f"--encoding={value(server, 'SHOW server_encoding')}",
         f"--lc-collate={template['datcollate']}",
         f"--lc-ctype={template['datctype']}",
         f"--wal-segsize={segment >> 20}",
@@ -66,17 +65,17 @@ def initdb_options(server: Server, target: int) -> list[str]:
     if provider != "libc":
         locale = template.get("datlocale") or template.get("daticulocale")
         options += [f"--locale-provider={provider}", f"--{provider}-locale={locale}"]
-    if _one(server, "SHOW data_checksums") == "on":
+    if value(server, "SHOW data_checksums") == "on":
         options.append("--data-checksums")
     elif target >= 18:
         options.append("--no-data-checksums")
     return options
 
 
-def settings(server: Server, layout: InstanceLayout, target: str) -> str:
+def settings(server: Session, layout: InstanceLayout, target: str) -> str:
     """Return lines for postgresql.conf; Patroni adds its own when it starts the server."""
-    lines = [f"{name} = '{_one(server, f'SHOW {name}')}'" for name in LIMITS]
-    libraries = loadable(layout, target, _one(server, "SHOW shared_preload_libraries"))
+    lines = [f"{name} = '{value(server, f'SHOW {name}')}'" for name in LIMITS]
+    libraries = loadable(layout, target, value(server, "SHOW shared_preload_libraries"))
     return "\n".join(["", *lines, f"shared_preload_libraries = '{libraries}'", ""])
 
 
@@ -102,8 +101,3 @@ def altered(layout: InstanceLayout, target: str) -> Iterator[str]:
         asked = [layout.program(target, "postgres"), "-D", str(layout.new), "-C", name, "-c", f"{name}={value}"]
         if "." in name or not run(layout, asked, Path("/")).returncode:
             yield line
-
-
-def _one(server: Server, query: str) -> Any:
-    row = server.execute(query).fetchone()
-    return row[0] if row else None

@@ -6,9 +6,7 @@ import os
 from collections.abc import Callable, Iterable
 from pathlib import Path
 
-import psycopg
 from patroni.dcs import Cluster
-from psycopg.conninfo import make_conninfo
 
 from pgherd_instance.config.environment import parse
 from pgherd_instance.config.extension_images import declared
@@ -16,7 +14,7 @@ from pgherd_instance.dcs.client import Dcs, is_paused
 from pgherd_instance.generations.journal import Journal, Kind
 from pgherd_instance.jobs.bootstrap import own_extensions
 from pgherd_instance.jobs.copy.new_cluster import create_cluster
-from pgherd_instance.postgres import connection, obstacles
+from pgherd_instance.postgres import obstacles, sessions
 from pgherd_instance.postgres.pg_upgrade import error_message, pg_upgrade
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.system import disk_space, tablespaces
@@ -27,7 +25,7 @@ MAX_LAG = 16 * 1024 * 1024
 NEW_CATALOGS = 64 * 1024 * 1024
 """Bytes for an empty cluster and its first WAL. The snapshot needs the same amount again."""
 PER_DATABASE = 16 * 1024 * 1024
-DATABASES = "SELECT pg_catalog.sum(pg_catalog.pg_database_size(oid))::bigint FROM pg_catalog.pg_database"
+
 FindObstacles = Callable[[str], Iterable[obstacles.Obstacle]]
 """Takes the primary's connection string, and finds the obstacles that only one method of upgrading has."""
 
@@ -40,7 +38,7 @@ def check(layout: InstanceLayout, store: Dcs, request: Journal, of_method: FindO
     """Create the new data directory and run all checks. Raises Refused. ``only``: the current server keeps running."""
     if not layout.has(request.target):
         raise Refused(f"PostgreSQL {request.target} is not installed in this pod. To fix: use an image that has it")
-    conninfo = make_conninfo(**connection.local())
+    conninfo = sessions.local()
     _require_cluster(store, request, conninfo)
     for extension in declared(os.environ, parse(os.environ).paths):
         if problem := extension.problem(request.target):
@@ -76,12 +74,12 @@ def _require_cluster(store: Dcs, request: Journal, conninfo: str) -> None:
     cluster = require_leader(store)
     if len(cluster.members) != request.members:
         raise Refused(f"expected {request.members} members, found {len(cluster.members)}")
-    with psycopg.connect(conninfo, autocommit=True) as server:
+    with sessions.connect(conninfo) as server:
         lags = server.execute(
             "SELECT application_name, pg_catalog.pg_wal_lsn_diff(pg_catalog.pg_current_wal_lsn(), replay_lsn)"
             " FROM pg_catalog.pg_stat_replication WHERE state = 'streaming'"
         ).fetchall()
-    behind = {str(name): int(str(lag or 0)) for name, lag in lags}
+    behind = {name: lag or 0 for name, lag in lags}
     for member in cluster.members:
         if member.name != store.name and behind.get(member.name, MAX_LAG + 1) > MAX_LAG:
             raise Refused(f"{member.name} is not streaming or lags too far behind")
@@ -93,9 +91,8 @@ def keeper(layout: InstanceLayout, store: Dcs) -> tuple[str, str]:
     All volumes of a cluster have the same size, so the local free space stands for the replica's.
     """
     replicas = [str(member.name) for member in store.read().members if member.name != store.name]
-    with psycopg.connect(make_conninfo(**connection.local()), autocommit=True) as server:
-        row = server.execute(DATABASES).fetchone()
-    needed = int(str(row[0] if row else 0)) + NEW_CATALOGS
+    with sessions.connect(sessions.local()) as server:
+        needed = sessions.value(server, sessions.TOTAL_SIZE) + NEW_CATALOGS
     if not replicas:
         return "", "there is no replica"
     if tablespaces.exist(layout.data):
@@ -107,13 +104,13 @@ def keeper(layout: InstanceLayout, store: Dcs) -> tuple[str, str]:
 
 def check_disk_space(layout: InstanceLayout, conninfo: str, *, copies: bool) -> list[str]:
     """Return a message if the volume is too small. With ``copies``, a full second copy of the data must fit."""
-    with psycopg.connect(conninfo, autocommit=True) as server:
-        row = server.execute("SELECT pg_catalog.count(*) FROM pg_catalog.pg_database").fetchone()
-        size = server.execute(DATABASES).fetchone() if copies else None
+    with sessions.connect(conninfo) as server:
+        count = sessions.value(server, "SELECT pg_catalog.count(*) FROM pg_catalog.pg_database")
+        size = sessions.value(server, sessions.TOTAL_SIZE) if copies else 0
     volume = disk_space.measure(layout.root)
-    needed = 2 * (NEW_CATALOGS + PER_DATABASE * int(str(row[0] if row else 1)))
+    needed = 2 * (NEW_CATALOGS + PER_DATABASE * count)
     if size:
-        needed += int(str(size[0])) + int(2 * volume.reserve)
+        needed += size + int(2 * volume.reserve)
     if volume.free >= needed:
         return []
     free = f"{volume.free >> 20} MiB are free on the volume"

@@ -12,10 +12,9 @@ from __future__ import annotations
 from collections.abc import Container, Iterator
 from typing import LiteralString
 
-import psycopg
 from psycopg import sql
-from psycopg.conninfo import make_conninfo
 
+from pgherd_instance.postgres import sessions
 from pgherd_instance.postgres.obstacles import Obstacle, in_database
 from pgherd_instance.system import lock
 
@@ -50,7 +49,7 @@ def find(conninfo: str, source: str, permanent: Container[str]) -> Iterator[Obst
             )
         elif lost:
             yield Obstacle(f"the logical replication slot {slot} has lost WAL that its consumer needs", drop)
-        elif not active and not _skip_empty_transactions(make_conninfo(conninfo, dbname=database), slot):
+        elif not active and not _skip_empty_transactions(conninfo, database, slot):
             yield Obstacle(
                 f"the logical replication slot {slot} is inactive and has unconsumed changes",
                 f"connect its consumer; or, to discard them, {in_database(database, _statement(SKIP, slot))}",
@@ -61,28 +60,27 @@ def skip_empty_transactions(conninfo: str, source: str) -> None:
     """Advance inactive slots past empty transactions. Call this right before the server stops."""
     for slot, database, active, lost in _slots(conninfo) if int(source) >= CARRIED_OVER_FROM else ():
         if not active and not lost:
-            _skip_empty_transactions(make_conninfo(conninfo, dbname=database), slot)
+            _skip_empty_transactions(conninfo, database, slot)
 
 
 def _slots(conninfo: str) -> list[tuple[str, str, bool, bool]]:
     """Return (name, database, is active, is invalidated) for each logical slot, except those of a logical upgrade."""
-    with psycopg.connect(conninfo, autocommit=True) as server:
-        rows = server.execute(SLOTS, (lock.SLOTS,)).fetchall()
-    return [(str(row[0]), str(row[1]), bool(row[2]), bool(row[3])) for row in rows]
+    with sessions.connect(conninfo) as server:
+        return server.execute(SLOTS, (lock.SLOTS,)).fetchall()
 
 
-def _skip_empty_transactions(conninfo: str, slot: str) -> bool:
+def _skip_empty_transactions(conninfo: str, database: str, slot: str) -> bool:
     """Advance a slot past empty transactions, such as autovacuum's, which ``pg_upgrade`` counts as unconsumed.
 
     If the slot has a real change, return False without advancing. The check uses a temporary copy of the slot, so the
     consumer loses nothing.
     """
-    with psycopg.connect(conninfo, autocommit=True) as server:
-        current = server.execute(PRESENT).fetchone()
+    with sessions.connect(conninfo, database) as server:
+        current = sessions.value(server, PRESENT)
         server.execute(COPY, (slot,))
-        if current is None or server.execute(UNREAD, current).fetchone() is not None:
+        if sessions.value(server, UNREAD, current):
             return False
-        server.execute(ADVANCE, (slot, current[0]))
+        server.execute(ADVANCE, (slot, current))
         return True
 
 

@@ -8,9 +8,6 @@ import time
 from dataclasses import replace
 from pathlib import Path
 
-import psycopg
-from psycopg.conninfo import make_conninfo
-
 import pgjobs
 from pgherd_instance.dcs.client import Dcs
 from pgherd_instance.generations import journal
@@ -18,7 +15,7 @@ from pgherd_instance.generations.journal import Journal, Kind, Phase
 from pgherd_instance.jobs.cutover import slots
 from pgherd_instance.jobs.cutover.checks import Refused
 from pgherd_instance.jobs.runner import Job
-from pgherd_instance.postgres import connection
+from pgherd_instance.postgres import sessions
 from pgherd_instance.postgres.data_directory import identifier
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgjobs import Goal
@@ -39,7 +36,7 @@ def stop_the_server(job: Job, request: Journal) -> None:
     journal.write(layout, started)
     job.say(pgjobs.Phase.RUN, "stopping the server")
     try:
-        with psycopg.connect(make_conninfo(**connection.local()), autocommit=True) as server:
+        with sessions.connect(sessions.local()) as server:
             server.execute("CHECKPOINT")
             dcs.pause(paused=True)
             _wait_until_all_paused(dcs)
@@ -48,7 +45,7 @@ def stop_the_server(job: Job, request: Journal) -> None:
             # A second checkpoint shortens the shutdown checkpoint, during which clients wait.
             server.execute("CHECKPOINT")
         if request.kind is Kind.IN_PLACE:
-            slots.skip_empty_transactions(make_conninfo(**connection.local()), request.source)
+            slots.skip_empty_transactions(sessions.local(), request.source)
         journal.write(layout, started.at(Phase.STOP))
         os.kill(_main_program(layout), signal.SIGUSR1)
     except BaseException as error:

@@ -27,9 +27,12 @@ from pgarchive.compression import METHODS, compress
 from pgarchive.ownership.record import Cluster
 from pgarchive.store import CHUNK, Store
 from pgherd_instance.jobs.dumps import dump_store
+from pgherd_instance.postgres.sessions import USABLE
 from pgherd_instance.system.errors import InstanceError
 
-SIZES = "SELECT datname, pg_database_size(oid) FROM pg_database WHERE datallowconn AND datname <> 'template1'"
+SIZES = f"""
+SELECT datname, pg_database_size(oid) FROM pg_database WHERE {USABLE} AND datname <> 'template1'
+"""  # noqa: S608
 GLOBALS = "globals.sql.gz"
 DATABASE = ".dump"
 

@@ -13,8 +13,10 @@ from psycopg import sql
 from pgherd_instance.jobs.bootstrap.upgrade_objects import NAME
 from pgherd_instance.jobs.logical_upgrade import publisher
 from pgherd_instance.jobs.logical_upgrade.publisher import connected
+from pgherd_instance.postgres import sessions
 from pgherd_instance.postgres.obstacles import Obstacle, in_database
-from pgherd_instance.replication import Session, limits
+from pgherd_instance.postgres.sessions import Session
+from pgherd_instance.replication import limits
 from pgherd_instance.system.lock import SLOTS
 
 IN_PLACE = "upgrade in place: pgherd upgrade without --strategy"
@@ -52,8 +54,7 @@ def _of_the_server(server: Session, databases: int) -> Iterator[Obstacle]:
             f"wal_level is {settings['wal_level']}",
             "spec.postgresql.parameters.wal_level: logical, which restarts each member once",
         )
-    row = server.execute(USED_SLOTS, (SLOTS,)).fetchone()
-    needed = databases + 1 + SPARE + int(row[0] if row else 0)
+    needed = databases + 1 + SPARE + sessions.value(server, USED_SLOTS, SLOTS)
     for name in names[:2]:
         if int(settings[name]) < needed:
             yield Obstacle(
@@ -69,7 +70,7 @@ def _of_the_server(server: Session, databases: int) -> Iterator[Obstacle]:
 def _of_database(server: Session, database: str) -> Iterator[Obstacle]:
     yield from publisher.try_publishing(server, database)
     for schema, table in server.execute(UNLOGGED, (NAME,)).fetchall():
-        logged = sql.SQL("ALTER TABLE {} SET LOGGED").format(sql.Identifier(str(schema), str(table)))
+        logged = sql.SQL("ALTER TABLE {} SET LOGGED").format(sql.Identifier(schema, table))
         yield Obstacle(
             f"the unlogged table {schema}.{table} of database {database} would be empty",
             f"{in_database(database, logged.as_string(server))}, or {IN_PLACE}",

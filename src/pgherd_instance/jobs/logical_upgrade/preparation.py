@@ -24,7 +24,7 @@ from pgherd_instance.jobs.copy.copied_data import Copy
 from pgherd_instance.jobs.logical_upgrade import publisher, subscriber
 from pgherd_instance.jobs.logical_upgrade.publisher import COPY_SLOT, connected
 from pgherd_instance.jobs.logical_upgrade.subscriber import PORT
-from pgherd_instance.postgres import connection, postmaster
+from pgherd_instance.postgres import connection, postmaster, sessions
 from pgherd_instance.postgres.data_directory import delete_new_data
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.postgres.replay import private_server
@@ -57,7 +57,7 @@ class Source:
 
     @classmethod
     def here(cls, version: str) -> Source:
-        return cls(make_conninfo(**connection.local()), version)
+        return cls(sessions.local(), version)
 
 
 def prepare(layout: InstanceLayout, source: Source, target: str, say: Say, may_end: Callable[[], bool]) -> None:
@@ -178,14 +178,15 @@ def as_superuser(layout: InstanceLayout) -> dict[str, str]:
 
 def _copy(layout: InstanceLayout, source: Source, target: str) -> str:
     """Copy the primary, recover the copy to the start of the slots, upgrade it, and return that position."""
-    # The upgraded cluster is created next to the copy, as for a clone of an older version.
-    copy = Copy(replace(layout, data=layout.new), layout.new, target, _preloaded(source))
     server = connection.local()
     replication = connection.roles()[-1]
     environment = {**layout.environment(), "PGPASSWORD": replication.password}
     reached = f"host={server['host']} port={server['port']} user={replication.name}"
     with connected(source.conninfo, "postgres") as primary:
+        libraries = sessions.value(primary, "SHOW shared_preload_libraries")
         primary.execute(MAKE_SLOT, (COPY_SLOT,))
+    # The upgraded cluster is created next to the copy, as for a clone of an older version.
+    copy = Copy(replace(layout, data=layout.new), layout.new, target, libraries)
     command = [layout.program(source.version, "pg_basebackup"), "--pgdata", str(copy.layout.data), "--dbname", reached]
     basebackup.run([*command, "--slot", COPY_SLOT, "--no-sync"], environment)
     position = publisher.publish(source.conninfo, holds=True)
@@ -202,12 +203,6 @@ def _copy(layout: InstanceLayout, source: Source, target: str) -> str:
     with connected(source.conninfo, "postgres") as primary:
         primary.execute(DROP_SLOT, (COPY_SLOT,))
     return position
-
-
-def _preloaded(source: Source) -> str:
-    with connected(source.conninfo, "postgres") as server:
-        row = server.execute("SHOW shared_preload_libraries").fetchone()
-    return str(row[0]) if row else ""
 
 
 def _analyze(layout: InstanceLayout, target: str, socket: str) -> None:

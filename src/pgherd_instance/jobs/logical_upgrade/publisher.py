@@ -11,18 +11,17 @@ rollback. It stops publishing in the same transaction, so that a new table witho
 
 from __future__ import annotations
 
-import contextlib
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from datetime import datetime
 from typing import LiteralString, NamedTuple
 
-import psycopg
 from psycopg import sql
-from psycopg.conninfo import make_conninfo
 
 from pgherd_instance.jobs.bootstrap.upgrade_objects import IDENTIFIERS, NAME, drop_objects
+from pgherd_instance.postgres import sessions
 from pgherd_instance.postgres.obstacles import Obstacle, in_database
-from pgherd_instance.replication import Session, catch_up, limits, publishable
+from pgherd_instance.postgres.sessions import Session
+from pgherd_instance.replication import catch_up, limits, publishable
 from pgherd_instance.replication.slots import Slots, create_slot
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.lock import SLOTS
@@ -129,13 +128,11 @@ class Position(NamedTuple):
     server_start: datetime
 
 
-@contextlib.contextmanager
-def connected(conninfo: str, database: str) -> Iterator[Session]:
+def connected(conninfo: str, database: str) -> Session:
     """Connect as superuser with a short lock timeout. The session can clean up even in a read-only database."""
     options = "-c search_path=pg_catalog -c lock_timeout=5s -c statement_timeout=0 -c client_min_messages=warning"
     options += " -c default_transaction_read_only=off"
-    with psycopg.connect(make_conninfo(conninfo, dbname=database, options=options), autocommit=True) as server:
-        yield server
+    return sessions.connect(conninfo, database, options=options)
 
 
 def databases(conninfo: str) -> Mapping[str, int]:
@@ -209,7 +206,7 @@ def withdraw(conninfo: str) -> None:
     """Undo :func:`publish`. Idempotent."""
     with connected(conninfo, "postgres") as server:
         _own_slots(server).drop()
-        is_replica = server.execute("SELECT pg_catalog.pg_is_in_recovery()").fetchone() != (False,)
+        is_replica = sessions.value(server, sessions.IS_REPLICA)
     # A replica cannot drop the objects. They are cleaned up at its promotion.
     for database in () if is_replica else databases(conninfo):
         with connected(conninfo, database) as server:

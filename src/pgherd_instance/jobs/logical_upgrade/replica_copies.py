@@ -10,8 +10,6 @@ import time
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from psycopg.conninfo import make_conninfo
-
 from pgherd_instance.dcs.client import Dcs
 from pgherd_instance.generations import previous
 from pgherd_instance.jobs.copy import basebackup
@@ -20,7 +18,7 @@ from pgherd_instance.jobs.logical_upgrade import publisher, subscriber
 from pgherd_instance.jobs.logical_upgrade.preparation import disk_space_guard, private_conninfo
 from pgherd_instance.jobs.logical_upgrade.subscriber import PORT
 from pgherd_instance.jobs.runner import Job
-from pgherd_instance.postgres import connection
+from pgherd_instance.postgres import connection, sessions
 from pgherd_instance.postgres.data_directory import delete_data
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.replay import private_server
@@ -42,7 +40,7 @@ def follow_copy(job: Job, version: str) -> None:
     if note.exists():  # left by a crashed run
         delete_data(layout.beside(note.read_text()))
     previous.require_none(layout)
-    local = make_conninfo(**connection.local())
+    local = sessions.local()
     if lacking := checks.check_disk_space(layout, local, copies=True):
         raise checks.Refused(*lacking)
     whole_files.write_durably(note, directory.name)

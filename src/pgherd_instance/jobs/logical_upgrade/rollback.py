@@ -22,13 +22,12 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 
 import psycopg
-from psycopg.conninfo import make_conninfo
 
 from pgherd_instance.dcs.client import Dcs
 from pgherd_instance.generations import previous
 from pgherd_instance.jobs.logical_upgrade import publisher, subscriber
 from pgherd_instance.jobs.logical_upgrade.preparation import as_superuser, private_conninfo, subscriber_server
-from pgherd_instance.postgres import connection, postmaster
+from pgherd_instance.postgres import connection, postmaster, sessions
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.system import disk_space, lock, whole_files
 from pgherd_instance.system.errors import InstanceError
@@ -38,7 +37,6 @@ logger = logging.getLogger(__name__)
 
 PAUSE, RETRY_PAUSE = 10.0, 1.0
 NO_WORKERS = {"max_logical_replication_workers": "0"}
-IS_REPLICA = "SELECT pg_catalog.pg_is_in_recovery()"
 
 
 @dataclass(frozen=True)
@@ -83,7 +81,7 @@ def main(_: Sequence[str]) -> int:
             if lock.excludes_replication(layout.directory):
                 return 0
             # The old server cannot start or apply a change. If the whole pod is stopping, this query raises instead.
-            publisher.slots(make_conninfo(**connection.local()))
+            publisher.slots(sessions.local())
             reason = str(error)
         _take_last_sequences(layout, note)
     except psycopg.OperationalError as error:
@@ -98,11 +96,12 @@ def main(_: Sequence[str]) -> int:
 
 def _follow(layout: InstanceLayout, dcs: Dcs, note: Note) -> str:
     """Replicate for as long as possible, and return the reason for stopping."""
-    primary, data = make_conninfo(**connection.local()), layout.beside(note.folder)
+    primary, data = sessions.local(), layout.beside(note.folder)
     if other := _other_leader(dcs):
         return other
-    if not _accepts_writes(primary):
-        raise psycopg.OperationalError("the server is being promoted")
+    with publisher.connected(primary, "postgres") as server:
+        if sessions.value(server, sessions.IS_REPLICA):
+            raise psycopg.OperationalError("the server is being promoted")
     publisher.require_complete(primary)
     version = major_of(data)
     settings = subscriber.settings(layout, len(publisher.slots(primary)), version)
@@ -128,7 +127,7 @@ def _take_last_sequences(layout: InstanceLayout, note: Note) -> None:
 
     That server may be a replica by now. Raises OperationalError while it accepts no connections.
     """
-    current, data = make_conninfo(**connection.local()), layout.beside(note.folder)
+    current, data = sessions.local(), layout.beside(note.folder)
     settings = subscriber.settings(layout, len(publisher.databases(current)), major_of(data))
     try:
         with subscriber_server(layout, data, as_superuser(layout), {**settings, **NO_WORKERS}) as socket:
@@ -152,11 +151,6 @@ def _other_leader(dcs: Dcs) -> str:
     """
     leader = dcs.read().leader
     return f"{dcs.name} lost the lead" if leader and leader.name not in ("", dcs.name) else ""
-
-
-def _accepts_writes(conninfo: str) -> bool:
-    with publisher.connected(conninfo, "postgres") as server:
-        return server.execute(IS_REPLICA).fetchone() == (False,)
 
 
 def end_replication(layout: InstanceLayout) -> None:

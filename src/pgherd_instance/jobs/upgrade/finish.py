@@ -13,14 +13,13 @@ from typing import Any
 
 import psycopg
 from psycopg import sql
-from psycopg.conninfo import make_conninfo
 
 import pgjobs
 from pgherd_instance.dcs.reports import report_switch
 from pgherd_instance.generations import journal
 from pgherd_instance.generations.journal import Journal, Kind, Phase
 from pgherd_instance.jobs.bootstrap.post_init import UPDATED_HERE
-from pgherd_instance.postgres import connection, statistics
+from pgherd_instance.postgres import connection, sessions, statistics
 from pgherd_instance.postgres.data_directory import delete_data
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.restarts import repeat_after_restart
@@ -53,7 +52,7 @@ def main(_: Sequence[str]) -> int:
         return 0
     # An earlier run survives a restart, and each promotion starts another.
     with lock.locked(layout.directory / lock.FINISHING):
-        return 0 if repeat_after_restart(make_conninfo(**connection.local()), _finish) else 1
+        return 0 if repeat_after_restart(sessions.local(), _finish) else 1
 
 
 def _finish() -> bool:
@@ -69,7 +68,7 @@ def _finish() -> bool:
 
         _end(layout, entry, restore_in_place.finish(entry), patroni)
         return True
-    errors = _update_extensions(make_conninfo(**connection.local()))
+    errors = _update_extensions(sessions.local())
     if entry.kind is Kind.IN_PLACE:  # a logical upgrade collects them before the switch
         errors += _update_statistics(entry.target)
     delete_data(layout.old)
@@ -93,19 +92,13 @@ def _end(layout: InstanceLayout, entry: Journal, message: str, patroni: Mapping[
 def _update_extensions(conninfo: str) -> list[str]:
     """Update the extensions that post-init does not, and return the errors. A failed one keeps its old version."""
     errors = []
-    with psycopg.connect(conninfo, autocommit=True) as server:
-        databases = [str(name) for (name,) in server.execute(statistics.DATABASES).fetchall()]
-    for database in databases:
-        with psycopg.connect(make_conninfo(conninfo, dbname=database), autocommit=True) as server:
-            outdated = {str(extension) for (extension,) in server.execute(OUTDATED).fetchall()}
-            for extension in sorted(outdated - UPDATED_HERE):
-                try:
-                    server.execute(sql.SQL("ALTER EXTENSION {} UPDATE").format(sql.Identifier(extension)))
-                except psycopg.Error as error:
-                    errors.append(
-                        f"extension {extension} of {database}: {error.diag.message_primary or str(error).strip()}"
-                    )
-                    logger.warning("%s", errors[-1])
+    for server in sessions.in_each_database(conninfo):
+        for extension in sorted({name for (name,) in server.execute(OUTDATED)} - UPDATED_HERE):
+            try:
+                server.execute(sql.SQL("ALTER EXTENSION {} UPDATE").format(sql.Identifier(extension)))
+            except psycopg.Error as error:
+                errors.append(f"extension {extension} of {server.info.dbname}: {sessions.message(error)}")
+                logger.warning("%s", errors[-1])
     return errors
 
 

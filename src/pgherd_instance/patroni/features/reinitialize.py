@@ -39,13 +39,13 @@ from patroni.postgresql.rewind import REWIND_STATUS
 
 from pgherd_instance.patroni.features.divergence import divergence
 from pgherd_instance.patroni.features.missing_wal import missing_wal
+from pgherd_instance.postgres.sessions import TOTAL_SIZE
 from pgherd_instance.system.patching import Original, wrap
 
 logger = logging.getLogger(__name__)
 
 OBSTACLE = "waits_for_copy"
 """Name of the tag with the reason for waiting, and of the ``Ha`` attribute that stores it."""
-DATABASES = "SELECT pg_catalog.sum(pg_catalog.pg_database_size(oid))::bigint FROM pg_catalog.pg_database"
 IDENTIFIER = "SELECT system_identifier FROM pg_catalog.pg_control_system()"
 WAL = 64 * 1024 * 1024
 """Extra bytes for the WAL that is written during the copy."""
@@ -154,7 +154,7 @@ def find_obstacle(ha: Any, leader: Any) -> str:
     """Return why the member cannot be reinitialized yet, or ''."""
     try:
         with _connected(ha._rewind, leader) as cursor:
-            cursor.execute(DATABASES)
+            cursor.execute(TOTAL_SIZE)
             needed = int(cursor.fetchone()[0]) + WAL
     except Exception as error:  # as above
         logger.warning("leader %s cannot be copied: %s", leader.name, error)
