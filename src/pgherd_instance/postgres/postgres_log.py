@@ -5,14 +5,13 @@ The container's log has only the messages from before the logging collector star
 
 from __future__ import annotations
 
-import contextlib
-import csv
 import os
 import sys
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from pgherd_instance.config.environment import parse
+from pgherd_instance.system import termination_log
 from pgherd_instance.system.errors import InstanceError
 from pgjobs import READ_LOG, Request
 
@@ -48,16 +47,13 @@ def last_lines(directory: Path, count: int) -> Sequence[str]:
 
 
 def _lines(file: Path) -> Iterator[str]:
-    with file.open("rb") as stream:
-        size = stream.seek(0, os.SEEK_END)
-        stream.seek(max(0, size - PIECE))
-        text = stream.read().decode("utf-8", "replace").replace("\0", "")
-    lines = text.splitlines(keepends=True)[1 if size > PIECE else 0 :]
+    begin = max(0, file.stat().st_size - PIECE)
+    text = termination_log.text_of(file, begin, PIECE)
+    text = text.partition("\n")[2] if begin else text
     if file.suffix == ".log":
-        yield from (line.rstrip("\n") for line in lines)
+        yield from text.splitlines()
         return
-    with contextlib.suppress(csv.Error):
-        for row in csv.reader(lines):
-            if len(row) > 15:
-                yield f"{row[0]} [{row[3]}] {row[11]}:  {row[13]}"
-                yield from (f"\t{title}:  {row[at]}" for title, at in (("DETAIL", 14), ("HINT", 15)) if row[at])
+    for row in termination_log.rows(text):
+        if len(row) > 15:
+            yield f"{row[0]} [{row[3]}] {row[11]}:  {row[13]}"
+            yield from (f"\t{title}:  {row[at]}" for title, at in (("DETAIL", 14), ("HINT", 15)) if row[at])

@@ -76,29 +76,32 @@ def sizes(directory: Path) -> Mapping[Path, int]:
 def of_files(directory: Path, before: Mapping[Path, int]) -> str:
     """Extract the reason from the log entries written since ``before``."""
     reason = ""
-    for file, size in sizes(directory).items():
-        # A file that shrank was truncated by log rotation.
-        begin = before.get(file, 0) if size >= before.get(file, 0) else 0
-        if size == begin:
-            continue
-        text = _read(file, max(begin, size - READ_AT_MOST))
-        found = of_rows(_rows(text)) if file.suffix == ".csv" else of_lines(text.splitlines())
-        reason = found or reason
+    for file, text in written_since(directory, before):
+        reason = (of_rows(rows(text)) if file.suffix == ".csv" else of_lines(text.splitlines())) or reason
     return reason
 
 
-def _read(file: Path, begin: int) -> str:
-    try:
-        with file.open("rb") as log:
-            log.seek(begin)
-            return log.read(READ_AT_MOST).decode("utf-8", "replace")
-    except OSError:
-        return ""
+def written_since(directory: Path, before: Mapping[Path, int]) -> Iterator[tuple[Path, str]]:
+    """Yield the end of the text that each file got since it had these :func:`sizes`."""
+    for file, size in sizes(directory).items():
+        # A file that shrank was truncated by log rotation.
+        begin = before.get(file, 0) if size >= before.get(file, 0) else 0
+        if size != begin:
+            with contextlib.suppress(OSError):
+                yield file, text_of(file, max(begin, size - READ_AT_MOST), READ_AT_MOST)
 
 
-def _rows(text: str) -> Iterator[Sequence[str]]:
+def text_of(file: Path, begin: int, length: int) -> str:
+    """Read a part of a log file. A crash can leave null bytes in it. Raises OSError."""
+    with file.open("rb") as log:
+        return os.pread(log.fileno(), length, begin).decode("utf-8", "replace").replace("\0", "")
+
+
+def rows(text: str) -> Iterator[Sequence[str]]:
+    """Parse a ``csvlog``. With Python's default limit, a long statement would hide all entries after it."""
+    csv.field_size_limit(max(csv.field_size_limit(), len(text)))
     with contextlib.suppress(csv.Error):
-        yield from csv.reader(text.replace("\0", "").splitlines(keepends=True))
+        yield from csv.reader(text.splitlines(keepends=True))
 
 
 def termination_log() -> Path:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import csv
 import functools
 import os
 import subprocess
@@ -67,3 +68,13 @@ def test_messages_after_the_logging_collector_started(folder: Path, destination:
     *_, last = postgres_log.last_lines(logs, 50)
     assert "database system is shut down" in last or "startup process" in last
     assert len(postgres_log.last_lines(logs, 2)) == 2
+
+
+def test_entries_after_a_very_long_one_are_read(tmp_path: Path) -> None:
+    """Python's CSV reader stops at a field of 128 KiB by default."""
+    entries = [("LOG", f"statement: {'x' * 200_000}", "client backend"), ("PANIC", "no space left", "checkpointer")]
+    with (tmp_path / "postgresql-1.csv").open("w", newline="") as file:
+        for severity, message, backend in entries:
+            csv.writer(file).writerow([*[""] * 11, severity, "XX000", message, *[""] * 9, backend])
+    assert postgres_log.last_lines(tmp_path, 1) == [" [] PANIC:  no space left"]
+    assert termination_log.of_files(tmp_path, {}) == "no space left"

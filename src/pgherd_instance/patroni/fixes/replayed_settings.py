@@ -12,44 +12,22 @@ Patroni's own adjustments. After a successful start, the configured values apply
 from __future__ import annotations
 
 import logging
-import os
 import re
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 from patroni.postgresql.config import get_param_diff
 from patroni.utils import parse_int
 
+from pgherd_instance.system import termination_log
 from pgherd_instance.system.patching import Original, wrap
 
 logger = logging.getLogger(__name__)
 
-TOO_SMALL = re.compile(rb"(\w+) = \d+ is a lower setting than on the primary server, where its value was (\d+)")
+TOO_SMALL = re.compile(r"(\w+) = \d+ is a lower setting than on the primary server, where its value was (\d+)")
 
 
-class LogReader:
-    """Reads PostgreSQL's log files incrementally."""
-
-    def __init__(self) -> None:
-        self._sizes: dict[Path, int] = {}
-
-    def news(self, directory: Path) -> Iterator[bytes]:
-        """Yield the text added to each file since the last call. The first call skips existing text."""
-        before, self._sizes = self._sizes, {}
-        for file in directory.glob("*"):
-            try:
-                with file.open("rb") as log:
-                    size = os.fstat(log.fileno()).st_size
-                    begin = before.get(file, 0) if before else size
-                    log.seek(begin if begin <= size else 0)
-                    yield log.read()
-            except OSError:
-                continue
-            self._sizes[file] = size
-
-
-_reader, _needed = LogReader(), dict[str, int]()
+_sizes, _needed = dict[Path, int](), dict[str, int]()
 
 
 def install() -> None:
@@ -59,11 +37,14 @@ def install() -> None:
 def _with_replayed_settings(usual: Original, handler: Any) -> Any:
     found = usual(handler)
     logs = Path(handler._postgresql.data_dir) / str(found.get("log_directory") or "log")
-    failures = [match for text in _reader.news(logs) for match in TOO_SMALL.findall(text)]
+    # The first start of this Patroni ignores the existing log.
+    news = termination_log.written_since(logs, _sizes) if _sizes else ()
+    failures = [match for _, text in news for match in TOO_SMALL.findall(text)]
+    _sizes.update(termination_log.sizes(logs))
     if not failures:
         _needed.clear()
     for name, value in failures:
-        _needed[name.decode()] = max(int(value), _needed.get(name.decode(), 0))
+        _needed[name] = max(int(value), _needed.get(name, 0))
     return _raised(handler, found, _needed)
 
 
