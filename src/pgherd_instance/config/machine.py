@@ -11,17 +11,15 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from pgarchive.memory import own_group
+from pgarchive.memory import CONTAINER, MEBIBYTE
 from pgherd_instance.config.environment import Environment
 from pgherd_instance.system.paths import Paths
 from pgherd_instance.system.volume import major_of
 
-MEBIBYTE = 1024 * 1024
 # Default for a pod that runs as a plain process. No limit is enforced there, and it must not take all the memory.
 POD_PROCESS_MEMORY = 1024 * MEBIBYTE
 # This PAM module runs token_login.py.
 PAM_MODULE = "usr/lib/*/security/pam_exec.so"
-CGROUP_V1 = Path("/sys/fs/cgroup/memory/memory.limit_in_bytes")
 
 
 @dataclass(frozen=True)
@@ -65,20 +63,11 @@ def observe(environment: Environment, locales: Iterable[str]) -> Machine:
 def memory(environment: Environment) -> int:
     """Return the minimum of physical memory, cgroup limit and ``PGHERD_MEMORY_LIMIT``, in bytes (spec instance 1.7)."""
     physical = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
-    found = (environment.memory_limit, cgroup_limit(CGROUP_V1, own_group() / "memory.max"))
+    found = (environment.memory_limit, CONTAINER.limit())
     limits = [physical, *(limit for limit in found if limit)]
     if environment.paths.root is not None and environment.memory_limit is None:
         limits.append(POD_PROCESS_MEMORY)
     return min(limits)
-
-
-def cgroup_limit(v1: Path, v2: Path) -> int | None:
-    """Return the limit in bytes, or None if it is ``max``, invalid or missing."""
-    try:
-        text = (v1 if v1.exists() else v2).read_text().strip()
-    except OSError:
-        return None
-    return int(text) if text.isdecimal() else None
 
 
 def installations(paths: Paths) -> dict[str, Installation]:
@@ -93,20 +82,16 @@ def installations(paths: Paths) -> dict[str, Installation]:
         bin_dir = paths.bin_dir(directory.name)
         if re.fullmatch(r"\d+", directory.name) and (bin_dir / "postgres").exists():
             pam = module and _knows_pam(bin_dir)
-            found[directory.name] = Installation(str(bin_dir), _libraries(bin_dir), pam, _minor(bin_dir))
+            found[directory.name] = Installation(str(bin_dir), libraries(bin_dir), pam, _minor(bin_dir))
     return found
 
 
 def _minor(bin_dir: Path) -> int:
-    try:
-        answer = subprocess.run([bin_dir / "postgres", "--version"], capture_output=True, text=True, check=True).stdout
-    except (OSError, subprocess.CalledProcessError):
-        return 0
-    version = re.search(r" \d+\.(\d+)", answer)
+    version = re.search(r" \d+\.(\d+)", _output(bin_dir / "postgres", "--version"))
     return int(version[1]) if version else 0
 
 
-def _libraries(bin_dir: Path) -> frozenset[str]:
+def libraries(bin_dir: Path) -> frozenset[str]:
     """Return library names without ``.so``. Debian keeps them in ``lib``, other builds in ``lib/postgresql``."""
     lib = bin_dir.resolve().parent / "lib"
     return frozenset(file.stem for directory in (lib, lib / "postgresql") for file in directory.glob("*.so"))
@@ -114,11 +99,14 @@ def _libraries(bin_dir: Path) -> frozenset[str]:
 
 def _knows_pam(bin_dir: Path) -> bool:
     """Return True if the server was built with PAM. Otherwise one ``pam`` line invalidates all of pg_hba.conf."""
+    return "--with-pam" in _output(bin_dir / "pg_config", "--configure")
+
+
+def _output(program: Path, option: str) -> str:
     try:
-        answer = subprocess.run([bin_dir / "pg_config", "--configure"], capture_output=True, text=True, check=True)
+        return subprocess.run([program, option], capture_output=True, text=True, check=True).stdout
     except (OSError, subprocess.CalledProcessError):
-        return False
-    return "--with-pam" in answer.stdout
+        return ""
 
 
 def has_locale(name: str) -> bool:

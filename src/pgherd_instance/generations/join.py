@@ -29,6 +29,7 @@ from typing import Any
 import psycopg
 from patroni.dcs import Cluster
 
+from pgarchive.durability import sync
 from pgarchive.history import Generation, SwitchKind
 from pgarchive.names import parse_lsn
 from pgherd_instance.dcs.client import Dcs, wait
@@ -39,7 +40,7 @@ from pgherd_instance.postgres import sessions
 from pgherd_instance.postgres.data_directory import CONTROL, control, delete_data, identifier
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.postgres.sessions import Session
-from pgherd_instance.system import disk_space, whole_files
+from pgherd_instance.system import disk_space
 from pgherd_instance.system.errors import ConfigurationError
 from pgherd_instance.system.lock import COPY
 from pgherd_instance.system.volume import major_of
@@ -216,7 +217,7 @@ def _join(layout: InstanceLayout, dcs: Dcs, own: str, leader: Leader) -> None:
 def _keep(layout: InstanceLayout, directory: Path) -> None:
     logger.warning("keeping the data of PostgreSQL %s; copying the leader", major_of(layout.data))
     layout.data.rename(directory)
-    whole_files.sync(layout.root)
+    sync(layout.root)
 
 
 def _exchange(layout: InstanceLayout, dcs: Dcs, origin: Path, aside: Path) -> None:

@@ -10,10 +10,11 @@ from dataclasses import asdict, dataclass, replace
 from enum import StrEnum
 from pathlib import Path
 
+from pgarchive.durability import sync
 from pgherd_instance.generations import released
 from pgherd_instance.postgres.data_directory import delete_data
 from pgherd_instance.system.volume import VolumeLayout
-from pgherd_instance.system.whole_files import sync, write_durably
+from pgherd_instance.system.whole_files import write_durably
 
 
 class Kind(StrEnum):

@@ -7,6 +7,8 @@ import os
 import threading
 from pathlib import Path
 
+from pgarchive.durability import sync
+
 ASIDE = "pgsql_tmp."
 """Prefix of an unfinished file. Base backups and pg_rewind skip such names."""
 _WRITING = threading.Lock()
@@ -36,15 +38,6 @@ def write(file: Path, content: str | bytes, mode: int | None = None, *, durably:
 def write_durably(file: Path, content: str | bytes) -> None:
     """Replace a file so that the new content survives a crash of the machine."""
     write(file, content, durably=True)
-
-
-def sync(directory: Path) -> None:
-    """Make renames in this directory durable."""
-    descriptor = os.open(directory, os.O_RDONLY)
-    try:
-        os.fsync(descriptor)
-    finally:
-        os.close(descriptor)
 
 
 def replace(file: Path, text: str, mode: int = 0o600) -> None:

@@ -11,9 +11,10 @@ from pathlib import Path
 import pytest
 import yaml
 
+from pgarchive.memory import Memory
 from pgherd_instance.config.configuration import configure
 from pgherd_instance.config.environment import Environment, parse, with_secret_files
-from pgherd_instance.config.machine import cgroup_limit, has_locale, installations, memory
+from pgherd_instance.config.machine import has_locale, installations, memory
 from pgherd_instance.config.patroni_environment import patroni_environment
 from pgherd_instance.supervisor import certificates, contract_files
 from pgherd_instance.system.errors import ConfigurationError
@@ -31,7 +32,7 @@ def pod(root: Path, **variables: str) -> Environment:
 @pytest.mark.parametrize(
     ("v1", "v2", "expected"),
     [
-        ("536870912\n", "max\n", 512 * 1024**2),
+        ("536870912\n", None, 512 * 1024**2),
         (None, "536870912\n", 512 * 1024**2),
         (None, "max\n", None),
         (None, "garbage", None),
@@ -39,11 +40,12 @@ def pod(root: Path, **variables: str) -> Environment:
     ],
 )
 def test_cgroup_limits(tmp_path: Path, v1: str | None, v2: str | None, expected: int | None) -> None:
-    files = {"v1": v1, "v2": v2}
+    files = {"memory/memory.limit_in_bytes": v1, "memory.max": v2}
+    (tmp_path / "memory").mkdir()
     for name, text in files.items():
         if text is not None:
             (tmp_path / name).write_text(text)
-    assert cgroup_limit(tmp_path / "v1", tmp_path / "v2") == expected
+    assert (Memory(tmp_path).limit() or None) == expected
 
 
 def test_memory_of_a_pod_that_is_a_process(tmp_path: Path) -> None:

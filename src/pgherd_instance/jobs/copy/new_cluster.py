@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from pgherd_instance.config import machine
 from pgherd_instance.generations import timelines
 from pgherd_instance.postgres import sessions
 from pgherd_instance.postgres.data_directory import delete_data
@@ -81,13 +82,8 @@ def settings(server: Session, layout: InstanceLayout, target: str) -> str:
 
 def loadable(layout: InstanceLayout, major: str, libraries: str) -> str:
     """Filter ``shared_preload_libraries`` to those that this version has and that are safe in a second server."""
-    directories = [layout.installed / major / "lib", layout.installed / major / "lib/postgresql"]
-    desired = [name.strip() for name in libraries.split(",") if name.strip()]
-    return ",".join(
-        name
-        for name in desired
-        if name not in NEVER_PRELOADED and any((directory / f"{name}.so").exists() for directory in directories)
-    )
+    usable = machine.libraries(layout.bin_dir(major)) - NEVER_PRELOADED
+    return ",".join(name for name in map(str.strip, libraries.split(",")) if name in usable)
 
 
 def altered(layout: InstanceLayout, target: str) -> Iterator[str]:

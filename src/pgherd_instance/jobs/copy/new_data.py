@@ -13,9 +13,10 @@ from __future__ import annotations
 import shutil
 from pathlib import Path
 
+from pgarchive.durability import sync
 from pgarchive.ownership import notes
 from pgherd_instance.generations import history
-from pgherd_instance.system import tablespaces, whole_files
+from pgherd_instance.system import tablespaces
 from pgherd_instance.system.volume import VolumeLayout
 
 
@@ -30,7 +31,7 @@ def complete(data: Path) -> None:
         notes.note_new_data(staging(data))
         history.begin(staging(data))
     staging(data).rename(data)
-    whole_files.sync(data.parent)
+    sync(data.parent)
     bootstrap_marker(data).unlink(missing_ok=True)
 
 

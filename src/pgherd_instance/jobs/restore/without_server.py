@@ -11,6 +11,7 @@ import re
 from dataclasses import replace
 
 from pgarchive.archiver.disk import request_backup
+from pgarchive.durability import sync
 from pgarchive.names import Segment, parse_lsn
 from pgarchive.progress import listening
 from pgherd_instance.dcs.client import Dcs
@@ -22,7 +23,6 @@ from pgherd_instance.jobs.restore import restore_in_place
 from pgherd_instance.jobs.runner import Job
 from pgherd_instance.postgres.data_directory import control, identifier
 from pgherd_instance.postgres.programs import InstanceLayout, run
-from pgherd_instance.system import whole_files
 from pgherd_instance.system.volume import major_of
 from pgjobs import Phase
 
@@ -56,7 +56,7 @@ def prepare(job: Job, request: Journal) -> None:
     replace(Record.read(layout.data), replaces=current, target_time=request.target_time).write(layout.new)
     prepared = layout.previous(identifier(layout, layout.new))
     layout.new.rename(prepared)
-    whole_files.sync(prepared.parent)
+    sync(prepared.parent)
     _report_ready(job, request.target_time)
 
 

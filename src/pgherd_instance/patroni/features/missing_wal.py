@@ -9,11 +9,12 @@ rule out an archive outage, the archive must be able to return the leader's late
 
 from __future__ import annotations
 
-import re
 import struct
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
+
+from pgarchive.names import Segment, is_segment
 
 OLDEST = """
 SELECT pg_catalog.min(pg_catalog.right(name, 16)) FROM pg_catalog.pg_ls_waldir() WHERE name ~ '^[0-9A-F]{24}$'
@@ -28,14 +29,14 @@ def missing_wal(wal: Path, control: dict[str, str], leader: Any, is_archived: Ca
     ``control`` is the local pg_controldata output and ``leader`` is a cursor. ``is_archived`` is None without an
     archive.
     """
-    segment, page = int(control["Bytes per WAL segment"]), int(control["WAL block size"])
-    newest = next(own_segments(wal, segment), None)
+    size, page = int(control["Bytes per WAL segment"]), int(control["WAL block size"])
+    newest = _newest_segment(wal, size)
     leader.execute(OLDEST)
     oldest = leader.fetchone()[0]
     if newest is None or not oldest:
         return ""
-    is_full = _position(newest, segment - page) == number(newest.name, segment) * segment + segment - page
-    name = following(newest.name, segment) if is_full else newest.name
+    is_full = _position(wal / str(newest), size - page) == newest.end - page
+    name = str(newest.plus(1) if is_full else newest)
     if name[8:] >= oldest:
         return ""
     if is_archived is None:
@@ -48,23 +49,11 @@ def missing_wal(wal: Path, control: dict[str, str], leader: Any, is_archived: Ca
     return "" if is_archived(latest[:8] + name[8:]) or not is_archived(latest) else name
 
 
-def own_segments(wal: Path, size: int) -> Iterator[Path]:
-    """Yield the segments whose content matches their name, newest first. Recycled segments still have old content."""
-    files = [file for file in wal.iterdir() if re.fullmatch("[0-9A-F]{24}", file.name)]
-    for file in sorted(files, key=lambda file: (file.name[8:], file.name), reverse=True):
-        if _position(file, 0) == number(file.name, size) * size:
-            yield file
-
-
-def number(name: str, size: int) -> int:
-    """Return a segment's number, counted from the start of all WAL."""
-    return int(name[8:16], 16) * ((1 << 32) // size) + int(name[16:], 16)
-
-
-def following(name: str, size: int) -> str:
-    """Return the name of the next segment on the same timeline."""
-    high, low = divmod(number(name, size) + 1, (1 << 32) // size)
-    return f"{name[:8]}{high:08X}{low:08X}"
+def _newest_segment(wal: Path, size: int) -> Segment | None:
+    """Return the last segment whose content matches its name. Recycled segments still have old content."""
+    segments = [Segment.parse(file.name, size) for file in wal.iterdir() if is_segment(file.name)]
+    segments.sort(key=lambda segment: (segment.number, segment.timeline), reverse=True)
+    return next((segment for segment in segments if _position(wal / str(segment), 0) == segment.start), None)
 
 
 def _position(file: Path, offset: int) -> int:

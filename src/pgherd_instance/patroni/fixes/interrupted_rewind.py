@@ -22,10 +22,11 @@ from typing import Any
 
 from patroni import global_config
 
+from pgarchive.durability import sync
 from pgherd_instance.postgres.data_directory import CONTROL
 from pgherd_instance.system.patching import Original, wrap
 from pgherd_instance.system.volume import VolumeLayout
-from pgherd_instance.system.whole_files import sync, write_durably
+from pgherd_instance.system.whole_files import write_durably
 
 logger = logging.getLogger(__name__)
 
