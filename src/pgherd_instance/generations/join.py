@@ -22,7 +22,8 @@ import os
 import tarfile
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from io import RawIOBase
+from functools import partial
+from io import BufferedReader, RawIOBase
 from pathlib import Path
 from typing import Any
 
@@ -68,13 +69,13 @@ class Leader:
     major: str
     size: int
 
-    def read(self, name: str, offset: int = 0, length: int = PIECE) -> bytes:
+    def read(self, name: str, offset: int, length: int) -> bytes:
         """Read from a file, relative to the leader's data directory. Empty at the end, or if the file is missing."""
         row = self.server.execute(READ, (os.path.join(self.data, name), offset, length), binary=True).fetchone()
         return bytes(row[0]) if row and row[0] else b""
 
     def whole(self, name: str) -> bytes:
-        return b"".join(iter(_Remote(self, name).piece, b""))
+        return b"".join(iter(partial(_Remote(self, name).read, PIECE), b""))
 
 
 def follow(layout: InstanceLayout, dcs: Dcs) -> None:
@@ -267,7 +268,8 @@ def _build(layout: InstanceLayout, leader: Leader, description: Mapping[str, Any
 def _link(layout: InstanceLayout, leader: Leader, description: Mapping[str, Any]) -> bool:
     delete_data(layout.new)
     layout.new.mkdir(mode=0o700)
-    with tarfile.open(fileobj=_Remote(leader, f"../{layout.directory.name}/{snapshot.FILES}"), mode="r|") as archive:
+    files = BufferedReader(_Remote(leader, f"../{layout.directory.name}/{snapshot.FILES}"), PIECE)
+    with tarfile.open(fileobj=files, mode="r|") as archive:
         # Trusted, because our own leader wrote it. Python before 3.11.4 has no filters.
         archive.extraction_filter = getattr(tarfile, "fully_trusted_filter", None)
         archive.extractall(layout.new)
@@ -300,21 +302,12 @@ class _Remote(RawIOBase):
     def __init__(self, leader: Leader, name: str) -> None:
         self._leader, self._name = leader, name
         self._offset = 0
-        self._left = b""
-
-    def piece(self) -> bytes:
-        data = self._leader.read(self._name, self._offset)
-        self._offset += len(data)
-        return data
 
     def readable(self) -> bool:
         return True
 
-    def read(self, size: int = -1) -> bytes:
-        while size < 0 or len(self._left) < size:
-            if not (data := self.piece()):
-                break
-            self._left += data
-        size = len(self._left) if size < 0 else size
-        result, self._left = self._left[:size], self._left[size:]
-        return result
+    def readinto(self, buffer: Any) -> int:
+        data = self._leader.read(self._name, self._offset, len(buffer))
+        buffer[: len(data)] = data
+        self._offset += len(data)
+        return len(data)
