@@ -49,8 +49,10 @@ class Api:
     def other_pods(self) -> list[Any]:
         """Return the pods of the other members."""
         selector = ",".join(f"{key}={value}" for key, value in self.labels.items())
-        pods = self.call("GET", f"pods?{urlencode({'labelSelector': selector})}")["items"]
-        return [pod for pod in pods if pod["metadata"]["name"] != self.member]
+        return [pod for pod in self.pods(selector) if pod["metadata"]["name"] != self.member]
+
+    def pods(self, selector: str) -> list[Any]:
+        return list(self.call("GET", f"pods?{urlencode({'labelSelector': selector})}")["items"])
 
     def metadata(self, path: str) -> dict[str, Any] | None:
         """Return the metadata of an object such as ``pods/NAME``, or None if it does not exist."""

@@ -5,30 +5,20 @@ from __future__ import annotations
 import json
 import logging
 import os
-import ssl
 import subprocess
 import time
-import urllib.error
-import urllib.parse
-import urllib.request
-from collections.abc import Callable, Mapping, Sequence
-from pathlib import Path
-from typing import Any, TypeVar
-
-import yaml
+from collections.abc import Mapping, Sequence
+from typing import Any
 
 from pgarchive.errors import ArchiveError
 from pgarchive.numbers import number, seconds
 from pgarchive.store import Store
+from pgherd_instance.dcs.kubernetes_api import Api, ApiError
 from pgherd_instance.jobs.dumps import dump_files, dump_owners, dump_restore, dump_store
 from pgherd_instance.system import signals
 from pgherd_instance.system.errors import InstanceError
 
 logger = logging.getLogger(__name__)
-
-ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
-"""Directory with the pod's token and the API server's CA certificate."""
-T = TypeVar("T")
 
 
 def main(_: Sequence[str]) -> int:
@@ -93,39 +83,21 @@ def _dump(environment: Mapping[str, str], store: Store, timestamp: int) -> None:
 
 
 def pods(environment: Mapping[str, str]) -> list[dict[str, Any]]:
-    """Return the cluster's members. Pooler pods also have a role label and are filtered out."""
-    server, token, authority = _api_server(environment)
-    selector = f"{environment['CLUSTER_NAME_LABEL']}={environment['SCOPE']},spilo-role"
-    path = f"/api/v1/namespaces/{environment['POD_NAMESPACE']}/pods?labelSelector={urllib.parse.quote(selector)}"
-    request = urllib.request.Request(f"{server}{path}", headers={"Authorization": f"Bearer {token}"})
-    trust = urllib.request.HTTPSHandler(context=ssl.create_default_context(cafile=authority))
-    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}), trust)
-    with _patiently(environment, lambda: direct.open(request, timeout=30)) as answer:
-        items: list[dict[str, Any]] = json.load(answer)["items"]
-    return [pod for pod in items if "connection-pooler" not in pod["metadata"]["labels"]]
+    """Return the cluster's members. Pooler pods also have a role label and are filtered out. Raises InstanceError.
 
-
-def _patiently(environment: Mapping[str, str], request: Callable[[], T]) -> T:
-    """Repeat a request while connections fail, as they do until a service mesh's proxy has started."""
-    for _ in range(number(environment, "LOGICAL_BACKUP_CONNECT_RETRIES") - 1):
+    The request is repeated while connections fail, as they do until a service mesh's proxy has started.
+    """
+    api = Api({"namespace": environment["POD_NAMESPACE"]}, environment["SCOPE"], member="")
+    retries = number(environment, "LOGICAL_BACKUP_CONNECT_RETRIES") - 1
+    while True:
         try:
-            return request()
-        except urllib.error.HTTPError:
-            raise
-        except OSError as error:
+            return api.pods(f"{environment['CLUSTER_NAME_LABEL']}={api.scope},spilo-role,!connection-pooler")
+        except ApiError as error:
+            if error.status or retries <= 0:
+                raise InstanceError(f"cannot list the pods of cluster {api.scope}: {error}") from None
             logger.warning("the API server does not answer: %s", error)
-            time.sleep(seconds(environment, "LOGICAL_BACKUP_CONNECT_RETRY_DELAY", 2))
-    return request()
-
-
-def _api_server(environment: Mapping[str, str]) -> tuple[str, str, str | None]:
-    """Return (address, token, CA file) from the node's kubeconfig, or else from the pod's service account."""
-    if environment.get("KUBECONFIG"):
-        config = yaml.safe_load(Path(environment["KUBECONFIG"]).read_text())
-        return config["clusters"][0]["cluster"]["server"], config["users"][0]["user"]["token"], None
-    host, port = environment["KUBERNETES_SERVICE_HOST"], environment.get("KUBERNETES_SERVICE_PORT") or "443"
-    address = f"[{host}]" if ":" in host else host
-    return f"https://{address}:{port}", (ACCOUNT / "token").read_text().strip(), str(ACCOUNT / "ca.crt")
+        retries -= 1
+        time.sleep(seconds(environment, "LOGICAL_BACKUP_CONNECT_RETRY_DELAY", 2))
 
 
 def sources(environment: Mapping[str, str], members: Sequence[Mapping[str, Any]]) -> list[str]:

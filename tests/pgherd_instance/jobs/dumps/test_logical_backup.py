@@ -115,7 +115,9 @@ def test_a_dump_that_fails_leaves_nothing(storage: Storage, tmp_path: Path, monk
     assert storage.uploads == {}
 
 
-def test_the_api_server_is_asked_again_until_a_proxy_has_started(tmp_path: Path) -> None:
+def test_the_api_server_is_asked_again_until_a_proxy_has_started(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     class Proxy(BaseHTTPRequestHandler):
         has_started = False
 
@@ -126,9 +128,16 @@ def test_the_api_server_is_asked_again_until_a_proxy_has_started(tmp_path: Path)
 
     with TCPServer(("127.0.0.1", 0), Proxy) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
-        cluster = {"cluster": {"server": f"http://127.0.0.1:{server.server_address[1]}"}}
-        (tmp_path / "config").write_text(json.dumps({"clusters": [cluster], "users": [{"user": {"token": "t"}}]}))
-        given = {"KUBECONFIG": str(tmp_path / "config"), "LOGICAL_BACKUP_CONNECT_RETRY_DELAY": "0"}
+        config = {
+            "current-context": "job",
+            "contexts": [{"name": "job", "context": {"cluster": "job", "user": "job"}}],
+            "clusters": [{"name": "job", "cluster": {"server": f"http://127.0.0.1:{server.server_address[1]}"}}],
+            "users": [{"name": "job", "user": {"token": "t"}}],
+        }
+        (tmp_path / "config").write_text(json.dumps(config))
+        monkeypatch.setattr("patroni.dcs.kubernetes.KUBE_CONFIG_DEFAULT_LOCATION", str(tmp_path / "config"))
+        monkeypatch.setenv("KUBECONFIG", str(tmp_path / "config"))
+        given = {"LOGICAL_BACKUP_CONNECT_RETRY_DELAY": "0"}
         try:
             assert pods({**SCOPE, **given, "CLUSTER_NAME_LABEL": "cluster-name", "POD_NAMESPACE": "team"}) == []
         finally:
