@@ -21,6 +21,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
+from pgarchive.names import Segment, history_file, parse_lsn
+
 RECORD_HEADER = 24
 """Size in bytes. The last four are the checksum of the whole record."""
 READ = "SELECT pg_catalog.pg_read_binary_file(%s, %s, %s, true)"
@@ -41,36 +43,20 @@ def divergence(control: dict[str, str], wal: Path, leader: Any) -> str:
     # Timeline 1 has no file, and a file that is missing proves nothing.
     if own_history and leader_history and own_history != leader_history[: len(own_history)]:
         return f"timeline {timeline} has a different parent on the leader"
-    checkpoint = position(control["Latest checkpoint location"])
-    if timeline == leader_timeline and checkpoint >= position(leader_position):
+    checkpoint = parse_lsn(control["Latest checkpoint location"])
+    if timeline == leader_timeline and checkpoint >= parse_lsn(leader_position):
         return "the last local checkpoint is ahead of the leader's WAL"
-    segment, offset = place(checkpoint, timeline, int(control["Bytes per WAL segment"]))
-    ours = _local(wal / segment)[offset : offset + RECORD_HEADER]
-    theirs = _at(leader, segment, offset, RECORD_HEADER)
+    segment = Segment.at(checkpoint, timeline, int(control["Bytes per WAL segment"]))
+    offset = checkpoint - segment.start
+    ours = _local(wal / str(segment))[offset : offset + RECORD_HEADER]
+    theirs = _at(leader, str(segment), offset, RECORD_HEADER)
     return "the leader's WAL lacks the last local checkpoint" if ours and theirs and ours != theirs else ""
-
-
-def history_file(timeline: int) -> str:
-    return f"{timeline:08X}.history"
 
 
 def parents(history: bytes) -> Sequence[tuple[str, str]]:
     """Return (timeline, switch point) for each line of a history file, without the free-text reason."""
     lines = (line.split() for line in history.decode(errors="replace").splitlines())
     return [(words[0], words[1]) for words in lines if len(words) > 1 and words[0].isdigit()]
-
-
-def position(location: str) -> int:
-    """Convert an LSN such as ``0/3000028`` to a byte position."""
-    high, low = (int(part, 16) for part in location.split("/"))
-    return (high << 32) + low
-
-
-def place(position: int, timeline: int, segment_size: int) -> tuple[str, int]:
-    """Return the segment that holds a position, and the offset in it."""
-    segment, offset = divmod(position, segment_size)
-    per_file = (1 << 32) // segment_size
-    return f"{timeline:08X}{segment // per_file:08X}{segment % per_file:08X}", offset
 
 
 def _local(file: Path) -> bytes:
