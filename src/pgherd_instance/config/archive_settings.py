@@ -1,7 +1,7 @@
 """Archive settings of Patroni and PostgreSQL (spec instance 1.11, 1.15 to 1.17).
 
 All functions are pure. The settings contain only commands that point to the directories with the archives' variables
-(``wal_environment``). ``data.from_archive`` decides later if a replica is restored or copied from the leader.
+(``wal_environment``). ``jobs.copy.from_archive`` decides later if a replica is restored or copied from the leader.
 """
 
 from __future__ import annotations
@@ -128,17 +128,13 @@ def clone_pgpass(environment: Environment) -> Path:
 
 def standby_cluster(environment: Environment, major: str) -> dict[str, Any]:
     """Return ``standby_cluster`` for Patroni's dynamic configuration; empty unless the cluster is a standby."""
-    archive = bool(wal_environment.variables(environment, STANDBY, major)) and not environment.clone_method
-    if environment.standby is None and not archive:
+    archive, get = bool(wal_environment.variables(environment, STANDBY, major)), environment.variables.get
+    if environment.clone_method or not (archive or get("STANDBY_HOST")):
         return {}
     section: dict[str, Any] = {"create_replica_methods": [*([STANDBY_FROM_ARCHIVE] if archive else []), FROM_LEADER]}
     if archive:
         section["restore_command"] = STANDBY_RESTORE
-    if environment.standby:
-        given = {
-            "host": environment.standby.host,
-            "port": environment.standby.port,
-            "primary_slot_name": environment.standby.slot,
-        }
+    if get("STANDBY_HOST"):
+        given = {key: get(f"STANDBY_{key.upper()}") for key in ("host", "port", "primary_slot_name")}
         section |= {key: value for key, value in given.items() if value}
     return {"standby_cluster": section}

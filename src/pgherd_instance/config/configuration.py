@@ -258,7 +258,7 @@ def _local_parameters(environment: Environment, machine: Machine, libraries: lis
         "bg_mon.listen_address": environment.listen or ("::" if machine.ipv6 else "0.0.0.0"),
         "bg_mon.history_buckets": 120,
         "pg_stat_statements.track_utility": "off",
-        "extwlist.extensions": ",".join(defaults.extensions()),
+        "extwlist.extensions": ",".join(defaults.EXTENSIONS),
         "extwlist.custom_path": str(paths.real("/scripts")),
     }
 
@@ -269,7 +269,7 @@ def _complete_bootstrap_hba(bootstrap: dict[str, Any], environment: Environment)
         bootstrap["pg_hba"] = [f"hostssl replication {environment.replication.name} all md5", *lines]
 
 
-# Spilo feature → (variables that request it, what happens instead).
+# Spilo feature → (variable that requests it, what happens instead).
 UNSUPPORTED: Mapping[str, tuple[str, str]] = {
     "pausing a clone at its recovery target": ("USE_PAUSE_AT_RECOVERY_TARGET", "the clone takes writes at once"),
     "running extra cron jobs": ("CRONTAB", "none of them runs"),
@@ -282,12 +282,11 @@ WITHOUT_EFFECT = frozenset({"[]"})
 
 
 def unsupported_features(variables: Mapping[str, str]) -> list[str]:
-    found = []
-    for feature, (names, instead) in UNSUPPORTED.items():
-        asked = [name for name in names.split(",") if variables.get(name) and variables[name] not in WITHOUT_EFFECT]
-        if asked:
-            found.append(f"{', '.join(asked)}: {feature} is not supported by this version; {instead}")
-    return found
+    return [
+        f"{name}: {feature} is not supported by this version; {instead}"
+        for feature, (name, instead) in UNSUPPORTED.items()
+        if variables.get(name) and variables[name] not in WITHOUT_EFFECT
+    ]
 
 
 def rest_api_login(superuser_password: str) -> dict[str, str]:

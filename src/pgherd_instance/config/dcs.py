@@ -9,7 +9,7 @@ from typing import Any
 
 import yaml
 
-from pgherd_instance.config.environment import Environment, Kubernetes, is_on, kubernetes_settings
+from pgherd_instance.config.environment import Environment, is_on, kubernetes_settings
 from pgherd_instance.system.errors import ConfigurationError
 
 # Unless the Kubernetes API is used, the first of these that has an address is chosen.
@@ -24,13 +24,13 @@ _OF_A_SERVICE = re.compile(r"\w+_(SERVICE_(HOST|PORT)\w*=|PORT_\d+_(TCP|UDP|SCTP
 
 def section(environment: Environment) -> dict[str, Any]:
     """Return the DCS section and ``namespace``. If no variable selects a DCS, the user's configuration has to."""
-    kubernetes = environment.kubernetes
-    if kubernetes is None:
+    if environment.kubernetes is None:
         return _with_copies(_foreign(environment), environment)
-    settings = _kubernetes(kubernetes)
-    if kubernetes.bypass_api_service:
+    settings, get = dict(environment.kubernetes), environment.variables.get
+    # Bypassing uses https to the API server's endpoints, which may contradict a kubeconfig.
+    if get("KUBERNETES_BYPASS_API_SERVICE", "true") == "true" and not get("KUBECONFIG"):
         settings["bypass_api_service"] = True
-    if kubernetes.use_endpoints:
+    if not is_on(get("KUBERNETES_USE_CONFIGMAPS", "")):
         settings |= {
             "use_endpoints": True,
             "pod_ip": environment.pod_ip,
@@ -66,22 +66,13 @@ def require_client(configuration: Mapping[str, Any]) -> None:
         )
 
 
-def _kubernetes(kubernetes: Kubernetes) -> dict[str, Any]:
-    return {
-        **kubernetes.settings,
-        "labels": dict(kubernetes.labels),
-        "bootstrap_labels": dict(kubernetes.bootstrap_labels),
-        **({"context": kubernetes.context} if kubernetes.context else {}),
-    }
-
-
 def _with_copies(store: dict[str, Any], environment: Environment) -> dict[str, Any]:
     """``NAMESPACE`` is the prefix in etcd here, so only ``POD_NAMESPACE`` says where the pod is."""
     namespace = environment.variables.get("POD_NAMESPACE")
     kubernetes = kubernetes_settings(environment.variables)
     if not (namespace and kubernetes and uses_etcd({**store, **environment.user})):
         return store
-    return {**store, COPIES: {**_kubernetes(kubernetes), "namespace": namespace}}
+    return {**store, COPIES: {**kubernetes, "namespace": namespace}}
 
 
 def _foreign(environment: Environment) -> dict[str, Any]:

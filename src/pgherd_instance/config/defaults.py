@@ -6,7 +6,6 @@ A default library that is not installed is omitted, because PostgreSQL would not
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 
 from pgherd_instance.config.environment import Environment
 
@@ -25,38 +24,21 @@ def max_connections(memory_mb: int) -> int:
     return min(max(100, memory_mb // 30), 1000)
 
 
-BASE = ("bg_mon", "pg_stat_statements", "pgextwlist", "pg_auth_mon", "set_user")
+PRELOADED = (
+    "bg_mon", "pg_stat_statements", "pgextwlist", "pg_auth_mon", "set_user", "timescaledb", "pg_cron", "pg_stat_kcache",
+)  # fmt: skip
 EXTENSIONS = (
     "btree_gin", "btree_gist", "citext", "extra_window_functions", "first_last_agg", "hll", "hstore", "hypopg",
     "intarray", "ltree", "pgcrypto", "pgq", "pgq_node", "pg_trgm", "postgres_fdw", "roaringbitmap", "tablefunc",
-    "uuid-ossp", "vector",
+    "uuid-ossp", "vector", "timescaledb", "pg_partman",
 )  # fmt: skip
-
-
-@dataclass(frozen=True)
-class Extra:
-    name: str
-    preloaded: bool
-    allowed: bool
-
-
-EXTRAS = (
-    Extra("timescaledb", preloaded=True, allowed=True),
-    Extra("pg_cron", preloaded=True, allowed=False),
-    Extra("pg_stat_kcache", preloaded=True, allowed=False),
-    Extra("pg_partman", preloaded=False, allowed=True),
-)
+"""The extensions that a database owner may create."""
 
 
 def libraries(installed: frozenset[str], *, pg_mon: bool) -> tuple[list[str], list[str]]:
     """Return the default libraries in load order, split into (installed, missing)."""
-    desired = [*BASE, *(extra.name for extra in EXTRAS if extra.preloaded), *(["pg_mon"] if pg_mon else [])]
+    desired = [*PRELOADED, *(["pg_mon"] if pg_mon else [])]
     return [name for name in desired if name in installed], [name for name in desired if name not in installed]
-
-
-def extensions() -> list[str]:
-    """Return the extensions that a database owner may create."""
-    return [*EXTENSIONS, *(extra.name for extra in EXTRAS if extra.allowed)]
 
 
 def hba_lines(environment: Environment, *, pam: bool) -> list[str]:

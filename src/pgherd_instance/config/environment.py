@@ -43,25 +43,6 @@ class Tls:
 
 
 @dataclass(frozen=True)
-class Kubernetes:
-    """Settings for Kubernetes as Patroni's DCS. ``settings`` are passed on unchanged."""
-
-    use_endpoints: bool
-    labels: Mapping[str, str]
-    bootstrap_labels: Mapping[str, str]
-    bypass_api_service: bool
-    context: str
-    settings: Mapping[str, Any]
-
-
-@dataclass(frozen=True)
-class Standby:
-    host: str
-    port: str
-    slot: str
-
-
-@dataclass(frozen=True)
 class Environment:
     """The parsed contract. ``variables`` is the raw environment, for values that are only passed on."""
 
@@ -88,8 +69,7 @@ class Environment:
     rest_address: str
     pg_address: str
     clone_method: str
-    standby: Standby | None
-    kubernetes: Kubernetes | None
+    kubernetes: Mapping[str, Any] | None
     tls: Tls
     paths: Paths
     user: Mapping[str, Any] = field(repr=False)
@@ -154,7 +134,6 @@ def parse(variables: Mapping[str, str]) -> Environment:
         rest_address=get("RESTAPI_CONNECT_ADDRESS") or host_port(pod_ip, api_port),
         pg_address=get("PG_CONNECT_ADDRESS") or host_port(pod_ip, port),
         clone_method=_clone_method(variables),
-        standby=_standby(variables),
         kubernetes=kubernetes_settings(variables) if is_on(get("DCS_ENABLE_KUBERNETES_API", "")) else None,
         tls=_tls(variables),
         paths=paths,
@@ -217,16 +196,6 @@ def _clone_method(variables: Mapping[str, str]) -> str:
     return method
 
 
-def _standby(variables: Mapping[str, str]) -> Standby | None:
-    if not variables.get("STANDBY_HOST") or variables.get("CLONE_METHOD"):
-        return None
-    return Standby(
-        host=variables["STANDBY_HOST"],
-        port=variables.get("STANDBY_PORT", ""),
-        slot=variables.get("STANDBY_PRIMARY_SLOT_NAME", ""),
-    )
-
-
 def _labels(variables: Mapping[str, str], name: str, default: Mapping[str, str]) -> Mapping[str, str]:
     """Parse a JSON map of strings. Unlike Spilo, reject an invalid one: the default could select other objects."""
     text = variables.get(name, "")
@@ -245,31 +214,23 @@ def _labels(variables: Mapping[str, str], name: str, default: Mapping[str, str])
 COPIED = ("follower_label_value", "tmp_role_label", "cacert", "retriable_http_codes")
 
 
-def kubernetes_settings(variables: Mapping[str, str]) -> Kubernetes | None:
-    """Return the labels and the connection, or None outside Kubernetes."""
+def kubernetes_settings(variables: Mapping[str, str]) -> dict[str, Any] | None:
+    """Return the labels and the connection as keys of Patroni's section ``kubernetes``, or None outside Kubernetes."""
     get = variables.get
-    kubeconfig = bool(get("KUBECONFIG"))
-    if not (kubeconfig or get("KUBERNETES_SERVICE_HOST")):
+    if not (get("KUBECONFIG") or get("KUBERNETES_SERVICE_HOST")):
         return None
-    settings: dict[str, Any] = {
+    optional = {key: get(f"KUBERNETES_{key.upper()}") for key in COPIED} | {
+        "context": get("PATRONI_KUBERNETES_CONTEXT")
+    }
+    return {
         "scope_label": get("KUBERNETES_SCOPE_LABEL") or "version",
         "role_label": get("KUBERNETES_ROLE_LABEL") or "spilo-role",
         "leader_label_value": get("KUBERNETES_LEADER_LABEL_VALUE") or "master",
         "standby_leader_label_value": get("KUBERNETES_STANDBY_LEADER_LABEL_VALUE") or "master",
+        "labels": _labels(variables, "KUBERNETES_LABELS", {"application": "spilo"}),
+        "bootstrap_labels": _labels(variables, "KUBERNETES_BOOTSTRAP_LABELS", {}),
+        **{key: value for key, value in optional.items() if value},
     }
-    for key in COPIED:
-        value = get(f"KUBERNETES_{key.upper()}")
-        if value:
-            settings[key] = value
-    return Kubernetes(
-        use_endpoints=not is_on(get("KUBERNETES_USE_CONFIGMAPS", "")),
-        labels=_labels(variables, "KUBERNETES_LABELS", {"application": "spilo"}),
-        bootstrap_labels=_labels(variables, "KUBERNETES_BOOTSTRAP_LABELS", {}),
-        # Bypassing uses https to the API server's endpoints, which may contradict a kubeconfig.
-        bypass_api_service=get("KUBERNETES_BYPASS_API_SERVICE", "true") == "true" and not kubeconfig,
-        context=get("PATRONI_KUBERNETES_CONTEXT", ""),
-        settings=settings,
-    )
 
 
 def _tls(variables: Mapping[str, str]) -> Tls:

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from pgherd_instance.config.defaults import extensions
+from pgherd_instance.config.defaults import EXTENSIONS
 from pgherd_instance.config.environment import parse
 from pgherd_instance.supervisor.contract_files import write_archives, write_scripts
 from tests.pgherd_instance.environments import A
@@ -14,7 +14,7 @@ def test_after_create_scripts_are_where_pgextwlist_expects_them(tmp_path: Path) 
     write_scripts(tmp_path)
     scripts = {path.parent.name for path in tmp_path.glob("*/after-create.sql")}
     assert scripts == {"pgq", "postgres_fdw", "pg_partman"}
-    assert scripts <= set(extensions()), "only what an owner may create has a script that ever runs"
+    assert scripts <= set(EXTENSIONS), "only what an owner may create has a script that ever runs"
 
 
 @pytest.mark.parametrize(
