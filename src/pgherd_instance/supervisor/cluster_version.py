@@ -20,45 +20,38 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from patroni.dcs import Cluster, Member
-from patroni.exceptions import DCSError, PatroniFatalException
+from patroni.exceptions import PatroniFatalException
 from patroni.request import PatroniRequest
 
-from pgherd_instance.dcs.connect import connect
-from pgherd_instance.system import signals
+from pgherd_instance.dcs.client import Dcs, wait
 
 logger = logging.getLogger(__name__)
 
-PAUSE = 1.0
 ANSWER = 3.0
 
 
-def data_version(configuration: Mapping[str, Any]) -> str | None:
-    """Return the major version, '' if there is no cluster or no DCS, or None after a stop signal.
+def data_version(configuration: Mapping[str, Any]) -> str:
+    """Return the major version, or '' if there is no cluster or no DCS. Exits the process on a stop signal.
 
     ``configuration`` is the part of Patroni's configuration with the DCS, the member name and the REST API.
     """
-    store = connect(configuration, reports=True)
+    dcs = Dcs(configuration, reports=True)
     request = PatroniRequest(dict(configuration), insecure=True)
     waits = False
     while True:
         try:
-            cluster = store.result(ANSWER).get_cluster()
+            cluster = dcs.read()
         except PatroniFatalException:
             return ""
-        except (DCSError, TimeoutError):
-            cluster = None
-        if cluster is not None:
-            if not (cluster.initialize or "").isdigit():
-                return ""
-            for member in _members(cluster, str(configuration["name"])):
-                if version := _server_version(request, member):
-                    return version
+        if not (cluster.initialize or "").isdigit():
+            return ""
+        for member in _members(cluster, dcs.name):
+            if version := _server_version(request, member):
+                return version
         if not waits:
-            problem = "the DCS is unreachable" if cluster is None else "no member is running"
-            logger.warning("waiting for the version of the cluster's data, which this member will copy: %s", problem)
+            logger.warning("waiting for the version of the data that this member will copy: no member is running")
         waits = True
-        if signals.wait(PAUSE) in signals.STOP:
-            return None
+        wait()
 
 
 def _members(cluster: Cluster, own_name: str) -> Iterable[Member]:

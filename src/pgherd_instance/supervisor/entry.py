@@ -41,10 +41,10 @@ def inspect(environment: Environment) -> tuple[Environment, Machine]:
     return environment, machine.observe(environment, encoding.candidates(environment))
 
 
-def ask_the_cluster(environment: Environment, observed: Machine) -> Machine | None:
+def ask_the_cluster(environment: Environment, observed: Machine) -> Machine:
     """Add the cluster's version if the data directory is empty and several versions are installed.
 
-    Returns None after a stop signal. Switches to Patroni's environment, which the supervisor would get anyway.
+    Exits on a stop signal. Switches to Patroni's environment, which the supervisor would get anyway.
     """
     if observed.data_version or len(observed.installations) < 2:
         return observed
@@ -54,8 +54,7 @@ def ask_the_cluster(environment: Environment, observed: Machine) -> Machine | No
     with imports.fast():
         from pgherd_instance.supervisor import cluster_version
 
-    version = cluster_version.data_version(membership(environment))
-    return None if version is None else replace(observed, cluster_version=version)
+    return replace(observed, cluster_version=cluster_version.data_version(membership(environment)))
 
 
 def show(_: Sequence[str]) -> int:
@@ -69,25 +68,22 @@ def show(_: Sequence[str]) -> int:
     return 0
 
 
-def main(_: Sequence[str]) -> int:
-    """Prepare the pod and execute the supervisor. Returns only after a stop signal.
+def main(_: Sequence[str]) -> NoReturn:
+    """Prepare the pod and execute the supervisor. Exits the process on a stop signal.
 
     In a container, root first switches to the user ``postgres``.
     """
-    if os.geteuid() == 0 and (paths := parse(os.environ).paths).root is None:
-        user.drop_root(paths)
+    paths = parse(os.environ).paths
+    user.drop_root(paths)
     # PostgreSQL's tools need a user name, including those that resume an upgrade.
     user.ensure()
-    volume_lock.hold(parse(os.environ).paths.data)
-    extended_installation.provide(os.environ, parse(os.environ).paths)
+    volume_lock.hold(paths.data)
+    extended_installation.provide(os.environ, paths)
     environment, observed = prepare()
     postmaster.remove_stale_locks(environment.paths.data, environment.paths.sockets(environment.port))
     if settle(environment):
         observed = machine.observe(environment, encoding.candidates(environment))
-    asked = ask_the_cluster(environment, observed)
-    if asked is None:
-        return 0
-    return become_supervisor(environment, configure(environment, asked))
+    become_supervisor(environment, configure(environment, ask_the_cluster(environment, observed)))
 
 
 def settle(environment: Environment) -> bool:

@@ -8,7 +8,6 @@ from __future__ import annotations
 import contextlib
 import logging
 import os
-import sys
 import time
 from collections.abc import Callable, Sequence
 from functools import partial
@@ -55,7 +54,7 @@ class Helper:
         with contextlib.suppress(OSError):
             if arguments := self._due():
                 self._earliest = time.monotonic() + self._interval
-                self._process = children.start([sys.executable, "-m", *arguments], bound_to_this())
+                self._process = children.start(arguments, bound_to_this())
 
 
 def of_this_pod(layout: VolumeLayout) -> list[Helper]:

@@ -47,8 +47,7 @@ TIMEOUT = 600
 def main(majors: Sequence[str]) -> int:
     """Return 0 if members would work. Raises InstanceError with the problems."""
     environment = parse(os.environ)
-    if os.geteuid() == 0 and environment.paths.root is None:
-        user.drop_root(environment.paths, COMMAND, *majors)
+    user.drop_root(environment.paths, COMMAND, *majors)
     user.ensure()
     contract_files.create_socket_directory(environment)
     try:

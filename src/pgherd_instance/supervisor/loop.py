@@ -26,7 +26,6 @@ import ctypes
 import logging
 import os
 import signal
-import sys
 import time
 from collections.abc import Sequence
 from pathlib import Path
@@ -56,13 +55,14 @@ def main(arguments: Sequence[str]) -> int:
     logging.basicConfig(level=logging.INFO, format=LOG_FORMAT)
     data, patroni_yml, *certificates = map(Path, arguments)
     children.load_shared()
-    return run([sys.executable, "-m", "pgherd_instance.patroni", str(patroni_yml)], data, certificates)
+    return run(["pgherd_instance.patroni", str(patroni_yml)], data, certificates)
 
 
 def run(command: Sequence[str], data: Path, certificates: Sequence[Path]) -> int:
     """Run Patroni until it exits, and return the exit status for this process.
 
-    ``data`` is the data directory. A change to one of the ``certificates`` makes Patroni reload.
+    ``command`` follows ``python -m``, and ``data`` is the data directory. A change to one of the ``certificates`` makes
+    Patroni reload.
     """
     signals.hold()
     volume_lock.hold(data)
@@ -76,7 +76,6 @@ def run(command: Sequence[str], data: Path, certificates: Sequence[Path]) -> int
     versions = _versions(certificates)
     patroni = children.start(command, bound_to_this(), {watchdog.VARIABLE: str(deadline.file)}, deadline.file)
     status, gently = _wait(patroni.pid, certificates, versions, deadline, helper_processes.of_this_pod(layout))
-    patroni.returncode = status
     _stop_remaining(data, gently=gently or status == reexec.OTHER_DATA)
     if gently or status == reexec.OTHER_DATA:
         # The shutdown ended the running backup, if any. The next one starts without a delay.

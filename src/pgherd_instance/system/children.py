@@ -16,13 +16,12 @@ import logging
 import os
 import runpy
 import signal
-import subprocess
 import sys
 import threading
 import traceback
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import NoReturn, Protocol
+from typing import NoReturn
 
 from pgarchive import allocator
 
@@ -38,22 +37,15 @@ OWN = ("pgherd_instance", "pgarchive", "pgdiagnosis", "pgjobs")
 """Packages that each child imports again. A pod of ``pgherd up`` outlives updates, and must not mix two versions."""
 
 
-class Child(Protocol):
-    """The part of ``subprocess.Popen`` that the supervisor uses."""
+class Child:
+    """A forked program."""
 
-    pid: int
-    returncode: int | None
-
-    def poll(self) -> int | None:
-        """Return None while the child runs."""
-
-
-class _Forked:
     def __init__(self, pid: int) -> None:
         self.pid = pid
         self.returncode: int | None = None
 
     def poll(self) -> int | None:
+        """Return None while the child runs."""
         if self.returncode is None:
             try:
                 pid, status = os.waitpid(self.pid, os.WNOHANG)
@@ -75,25 +67,22 @@ def load_shared() -> None:
 
 
 def start(
-    command: Sequence[str], begin: Callable[[], None], variables: Mapping[str, str] | None = None, file: int = -1
+    arguments: Sequence[str], begin: Callable[[], None], variables: Mapping[str, str] | None = None, file: int = -1
 ) -> Child:
-    """Start a command. Only ``python -m MODULE …`` shares memory. Raises OSError.
+    """Start ``python -m`` with these ``arguments``. Raises OSError.
 
     The child calls ``begin`` before its program. It gets additional ``variables``, and the descriptor ``file``.
     """
-    if list(command[:2]) != [sys.executable, "-m"]:
-        environment = {**os.environ, **(variables or {})}
-        return subprocess.Popen(command, preexec_fn=begin, env=environment, pass_fds=[file] if file >= 0 else [])
     _flush()
     if pid := os.fork():
-        return _Forked(pid)
+        return Child(pid)
     status = 1
     try:
         os.environ.update(variables or {})
-        _detach(command, file)
+        _detach([sys.executable, "-m", *arguments], file)
         # This unblocks signals, so it comes last.
         begin()
-        status = _run(command[2], command[3:])
+        status = _run(arguments[0], arguments[1:])
     except BaseException:
         traceback.print_exc()
     finally:

@@ -16,4 +16,3 @@ class ConfigurationError(InstanceError):
 
     def __init__(self, subject: str, problem: str, fix: str) -> None:
         super().__init__(f"{subject}: {problem}. {fix[:1].upper()}{fix[1:]}.")
-        self.subject = subject

@@ -27,5 +27,9 @@ def run(main: Callable[[], int]) -> NoReturn:
                     stream.flush()
             os._exit(status)
 
-    status = main()
+    try:
+        status = main()
+    except SystemExit as end:
+        status = end.code if isinstance(end.code, int) else None
+        raise
     sys.exit(status)

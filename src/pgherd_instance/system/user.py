@@ -26,7 +26,7 @@ _CAN_DROP = 8
 """Number of CAP_SETPCAP."""
 
 
-def ensure(users: Path = USERS, home: str = "/home/postgres") -> None:
+def ensure() -> None:
     """Give the current user a name. Raises ConfigurationError for root, or if the passwd file is not writable."""
     uid, gid = os.geteuid(), os.getegid()
     if uid == 0:
@@ -37,11 +37,11 @@ def ensure(users: Path = USERS, home: str = "/home/postgres") -> None:
         pwd.getpwuid(uid)
     except KeyError:
         try:
-            users.write_text(f"{NAME}:x:{uid}:{gid}:PostgreSQL:{home}:/bin/bash\n")
+            USERS.write_text(f"{NAME}:x:{uid}:{gid}:PostgreSQL:/home/postgres:/bin/bash\n")
         except OSError as error:
             raise ConfigurationError(
                 "the container's user",
-                f"{uid} has no name, and {users} cannot be written ({error.strerror})",
+                f"{uid} has no name, and {USERS} cannot be written ({error.strerror})",
                 "give the pod a writable /run, or run it as a user that the image knows (101)",
             ) from None
 
@@ -74,22 +74,19 @@ def drop_root(paths: Paths, *arguments: str) -> None:
         ) from None
 
 
-def chown_tree(tree: Path, uid: int, gid: int) -> int:
-    """Change the owner of a directory tree, and return the number of changed entries.
+def chown_tree(tree: Path, uid: int, gid: int) -> None:
+    """Change the owner of a directory tree.
 
     Symbolic links are never followed, even if a sidecar replaces a directory with one during the walk.
     """
-    changed = 0
     for _, directories, files, fd in os.fwalk(tree, follow_symlinks=False):
         for name in (".", *directories, *files):
             try:
                 owner = os.stat(name, dir_fd=fd, follow_symlinks=False)
                 if (owner.st_uid, owner.st_gid) != (uid, gid):
                     os.chown(name, uid, gid, dir_fd=fd, follow_symlinks=False)
-                    changed += 1
             except FileNotFoundError:
                 continue
-    return changed
 
 
 def setpriv_command(found: pwd.struct_passwd, groups: Sequence[int], *, can_drop: bool) -> list[str]:

@@ -13,18 +13,25 @@ from pathlib import Path
 from tests.support.host.polling import eventually
 
 PATIENCE = 120
+SHELL = """
+import os, sys
+from pgherd_instance.system import watchdog
+os.set_inheritable(int(os.environ[watchdog.VARIABLE]), True)
+os.execl("/bin/sh", "sh", "-c", sys.argv[1])
+"""
 SUPERVISOR = """
 import sys
 from pathlib import Path
 from pgherd_instance.supervisor import loop
 folder = Path(sys.argv[1])
-sys.exit(loop.run(["/bin/sh", "-c", sys.argv[2]], folder / "data", [folder / "crt"]))
+sys.exit(loop.run(["shell", sys.argv[2]], folder / "data", [folder / "crt"]))
 """
 
 
 @contextlib.contextmanager
 def supervised(folder: Path, script: str) -> Iterator[subprocess.Popen[bytes]]:
     """Start the supervisor as nohup would. Signals that are ignored outside must still work inside."""
+    (folder / "shell.py").write_text(SHELL)
     process = subprocess.Popen(
         ["/bin/sh", "-c", "trap '' HUP INT; exec \"$@\"", "sh", sys.executable, "-c", SUPERVISOR, str(folder), script],
         cwd=folder,

@@ -16,7 +16,7 @@ from pgherd_instance.system import children
 logging.basicConfig(level=logging.INFO)
 children.load_shared()
 secret, shared = os.memfd_create("secret", 0), os.memfd_create("shared")
-child = children.start([sys.executable, "-m", "program", sys.argv[1]], lambda: None, {"SHARED": str(shared)}, shared)
+child = children.start(["program", sys.argv[1]], lambda: None, {"SHARED": str(shared)}, shared)
 try:
     while child.poll() is None:
         time.sleep(0.01)

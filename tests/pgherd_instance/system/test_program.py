@@ -16,18 +16,18 @@ class Witness:
         write(2, b"teardown")
 
 def main():
-    if sys.argv[1] == "thread":
+    if sys.argv[1] != "alone":
         threading.Thread(target=threading.Event().wait, daemon=True).start()
     atexit.register(print, "handler")
     print("output")
-    return 3
+    return sys.exit(3) if sys.argv[1] == "stopped" else 3
 
 witness = Witness()
 program.run(main)
 """
 
 
-@pytest.mark.parametrize(("mode", "teardown"), [("thread", ""), ("alone", "teardown")])
+@pytest.mark.parametrize(("mode", "teardown"), [("thread", ""), ("stopped", ""), ("alone", "teardown")])
 def test_the_end_of_a_program(mode: str, teardown: str) -> None:
     done = subprocess.run([sys.executable, "-c", PROGRAM, mode], capture_output=True, text=True, check=False)
     assert (done.returncode, done.stdout, done.stderr) == (3, "output\nhandler\n", teardown)

@@ -40,8 +40,7 @@ def main(arguments: Sequence[str]) -> int:
     parser = argparse.ArgumentParser(prog=COMMAND)
     parser.add_argument("--deleted", action="store_true", help="include all clusters that had this name")
     options = parser.parse_args(arguments)
-    if os.geteuid() == 0 and (paths := parse(os.environ).paths).root is None:
-        user.drop_root(paths, COMMAND, *arguments)
+    user.drop_root(parse(os.environ).paths, COMMAND, *arguments)
     entries = answer(Request(kind=READ_ARCHIVE, arguments={"deleted": options.deleted}))
     sys.stdout.write(f"\n{json.dumps(entries)}\n")
     return 0
