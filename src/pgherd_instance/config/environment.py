@@ -219,9 +219,8 @@ def kubernetes_settings(variables: Mapping[str, str]) -> dict[str, Any] | None:
     get = variables.get
     if not (get("KUBECONFIG") or get("KUBERNETES_SERVICE_HOST")):
         return None
-    optional = {key: get(f"KUBERNETES_{key.upper()}") for key in COPIED} | {
-        "context": get("PATRONI_KUBERNETES_CONTEXT")
-    }
+    optional = {key: get(f"KUBERNETES_{key.upper()}") for key in COPIED}
+    optional["context"] = get("PATRONI_KUBERNETES_CONTEXT")
     return {
         "scope_label": get("KUBERNETES_SCOPE_LABEL") or "version",
         "role_label": get("KUBERNETES_ROLE_LABEL") or "spilo-role",

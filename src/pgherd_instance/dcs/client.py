@@ -6,7 +6,7 @@ import functools
 import json
 import logging
 import time
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 from concurrent import futures
 from typing import Any
 
@@ -82,10 +82,7 @@ class Dcs:
         while (cluster := self.read()).initialize != identifier:
             if not self.waits_for_this_member(cluster, previous):
                 return False
-            try:
-                self._writes.identify(cluster, identifier)
-            except Exception as error:  # each DCS has its own errors; the next read decides
-                logger.warning("cannot write the new system identifier to the DCS: %s", error)
+            if not _attempt("write the new system identifier to the DCS", self._writes.identify, cluster, identifier):
                 wait()
         self._writes.publish()
         return True
@@ -97,10 +94,8 @@ class Dcs:
             if not paused:
                 del dynamic["pause"]
             version = cluster.config.version if cluster.config else None
-            try:
-                self._dcs.set_config_value(json.dumps(dynamic, separators=(",", ":")), version)
-            except Exception as error:  # as above
-                logger.warning("cannot write the pause to the DCS: %s", error)
+            text = json.dumps(dynamic, separators=(",", ":"))
+            if not _attempt("write the pause to the DCS", self._dcs.set_config_value, text, version):
                 wait()
         self._writes.publish()
 
@@ -117,10 +112,7 @@ class Dcs:
     def release_own_lock(self) -> None:
         """Release the leader lock if this member has it. No server may run. A failure leaves the lock to expire."""
         if (leader := self.read().leader) and leader.name == self.name:
-            try:
-                self._dcs.delete_leader(leader)
-            except Exception as error:  # as above
-                logger.warning("cannot release the leader lock: %s", error)
+            _attempt("release the leader lock", self._dcs.delete_leader, leader)
 
     def _clear_synchronous(self) -> None:
         for _ in range(TRIES):
@@ -128,10 +120,7 @@ class Dcs:
             if sync.is_empty:
                 self._writes.publish()
                 return
-            try:
-                self._dcs.delete_sync_state(version=sync.version)
-            except Exception as error:  # as above
-                logger.warning("cannot clear the list of synchronous replicas in the DCS: %s", error)
+            _attempt("clear the list of synchronous replicas in the DCS", self._dcs.delete_sync_state, sync.version)
             wait()
 
     def annotate(self, name: str, text: Mapping[str, object] | None) -> None:
@@ -149,10 +138,16 @@ def clear_position(writes: Writes) -> None:
     Either could keep the member with the cluster's data from becoming the leader. A leader that stopped last is alone
     in that list.
     """
+    _attempt("clear the previous leader's position in the DCS", writes.clear_position)
+
+
+def _attempt(what: str, write: Callable[..., object], *arguments: object) -> bool:
+    """Return True if the write reports success. Each DCS has its own errors, and reports a refusal by its result."""
     try:
-        writes.clear_position()
-    except Exception as error:  # each DCS has its own errors
-        logger.warning("cannot clear the previous leader's position in the DCS: %s", error)
+        return bool(write(*arguments))
+    except Exception as error:
+        logger.warning("cannot %s: %s", what, error)
+        return False
 
 
 def is_paused(cluster: Cluster) -> bool:
