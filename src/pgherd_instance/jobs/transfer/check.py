@@ -10,16 +10,18 @@ from dataclasses import dataclass, field, replace
 import psycopg
 from psycopg import sql
 
-from pgarchive.progress import duration, readable
+from pgarchive.progress import readable
 from pgherd_instance.jobs.transfer import (
     check_database,
     definitions,
+    demands,
     logins,
     rate,
     replication,
     roles,
     services,
     tables,
+    turns,
 )
 from pgherd_instance.jobs.transfer.check_database import DUMP, Finding
 from pgherd_instance.jobs.transfer.differences import forecast
@@ -39,8 +41,6 @@ from pgherd_instance.postgres.obstacles import Obstacle
 from pgjobs.differences import Difference
 
 OLDEST = 10
-SPEED = 30 * 2**20
-"""Assumed bytes per second for the estimate, including indexes."""
 COPY_WORKERS = 2
 SETTINGS = "SELECT name, setting FROM pg_settings"
 RIGHTS = """
@@ -191,6 +191,7 @@ def of_source(request: Request, source: Facts, databases: Sequence[Database]) ->
     if request.replicates:
         yield from _of_publisher(source, len(databases))
         yield from _of_sessions(source)
+        yield from demands.of_standbys(source.server, source.settings)
     if request.way_back:
         found = (*_of_subscriber(request, source, len(databases)), *_of_writer(source, creates=False))
         yield from _of_way_back(request, found)
@@ -199,11 +200,13 @@ def of_source(request: Request, source: Facts, databases: Sequence[Database]) ->
     others = [name for (name,) in source.server.rows(DATABASES) if name not in (*names, *SERVICE_DATABASES)]
     if others := [name for name in others if name != "postgres" or _postgres_has_tables(source.server)]:
         yield f"these databases are not moved: {', '.join(others)}"
-    size = sum(sum(tables.sizes(database).values()) for database in databases)
-    seconds = size / SPEED + (2 * size / request.max_rate if request.max_rate and request.replicates else 0)
-    limited = f", plus the copy and the comparison at {readable(request.max_rate)}/s" if seconds > size / SPEED else ""
-    estimate = f"{readable(size)} take about {duration(seconds)} at an assumed {readable(SPEED)}/s{limited}"
-    yield estimate if request.replicates else f"{estimate}, and writes are stopped for the whole copy"
+    yield from demands.of_connections(source.server, source.service, source.settings)
+    yield demands.estimate(request, databases)
+
+
+def of_link(request: Request, link: Link) -> Findings:
+    """Check one database, after :func:`run` has passed."""
+    return Findings.of(check_database.find(request, link))
 
 
 def _postgres_has_tables(source: Server) -> bool:
@@ -217,9 +220,11 @@ def _of_links(transfer: Transfer, source: Facts, target: Facts, links: Sequence[
     request = transfer.request
     found: list[Finding] = [f"from {source} to {target.major} of {target.server}"]
     found += _of_writer(target, creates=True)
+    found += demands.of_connections(target.server, target.service, target.settings)
     if request.replicates:
         found += _of_subscriber(request, target, len(links))
         found += _of_old_versions(request, source, target)
+        found += demands.of_turns(len(links), target.settings)
     if request.way_back:
         found += _of_way_back(request, (*_of_publisher(target, len(links)), *_of_programs(target)))
     for link in links:
@@ -265,9 +270,9 @@ def _of_publisher(facts: Facts, databases: int) -> Iterator[Finding]:
         yield Obstacle(
             f"{facts.user} may not replicate from {server}", facts.service.replication.format(role=facts.role)
         )
-    ours = databases + COPY_WORKERS
+    ours, running = databases + COPY_WORKERS, min(databases, turns.SEATS) + COPY_WORKERS
     yield from facts.at_least("max_replication_slots", ours + len(server.rows(OTHER_SLOTS, server.name)))
-    yield from facts.at_least("max_wal_senders", ours + server.rows(OTHER_SENDERS, server.name)[0][0])
+    yield from facts.at_least("max_wal_senders", running + server.rows(OTHER_SENDERS, server.name)[0][0])
 
 
 def _of_subscriber(request: Request, facts: Facts, databases: int) -> Iterator[Finding]:
@@ -278,9 +283,10 @@ def _of_subscriber(request: Request, facts: Facts, databases: int) -> Iterator[F
         yield Obstacle(f"{facts.user} may not create subscriptions in {facts.server}", fix)
     if not facts.server.is_local and not request.address:
         yield Obstacle(f"{facts.server} must connect to this cluster", "pass --address HOST:PORT")
-    yield from facts.at_least("max_logical_replication_workers", databases + COPY_WORKERS)
+    running = min(databases, turns.SEATS) + COPY_WORKERS
+    yield from facts.at_least("max_logical_replication_workers", running)
     # The launcher and extensions take some of the workers.
-    yield from facts.at_least("max_worker_processes", databases + COPY_WORKERS + 2)
+    yield from facts.at_least("max_worker_processes", running + 2)
     origins = "max_active_replication_origins" if facts.major >= 18 else "max_replication_slots"
     yield from facts.at_least(origins, databases + COPY_WORKERS)
 

@@ -3,6 +3,7 @@
 * A slot that retains more WAL than the limit is dropped. Only that frees the disk; a pause alone would fill it. If it
   is the slot of one table's copy, the finished tables keep following. At half the limit, no new work starts.
 * A table that can no longer be published is withdrawn, unless the event trigger of :mod:`replication` has done so.
+* Of databases that take :mod:`turns`, the one that lags most gets the next, even while the worker builds an index.
 
 It holds one session, and reads only slots and statistics of the whole server. It reads the catalog of a database after
 a rollback there, which may be a write that the publication has broken.
@@ -12,6 +13,7 @@ from __future__ import annotations
 
 import logging
 import random
+import re
 import threading
 import time
 from collections.abc import Sequence
@@ -19,9 +21,10 @@ from collections.abc import Sequence
 import psycopg
 from psycopg import sql
 
-from pgherd_instance.jobs.transfer import replication
+from pgherd_instance.jobs.transfer import replication, turns
 from pgherd_instance.jobs.transfer.sides import Database, Link, first_line
 from pgherd_instance.replication import publishable
+from pgherd_instance.replication.slots import Slots
 
 logger = logging.getLogger(__name__)
 
@@ -34,6 +37,8 @@ SELECT database::text, max(pg_current_wal_lsn() - restart_lsn),
   CASE WHEN current_setting('track_counts')::bool THEN pg_stat_get_db_xact_rollback(datoid) END
 FROM pg_replication_slots WHERE strpos(slot_name, %s) = 1 OR slot_name ~ '_sync_' GROUP BY database, datoid
 """
+LAGS = 64 * 2**20
+"""Bytes of lag from which a database gets a turn, or an eighth of the limit if that is less."""
 THRIFT, LONGEST_WAIT = 20, 30.0
 """Reading catalogs takes at most one in so many seconds, unless the next reading would wait longer than that."""
 
@@ -43,7 +48,7 @@ class Guard:
 
     def __init__(self, limit: int) -> None:
         self._limit = limit
-        self._databases: Sequence[Database] = ()
+        self._watched: tuple[Sequence[Database], Sequence[Database]] = (), ()
         self._own: Database | None = None
         self._rollbacks: dict[str, int | None] = {}
         self._next_reading = 0.0
@@ -51,8 +56,9 @@ class Guard:
         self._thread = threading.Thread(target=self._run, name="guard", daemon=True)
         self._thread.start()
 
-    def watch(self, databases: Sequence[Database]) -> None:
-        self._databases = databases
+    def watch(self, databases: Sequence[Database], subscribers: Sequence[Database] = ()) -> None:
+        """``subscribers`` are the copies of the databases, in the same order."""
+        self._watched = databases, subscribers
 
     def stop(self) -> None:
         self._stopped.set()
@@ -61,7 +67,10 @@ class Guard:
     def _run(self) -> None:
         while not self._stopped.wait(INTERVAL):
             try:
-                self._look(self._databases)
+                databases, subscribers = self._watched
+                self._look(databases)
+                if len(subscribers) > turns.SEATS:
+                    self._give_turn([Link(*pair) for pair in zip(databases, subscribers, strict=True)])
             except psycopg.Error as error:
                 logger.warning("cannot watch %s: %s", self._own, first_line(error))
                 self._leave()
@@ -89,6 +98,21 @@ class Guard:
             _withdraw_unidentified(self._enter(watched[name]))
             self._rollbacks[name] = suspects[name]
             self._next_reading = began + min(LONGEST_WAIT, THRIFT * (time.monotonic() - began))
+
+    def _give_turn(self, links: Sequence[Link]) -> None:
+        if self._own is None or not turns.IN_TURN.acquire(blocking=False):
+            return
+        try:
+            slots = Slots(self._own.session, f"^{re.escape(self._own.server.name)}")
+            lag, subscribers = slots.lag(), {replication.name_of(link): link.target for link in links}
+            unused = (slot.name for slot in slots.read() if not slot.sender and slot.name in subscribers)
+            lagging = [name for name in unused if lag.get(name, 0) > min(LAGS, self._limit // 8)]
+            for name in sorted(lagging, key=lambda one: -lag[one]):
+                with subscribers[name].again() as target:
+                    if turns.take(Link(self._own, target), name):
+                        return
+        finally:
+            turns.IN_TURN.release()
 
     def _enter(self, database: Database) -> Database:
         if self._own is None or self._own.server is not database.server or self._own.name != database.name:

@@ -238,25 +238,27 @@ def reconnect(transfer: Transfer, link: Link) -> None:
 
 def enable(link: Link) -> None:
     """Enable the subscription, if it exists and need not wait for its turn."""
-    turns.take_if_free(link, name_of(link))
+    with turns.IN_TURN:
+        turns.take_if_free(link, name_of(link))
 
 
 def take_turn(link: Link) -> bool:
     """Make the subscription run. Return True if it has just started."""
-    return turns.take(link, name_of(link))
+    with turns.IN_TURN:
+        return turns.take(link, name_of(link))
 
 
 def refresh(link: Link) -> None:
     """Start copying the tables that were published, and stop applying those that were withdrawn."""
-    take_turn(link)
-    with patiently(link.target), triggers.suspended(link.target):
+    with turns.IN_TURN, patiently(link.target), triggers.suspended(link.target):
+        take_turn(link)
         link.target.run("ALTER SUBSCRIPTION {it} REFRESH PUBLICATION", it=sql.Identifier(name_of(link)))
 
 
 def unsubscribe(target: Database) -> None:
     """Drop the subscription, but not its slot."""
     if name := subscription(target):
-        with patiently(target):
+        with turns.IN_TURN, patiently(target):
             subscriptions.drop(target.session, name)
 
 
@@ -294,15 +296,16 @@ def catches_up(link: Link, seconds: float) -> bool:
     position = link.source.value(POSITION, name_of(link))
     if position is None:
         return False
-    take_turn(link)
 
     def has_arrived() -> bool:
         return bool(link.target.value(ARRIVED, position, position, name_of(link)))
 
-    if has_arrived():
-        return True
-    _send_later_position(link.source)
-    return catch_up.within(seconds, has_arrived)
+    with turns.IN_TURN:
+        take_turn(link)
+        if has_arrived():
+            return True
+        _send_later_position(link.source)
+        return catch_up.within(seconds, has_arrived)
 
 
 def _send_later_position(source: Database) -> None:

@@ -3,13 +3,14 @@
 At most :data:`SEATS` are enabled. The slot of a disabled one keeps its changes, so a turn loses nothing. The cost is
 in the pause of a switch: the databases that have no seat catch up one after the other.
 
-Who gives way follows from the servers alone: one that copies no table, and of those the one with the least lag. So a
-long transaction is not interrupted again and again.
+The subscription that gives way is one that copies no table, and of those the one with the least lag. So a long
+transaction is not interrupted again and again.
 """
 
 from __future__ import annotations
 
 import re
+import threading
 from typing import NamedTuple
 
 from pgherd_instance.jobs.transfer.sides import Database, Link
@@ -17,6 +18,8 @@ from pgherd_instance.replication import catch_up, subscriptions
 from pgherd_instance.replication.slots import Slots
 
 SEATS = 3
+IN_TURN = threading.RLock()
+"""Held while a subscription must stay enabled or disabled, because :mod:`guard` gives turns from its own thread."""
 ENDS_WITHIN, STARTS_WITHIN = 5.0, 2.0
 """Seconds to wait for a worker. The launcher may also wait for ``wal_retrieve_retry_interval``."""
 SUBSCRIPTIONS = """

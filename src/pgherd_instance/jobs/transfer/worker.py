@@ -25,7 +25,17 @@ from functools import partial
 
 import psycopg
 
-from pgherd_instance.jobs.transfer import check, cleanup, definitions, failures, fence, replication, roles, switch
+from pgherd_instance.jobs.transfer import (
+    check,
+    cleanup,
+    failures,
+    fence,
+    replication,
+    roles,
+    switch,
+    turns,
+    visits,
+)
 from pgherd_instance.jobs.transfer.definitions import Definitions
 from pgherd_instance.jobs.transfer.differences import since_switch, store
 from pgherd_instance.jobs.transfer.differences.review import Review
@@ -47,7 +57,6 @@ PAUSES = {Phase.COPY: 2.0, Phase.COMPARE: 0.5}
 IDLE_PAUSE = 10.0
 RETRY_PAUSES = (1.0, 2.0, 5.0, 10.0, 30.0)
 """They grow, because clients queue behind each attempt to lock a table."""
-SHOWN = 3
 PREDECESSORS = """
 SELECT pg_terminate_backend(pid) FROM pg_stat_activity
 WHERE application_name = %s AND usename = current_user AND pid <> pg_backend_pid()
@@ -68,7 +77,9 @@ class Worker:
         self._followers: list[Follower] = []
         self._targets: list[Definitions] = []
         self._evicted: set[str] = set()
-        self._checked: list[str] = []
+        self._visits = visits.Visits(transfer, lambda one: self._rehearsal.after(one, one.advance()))
+        self._is_undecided = False
+        self._reviewed: Report | None = None
         self._refusal = ""
         self._pause = ""
 
@@ -80,7 +91,12 @@ class Worker:
                 if report.phase.is_final or not goes_on(report):
                     return
                 errors = min(self._errors.count, len(RETRY_PAUSES))
-                time.sleep(RETRY_PAUSES[errors - 1] if errors else PAUSES.get(report.phase, IDLE_PAUSE))
+                if errors:
+                    time.sleep(RETRY_PAUSES[errors - 1])
+                else:
+                    visits.pause(
+                        [one.link for one in self._followers], report.phase, PAUSES.get(report.phase, IDLE_PAUSE)
+                    )
 
     def close(self) -> None:
         self._guard.stop()
@@ -103,6 +119,7 @@ class Worker:
         self._publish(report._replace(moved=self._moved))
 
     def _disconnect(self) -> None:
+        self._is_undecided, self._reviewed = False, None
         for follower in self._followers:
             follower.link.close()
 
@@ -122,8 +139,11 @@ class Worker:
             return report
         self._evict(transfer.target)
         links = self._links()
+        # A decision is committed in the first database, so the others need no login in each round.
+        if self._is_undecided and links and not links[0].target.get("stage"):
+            return self._before_switch(links)
         if {link.target.get("stage") for link in links} - {""} == {SWITCHED}:
-            self._guard.watch([link.target for link in links])
+            self._guard.watch([link.target for link in links], [link.source for link in links])
             if any(link.target.get("settled") != SWITCHED for link in links):
                 self._moved = _names(links)  # now, because the source may be unreachable
                 switch.settle(links, SWITCHED)
@@ -146,6 +166,7 @@ class Worker:
             )
         if wanted in ("confirm", "back") and not any(link.target.has_state() for link in links):
             return self._end(Report(Phase.DONE, "nothing is left to move or to clean up"))
+        self._is_undecided = self._moved is not None
         return self._before_switch(links)
 
     def _links(self) -> list[Link]:
@@ -162,37 +183,30 @@ class Worker:
         self._say(Report(Phase.REFUSED, self._refusal) if self._refusal else report)
 
     def _before_switch(self, links: Sequence[Link]) -> Report:
-        self._guard.watch([link.source for link in links])
+        self._guard.watch([link.source for link in links], [link.target for link in links])
         if not links or not all(link.source.exists() for link in links):
             self._followers = []
-            return self._check() or Report(Phase.INTERRUPTED, "the databases have changed; trying again")
-        held = [follower.discard_if_outdated() for follower in self._followers]
-        state = [definitions.checksum(follower.definitions.of(follower.link.source)) for follower in self._followers]
-        reports: list[Report] = []
-        for follower, hold in zip(self._followers, held, strict=True):
-            is_new = not hold and not follower.link.target.has_state()
-            if is_new and any(report.phase == Phase.COPY for report in reports):
-                continue  # one database at a time, so that the source stays usable
-            if (is_new or state != self._checked) and (blocked := self._check()):
-                return blocked
-            self._checked = state
-            reports.append(hold or self._rehearsal.after(follower, follower.advance()))
-            self._journal.note(follower.link, reports[-1].phase, reports[-1].message)
-        report = min(reports, key=lambda one: URGENCY.index(one.phase))
+            blocked = visits.blocked_by(check.run(self._transfer, foresees=False).obstacles)
+            return blocked or Report(Phase.INTERRUPTED, "the databases have changed; trying again")
+        reports = self._visits.round(self._followers)
+        if self._visits.visited:
+            self._reviewed = None
+            for follower, report in reports.items():
+                self._journal.note(follower.link, report.phase, report.message)
+        report = min(reports.values(), key=lambda one: URGENCY.index(one.phase))
         if self._refusal:
             return Report(Phase.REFUSED, self._refusal)
         if report.phase != Phase.READY:
             return report
-        report = self._review.ready(self._followers, ". ".join(dict.fromkeys(one.message for one in reports)))
-        report = self._rehearsal.of_logins(links) or report
-        if report.phase == Phase.READY and self._transfer.request.stage == "switch":
-            return self._attempt("the switch", self._switch)
-        return report
-
-    def _check(self) -> Report | None:
-        obstacles = check.run(self._transfer, foresees=False).obstacles
-        more = f" (and {len(obstacles) - SHOWN} more; --check lists all)" if len(obstacles) > SHOWN else ""
-        return Report(Phase.BLOCKED, ". ".join(obstacles[:SHOWN]) + more) if obstacles else None
+        text = ". ".join(dict.fromkeys(reports[one].message for one in self._followers))
+        self._reviewed = self._reviewed or self._review.ready(self._followers, text)
+        report = self._rehearsal.of_logins(links) or self._reviewed
+        if report.phase != Phase.READY or self._transfer.request.stage != "switch":
+            return report
+        if self._visits.visited < len(links):
+            self._visits.wake_all()
+            return self._before_switch(links)
+        return self._attempt("the switch", self._switch)
 
     def _switch(self) -> float:
         if not self._transfer.request.is_export:
@@ -232,6 +246,9 @@ class Worker:
         if wanted == "back":
             return Report(Phase.REFUSED, self._refusal) if self._refusal else self._attempt("the return", self._return)
         reasons = [switch.watch_way_back(link, known) for link, known in zip(links, self._targets, strict=True)]
+        for link, ended in zip(links, reasons, strict=True) if len(links) > turns.SEATS else ():
+            if not ended:
+                replication.catches_up(link.back, 2.0)
         if not max(reasons):
             self._review.after_switch(links)
         way_back = f"there is no way back: {reason}" if (reason := max(reasons)) else f"{transfer.source} follows it"
