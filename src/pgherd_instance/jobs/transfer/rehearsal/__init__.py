@@ -4,6 +4,6 @@
 * :mod:`run` is the worker's last step before "ready to switch". It copies the remaining :mod:`content`, and tries the
   fence, the cleanup and the way back (:mod:`endings`).
 
-Invariant: the source's clients never wait. The source is only read, or changed in a transaction that is rolled back
-and gives up a lock that is not free.
+Invariant: the source is only read, or changed in a transaction that is rolled back. That never waits for a lock of a
+client, and never excludes readers. Only the way back's disabled subscription is really created, and dropped again.
 """

@@ -26,14 +26,13 @@ FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE n.nspname !~
 
 
 def fence_and_cleanup(database: Database) -> list[str]:
-    """Close, open and remove the fence, and roll that back. Return notes. Raises Failure.
+    """Close and open the fence, clean up, and roll that back. Return notes. Raises Failure.
 
     One table stands for those of its owner in its schema, because each trial takes a lock.
     """
     alike = defaultdict(list)
-    for table in tables.read(database):
-        if not table.of_extension:
-            alike[table.owner, table.parts[0], table.has_rows].append(table)
+    for table in fence.unfenced(database):
+        alike[table.owner, table.parts[0], table.has_rows].append(table)
     with database.session.transaction(force_rollback=True):
         with concerning(f"cannot stop the writes to {database}"):
             fence.close(database)
@@ -46,7 +45,8 @@ def fence_and_cleanup(database: Database) -> list[str]:
             replication.drop_publication(database)
             if not fence.has_triggers(database):
                 cleanup.drop_schema(database)
-    return [f"the fence could not be tried on {busy[0]} of {database.server}, which was locked"] if busy else []
+    named = ", ".join(busy[:TRIES]) + (f" and {len(busy) - TRIES} more" if len(busy) > TRIES else "")
+    return [f"the fence could not be tried on {named} of {database.server}, because of locks"] if busy else []
 
 
 def way_back(transfer: Transfer, link: Link) -> None:
@@ -81,8 +81,12 @@ def _several(group: list[Table]) -> list[Table]:
 
 
 def _fences(database: Database, table: Table) -> bool:
-    """False if the table is locked. One message holds all statements, so that the lock ends without a round trip."""
-    statements = f"SAVEPOINT trial; {fence.NO_TRIGGER}; {fence.TRIGGER}; {fence.NO_TRIGGER}; ROLLBACK TO trial"
+    """False if the table is locked. One message holds all statements, so that the lock ends without a round trip.
+
+    The trigger is not dropped. That takes an exclusive lock, which can cancel queries on the source's replicas.
+    """
+    locking = "LOCK TABLE ONLY {table} IN SHARE ROW EXCLUSIVE MODE NOWAIT"
+    statements = f"SAVEPOINT trial; {locking}; {fence.NO_TRIGGER}; {fence.TRIGGER}; ROLLBACK TO trial"
     problem = f"cannot stop the writes to {table.name} in {database}"
     with concerning(problem, f"pass --exclude-table {'.'.join(table.parts)}"), _unless_locked(database):
         database.run(statements, table=table.identifier)
