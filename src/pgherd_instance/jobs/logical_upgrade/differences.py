@@ -35,7 +35,6 @@ def _copy(ahead: Session, behind: Session, database: str) -> Iterator[str]:
     read = partial(properties.of_database, database=database) if database else properties.of_roles
     wanted, present = read(ahead), read(behind)
     changes = {key: wanted.get(key) for key in wanted.keys() | present.keys() if wanted.get(key) != present.get(key)}
-    # A role that cannot be dropped keeps nothing that lets it log in.
     for key, value in properties.in_order(changes):
         if reason := properties.attempt(behind, properties.statement(key, value, database, behind.info.server_version)):
             yield f"{_subject(key, database)} cannot be changed in the other version: {reason}"

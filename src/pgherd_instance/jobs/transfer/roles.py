@@ -25,9 +25,11 @@ from pgherd_instance.replication.properties import Key, Kind, Properties
 POWERS = ("SUPERUSER", "REPLICATION")
 FLAGS = ("CREATEDB", "CREATEROLE", "BYPASSRLS")
 RETURNED_RECORD = f"{PREFIX}returned_roles"
+# The creator of a role is a member of it. Another creator could write any change into the record.
 RECORDS = """
-SELECT rolname::text, coalesce(shobj_description(oid, 'pg_authid'), '') FROM pg_roles
-WHERE rolname = %s OR rolname = %s AND (pg_has_role(oid, 'MEMBER') OR current_setting('server_version_num') < '160000')
+SELECT rolname::text, coalesce(shobj_description(r.oid, 'pg_authid'), '') FROM pg_roles r WHERE rolname IN (%s, %s)
+  AND NOT EXISTS (SELECT FROM pg_auth_members WHERE roleid = r.oid AND pg_get_userbyid(member) <> current_user)
+  AND (pg_has_role(r.oid, 'MEMBER') OR current_setting('server_version_num')::int < 160000)
 """
 OWNERS = "SELECT DISTINCT pg_get_userbyid(refobjid)::text FROM pg_shdepend WHERE deptype = 'o'"
 RELEASED = "role:"
@@ -183,14 +185,13 @@ def before_cleanup(server: Server) -> None:
 
 def _keep(target: Database, *, has_returned: bool) -> None:
     name = _record_of(target.server)
+    rename = sql.SQL("ALTER ROLE {} RENAME TO {}").format(sql.Identifier(name), sql.Identifier(RETURNED_RECORD))
     with target.session.transaction():
-        records = dict(target.run(RECORDS, name, RETURNED_RECORD).fetchall())
-        if has_returned and name in records and RETURNED_RECORD not in records:
-            target.run("ALTER ROLE {it} RENAME TO {new}", it=sql.Identifier(name), new=sql.Identifier(RETURNED_RECORD))
-        else:
-            # After a switch, applications use the roles of the earlier transfer too.
-            for record in records.keys() - ({RETURNED_RECORD} if has_returned else set()):
-                target.run("DROP ROLE {it}", it=sql.Identifier(record))
+        if has_returned:
+            properties.attempt(target.session, rename)
+        # After a confirmation, applications use the roles of an earlier transfer too.
+        for record, _ in target.run(RECORDS, name, name if has_returned else RETURNED_RECORD).fetchall():
+            target.run("DROP ROLE {it}", it=sql.Identifier(record))
 
 
 def remove(server: Server) -> None:

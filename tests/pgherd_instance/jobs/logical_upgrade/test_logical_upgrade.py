@@ -112,6 +112,7 @@ def follow_and_take_over(pods: Pods, made: list[Pod]) -> None:
         variables = (f"PGVERSION={TARGET}", f"PGHERD_OPERATION={number}")
         pod.begin(*variables, "python3", f"{pod.root}/scripts/inplace_upgrade.py", "2", option, "--wait")
         wait(f"{pod.name} has it", lambda pod=pod: is_ready(pods, pod, number), *made)
+    first.sql("COMMENT ON ROLE admin IS 'changed after the copy'")
     disconnect_subscriptions(first)
     assert upgrade(first, 2, "--go") == ""
     # The operator creates this file once the poolers have paused. Without it, the server stops only after a timeout.
@@ -154,6 +155,7 @@ def test_a_new_version_follows_and_takes_over(pods: Pods, again: bool) -> None:
     rows = {int(number) for number in first.sql("SELECT id FROM written").split()}
     assert rows >= set(writer.committed)
     assert first.sql("SELECT nextval('counter')") == "7"
+    assert "changed after the copy" in first.sql("SELECT shobj_description('admin'::regrole, 'pg_authid')")
     is_sound(first, TARGET)
     assert first.sql("SELECT count(*) FROM pg_stats WHERE tablename = 'written'") == "1"
     wait("the replica follows", lambda: follows(second, TARGET), *made)

@@ -82,7 +82,7 @@ def of_property(key: Key, outcome: Outcome, meaningful: Collection[str], *, matt
         is_felt = key.name in meaningful or key.name == "role" or "." in key.name
         consequence = "Queries can give other results" if is_felt else "Its sessions get the target's value"
     elif key.kind in (Kind.COMMENT, Kind.ATTRIBUTE):
-        consequence, is_felt = "No query depends on it", False
+        consequence, is_felt = "The target's value applies", False
     else:
         consequence, is_felt = "Statements or rules that depend on it do not work as before", True
     reason = f". The target refuses it: {outcome.refusals[key]}" if key in outcome.refusals else ""
