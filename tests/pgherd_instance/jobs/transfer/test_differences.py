@@ -2,22 +2,27 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
 
+import psycopg
 import pytest
 
-from pgherd_instance.jobs.transfer import check
+from localkube.node.packages import MAJORS
+from pgherd_instance.jobs.transfer import check, survey
 from pgherd_instance.jobs.transfer.differences import store
 from pgherd_instance.jobs.transfer.request import Request
 from pgherd_instance.jobs.transfer.worker import Worker
 from pgjobs.differences import Difference
+from tests.pgherd_instance.jobs.transfer import object_zoo
 from tests.pgherd_instance.jobs.transfer.servers import PASSWORD, Move, cluster, connect, managed, new_shop, run
 from tests.support.platform.platforms import eventually
 from tests.support.servers.postgresql_server import Server
 
 GERMAN = {"timezone": "Europe/Berlin", "datestyle": "iso, dmy", "default_text_search_config": "pg_catalog.german"}
+TOTAL = "CREATE FUNCTION total() RETURNS numeric LANGUAGE sql SECURITY DEFINER AS 'SELECT sum(balance) FROM accounts'"
 ROLES = "SELECT rolname FROM pg_roles WHERE rolname !~ '^pg_' ORDER BY 1"
 
 
@@ -53,7 +58,7 @@ def test_settings_roles_and_comments_move_or_wait_for_acceptance(own: Server, lo
     shop = new_shop(own)
     run(own, shop, f"COMMENT ON DATABASE {shop} IS 'the shop'; CREATE PUBLICATION feed FOR TABLE accounts")
     run(own, shop, "CREATE ROLE boss LOGIN SUPERUSER; CREATE ROLE dba LOGIN SUPERUSER; CREATE ROLE team")
-    run(own, shop, "SET ROLE boss; CREATE VIEW turnover AS SELECT sum(balance) FROM accounts")
+    run(own, shop, f"SET ROLE boss; {TOTAL}")
     run(own, shop, "CREATE ROLE bob LOGIN CREATEDB PASSWORD 'old' IN ROLE team; ALTER ROLE bob SET work_mem = '9MB'")
     move = Move.of(local, own, directory, shop, method="dump")
     foreseen = check.run(move.transfer()).differences
@@ -64,6 +69,7 @@ def test_settings_roles_and_comments_move_or_wait_for_acceptance(own: Server, lo
         ("role dba", "has SUPERUSER only at the source"),
         ("setting TimeZone", "Europe/Berlin at the source"),
     } <= told(foreseen, needs_acceptance=False)
+    assert ids(survey.run(move.request).findings.differences) == ids(foreseen)
     assert ("bob",) not in run(local, "postgres", ROLES)
 
     assert f"--accept {ids(foreseen)[0]}" in move.reach("ready")
@@ -87,8 +93,107 @@ def test_settings_roles_and_comments_move_or_wait_for_acceptance(own: Server, lo
     ) == [("the shop",)]
     bob = "SELECT rolcreatedb, rolconfig, pg_has_role(oid, 'team', 'MEMBER'), shobj_description(oid, 'pg_authid')"
     assert run(local, shop, f"{bob} FROM pg_roles WHERE rolname = 'bob'") == [(False, None, False, "new")]
-    assert run(local, shop, "TABLE turnover") == [(0,)]
+    assert run(local, shop, "SELECT total()", "bob") == [(0,)]
     assert not [name for (name,) in run(local, shop, ROLES) if name == "dba" or name.startswith("pgherd")]
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "method"),
+    [
+        (14, 18, "logical"),
+        *(pytest.param(old, 18, "logical", marks=pytest.mark.long) for old in (10, 11, 12, 13, 15, 16, 17, 18)),
+        *(
+            pytest.param(*case, marks=pytest.mark.long)
+            for case in ((12, 13, "logical"), (14, 14, "dump"), (18, 18, "dump"))
+        ),
+    ],
+)
+def test_objects_that_moved_do_not_differ(directory: Path, old: int, new: int, method: str) -> None:
+    if old < min(MAJORS) and not os.environ.get(f"POSTGRESQL_{old}"):
+        pytest.skip(f"set POSTGRESQL_{old} to an installation of that version")
+    with managed(old) as service, cluster(new) as local:
+        run(service, "postgres", "ALTER ROLE master SUPERUSER")
+        shop = new_shop(service)
+        for statements in object_zoo.statements(old):
+            run(service, shop, statements)
+        move = Move.of(local, service, directory, shop, method=method)
+        move.reach("ready")
+        assert told(listed(move)) == set()
+        notes = {name for name, _ in told(listed(move), needs_acceptance=False)}
+        assert {name for name in notes if not name.startswith(("role ", "extension ", "setting "))} == set()
+        move.reach("switched", stage="switch")
+        assert run(local, shop, "SELECT obj_description(4711, 'pg_largeobject')") == [("a file",)]
+
+
+@pytest.mark.long
+def test_each_kind_of_difference_is_found_and_an_idle_import_does_not_search(directory: Path) -> None:
+    with managed(18, log_statement="all") as service, cluster() as local:
+        shop = new_shop(service)
+        for statements in ("ALTER ROLE master SUPERUSER", *object_zoo.statements(18)):
+            run(service, shop, statements)
+        run(service, shop, "SET allow_in_place_tablespaces = on; CREATE FUNCTION loose() RETURNS int RETURN 1")
+        run(service, shop, "ALTER EXTENSION citext ADD FUNCTION loose(); ALTER TABLE parent ADD last int")
+        run(service, shop, "CREATE USER MAPPING FOR app SERVER nowhere OPTIONS (password 'hidden')")
+        with connect(service, shop) as session:
+            session.execute("SET allow_in_place_tablespaces = on")
+            session.execute("CREATE TABLESPACE fast LOCATION ''")
+            session.execute("ALTER TABLE typed SET TABLESPACE fast")
+            session.execute("INSERT INTO pg_seclabel VALUES ('typed'::regclass, 'pg_class'::regclass, 2, 'anon', 'x')")
+            with pytest.raises(psycopg.errors.UniqueViolation):
+                session.execute("CREATE UNIQUE INDEX CONCURRENTLY broken ON accounts (balance)")
+        move = Move.of(local, service, directory, shop)
+        foreseen = check.run(move.transfer()).differences
+        move.reach("ready")
+        assert {one.id for one in foreseen} <= {one.id for one in listed(move)}
+        alter_copy(local, shop, TAMPERING)
+        with closing(Worker(move.transfer(), move.reports.append)) as worker:
+            eventually(lambda: worker.round().phase == "ready" == worker.round().phase, "it is ready")
+            assert told(listed(move)) == TAMPERED
+            assert told(listed(move), needs_acceptance=False) >= TAMPERED_NOTES
+            assert "hidden" not in str(listed(move)) + str(move.reports)
+            logged = len(service.log.read_text())
+            run(service, shop, "CREATE TEMPORARY TABLE scratch (); INSERT INTO accounts VALUES (99, 0)", "app")
+            assert worker.round().phase == "ready"
+            assert "pg_identify_object" not in service.log.read_text()[logged:]
+            assert "pg_auth_members a" not in service.log.read_text()[logged:]
+            run(service, shop, "CREATE PUBLICATION feed")
+            missing = ("publication feed", "missing at the target")
+            eventually(lambda: worker.round() and missing in told(listed(move)), "the publication is listed")
+
+
+TAMPERING = """
+DROP MATERIALIZED VIEW totals; DROP CAST (pair AS int); ALTER TABLE audit OWNER TO postgres;
+REVOKE ALL ON down FROM app;
+GRANT SELECT ON child TO PUBLIC; ALTER FUNCTION first_of SECURITY DEFINER; COMMENT ON SCHEMA extra IS NULL;
+ALTER TYPE mood RENAME VALUE 'sad' TO 'blue'; ALTER SEQUENCE down NO CYCLE;
+CREATE POLICY everyone ON "Kinds" USING (true);
+ALTER USER MAPPING FOR app SERVER nowhere OPTIONS (SET password 'hidden too'); ALTER TABLE orders ALTER at DROP DEFAULT;
+ALTER TABLE parent ALTER last SET STATISTICS 9; CREATE SCHEMA tools; CREATE VIEW tools.one AS SELECT 1
+"""
+TAMPERED = {
+    ("materialized view public.totals", "missing at the target"),
+    ("cast (public.pair AS integer)", "missing at the target"),
+    ("function public.loose()", "missing at the target"),
+    ("default value for public.orders.at", "missing at the target"),
+    ("table column public.orders.at", "pg_attribute.atthasdef is true at the source, and false at the target"),
+    ("table public.audit", "owned by app at the source, and by postgres at the target"),
+    ("table column public.typed.b", "the security label is not copied"),
+    ("sequence public.down", "app has USAGE only at the source"),
+    ("sequence public.down", "pg_sequence.seqcycle is true at the source, and false at the target"),
+    ("table public.child", "PUBLIC has SELECT only at the target"),
+    ("function public.first_of(public.pair)", "pg_proc.prosecdef is false at the source, and true at the target"),
+    ("type public.mood", "pg_enum.enumlabel is sad at the source, and blue at the target"),
+    ('policy everyone on public."Kinds"', "only at the target"),
+    ("user mapping app on server nowhere", "pg_user_mapping.umoptions differs"),
+}
+TAMPERED_NOTES = {
+    ("schema extra", "the comment differs"),
+    ("schema tools", "only at the target"),
+    ("table public.typed", "in the tablespace fast only at the source"),
+    ("index public.broken", "invalid at the source, and not copied"),
+    ("table column public.child.last", "has another position at the target"),
+    ("table column public.parent.last", "pg_attribute.attstattarget is null at the source, and 9 at the target"),
+}
 
 
 @pytest.mark.long

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 
 import psycopg
 
-from pgherd_instance.jobs.transfer import roles
+from pgherd_instance.jobs.transfer import announced, roles
 from pgherd_instance.jobs.transfer.differences import objects, of_database, server_settings, store, verdicts
 from pgherd_instance.jobs.transfer.differences.ledger import Outcome
 from pgherd_instance.jobs.transfer.differences.of_roles import Roles
@@ -57,6 +57,7 @@ def of_source(request: Request, databases: Sequence[Database]) -> list[Differenc
 
 
 def _of_database(source: Database, copied: Roles | None) -> Iterator[Difference]:
+    yield from announced.staying_behind(source)
     yield from objects.foresee(source)
     yield from objects.subscriptions(source, None)
     if copied:

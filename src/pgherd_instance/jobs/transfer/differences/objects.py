@@ -90,8 +90,13 @@ class Side:
         yield from (finding for finding in self.unread if finding[0] not in known_names)
 
 
-def compare(link: Link, explained: Names, administrators: Collection[str]) -> list[Difference]:
-    """Return the differences. ``explained`` are the objects that are left out on purpose, or created at the switch."""
+def compare(
+    link: Link, explained: Names, later: Collection[tuple[int, int]], administrators: Collection[str]
+) -> list[Difference]:
+    """Return the differences, except those of the ``explained`` objects, which are announced with their reason.
+
+    ``later`` are the OIDs of the catalog and the object for each definition that the target gets in the switch.
+    """
     with Reader.of(link.source) as old, Reader.of(link.target) as new:
         source, target = Side("source", old), Side("target", new)
         judge = Judge(min(link.source.major, link.target.major), administrators)
@@ -106,13 +111,16 @@ def compare(link: Link, explained: Names, administrators: Collection[str]) -> li
                 _compare_provided(catalog, source, target, members)
         _compare_members(source, target, equal)
         _excuse_invalid(source)
+        coming = {catalog << 32 | oid for catalog, oid in later}
+        coming |= old.contents(coming)
+        source.found = [one for one in source.found if one.address not in coming]
         added = [one for one in target.findings(()) if one[1] == verdicts.ADDED]
         others = [one for one in target.findings(explained) if one[1] != verdicts.ADDED]
         findings = [*source.findings(explained), *added, *others]
     return verdicts.grouped(link.source.name, findings)
 
 
-def foresee(database: Database, explained: Names = ()) -> list[Difference]:
+def foresee(database: Database) -> list[Difference]:
     """Return the differences that any copy will have, with the ids that :func:`compare` will give them."""
     with Reader.of(database) as reader:
         source, judge = Side("source", reader), Judge(database.major, ())
@@ -127,7 +135,7 @@ def foresee(database: Database, explained: Names = ()) -> list[Difference]:
         for address, (kind, identity) in reader.names(stored).items():
             verdict = verdicts.tablespace(unquoted(stored[address]))
             source.found.append(Found(address, f"{kind} {unquoted(identity)}", verdict))
-        findings = list(source.findings(explained))
+        findings = list(source.findings(()))
     return verdicts.grouped(database.name, findings)
 
 

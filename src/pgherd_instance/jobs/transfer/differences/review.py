@@ -8,7 +8,7 @@ from typing import Generic, TypeVar
 
 from psycopg import sql
 
-from pgherd_instance.jobs.transfer import definitions, new_database, roles
+from pgherd_instance.jobs.transfer import announced, definitions, new_database, refusals, roles
 from pgherd_instance.jobs.transfer.differences import (
     columns,
     objects,
@@ -143,9 +143,11 @@ class Review:
             found = of_database.compare(link, new_database.copy_properties(link, settings), settings, copied)
             found += [*copied.in_database(link.source), *objects.subscriptions(link.source, link.target)]
             self._properties[name] = Memo((own, servers), found)
-        state = own, roles.names(copied.outcome.source), copied.administrators
+        state = own, roles.names(copied.outcome.source), copied.administrators, refusals.read(link.target)
         if name not in self._objects or self._objects[name].state != state:
-            found = objects.foresee(link.source)
+            pending = definitions.missing(entries, link.target)
+            explained, later = announced.objects(link, pending), [entry.address for entry in pending]
+            found = [*announced.differences(link), *objects.compare(link, explained, later, copied.administrators)]
             self._objects[name] = Memo(state, found)
         return [*self._properties[name].result, *self._objects[name].result]
 
