@@ -23,6 +23,7 @@ from psycopg.conninfo import make_conninfo
 from pgherd_instance.jobs.bootstrap import missing_files, upgrade_objects
 from pgherd_instance.postgres import sessions
 from pgherd_instance.postgres.sessions import Session
+from pgherd_instance.replication import event_triggers
 from pgherd_instance.system import supervision
 from pgherd_instance.system.errors import InstanceError
 
@@ -41,6 +42,10 @@ _SETTINGS = {
 SETTINGS = "; ".join(f"SET {name} = '{value}'" for name, value in _SETTINGS.items())
 _WITHOUT_LOADER = {"timescaledb.disable_load": "on"}
 """Keeps TimescaleDB from loading its library at the first statement of a session."""
+_READ_ONLY = """
+SELECT datname FROM pg_database d JOIN pg_db_role_setting s ON s.setdatabase = d.oid AND s.setrole = 0
+WHERE 'default_transaction_read_only=on' = ANY (s.setconfig)
+"""
 # Extension → SQL file with the objects that depend on it.
 IN_EACH_DATABASE = {"pg_stat_statements": "statements", "pg_stat_kcache": "", "set_user": "set_user"}
 # Our objects that depend on a view which the extension's update replaces. They are recreated after the update.
@@ -96,14 +101,15 @@ def run(human_role: str, conninfo: str) -> dict[str, list[str]]:
         with lock.transaction():
             _script(lock, "roles", human_role)
         databases = sorted(sessions.databases(lock), key=lambda name: name != "template1")
-        stages: list[tuple[str, Callable[[str], list[str] | None]]] = [
+        quiet = _without_event_triggers(lock)
+        stages: list[tuple[str, Callable[[str, Mapping[str, str]], list[str] | None]]] = [
             *((name, _update_libraries) for name in databases),
             (lock.info.dbname, partial(_with_connection, _cluster_wide)),
             *((name, partial(_with_connection, partial(_in_database, human_role=human_role))) for name in databases),
         ]
         for database, stage in stages:
             try:
-                if files := stage(make_conninfo(conninfo, dbname=database)):
+                if files := stage(make_conninfo(conninfo, dbname=database), quiet.get(database, {})):
                     missing[database] = files
             except psycopg.Error as error:
                 failed.setdefault(database, sessions.message(error))
@@ -115,30 +121,46 @@ def run(human_role: str, conninfo: str) -> dict[str, list[str]]:
     return missing
 
 
-def _connect(conninfo: str, more: Mapping[str, str] | None = None) -> Session:
+def _without_event_triggers(server: Session) -> dict[str, dict[str, str]]:
+    """Return the settings that silence event triggers, for each read-only database.
+
+    An import or export makes a database read-only, and a trigger that writes to a table would fail there.
+    """
+    settings = {"session_replication_role": "replica"}
+    if server.info.server_version // 10000 >= event_triggers.LOGIN_TRIGGERS_SINCE:
+        settings["event_triggers"] = "off"
+    return {name: settings for (name,) in server.execute(_READ_ONLY).fetchall()}
+
+
+def _options(more: Mapping[str, str]) -> str:
+    return " ".join(f"-c {name}={value}" for name, value in {**_SETTINGS, **more}.items())
+
+
+def _connect(conninfo: str, more: Mapping[str, str]) -> Session:
     """Connect without sending a statement."""
-    options = " ".join(f"-c {name}={value}" for name, value in {**_SETTINGS, **(more or {})}.items())
-    return sessions.connect(conninfo, options=options)
+    return sessions.connect(conninfo, options=_options(more))
 
 
-def _with_connection(create: Callable[[Session], None], conninfo: str) -> None:
-    with _connect(conninfo) as server:
+def _with_connection(create: Callable[[Session], None], conninfo: str, quiet: Mapping[str, str]) -> None:
+    kind = event_triggers.QuietSession if quiet else Session
+    with kind.connect(conninfo, client_encoding="UTF8", autocommit=True, options=_options(quiet)) as server:
         create(server)
 
 
-def _update_libraries(conninfo: str) -> list[str]:
+def _update_libraries(conninfo: str, quiet: Mapping[str, str]) -> list[str]:
     """Update the extensions with versioned libraries, and return what the database still lacks.
 
     TimescaleDB accepts its update only as the first statement of a session.
     """
-    with _connect(conninfo, _WITHOUT_LOADER) as catalog:
+    unloaded = {**quiet, **_WITHOUT_LOADER}
+    with _connect(conninfo, unloaded) as catalog:
         for name in [name for name in UPDATED_ONLY if _is_outdated(catalog, name)]:
             try:
-                with _connect(conninfo) as server:
+                with _connect(conninfo, quiet) as server:
                     server.execute(sql.SQL("ALTER EXTENSION {} UPDATE").format(sql.Identifier(name)))
             except psycopg.Error as error:
                 _log_not_updated(catalog, name, error)
-        return list(missing_files.find(catalog, CREATED_HERE, partial(_connect, conninfo, _WITHOUT_LOADER)))
+        return list(missing_files.find(catalog, CREATED_HERE, partial(_connect, conninfo, unloaded)))
 
 
 def _cluster_wide(server: Session) -> None:

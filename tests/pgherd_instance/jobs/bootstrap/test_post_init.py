@@ -147,3 +147,17 @@ def test_files_that_restored_data_needs_are_named(server: Server) -> None:
     expected = [f"extension gis {version}", "library libpq", "library own"]
     assert post_init.run(PEOPLE, conninfo(server)) == {"restored": expected}
     rows(server, "DROP DATABASE restored")
+
+
+def test_event_triggers_do_not_fire_in_a_read_only_database(server: Server) -> None:
+    """An import makes a database read-only, and a trigger that writes would fail there."""
+    rows(server, "CREATE DATABASE moving")
+    rows(server, "CREATE FUNCTION f() RETURNS event_trigger LANGUAGE plpgsql AS $$BEGIN RAISE 'fired'; END$$", "moving")
+    create = "CREATE EVENT TRIGGER t ON ddl_command_end EXECUTE FUNCTION f(); ALTER EVENT TRIGGER t ENABLE ALWAYS"
+    at_login = "; CREATE EVENT TRIGGER l ON login EXECUTE FUNCTION f()" if server.major >= 17 else ""
+    rows(server, create + at_login, "moving")
+    rows(server, "ALTER DATABASE moving SET default_transaction_read_only = on")
+    try:
+        assert post_init.run(PEOPLE, conninfo(server)) == {}
+    finally:
+        rows(server, "DROP DATABASE moving")
