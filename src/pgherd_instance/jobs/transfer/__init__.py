@@ -3,7 +3,7 @@
 Invariant: **at most one side accepts writes, and the target opens only when it has every committed row.**
 
 The program runs in the primary's pod and needs no superuser on the other server. It keeps its state in the databases
-(:mod:`sides`), so it can be killed at any point, and a promoted replica continues from the state that matches its data.
+(:mod:`state`), so it can be killed at any point, and a promoted replica continues from the state that matches its data.
 
 1. :mod:`check` reports obstacles and changes nothing. :mod:`survey` does so before the cluster exists.
 2. :mod:`follow` copies :mod:`roles` and :mod:`definitions`, then the rows by logical :mod:`replication`. A
@@ -14,6 +14,10 @@ The program runs in the primary's pod and needs no superuser on the other server
 4. :mod:`switch` fences the source, waits for the last change, copies what replication omits (:mod:`direct`), records
    the decision in the target, and opens it. The way back is the same procedure with the sides exchanged.
 5. :mod:`cleanup` removes slots, publications and state, after a confirmation or a cancellation.
+
+The source stays as it was: its subscribers (:mod:`consumers`) and event triggers (:mod:`triggers`) notice nothing. The
+load on it is linear in its tables (:mod:`first_copy`) and almost none while it is idle (:mod:`visits`). The number of
+connections does not grow with its databases (:mod:`sides`, :mod:`turns`).
 
 :mod:`worker` runs these steps in a loop, and :mod:`main` starts it.
 """

@@ -41,7 +41,8 @@ def start(transfer: Transfer, link: Link, replicated: Sequence[Table], say: Call
     replication.unpublish(source)
     replication.publish(link)
     small = replication.add_all(source, small)
-    link.target.put_all(dict.fromkeys((compare.RECORD + name for name in link.target.group(compare.RECORD)), ""))
+    for name in link.target.group(compare.RECORD):
+        link.target.delete(compare.RECORD + name)
     link.target.delete("analyzed")
     say("waiting for the source's running transactions to end")
     copied: set[str] = set()

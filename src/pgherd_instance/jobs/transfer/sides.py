@@ -201,9 +201,7 @@ class Database:
                 for other in idle[: max(0, len(self._among) + 1 - RECENT)]:
                     other.close()
             self._session = self.server.connect(self.name)
-        if self in self._among:
-            self._among.remove(self)
-        self._among.append(self)
+        self._among[:] = [*(other for other in self._among if other is not self), self]
         return self._session
 
     @property
@@ -221,7 +219,7 @@ class Database:
         if self._session is not None:
             self._session.close()
             self._session = None
-            self._among.remove(self)
+            self._among[:] = [other for other in self._among if other is not self]
 
     @contextlib.contextmanager
     def kept(self) -> Iterator[Session]:
