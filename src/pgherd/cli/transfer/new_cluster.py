@@ -16,6 +16,7 @@ from pgherd.api.types import POSTGRES_VERSIONS, PREVIEW_VERSIONS
 from pgherd.cli import output
 from pgherd.cli.invocation import confirm
 from pgherd.cli.polling import is_ready, on_interrupt, report_until
+from pgherd.cli.transfer import differences
 from pgherd.cli.transfer.options import TransferOptions, require_no_obstacles
 from pgherd.client.manifests.apply import as_new, send
 from pgherd.client.manifests.findings import findings
@@ -29,11 +30,10 @@ from pgherd.desired.names import expand
 from pgherd.desired.redirect import Route, logins
 from pgherd.errors import PgherdError
 from pgherd.facts.secret import Secret
-from pgherd_instance.jobs.transfer import survey
+from pgherd_instance.jobs.transfer import survey, turns
 from pgherd_instance.jobs.transfer.request import Request
 from pgherd_instance.jobs.transfer.survey import Survey
 from pgherd_instance.system.errors import InstanceError
-from pgjobs import released
 
 STABLE = [version for version in POSTGRES_VERSIONS if int(version) >= 14 and version not in PREVIEW_VERSIONS]
 """Versions that an import keeps. Older ones lack some of its features, such as a limit on the rate."""
@@ -90,9 +90,7 @@ async def create(session: Session, name: str, options: TransferOptions, url: Sec
         sys.stdout.write(await _standby_steps(session, name, options.url, source))
         return None
     moved = source.findings.databases
-    obstacles, notes, _ = applications.review(
-        apps if moved else (), route(moved), name, released.staying_in(vars(source.findings))
-    )
+    obstacles, notes, _ = applications.review(apps if moved else (), route(moved), name, source.findings.staying)
     if not source.no_standby and str(source.major) in STABLE:
         notes.append("physical replication is possible too: --method standby prints the steps")
     require_no_obstacles(name, options, [*source.findings.obstacles, *obstacles], [*source.findings.notes, *notes])
@@ -101,6 +99,7 @@ async def create(session: Session, name: str, options: TransferOptions, url: Sec
     output.say(f"{name} does not exist, so the import creates it:")
     sys.stdout.write(dump(manifest))
     if options.mode == "check":
+        differences.print_all(source.findings.differences, request["accepted"], "add {} to the command")
         output.say("no obstacles at the source; its extensions and locales are checked when the cluster exists")
         return None
     question = f"Create {session.namespace}/{name} on {session.server}, and start the import?"
@@ -135,6 +134,8 @@ def _for_import(name: str, source: Survey, *, way_back: bool) -> dict[str, Any]:
     if int(version) >= 18:
         needed["max_active_replication_origins"] = (count + 2, 10)
     parameters = {key: str(value) for key, (value, default) in needed.items() if value > default}
+    if count > turns.SEATS and int(version) < 16:
+        parameters["wal_retrieve_retry_interval"] = "500ms"  # each subscription waits this long for its turn
     size = sum(source.sizes.get(database, 0) for database in source.findings.databases)
     return _manifest(name, version, size, parameters | ({"wal_level": "logical"} if way_back else {}))
 

@@ -24,7 +24,8 @@ QUESTIONS = {
     "back": "Return the writes to the source? No rows are lost. Sessions are disconnected, and writes pause briefly.",
     "confirm": "Finish the {direction}? There will be no way back, and the source stays read-only.",
     "cancel": "Cancel the {direction}? The copy is dropped, and the source stays as it is.",
-    "abandon": "End the {direction} without the other server? If it returns, you must clean it up, or its disk fills.",
+    "abandon": "End the {direction} without the other server? A copy in this cluster that was never switched to is "
+    "dropped. If the server returns, you must drop its slots, or its disk fills.",
 }
 CLEANUP_FAILS_FOR = 30.0
 """Seconds for which a cleanup may fail before the user gets its fixes."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import shutil
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
 import psycopg
@@ -62,6 +62,7 @@ class Findings:
     """``logins`` maps each role that will have no password at the target to its flags.
 
     ``databases`` maps the names at the source to those at the target. ``differences`` are those known so far.
+    ``staying`` are the other databases of the source.
     """
 
     obstacles: list[str]
@@ -69,6 +70,7 @@ class Findings:
     logins: dict[str, list[str]] = field(default_factory=dict)
     databases: dict[str, str] = field(default_factory=dict)
     differences: list[Difference] = field(default_factory=list)
+    staying: list[str] = field(default_factory=list)
 
     @classmethod
     def of(cls, found: Iterable[Finding]) -> Findings:
@@ -149,7 +151,7 @@ def _of_servers(transfer: Transfer, found: list[Finding], *, foresees: bool) -> 
         differences = forecast.of_transfer(transfer, links) if foresees else []
         # An earlier command line prints only the notes.
         notes = [*findings.notes, *(map(str, differences) if request.accepted is None else ())]
-        return replace(findings, notes=notes, differences=differences)
+        return replace(findings, notes=notes, differences=differences, staying=staying(source.server, dict(names)))
 
 
 def of_remote(request: Request, remote: Server) -> Iterator[Finding]:
@@ -192,13 +194,12 @@ def of_source(request: Request, source: Facts, databases: Sequence[Database]) ->
         yield from _of_publisher(source, len(databases))
         yield from _of_sessions(source)
         yield from demands.of_standbys(source.server, source.settings)
-    if request.way_back:
+    if request.way_back or request.replicates:
         found = (*_of_subscriber(request, source, len(databases)), *_of_writer(source, creates=False))
         yield from _of_way_back(request, found)
     yield from check_database.of_exclusions(request, databases)
     yield from logins.obstacles_at_source(request, source.server, names)
-    others = [name for (name,) in source.server.rows(DATABASES) if name not in (*names, *SERVICE_DATABASES)]
-    if others := [name for name in others if name != "postgres" or _postgres_has_tables(source.server)]:
+    if others := staying(source.server, names):
         yield f"these databases are not moved: {', '.join(others)}"
     yield from demands.of_connections(source.server, source.service, source.settings)
     yield demands.estimate(request, databases)
@@ -207,6 +208,12 @@ def of_source(request: Request, source: Facts, databases: Sequence[Database]) ->
 def of_link(request: Request, link: Link) -> Findings:
     """Check one database, after :func:`run` has passed."""
     return Findings.of(check_database.find(request, link))
+
+
+def staying(source: Server, moved: Collection[str]) -> list[str]:
+    """Return the databases that applications may use, and that are not moved."""
+    others = [name for (name,) in source.rows(DATABASES) if name not in (*moved, *SERVICE_DATABASES)]
+    return [name for name in others if name != "postgres" or _postgres_has_tables(source)]
 
 
 def _postgres_has_tables(source: Server) -> bool:
@@ -225,7 +232,7 @@ def _of_links(transfer: Transfer, source: Facts, target: Facts, links: Sequence[
         found += _of_subscriber(request, target, len(links))
         found += _of_old_versions(request, source, target)
         found += demands.of_turns(len(links), target.settings)
-    if request.way_back:
+    if request.way_back or request.replicates:
         found += _of_way_back(request, (*_of_publisher(target, len(links)), *_of_programs(target)))
     for link in links:
         found += check_database.find(request, link)
@@ -239,7 +246,10 @@ def _of_links(transfer: Transfer, source: Facts, target: Facts, links: Sequence[
 
 def _of_old_versions(request: Request, source: Facts, target: Facts) -> Iterator[Finding]:
     if request.max_rate and target.major < rate.SINCE:
-        yield Obstacle(f"PostgreSQL {target.major} cannot limit the rate of a copy", "omit --max-rate")
+        yield Obstacle(
+            f"PostgreSQL {target.major} cannot limit the rate of a copy",
+            "omit --max-rate, or pass --no-max-rate if it is stored",
+        )
     if source.server.is_local and source.major < replication.READ_ALL_SINCE:
         problem = f"PostgreSQL {source.major} has no role that lets the other server read all tables"
         yield Obstacle(problem, f"upgrade this cluster first, or {DUMP}")
@@ -304,12 +314,15 @@ def _of_writer(facts: Facts, *, creates: bool) -> Iterator[Finding]:
 
 
 def _of_way_back(request: Request, found: Iterable[Finding]) -> Iterator[Finding]:
+    """Without ``way_back``, the obstacles are notes, because their fixes can need a restart before the switch."""
     if not request.replicates:
-        yield Obstacle("the dump method has no way back", "omit --way-back")
+        yield Obstacle("the dump method has no way back", "pass --no-way-back")
         return
     for one in found:
-        if isinstance(one, Obstacle):
-            yield Obstacle(f"for the way back: {one.problem}", f"{one.fix}; or omit --way-back")
+        if isinstance(one, Obstacle) and request.way_back:
+            yield Obstacle(f"for the way back: {one.problem}", f"{one.fix}; or pass --no-way-back")
+        elif isinstance(one, Obstacle):
+            yield f"if you want a way back (--way-back): {one}"
 
 
 def _of_sessions(facts: Facts) -> Iterator[Finding]:

@@ -8,7 +8,7 @@ import psycopg
 from psycopg import sql
 
 from pgarchive.progress import readable
-from pgherd_instance.jobs.transfer import direct, left_out, services, tables, triggers
+from pgherd_instance.jobs.transfer import direct, left_out, other_transfers, services, tables, triggers
 from pgherd_instance.jobs.transfer.request import PREFIX, Request
 from pgherd_instance.jobs.transfer.sides import Database, Link
 from pgherd_instance.jobs.transfer.tables import Table
@@ -53,6 +53,7 @@ WHERE database = current_database() AND strpos(slot_name, %s) <> 1 AND slot_name
 
 def find(request: Request, link: Link) -> Iterator[Finding]:
     yield from of_source(request, link.source)
+    yield from other_transfers.findings_at_target(link.source, link.target)
     yield from _of_target(link)
     yield from _of_extensions(link)
 
@@ -74,6 +75,7 @@ def of_source(request: Request, source: Database) -> Iterator[Finding]:
     found, sizes = tables.read(source), tables.sizes(source)
     counts = f"{len(sizes)} tables, {len(tables.sequences(source))} sequences, {readable(sum(sizes.values()))}"
     yield f"database {source.name}: {counts}"
+    yield from other_transfers.obstacles_at_source(source)
     yield from _of_rights(source, found)
     for name in limits.extensions(source.session):
         if name in limits.UNSUPPORTED_EXTENSIONS:

@@ -54,11 +54,13 @@ class Report(NamedTuple):
     """A phase (:mod:`worker`) with a sentence for the user.
 
     ``moved`` maps the databases whose writes go to the target to their names there. It is None while that is unknown.
+    ``stopped_for`` are the seconds for which no side took writes, if this worker has moved them.
     """
 
     phase: Phase
     message: str
     moved: Mapping[str, str] | None = None
+    stopped_for: float | None = None
 
 
 Say = Callable[[Report], None]

@@ -104,7 +104,8 @@ def _work(job: Job) -> None:
     transfer, directory = _transfer(job), job.directory
 
     def say(report: Report) -> None:
-        job.say(report.phase, report.message[:LONGEST_MESSAGE], moved=report.moved, **store.reported(transfer))
+        result = {"moved": report.moved, "stopped_for": report.stopped_for, **store.reported(transfer)}
+        job.say(report.phase, report.message[:LONGEST_MESSAGE], **result)
 
     def prepare() -> None:
         post_init.run(os.environ.get("HUMAN_ROLE") or "zalandos", make_conninfo("", **connection.local()))

@@ -37,11 +37,15 @@ def obstacles_at_source(source: Database) -> Iterator[Obstacle]:
             )
 
 
-def obstacles_at_target(source: Database, target: Database) -> Iterator[Obstacle]:
+def findings_at_target(source: Database, target: Database) -> Iterator[Obstacle | str]:
     """A cancellation drops the target, so it must not be another transfer's, even if that has no table yet."""
-    if target.exists() and not target.has_state() and target.run(OTHERS, PREFIX, target.server.name).fetchone():
+    if not target.exists() or target.has_state():
+        return
+    if target.run(OTHERS, PREFIX, target.server.name).fetchone():
         fix = f"choose another name: --database {source.name}=NAME"
         yield Obstacle(f"{target} belongs to another import or export", fix)
+    else:
+        yield f"{target} exists already. It receives the copy, and --cancel drops it"
 
 
 def answer(request: pgjobs.Request) -> list[str]:

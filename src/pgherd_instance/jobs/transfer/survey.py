@@ -54,7 +54,8 @@ def _findings(request: Request, source: Facts) -> Findings:
         found += check.of_source(request, source, databases)
         found.append(UNTRIED)
         differences = forecast.of_source(request, databases)
-    return replace(Findings.of(found), databases=dict(names), differences=differences)
+    staying = check.staying(source.server, dict(names))
+    return replace(Findings.of(found), databases=dict(names), differences=differences, staying=staying)
 
 
 def _no_standby(source: Facts) -> str:

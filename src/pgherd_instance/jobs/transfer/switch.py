@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 
 import psycopg
 
@@ -141,8 +141,11 @@ def back(links: Sequence[Link], current: Sequence[Definitions]) -> float:
     return began
 
 
-def settle(links: Sequence[Link], stage: str) -> None:
-    """Follow a decision. The links point to the side that takes over, which opens even if the other is unreachable."""
+def settle(links: Sequence[Link], stage: str, opened: Callable[[], None] = lambda: None) -> None:
+    """Follow a decision. The links point to the side that takes over, which opens even if the other is unreachable.
+
+    ``opened`` is called as soon as that side takes writes.
+    """
 
     def is_behind(database: Database) -> bool:
         # A database without a state has been cleaned up already.
@@ -155,6 +158,7 @@ def settle(links: Sequence[Link], stage: str) -> None:
         replication.unsubscribe(target)
         target.keep_state_in_catalog()
         fence.open_(target)
+    opened()
     for link in links:
         if is_behind(link.source):
             fence.close(link.source)  # again, in case a failover has lost it

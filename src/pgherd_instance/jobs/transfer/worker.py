@@ -26,6 +26,7 @@ from functools import partial
 import psycopg
 
 from pgherd_instance.jobs.transfer import (
+    abandonment,
     check,
     cleanup,
     failures,
@@ -47,7 +48,7 @@ from pgherd_instance.jobs.transfer.rehearsal.run import Rehearsal
 from pgherd_instance.jobs.transfer.sides import Link, Server, Transfer, first_line
 from pgherd_instance.jobs.transfer.switch import RETURNED, SWITCHED
 from pgherd_instance.system.errors import InstanceError
-from pgjobs import Phase
+from pgjobs import NO_WAY_BACK, Phase
 
 logger = logging.getLogger(__name__)
 
@@ -80,8 +81,8 @@ class Worker:
         self._visits = visits.Visits(transfer, lambda one: self._rehearsal.after(one, one.advance()))
         self._is_undecided = False
         self._reviewed: Report | None = None
-        self._refusal = ""
-        self._pause = ""
+        self._refusal = transfer.request.refusal
+        self._stopped_for: float | None = None
 
     def run(self, goes_on: Callable[[Report], bool]) -> None:
         """Work until the transfer ends or ``goes_on`` returns False."""
@@ -113,10 +114,15 @@ class Worker:
             report = Report(Phase.INTERRUPTED, f"{failures.describe(error)}; trying again")
             if self._errors.blocks(error):
                 report = Report(Phase.BLOCKED, failures.with_fix(error))
-        return report._replace(moved=self._moved)
+        return report._replace(moved=self._moved, stopped_for=self._stopped_for)
+
+    @property
+    def _pause(self) -> str:
+        seconds = self._stopped_for
+        return "" if seconds is None else f"; writes paused for at most {seconds:.1f} s at the servers"
 
     def _say(self, report: Report) -> None:
-        self._publish(report._replace(moved=self._moved))
+        self._publish(report._replace(moved=self._moved, stopped_for=self._stopped_for))
 
     def _disconnect(self) -> None:
         self._is_undecided, self._reviewed = False, None
@@ -208,25 +214,27 @@ class Worker:
             return self._before_switch(links)
         return self._attempt("the switch", self._switch)
 
-    def _switch(self) -> float:
+    def _switch(self) -> None:
         if not self._transfer.request.is_export:
             self._prepare()
         self._review.before_decision(self._links())
         began = switch.forward(self._transfer, self._followers)
-        switch.settle(self._links(), SWITCHED)
-        return began
+        switch.settle(self._links(), SWITCHED, partial(self._opened, began, _names(self._links())))
 
-    def _return(self) -> float:
+    def _return(self) -> None:
         began = switch.back(self._links(), self._targets)
-        switch.settle([link.back for link in self._links()], RETURNED)
-        return began
+        switch.settle([link.back for link in self._links()], RETURNED, partial(self._opened, began, {}))
 
-    def _attempt(self, what: str, move: Callable[[], float]) -> Report:
+    def _opened(self, began: float, moved: dict[str, str]) -> None:
+        """Report at once, because clients cannot write until the operator has changed their Secrets."""
+        self._moved, self._stopped_for = moved, time.monotonic() - began
+        self._say(Report(Phase.SWITCH, f"the writes have moved{self._pause}"))
+
+    def _attempt(self, what: str, move: Callable[[], None]) -> Report:
         """Try once, because each attempt disconnects the clients. The next round observes the outcome."""
         self._say(Report(Phase.SWITCH, f"{what} is in progress"))
         try:
-            began = move()
-            self._pause = f"; writes paused for at most {time.monotonic() - began:.1f} s"
+            move()
         except (psycopg.Error, InstanceError) as error:
             self._refusal = f"{what} failed, and nothing has changed: {failures.describe(error)}"
             logger.warning("%s", self._refusal)
@@ -251,7 +259,7 @@ class Worker:
                 replication.catches_up(link.back, 2.0)
         if not max(reasons):
             self._review.after_switch(links)
-        way_back = f"there is no way back: {reason}" if (reason := max(reasons)) else f"{transfer.source} follows it"
+        way_back = f"{NO_WAY_BACK}{reason}" if (reason := max(reasons)) else f"{transfer.source} follows it"
         return Report(Phase.SWITCHED, f"{transfer.target} takes the writes{self._pause}; {way_back}")
 
     def _end(self, report: Report) -> Report:
@@ -270,7 +278,7 @@ class Worker:
         return report
 
     def _end_alone(self) -> Report | None:
-        """End without the other server if it is unreachable, and has no slot or copy that matters."""
+        """End without the other server if it is unreachable, and has no slot or copy that matters, or is abandoned."""
         transfer = self._transfer
         try:
             transfer.remote.rows("SELECT 1")
@@ -287,6 +295,9 @@ class Worker:
                 self._moved = {one.get("source"): one.name for one in transfer.local.databases()}
         elif transfer.request.is_export and set(states) == {("", False)} and transfer.request.stage == "end":
             report = Report(Phase.CANCELLED, "cancelled")
+        elif transfer.request.abandons:
+            report = abandonment.settle(transfer)
+            self._moved = None if report.moved is None else dict(report.moved)
         else:
             return None
         self._guard.watch([])
