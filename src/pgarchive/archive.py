@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from datetime import datetime
@@ -21,10 +21,10 @@ from pgarchive.names import (
     Segment,
     Timeline,
     is_history,
-    is_segment,
 )
 from pgarchive.ownership.guard import open_guarded
 from pgarchive.ownership.record import version_in, without_version
+from pgarchive.segment_index import SegmentIndex
 from pgarchive.sentinel import Backup
 from pgarchive.store import PATIENCE, Store, StoredObject, open_store
 from pgarchive.unrecorded import complete_history
@@ -91,28 +91,33 @@ def _backup(archive: Archive, stored: StoredObject) -> Backup | None:
         raise Damaged(f"{stored.name}: {error}") from None
 
 
-def read_contents(archive: Archive) -> Contents:
+def read_contents(archive: Archive, earlier: Contents | None = None) -> Contents:
     """List the archive's backups, segments and timelines, and read its history. Raises Unavailable, Damaged.
 
-    A switch to another major version that was not recorded may be missing; :mod:`pgarchive.catalog` finds it.
+    A switch to another major version that was not recorded may be missing; :mod:`pgarchive.catalog` finds it. With an
+    ``earlier`` result, only the WAL from its newest backup on is listed again.
     """
-    contents = list_contents(archive)
+    contents = list_contents(archive, earlier)
     evidence = [(contents, switches.read_unrecorded(archive.store))]
     return replace(contents, history=complete_history(switches.read(archive.stores), evidence))
 
 
-def list_contents(archive: Archive) -> Contents:
+def list_contents(archive: Archive, earlier: Contents | None = None) -> Contents:
     """Like :func:`read_contents`, without the history."""
     found = backups(archive)
     size = segment_size_of(found)
-    segments: dict[Segment, datetime] = {}
-    timelines: dict[int, Timeline] = {}
-    for stored in archive.store.tree(WAL_DIRECTORY):
-        plain, _ = split_name(stored.name.removeprefix(f"{WAL_DIRECTORY}/"))
-        if is_segment(plain):
-            # Without a backup the segment size is unknown, and may be smaller than the default.
+    known = earlier if earlier and earlier.backups and earlier.segment_size == size else Contents(())
+    after = f"{WAL_DIRECTORY}/{BackupName.parse(known.backups[-1].name).start[:-1]}" if known.backups else ""
+    timelines = dict(known.timelines)
+
+    def segments() -> Iterator[tuple[Segment, datetime]]:
+        yield from known.segments.items()
+        for stored in archive.store.tree(WAL_DIRECTORY, after):
+            plain, _ = split_name(stored.name.removeprefix(f"{WAL_DIRECTORY}/"))
+            if is_history(plain) and (timeline := archive.wal.timeline(int(plain.partition(".")[0], 16))):
+                timelines[timeline.number] = timeline
+            # This skips other files. Without a backup the segment size is unknown, and may be smaller than the default.
             with contextlib.suppress(ValueError):
-                segments[Segment.parse(plain, size)] = stored.modified
-        elif is_history(plain) and (timeline := archive.wal.timeline(int(plain.partition(".")[0], 16))):
-            timelines[timeline.number] = timeline
-    return Contents(found, segments, timelines, size, archive.major)
+                yield Segment.parse(plain, size), stored.modified
+
+    return Contents(found, SegmentIndex(segments()), timelines, size, archive.major)

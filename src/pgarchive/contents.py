@@ -15,6 +15,7 @@ from functools import cached_property
 from pgarchive.history import Generation, History
 from pgarchive.locate import periods
 from pgarchive.names import SEGMENT_SIZE, BackupName, Segment, Timeline
+from pgarchive.segment_index import SegmentIndex
 from pgarchive.sentinel import Backup
 
 SEGMENT_SIZES = tuple(1 << power for power in range(20, 31))
@@ -60,6 +61,10 @@ class Contents:
     segment_size: int = SEGMENT_SIZE
     major: int = 0
     history: History = field(default_factory=History)
+
+    @cached_property
+    def index(self) -> SegmentIndex:
+        return self.segments if isinstance(self.segments, SegmentIndex) else SegmentIndex(self.segments.items())
 
     @cached_property
     def by_name(self) -> Mapping[str, Backup]:
@@ -125,20 +130,15 @@ class Contents:
 
     def runs(self, timeline: Timeline) -> Sequence[Run]:
         """The segments that recovery along this timeline can read, in order."""
-        numbers = sorted(
-            segment.number
-            for segment in self.segments
-            if timeline.segment(segment.number, self.segment_size).timeline == segment.timeline
-        )
-        runs: list[Run] = []
-        first = None
-        for position, number in enumerate(numbers):
-            first = number if first is None else first
-            if position + 1 == len(numbers) or numbers[position + 1] != number + 1:
-                last = timeline.segment(number, self.segment_size)
-                runs.append(Run(timeline.segment(first, self.segment_size), last, self.segments[last]))
-                first = None
-        return runs
+        size, bounds = self.segment_size, list[list[int]]()
+        for span in timeline.spans(size):
+            for number in self.index.numbers(*span):
+                if bounds and bounds[-1][1] + 1 == number:
+                    bounds[-1][1] = number
+                else:
+                    bounds.append([number, number])
+        ends = ((timeline.segment(first, size), timeline.segment(last, size)) for first, last in bounds)
+        return [Run(first, last, self.segments[last]) for first, last in ends]
 
     def run_of(self, backup: Backup, runs: Sequence[Run]) -> Run | None:
         """The run that makes this backup consistent. None when a segment that it needs is missing."""

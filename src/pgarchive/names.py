@@ -8,7 +8,7 @@ assumes 16 MB unless its caller does.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 WAL_DIRECTORY = "wal_005"
@@ -50,7 +50,7 @@ def is_history(name: str) -> bool:
     return name.endswith(".history")
 
 
-@dataclass(frozen=True, order=True)
+@dataclass(frozen=True, order=True, slots=True)
 class Segment:
     """One WAL segment. Ordered by timeline, then position; ``str`` gives the file's name.
 
@@ -142,14 +142,13 @@ class Timeline:
         Where a timeline was left inside a segment, the newer one has that segment too, with the older part copied into
         it, and PostgreSQL reads the newer.
         """
-        begins = [0, *(left for _, left in self.ancestors)]
+        return Segment(next(own for own, first, _ in reversed(self.spans(size)) if first <= number), number, size)
+
+    def spans(self, size: int = SEGMENT_SIZE) -> Sequence[tuple[int, int, int | None]]:
+        """Return each ancestor and this timeline, with the numbers of its first segment and of the next one's."""
+        firsts = [left // size for _, left in self.ancestors]
         numbers = [*(ancestor for ancestor, _ in self.ancestors), self.number]
-        timeline = next(
-            timeline
-            for timeline, begin in zip(reversed(numbers), reversed(begins), strict=True)
-            if begin // size <= number
-        )
-        return Segment(timeline, number, size)
+        return list(zip(numbers, [0, *firsts], [*firsts, None], strict=True))
 
     def segments(self, start: int, end: int, size: int = SEGMENT_SIZE) -> Iterable[Segment]:
         """All segments that recovery reads to get from one position to another one, in order. Lazy."""

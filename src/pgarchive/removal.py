@@ -31,12 +31,15 @@ def remove(archive: Archive, contents: Contents, deletion: Deletion) -> None:
 def _wal_objects(archive: Archive, contents: Contents, deletion: Deletion) -> Iterator[str]:
     """Yield the objects of the deleted segments, including their partial segments and backup history files."""
     gone = set(deletion.segments)
-    for stored in archive.store.tree(WAL_DIRECTORY) if gone else ():
+    last = max(gone).plus(1) if gone else None
+    for stored in archive.store.tree(WAL_DIRECTORY) if last else ():
         name, _ = split_name(stored.name.removeprefix(f"{WAL_DIRECTORY}/"))
         try:
             segment = Segment.parse(name[:24], contents.segment_size)
         except ValueError:
             continue
+        if last and segment > last:
+            return
         # A complete segment that is not in the snapshot arrived later and may be needed.
         left_over = not is_segment(name) and segment not in contents.segments and segment.plus(-1) in gone
         if segment in gone or left_over:

@@ -12,11 +12,12 @@ Pure. These invariants hold for every policy:
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 
 from pgarchive.contents import Contents
 from pgarchive.names import Segment
+from pgarchive.segment_index import SegmentIndex
 from pgarchive.sentinel import Backup
 
 
@@ -56,6 +57,14 @@ def expire(contents: Contents, policy: Policy, now: datetime, unsound: Collectio
     if anchor is None:
         return Deletion()
     return keep(contents, [backup for backup in contents.backups if backup.finished >= anchor.finished])
+
+
+def remaining(contents: Contents, deletion: Deletion) -> Contents:
+    """Return the contents after the deletion."""
+    gone = set(deletion.segments)
+    segments = SegmentIndex(entry for entry in contents.segments.items() if entry[0] not in gone)
+    backups = tuple(backup for backup in contents.backups if backup.name not in deletion.backups)
+    return replace(contents, backups=backups, segments=segments)
 
 
 def restorable(contents: Contents) -> Sequence[Backup]:
@@ -115,7 +124,7 @@ def _unneeded(contents: Contents, kept: Sequence[Backup], pinned: Sequence[Backu
     for backup in kept:
         number = backup.start_lsn // size
         starts[backup.timeline] = min(number, starts.get(backup.timeline, number))
-    for segment in sorted(contents.segments):
+    for segment in contents.index:
         if any(timeline <= segment.timeline and number <= segment.number for timeline, number in starts.items()):
             continue
         if not any(

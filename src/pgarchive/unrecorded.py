@@ -82,7 +82,7 @@ def _collect_traces(directories: Iterable[tuple[Contents, Collection[str]]]) -> 
     unclaimed = []
     for contents, names in directories:
         for timeline in contents.latest_timelines:
-            uploads = [time for segment, time in contents.segments.items() if segment.timeline in timeline.numbers]
+            uploads = list(contents.index.times(timeline.numbers))
             branches = [branch for branch in contents.branches if branch.timeline == timeline]
             absences = list(_parse_absences(names, timeline.numbers))
             if not branches:

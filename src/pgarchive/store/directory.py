@@ -89,27 +89,37 @@ class DirectoryStore:
                 return None
 
     def listing(self, name: str) -> Listing:
-        objects, directories = [], []
-        with self._errors(name):
-            try:
-                entries = sorted(os.scandir(self._root / name), key=lambda entry: entry.name)
-            except FileNotFoundError:
-                self._require_root()
-                entries = []
-            for entry in entries:
-                path = f"{name}/{entry.name}".lstrip("/")
-                if entry.is_dir():
-                    directories.append(path)
-                else:
-                    with contextlib.suppress(FileNotFoundError):
-                        objects.append(_stored(path, entry.stat()))
-        return Listing(tuple(objects), tuple(directory for directory in directories if directory != INCOMING))
+        files, directories = self._children(name)
+        return Listing(tuple(self._objects(name, files)), directories)
 
     def tree(self, name: str, after: str = "") -> Iterator[StoredObject]:
-        listing = self.listing(name)
-        yield from (stored for stored in listing.objects if stored.name > after)
-        for directory in listing.directories:
+        files, directories = self._children(name)
+        yield from self._objects(name, (file for file in files if _joined(name, file) > after))
+        for directory in directories:
             yield from self.tree(directory, after)
+
+    def _children(self, name: str) -> tuple[list[str], tuple[str, ...]]:
+        """Return the plain names of the files and the full names of the directories, both sorted."""
+        files: list[str] = []
+        directories: list[str] = []
+        with self._errors(name):
+            try:
+                for entry in os.scandir(self._root / name):
+                    (directories if entry.is_dir() else files).append(entry.name)
+            except FileNotFoundError:
+                self._require_root()
+        files.sort()
+        return files, tuple(sorted({_joined(name, directory) for directory in directories} - {INCOMING}))
+
+    def _objects(self, directory: str, files: Iterable[str]) -> Iterator[StoredObject]:
+        """Yield those that still exist, one at a time, because there may be a million."""
+        for name in (_joined(directory, file) for file in files):
+            with self._errors(name):
+                try:
+                    stored = _stored(name, os.stat(f"{self._root}/{name}"))
+                except FileNotFoundError:
+                    continue
+            yield stored
 
     def delete(self, names: Iterable[str]) -> None:
         for name in names:
@@ -159,6 +169,10 @@ def _write_all(descriptor: int, piece: bytes) -> None:
     left = memoryview(piece)
     while left:
         left = left[os.write(descriptor, left) :]
+
+
+def _joined(directory: str, name: str) -> str:
+    return f"{directory}/{name}".lstrip("/")
 
 
 def _stored(name: str, state: os.stat_result) -> StoredObject:

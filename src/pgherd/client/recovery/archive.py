@@ -114,13 +114,15 @@ async def _content(session: Session, name: str) -> ArchiveContent:
         archives = await read_archives(session, name)
         return _with_others(content_of(archives[0]), archives) if archives else ArchiveContent((), ())
     try:
-        backups, windows, archives = await asyncio.gather(
-            _ask(session, pod, "list"), _ask(session, pod, "window"), _of_all_versions(session, pod)
-        )
+        backups, archives = await asyncio.gather(_ask(session, pod, "list"), _of_all_versions(session, pod))
     except NoProgram as lacking:
         return ArchiveContent(await _ask_walg(session, pod, lacking), None)
-    current = ArchiveContent(backups, as_windows(windows), foreign=content_of(archives[0]).foreign if archives else "")
-    return _with_others(current, archives)
+    current = ArchiveContent(backups, None, foreign=content_of(archives[0]).foreign if archives else "")
+    content = _with_others(current, archives)
+    # Asking for the windows lists all WAL again. Only images that report no history need it.
+    if content.windows is None:
+        return replace(content, windows=as_windows(await _ask(session, pod, "window")))
+    return content
 
 
 async def archive_location(session: Session, name: str) -> Location | None:

@@ -174,8 +174,7 @@ def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> dateti
             if marker.stat().st_mtime <= began:
                 marker.unlink()
         # Expire only after a successful backup. While backups fail, the old ones are the only ones.
-        expire(archive, settings.retained)
-        contents = read_contents(archive)
+        contents = expire(archive, read_contents(archive, contents), settings.retained)
     archive_status.record_backups(connection.data(), contents, request, settings.problem)
     # A primary that was restarting may still have a gap, and no promotion follows that would check it again.
     return plan.next_check if is_checked else min(plan.next_check, datetime.now(UTC) + SOON)
@@ -238,21 +237,22 @@ def settings_of(variables: Mapping[str, str]) -> Settings:
     return Settings(schedule, retained, "; ".join(problems))
 
 
-def expire(archive: Archive, number: int | None) -> None:
-    """Apply the retention: keep ``number`` backups and days, or everything if it is None.
+def expire(archive: Archive, contents: Contents, number: int | None) -> Contents:
+    """Apply the retention, and return what is left. It keeps ``number`` backups and days, or everything for None.
 
     If the store refuses, the error is logged and the backups stay.
     """
     if number is None:
-        return
+        return contents
     policy = retention.Policy.of_number_to_retain(number)
     try:
-        contents = read_contents(archive)
-        unsound = proof.unsound(archive, contents.backups)
-        removal.remove(archive, contents, retention.expire(contents, policy, datetime.now(UTC), unsound))
+        deletion = retention.expire(contents, policy, datetime.now(UTC), proof.unsound(archive, contents.backups))
+        removal.remove(archive, contents, deletion)
         removal.remove_garbage(archive, contents)
     except ArchiveError as error:
         logger.error("cannot delete expired backups: %s", error)
+        return read_contents(archive)
+    return retention.remaining(contents, deletion)
 
 
 def decide(contents: Contents, last_write: datetime | None, schedule: str, duty: Duty, now: datetime) -> Plan:

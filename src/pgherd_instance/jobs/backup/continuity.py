@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
+from itertools import chain
 from pathlib import Path
 
 from psycopg.conninfo import make_conninfo
@@ -18,6 +19,7 @@ from pgarchive.archiver.wal_directory import WalDirectory
 from pgarchive.choose import windows
 from pgarchive.contents import Contents
 from pgarchive.names import Segment, Timeline, history_file, is_segment
+from pgarchive.segment_index import SegmentIndex
 from pgherd_instance.postgres import connection
 
 CURRENT_SEGMENT = "SELECT pg_walfile_name(pg_current_wal_flush_lsn())"
@@ -51,6 +53,6 @@ def unarchived_wal(data: Path) -> UnarchivedWal | None:
 
 def has_gap(contents: Contents, wal: UnarchivedWal) -> bool:
     """True if no backup would reach the primary's position even after it has uploaded all of its WAL."""
-    uploads = dict.fromkeys((*wal.waiting, wal.current), datetime.now(UTC))
-    complete = replace(contents, segments={**uploads, **contents.segments})
+    uploads = [(segment, datetime.now(UTC)) for segment in (*wal.waiting, wal.current)]
+    complete = replace(contents, segments=SegmentIndex(chain(contents.segments.items(), uploads)))
     return not any(window.end_lsn >= wal.current.end for window in windows(complete, wal.timeline))
