@@ -9,9 +9,9 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import cached_property, partial
 
-from pgarchive import sentinel, switches
+from pgarchive import sentinel, switches, tails
 from pgarchive.codec import Codec, codec_of, split_name
-from pgarchive.contents import Contents, segment_size_of
+from pgarchive.contents import Contents, Tail, segment_size_of
 from pgarchive.errors import Damaged, Missing
 from pgarchive.names import (
     BACKUP_DIRECTORY,
@@ -19,7 +19,6 @@ from pgarchive.names import (
     WAL_DIRECTORY,
     BackupName,
     Segment,
-    Timeline,
     is_history,
 )
 from pgarchive.ownership.guard import open_guarded
@@ -109,6 +108,10 @@ def list_contents(archive: Archive, earlier: Contents | None = None) -> Contents
     known = earlier if earlier and earlier.backups and earlier.segment_size == size else Contents(())
     after = f"{WAL_DIRECTORY}/{BackupName.parse(known.backups[-1].name).start[:-1]}" if known.backups else ""
     timelines = dict(known.timelines)
+    # Before the segments, because a tail is deleted once its segment is there.
+    newest = {
+        name: Tail(last.end, last.covers) for name, (*_, last) in tails.joined(tails.listed(archive.store)).items()
+    }
 
     def segments() -> Iterator[tuple[Segment, datetime]]:
         yield from known.segments.items()
@@ -120,4 +123,4 @@ def list_contents(archive: Archive, earlier: Contents | None = None) -> Contents
             with contextlib.suppress(ValueError):
                 yield Segment.parse(plain, size), stored.modified
 
-    return Contents(found, SegmentIndex(segments()), timelines, size, archive.major)
+    return Contents(found, SegmentIndex(segments()), timelines, size, archive.major, tails=newest)

@@ -147,7 +147,7 @@ def _reaches(backup: Backup, run: Run, target: Target) -> bool:
     if target.time is not None:
         return backup.finished <= target.time <= run.ends
     if target.lsn is not None:
-        return backup.finish_lsn <= target.lsn < run.last.end
+        return backup.finish_lsn <= target.lsn < run.end_lsn
     return True
 
 
@@ -164,7 +164,7 @@ def windows(contents: Contents, timeline: Timeline) -> Sequence[Window]:
             and timeline.includes(backup.timeline, backup.finish_lsn)
         ):
             end = max(run.ends, backup.finished)
-            found[run] = Window(backup.finished, end, backup.finish_lsn, run.last.end, backup.name)
+            found[run] = Window(backup.finished, end, backup.finish_lsn, run.end_lsn, backup.name)
     return tuple(found.values())
 
 

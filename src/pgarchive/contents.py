@@ -23,12 +23,32 @@ SEGMENT_SIZES = tuple(1 << power for power in range(20, 31))
 
 
 @dataclass(frozen=True)
+class Tail:
+    """The first ``length`` bytes of an incomplete segment. They have all WAL that was written before ``covers``."""
+
+    length: int
+    covers: datetime
+
+
+@dataclass(frozen=True)
 class Run:
-    """Consecutive segments. ``ends`` is when ``last`` was stored, an upper bound for its records."""
+    """Consecutive segments. ``stored`` is when ``last`` was uploaded, an upper bound for its records.
+
+    ``tail`` is what the archive has of the next segment.
+    """
 
     first: Segment
     last: Segment
-    ends: datetime
+    stored: datetime
+    tail: Tail | None = None
+
+    @property
+    def ends(self) -> datetime:
+        return max(self.stored, self.tail.covers) if self.tail else self.stored
+
+    @property
+    def end_lsn(self) -> int:
+        return self.last.end + (self.tail.length if self.tail else 0)
 
     @property
     def missing(self) -> Segment:
@@ -53,6 +73,7 @@ class Contents:
     """``segments`` maps complete segments to their upload time. ``timelines`` are those with a history file.
 
     ``segment_size`` is in bytes; see ``segment_size_of``. ``major`` is the version whose directory this is, or 0.
+    ``tails`` are by the name of their segment.
     """
 
     backups: tuple[Backup, ...]
@@ -61,6 +82,7 @@ class Contents:
     segment_size: int = SEGMENT_SIZE
     major: int = 0
     history: History = field(default_factory=History)
+    tails: Mapping[str, Tail] = field(default_factory=dict)
 
     @cached_property
     def index(self) -> SegmentIndex:
@@ -137,8 +159,8 @@ class Contents:
                     bounds[-1][1] = number
                 else:
                     bounds.append([number, number])
-        ends = ((timeline.segment(first, size), timeline.segment(last, size)) for first, last in bounds)
-        return [Run(first, last, self.segments[last]) for first, last in ends]
+        ends = ([timeline.segment(number, size) for number in (first, last, last + 1)] for first, last in bounds)
+        return [Run(first, last, self.segments[last], self.tails.get(str(after))) for first, last, after in ends]
 
     def run_of(self, backup: Backup, runs: Sequence[Run]) -> Run | None:
         """The run that makes this backup consistent. None when a segment that it needs is missing."""

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from pathlib import Path
 from stat import S_ISDIR
 from typing import NamedTuple
@@ -77,18 +77,27 @@ def walk(root: Path) -> Iterator[Found]:
     yield from _below(str(root), "")
 
 
+def selected(prefix: str, names: Collection[str]) -> set[str]:
+    """Return the entries of one directory that a backup contains. ``prefix`` is empty, or its name with a slash."""
+    # After recovery, the server resets unlogged tables from their init fork.
+    unlogged = {match[1] for name in names if (match := _INITIAL.fullmatch(name))}
+
+    def is_unlogged(name: str) -> bool:
+        return bool(unlogged and (relation := _RELATION.fullmatch(name)) and relation[1] in unlogged)
+
+    return {
+        name for name in names if not (prefix + name in _LEFT_OUT or _TEMPORARY.fullmatch(name) or is_unlogged(name))
+    }
+
+
 def _below(directory: str, prefix: str) -> Iterator[Found]:
     try:
         entries = sorted(os.scandir(directory), key=lambda entry: entry.name)
     except FileNotFoundError:
         return
-    unlogged = {match[1] for entry in entries if (match := _INITIAL.fullmatch(entry.name))}
-    for entry in entries:
+    wanted = selected(prefix, [entry.name for entry in entries])
+    for entry in (entry for entry in entries if entry.name in wanted):
         name = prefix + entry.name
-        relation = _RELATION.fullmatch(entry.name)
-        # After recovery, the server resets unlogged tables from their init fork.
-        if name in _LEFT_OUT or _TEMPORARY.fullmatch(entry.name) or (relation and relation[1] in unlogged):
-            continue
         try:
             state = entry.stat()
             path = os.path.realpath(entry.path) if entry.is_symlink() else entry.path

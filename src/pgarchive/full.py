@@ -30,6 +30,7 @@ from pgarchive.draft import Draft
 from pgarchive.ledger import Packed
 from pgarchive.memory import CONTAINER, PATIENCE, Budget, Memory
 from pgarchive.names import BackupName
+from pgarchive.processors import usable_cores
 from pgarchive.progress import Progress
 from pgarchive.sentinel import Backup
 from pgarchive.store import CHUNK
@@ -42,7 +43,7 @@ class Options:
     and ``patience`` the seconds to wait for it.
     """
 
-    threads: int = min(4, os.cpu_count() or 1)
+    threads: int = min(4, usable_cores())
     part_size: int = 256 << 20
     permanent: bool = False
     user_data: Any = None

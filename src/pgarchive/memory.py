@@ -150,21 +150,26 @@ class Budget:
     def __init__(self, memory: Memory = CONTAINER, patience: float = PATIENCE) -> None:
         self._memory, self._patience = memory, patience
         self._turns = Turns(memory)
-        self._failure: Exception | None = None
+        self._failure: BaseException | None = None
         self._size = SMALL_TRANSFER
 
     @contextlib.contextmanager
     def transfer(self) -> Iterator[None]:
         """Wait until the transfer in this block may run. Raises as :meth:`check`."""
-        with self._turns.turn():
-            try:
-                # A later transfer reuses the memory of an earlier one.
-                size, self._size = self._size, 0
-                self.check(size)
-                yield
-            except Exception as error:
-                self._failure = self._failure or error
-                raise
+        with self._turns.turn(), self.failing_together():
+            # A later transfer reuses the memory of an earlier one.
+            size, self._size = self._size, 0
+            self.check(size)
+            yield
+
+    @contextlib.contextmanager
+    def failing_together(self) -> Iterator[None]:
+        """End all transfers if this block fails or is interrupted."""
+        try:
+            yield
+        except BaseException as error:
+            self._failure = self._failure or error
+            raise
 
     def check(self, size: int = 0) -> None:
         """Wait until ``size`` bytes are spare. Call it for each piece.

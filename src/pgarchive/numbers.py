@@ -23,6 +23,7 @@ class Number:
 NUMBERS: Mapping[str, Number] = {
     "BACKUP_NUM_TO_RETAIN": Number(5),
     "WALG_DELTA_MAX_STEPS": Number(6),
+    "WALG_DOWNLOAD_CONCURRENCY": Number(4),
     "WALG_UPLOAD_CONCURRENCY": Number(4),
     "WALG_TAR_SIZE_THRESHOLD": Number(256 << 20),
     "WALE_BACKUP_THRESHOLD_MEGABYTES": Number(102400),

@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Iterator
 
+from pgarchive import tails
 from pgarchive.archive import Archive
 from pgarchive.codec import split_name
 from pgarchive.contents import Contents
@@ -29,8 +30,12 @@ def remove(archive: Archive, contents: Contents, deletion: Deletion) -> None:
 
 
 def _wal_objects(archive: Archive, contents: Contents, deletion: Deletion) -> Iterator[str]:
-    """Yield the objects of the deleted segments, including their partial segments and backup history files."""
+    """Yield the objects of the deleted segments, including partial segments, tails and backup history files."""
     gone = set(deletion.segments)
+    followers = {str(segment.plus(1)) for segment in gone if segment.plus(1) not in gone}
+    for piece in tails.listed(archive.store) if gone else ():
+        if piece.segment in followers or Segment.parse(piece.segment, contents.segment_size) in gone:
+            yield piece.name
     last = max(gone).plus(1) if gone else None
     for stored in archive.store.tree(WAL_DIRECTORY) if last else ():
         name, _ = split_name(stored.name.removeprefix(f"{WAL_DIRECTORY}/"))

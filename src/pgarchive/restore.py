@@ -3,10 +3,10 @@
 Invariants:
 
 * ``pg_control`` is written last, so PostgreSQL cannot start on a partial restore.
-* The directory must be empty or contain the marker of an interrupted restore.
+* The directory must be empty or contain the marker of an interrupted restore. The same restore then continues with the
+  parts that were not finished (:mod:`pgarchive.restored_parts`).
 * Each file comes from the newest backup with a full copy, patched with the blocks of later increments.
-* All other files are on disk before ``pg_control`` appears. They are synced at the end, which is faster than after each
-  file.
+* All other files are on disk before ``pg_control`` appears.
 
 Backups are read oldest first. Only files that still exist in the newest backup are unpacked.
 """
@@ -16,27 +16,30 @@ from __future__ import annotations
 import contextlib
 import os
 import shutil
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from concurrent.futures import FIRST_COMPLETED, ThreadPoolExecutor, wait
 from dataclasses import dataclass, field
 from pathlib import Path
 from tarfile import TarInfo
 
-from pgarchive import increment, sentinel, tar
+from pgarchive import increment, restored_parts, sentinel, tar
 from pgarchive.archive import Archive
 from pgarchive.data_directory import CONTROL, SERVER_STATE
 from pgarchive.durability import sync, sync_tree
 from pgarchive.errors import ArchiveError, Damaged, Missing
 from pgarchive.memory import CONTAINER, Budget, Memory
 from pgarchive.names import BackupName
+from pgarchive.numbers import number
+from pgarchive.processors import usable_cores
 from pgarchive.progress import Progress
+from pgarchive.restored_parts import MARK as MARK
 from pgarchive.sentinel import Backup, Content
 from pgarchive.store import StoredObject
 from pgarchive.tar import Reader
 
-MARK = "pgarchive.unfinished"
-"""Marks a directory whose restore has not finished."""
-
+FEWEST_THREADS, MOST_THREADS = 2, 16
+"""One thread decompresses while another waits for the store. Beyond the second number, the interpreter is the limit."""
+CONTROL_ASIDE = f"{CONTROL}.new"
 LAST = ("backup_label.", "pg_control.")
 """Tars that are unpacked after all others, in this order."""
 
@@ -64,16 +67,22 @@ class NotEmpty(ArchiveError):
     """The target directory is not empty."""
 
 
+def threads_of(variables: Mapping[str, str]) -> int:
+    """Return how many parts a restore unpacks at once. Raises ConfigurationError."""
+    usual = min(max(usable_cores(), FEWEST_THREADS), MOST_THREADS)
+    return number(variables, "WALG_DOWNLOAD_CONCURRENCY", usual) or usual
+
+
 @dataclass(frozen=True)
 class Options:
-    """``places`` relocates tablespaces by OID. ``sync`` flushes all files to disk before the restore returns.
+    """``places`` relocates tablespaces by OID. ``threads`` is the most that ``memory`` may allow.
 
-    ``threads`` is the most that ``memory`` may allow. ``before_write`` receives the size of each piece before it is
-    unpacked, and ends the restore by raising an error.
+    ``sync`` flushes all files to disk; without it, an interrupted restore starts again. ``before_write`` receives the
+    size of each piece before it is unpacked, and ends the restore by raising an error.
     """
 
     places: Mapping[str, Path] = field(default_factory=dict)
-    threads: int = min(4, os.cpu_count() or 1)
+    threads: int = field(default_factory=lambda: threads_of({}))
     sync: bool = True
     memory: Memory = CONTAINER
     before_write: Callable[[int], None] = field(default=lambda _: None)
@@ -81,14 +90,22 @@ class Options:
 
 @dataclass(frozen=True)
 class _Selection:
-    """The files to take from one backup: ``whole`` copies (None for all) and ``changed`` blocks.
+    """The files to take from backup number ``position`` of a chain.
 
-    Empty directories come only from the newest backup, because that of a dropped tablespace prevents startup.
+    ``sources`` has a bit for each backup that contributes to a file. The oldest has the whole file, and the others have
+    changed blocks. None selects every file. Empty directories come only from the newest backup, because that of a
+    dropped tablespace prevents startup.
     """
 
-    whole: Collection[str] | None = None
-    changed: Collection[str] = ()
+    sources: Mapping[str, int] | None = None
+    position: int = 0
     directories: bool = True
+
+    def content(self, file: str) -> Content:
+        sources = 1 if self.sources is None else self.sources.get(file, 0)
+        if not sources >> self.position & 1:
+            return Content.UNCHANGED
+        return Content.CHANGED_BLOCKS if sources % (1 << self.position) else Content.WHOLE
 
 
 def restore(archive: Archive, chain: Sequence[Backup], data: Path, options: Options) -> None:
@@ -101,25 +118,30 @@ def restore(archive: Archive, chain: Sequence[Backup], data: Path, options: Opti
     :raises Unavailable: the store does not answer.
     """
     newest = chain[-1]
-    _prepare(data, newest, options.places)
-    progress = Progress(f"restoring {newest.name}", sum(backup.compressed_size for backup in chain))
-    unpacking = _Unpacking(data, progress, options)
-    for backup, selection in zip(chain, _select(archive, chain), strict=True):
-        stored = archive.store.listing(f"{BackupName.parse(backup.name).directory}/tar_partitions").objects
-        if not stored:
-            raise Damaged(f"{backup.name} has no files in the archive")
-        parts = [part for part in stored if not _is_last(part)]
-        with ThreadPoolExecutor(options.threads, "restore") as threads:
-            # The largest first, so that no thread is left with it at the end.
-            parts.sort(key=lambda part: part.size, reverse=True)
-            for result in [threads.submit(unpacking.part, archive, part.name, selection) for part in parts]:
-                result.result()
-        if backup is newest:
-            for part in sorted(filter(_is_last, stored), key=_order):
-                unpacking.part(archive, part.name, _Selection())
+    identity = " ".join(
+        [str(archive.store), *(f"{one.name} {one.finish_lsn} {one.system_identifier}" for one in chain)]
+    )
+    identity += "".join(f" {oid}={place}" for oid, place in sorted(options.places.items()))
+    if not (finished := restored_parts.read(data, identity)):
+        _prepare(data, newest, options.places, identity)
+    stored = [_parts(archive, backup) for backup in chain]
+    left = [[part for part in parts if part.name not in finished] for parts in stored]
+    title = f"restoring {newest.name}" + (f" after {len(finished)} finished parts" if finished else "")
+    unpacking = _Unpacking(data, Progress(title, sum(part.size for parts in left for part in parts)), options)
+    for parts, selection in zip(left, _select(archive, chain), strict=True):
+        unpacking.parts(archive, [part for part in parts if not _is_last(part)], selection)
+    for part in sorted(filter(_is_last, stored[-1]), key=_order):
+        unpacking.part(archive, part.name, _Selection())
     if len(chain) == 1:
         _write_manifest(archive, newest, data)
-    _finish(data, unpacking, options)
+    _finish(data, options)
+
+
+def _parts(archive: Archive, backup: Backup) -> Sequence[StoredObject]:
+    stored = archive.store.listing(f"{BackupName.parse(backup.name).directory}/tar_partitions").objects
+    if not stored:
+        raise Damaged(f"{backup.name} has no files in the archive")
+    return stored
 
 
 def _write_manifest(archive: Archive, backup: Backup, data: Path) -> None:
@@ -138,7 +160,7 @@ def _order(part: StoredObject) -> int:
     return next(number for number, start in enumerate(LAST) if f"/{start}" in part.name)
 
 
-def _prepare(data: Path, backup: Backup, places: Mapping[str, Path]) -> None:
+def _prepare(data: Path, backup: Backup, places: Mapping[str, Path], identity: str) -> None:
     """Create an empty data directory with the marker and links to empty tablespaces."""
     data.mkdir(mode=0o700, parents=True, exist_ok=True)
     unfinished = (data / MARK).exists()
@@ -152,11 +174,12 @@ def _prepare(data: Path, backup: Backup, places: Mapping[str, Path]) -> None:
             _empty(directory)
         elif any(directory.iterdir()):
             raise NotEmpty(f"{directory} is not empty; empty it or restore to another directory")
-    (data / MARK).touch()
+    restored_parts.begin(data, identity)
     for name in _SERVER_DIRECTORIES:
         (data / name).mkdir(mode=0o700, exist_ok=True)
     for oid, directory in directories.items():
         (data / "pg_tblspc" / oid).symlink_to(directory)
+    sync(data / "pg_tblspc")
 
 
 def _empty(directory: Path) -> None:
@@ -172,26 +195,23 @@ def _select(archive: Archive, chain: Sequence[Backup]) -> Sequence[_Selection]:
     """Return the files to take from each backup of the chain. A full backup alone provides all its files."""
     if len(chain) == 1:
         return [_Selection()]
-    selections: list[_Selection] = []
+    sources: dict[str, int] = {}
     needed: set[str] | None = None
-    for backup in reversed(chain):
-        whole: set[str] = set()
-        changed: set[str] = set()
-        older: set[str] = set()
+    for position, backup in reversed(list(enumerate(chain))):
+        older = set()
         for name, content in _files(archive, backup):
-            if needed is not None and name not in needed:
-                continue
-            if content is not Content.UNCHANGED:
-                (changed if content is Content.CHANGED_BLOCKS else whole).add(name)
-            if content is not Content.WHOLE:
-                older.add(name)
-        if needed is not None and (lost := needed - whole - older):
-            raise Damaged(f"{backup.name} lacks {min(lost)} and {len(lost) - 1} more files that newer backups refer to")
-        selections.insert(0, _Selection(whole, changed, directories=backup is chain[-1]))
+            if needed is None or name in needed:
+                sources[name] = sources.get(name, 0) | (content is not Content.UNCHANGED) << position
+                (needed or set()).discard(name)
+                if content is not Content.WHOLE:
+                    older.add(name)
+        if needed:
+            more = len(needed) - 1
+            raise Damaged(f"{backup.name} lacks {min(needed)} and {more} more files that newer backups refer to")
         needed = older
     if needed:
         raise Damaged(f"{chain[0].name} is not a full backup")
-    return selections
+    return [_Selection(sources, position, backup is chain[-1]) for position, backup in enumerate(chain)]
 
 
 def _files(archive: Archive, backup: Backup) -> Iterator[tuple[str, Content]]:
@@ -204,42 +224,56 @@ def _files(archive: Archive, backup: Backup) -> Iterator[tuple[str, Content]]:
 class _Unpacking:
     """Writes what tars have into a data directory. ``part`` may be called by several threads.
 
-    ``control`` is the content of ``pg_control``, which archives from the replication protocol have among all other
-    files.
+    ``pg_control`` gets another name, because archives from the replication protocol have it among all other files.
     """
 
     def __init__(self, data: Path, progress: Progress, options: Options) -> None:
-        self._data, self._progress = data, progress
-        self._budget, self._before_write = Budget(options.memory), options.before_write
-        self.control = b""
+        self._data, self._progress, self._options = data, progress, options
+        self._budget = Budget(options.memory)
 
-    def part(self, archive: Archive, name: str, selection: _Selection) -> None:
+    def parts(self, archive: Archive, parts: Iterable[StoredObject], selection: _Selection) -> None:
+        """Unpack in parallel. This thread flushes and records each part while the others continue."""
+        with ThreadPoolExecutor(self._options.threads, "restore") as threads, self._budget.failing_together():
+            # The largest first, so that no thread is left with it at the end.
+            ordered = sorted(parts, key=lambda part: part.size, reverse=True)
+            running = {threads.submit(self.part, archive, part.name, selection): part.name for part in ordered}
+            while running:
+                ended = wait(running, return_when=FIRST_COMPLETED).done
+                finished = {running.pop(one): one.result() for one in ended if not one.exception()}
+                if finished and self._options.sync:
+                    restored_parts.add(self._data, finished, self._options.threads)
+                for one in ended:
+                    one.result()
+
+    def part(self, archive: Archive, name: str, selection: _Selection) -> list[str]:
+        """Return the names of the files and directories that were written."""
         with self._budget.transfer():
             stored = self._progress.counted(archive.store.read(name))
-            self._unpack(Reader(name, self._checked(archive.codec.decode(name, stored))), selection)
+            return list(self._unpack(Reader(name, self._checked(archive.codec.decode(name, stored))), selection))
 
     def _checked(self, pieces: Iterator[bytes]) -> Iterator[bytes]:
         for piece in pieces:
             self._budget.check()
-            self._before_write(len(piece))
+            self._options.before_write(len(piece))
             yield piece
 
-    def _unpack(self, reader: Reader, selection: _Selection) -> None:
+    def _unpack(self, reader: Reader, selection: _Selection) -> Iterator[str]:
         for member in tar.members(reader):
             file = member.name.strip("/").removeprefix("./")
             if ".." in file.split("/"):
                 raise Damaged(f"{reader.name} has a file outside of the data directory: {member.name}")
-            if member.isdir():
-                if selection.directories:
-                    self._directory(self._data / file, member.mode)
+            content = Content.UNCHANGED if file in SERVER_STATE else selection.content(file)
+            if member.isdir() and selection.directories:
+                self._directory(self._data / file, member.mode)
             elif file == CONTROL:
-                self.control = reader.exactly(member.size)
-            elif file in SERVER_STATE:
-                continue
-            elif file in selection.changed:
+                self._write(self._data / (file := CONTROL_ASIDE), reader, member)
+            elif member.isreg() and content is Content.CHANGED_BLOCKS:
                 self._patch(self._data / file, reader)
-            elif member.isreg() and (selection.whole is None or file in selection.whole):
+            elif member.isreg() and content is Content.WHOLE:
                 self._write(self._data / file, reader, member)
+            else:
+                continue
+            yield file
 
     def _directory(self, directory: Path, mode: int) -> None:
         directory.mkdir(parents=True, exist_ok=True)
@@ -271,23 +305,19 @@ def _write_all(descriptor: int, piece: memoryview) -> None:
         piece = piece[os.write(descriptor, piece) :]
 
 
-def _finish(data: Path, unpacking: _Unpacking, options: Options) -> None:
-    """Write ``pg_control`` and remove the marker."""
-    if not unpacking.control:
+def _finish(data: Path, options: Options) -> None:
+    """Give ``pg_control`` its name and remove the marker."""
+    control, aside = data / CONTROL, data / CONTROL_ASIDE
+    if not (aside.exists() and aside.stat().st_size):
         raise Damaged("the backup has no pg_control, without which PostgreSQL does not start")
     if options.places:
         # The server would put the old links back from it.
         (data / "tablespace_map").unlink(missing_ok=True)
+    aside.chmod(0o600)
     if options.sync:
         sync_tree(data, options.threads)
-    control = data / CONTROL
-    aside = control.with_suffix(".new")
-    with aside.open("wb") as file:
-        file.write(unpacking.control)
-        file.flush()
-        if options.sync:
-            os.fsync(file.fileno())
-    aside.chmod(0o600)
+    # From here on, a server may change the files.
+    restored_parts.begin(data, "")
     aside.rename(control)
     (data / MARK).unlink()
     if options.sync:

@@ -16,9 +16,8 @@ from datetime import datetime
 
 from pgarchive.archive import Archive
 from pgarchive.choose import Choice, Impossible, Target, choose
-from pgarchive.contents import Contents
-from pgarchive.errors import Missing
-from pgarchive.names import WAL_DIRECTORY, Segment
+from pgarchive.contents import Contents, Run
+from pgarchive.names import Segment, Timeline
 from pgarchive.wal_records import StopPoint, has, is_full, last_record, stop_points
 
 logger = logging.getLogger(__name__)
@@ -59,13 +58,13 @@ def _at(
     backup, runs, size = choice.chain[-1], contents.runs(choice.timeline), contents.segment_size
     run = contents.run_of(backup, runs)
     assert run is not None
-    numbers = range(run.last.number, backup.start_lsn // size - 1, -1)
-    newest_first = [choice.timeline.segment(number, size) for number in numbers]
+    newest_first = _backwards(run, choice.timeline, backup.start_lsn // size)
     last = _last_transaction(archive, newest_first)
     if last and last.time > time:
         return choice, target
     reached = max(last.time, backup.finished) if last else backup.finished
-    if time > reached and (run is not runs[-1] or is_full(read_segment(archive, run.last))):
+    is_covered = time <= max(reached, run.tail.covers if run.tail else reached)
+    if not is_covered and (run is not runs[-1] or is_full(read_segment(archive, run.last))):
         return Impossible(
             f"the archive lacks the WAL file {run.missing}, which is needed to get to {target}",
             Target(time=reached, timeline=target.timeline),
@@ -77,6 +76,12 @@ def _at(
     )
     # Without an LSN, the server would also replay WAL that is archived later, past the target time.
     return choice, replace(target, time=None, lsn=_last_record(archive, newest_first), inclusive=True)
+
+
+def _backwards(run: Run, timeline: Timeline, first: int) -> list[Segment]:
+    """Return the run's segments from its tail down to number ``first``."""
+    numbers = range(run.last.number + bool(run.tail), first - 1, -1)
+    return [timeline.segment(number, run.last.size) for number in numbers]
 
 
 def _last_transaction(archive: Archive, newest_first: list[Segment]) -> StopPoint | None:
@@ -98,8 +103,7 @@ def _look_up(archive: Archive, contents: Contents, target: Target) -> StopPoint 
     timeline = contents.newest_timeline if target.timeline is None else contents.timeline(target.timeline)
     needle = f"{target.name}\0".encode() if target.name else struct.pack("<I", (target.transaction or 0) & _EPOCHLESS)
     for run in reversed(contents.runs(timeline)):
-        numbers = range(run.last.number, run.first.number - 1, -1)
-        for pair in _pairs(archive, [timeline.segment(number, contents.segment_size) for number in numbers]):
+        for pair in _pairs(archive, _backwards(run, timeline, run.first.number)):
             if not any(has(segment, content, needle) for segment, content in pair):
                 continue
             hits = [point for point in stop_points(pair) if _is(point, target)]
@@ -124,11 +128,5 @@ def _pairs(archive: Archive, newest_first: list[Segment]) -> Iterator[list[tuple
 
 
 def read_segment(archive: Archive, segment: Segment) -> bytes:
-    """The whole segment. Raises Missing, Damaged, Unavailable."""
-    for name in archive.codec.names(f"{WAL_DIRECTORY}/{segment}"):
-        try:
-            stored = archive.store.read(name)
-        except Missing:
-            continue
-        return b"".join(archive.codec.decode(name, stored))
-    raise Missing(f"{segment} is not in {archive.store}")
+    """The whole segment, or its tail. Raises Missing, Damaged, Unavailable."""
+    return b"".join(archive.wal.read(str(segment), or_tail=True))

@@ -15,13 +15,23 @@ import logging
 import os
 import struct
 import threading
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from concurrent.futures import Future
+from dataclasses import replace
 from pathlib import Path
 
+from pgarchive import tails
 from pgarchive.codec import Codec, codec_of, split_name
 from pgarchive.errors import AlreadyStored, ArchiveError, Damaged, ForeignContent, Missing, Refused, Unavailable
-from pgarchive.names import BACKUP_DIRECTORY, SENTINEL_SUFFIX, WAL_DIRECTORY, Timeline, history_file, is_wal_file
+from pgarchive.names import (
+    BACKUP_DIRECTORY,
+    SENTINEL_SUFFIX,
+    WAL_DIRECTORY,
+    Timeline,
+    history_file,
+    is_segment,
+    is_wal_file,
+)
 from pgarchive.ownership.guard import open_guarded, require_owner
 from pgarchive.store import CHUNK, SHORT_PATIENCE, Store
 
@@ -81,18 +91,33 @@ class WalArchive:
                     return False
             return not local.read(1)
 
-    def fetch(self, name: str, target: Path) -> None:
-        """Put an archived file in place of ``target``.
+    def push_tail(self, piece: tails.Piece, content: Iterable[bytes]) -> None:
+        """Store a piece of an incomplete segment. Raises Unavailable, NotOwner."""
+        self._store.write(replace(piece, suffix=self._codec.suffix).name, self._codec.encode(content))
+
+    def delete_superseded_tails(self) -> None:
+        """Delete the tails of the latest timeline whose complete segment is archived. Raises Unavailable, NotOwner.
+
+        Those of earlier timelines may never be completed, and are left to the retention.
+        """
+        pieces = list(tails.listed(self._store))
+        segments = {piece.segment for piece in pieces}
+        complete = {name for name in segments if name[:8] == max(segments)[:8] and self.has(name)}
+        if complete:
+            self._store.delete([piece.name for piece in pieces if piece.segment in complete])
+
+    def fetch(self, name: str, target: Path, *, or_tail: bool = False) -> None:
+        """Put an archived file in place of ``target``. The arguments are those of :meth:`read`.
 
         :raises Missing: the archive answered that it has no such file.
         :raises Unavailable: whether there is one is unknown.
         :raises Damaged: it cannot be read to its end; ``target`` is untouched.
         """
-        stored, content = self._open(name)
+        content = self.read(name, or_tail=or_tail)
         unfinished = target.with_name(f"{target.name}.{os.getpid()}.{threading.get_ident()}.part")
         try:
             with unfinished.open("wb", buffering=0) as file:
-                for piece in self._codec.decode(stored, content):
+                for piece in content:
                     left = memoryview(piece)
                     while left:
                         left = left[file.write(left) :]
@@ -100,6 +125,19 @@ class WalArchive:
         finally:
             with contextlib.suppress(FileNotFoundError):
                 unfinished.unlink()
+
+    def read(self, name: str, *, or_tail: bool = False) -> Iterable[bytes | bytearray]:
+        """Return a file's content. With ``or_tail``, a tail stands in for a segment that is not complete."""
+        if or_tail and is_segment(name):
+            with contextlib.suppress(Missing):
+                return self.read(name)
+            # A tail that is missing, or only partly there, may just have been replaced by the complete segment.
+            try:
+                tail = tails.read(self._store, self._codec, name)
+            except Missing:
+                return self.read(name)
+            return self.read(name) if self.has(name) else [tail]
+        return self._codec.decode(*self._open(name))
 
     def has(self, name: str) -> bool:
         """True if this file is archived. Raises Unavailable."""

@@ -8,9 +8,12 @@ begins at a multiple of eight bytes and says its length. Layout: PostgreSQL's ``
 from __future__ import annotations
 
 import struct
+from collections import deque
 from collections.abc import Generator, Iterable, Iterator
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
+
+from google_crc32c import extend as crc32c
 
 from pgarchive.names import Segment
 
@@ -89,6 +92,11 @@ def _header_length(at: int) -> int:
     return _SHORT if at else _LONG
 
 
+def is_written(page: bytes, position: int) -> bool:
+    """True if this page, or its header, belongs at that position. A reused file still has its earlier pages."""
+    return len(page) >= _PAGE_HEADER.size and _PAGE_HEADER.unpack_from(page)[3] == position
+
+
 def is_full(content: bytes) -> bool:
     """True if the segment was filled. One that was switched early ends in zeros."""
     return any(content[-512:])
@@ -112,12 +120,17 @@ def stop_points(segments: Iterable[tuple[Segment, bytes]]) -> Iterator[StopPoint
 
 def last_record(segment: Segment, content: bytes) -> int | None:
     """Return the LSN of the segment's last complete record, or None."""
-    last = None
-    for stretch in _stretches(segment, content):
-        for at, length in _extents(stretch):
-            if at + length <= len(stretch.content):
-                last = stretch.position(at)
-    return last
+    for stretch in reversed(list(_stretches(segment, content))):
+        for at, length in reversed(deque(_extents(stretch), PAGE)):
+            if _is_intact(stretch.content[at : at + length]):
+                return stretch.position(at)
+    return None
+
+
+def _is_intact(record: bytes) -> bool:
+    """True if the checksum matches. The last page of a tail may have records that were still being written."""
+    checksum = crc32c(crc32c(0, record[_RECORD.size :]), record[: _RECORD.size - 4])
+    return len(record) >= _RECORD.size and checksum == _RECORD.unpack_from(record)[-1]
 
 
 def _records(stretch: _Stretch) -> Generator[StopPoint, None, tuple[int, bytes] | None]:
@@ -145,6 +158,8 @@ def _extents(stretch: _Stretch) -> Iterator[tuple[int, int]]:
 
 def _stop_point(position: int, record: bytes) -> Iterator[StopPoint]:
     """Yield the record's stop point, if it is one."""
+    if not _is_intact(record):
+        return
     _, transaction, _, information, manager, _ = _RECORD.unpack_from(record)
     if manager == _TRANSACTIONS and information & _TRANSACTION_KIND in _ENDS:
         yield StopPoint(position, _time(_data(record)), transaction)

@@ -172,3 +172,46 @@ def test_an_abandoned_backup_is_taken_again(tmp_path: Path) -> None:
         os.utime(tmp_path / name.directory / left, (0, 0))
     with Draft(archive, name):
         assert [stored.name for stored in archive.store.tree(name.directory)] == [f"{name.directory}/maker"]
+
+
+class Outage:
+    """Forwards all calls, and notes the parts that are read. After ``allowed`` of them, the store is unavailable."""
+
+    def __init__(self, store: Any, allowed: int) -> None:
+        self._store, self._allowed = store, allowed
+        self.parts: list[str] = []
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._store, name)
+
+    def __str__(self) -> str:
+        return str(self._store)
+
+    def read(self, name: str) -> Iterator[bytes]:
+        if "/part_" in name:
+            if len(self.parts) >= self._allowed:
+                raise Unavailable(f"{name}: no answer")
+            self.parts.append(name)
+        return self._store.read(name)
+
+
+@pytest.mark.parametrize("meanwhile", ["nothing", "a torn record", "a deleted file", "another backup"])
+def test_a_restore_continues_with_the_unfinished_parts(running: Source, meanwhile: str) -> None:
+    archive, options = running.archive, restore.Options(threads=1)
+    made = full.back_up(archive, running.database.data, running.database.conninfo, full.Options(2, 4 << 20))
+    first, second = Outage(archive.store, 3), Outage(archive.store, 1000)
+    with place(17) as copy:
+        with pytest.raises(Unavailable):
+            restore.restore(Archive(first, archive.codec), [made], copy.data, options)
+        if meanwhile == "a torn record":
+            with (copy.data / restore.MARK).open("a") as record:
+                record.write('["basebackups_005/')
+        elif meanwhile == "a deleted file":
+            next(file for file in (copy.data / "base").rglob("*") if file.is_file()).unlink()
+        elif meanwhile == "another backup":
+            made = back_up(archive, running.database)
+        restore.restore(Archive(second, archive.codec), [made], copy.data, options)
+        repeated = set(first.parts) & set(second.parts)
+        assert len(repeated) == (3 if meanwhile == "a deleted file" else 0)
+        proof = copy.program("pg_verifybackup", "--no-parse-wal", copy.data)
+        assert proof.returncode == 0, proof.stderr

@@ -13,6 +13,7 @@ import socketserver
 import threading
 import time
 from pathlib import Path
+from typing import Protocol
 
 from pgarchive import allocator
 from pgarchive.archiver.service import Service
@@ -25,13 +26,21 @@ CHECK_INTERVAL = 30.0
 """Seconds between background checks of the archive."""
 
 
+class Requests(Protocol):
+    """What a client can ask for. ``Service`` describes the methods."""
+
+    def push(self, name: str) -> None: ...
+
+    def fetch(self, name: str, target: Path, *, patiently: bool) -> None: ...
+
+
 class Server(socketserver.ThreadingUnixStreamServer):
     """Answers on a Unix socket that only its own user may open."""
 
     daemon_threads = True
     request_queue_size = 64
 
-    def __init__(self, socket: Path, service: Service) -> None:
+    def __init__(self, socket: Path, service: Requests) -> None:
         self.service = service
         socket.unlink(missing_ok=True)
         previous = os.umask(0o177)
@@ -40,16 +49,17 @@ class Server(socketserver.ThreadingUnixStreamServer):
         finally:
             os.umask(previous)
 
-    def watch(self) -> None:
-        """Check the archive and release freed buffers periodically, in a background thread."""
 
-        def check() -> None:
-            while True:
-                time.sleep(CHECK_INTERVAL)
-                self.service.check()
-                allocator.trim()
+def watch(service: Service) -> None:
+    """Check the archive and release freed buffers periodically, in a background thread."""
 
-        threading.Thread(target=check, daemon=True, name="watch").start()
+    def check() -> None:
+        while True:
+            time.sleep(CHECK_INTERVAL)
+            service.check()
+            allocator.trim()
+
+    threading.Thread(target=check, daemon=True, name="watch").start()
 
 
 class _Handler(socketserver.BaseRequestHandler):
@@ -63,7 +73,7 @@ class _Handler(socketserver.BaseRequestHandler):
             self.request.sendall(answer.encode())
 
 
-def _answer(service: Service, question: str) -> str:
+def _answer(service: Requests, question: str) -> str:
     verb, _, arguments = question.partition(" ")
     name, _, target = arguments.partition(" ")
     try:

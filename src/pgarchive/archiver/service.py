@@ -128,11 +128,14 @@ class Service:
                 self._archive.has_backups()
 
     def fetch(self, name: str, target: Path, *, patiently: bool) -> None:
-        """Put an archived file in place of ``target``. Raises Missing, another ArchiveError, or OSError."""
+        """Put an archived file in place of ``target``. Raises Missing, another ArchiveError, or OSError.
+
+        ``patiently`` is for a recovery that ends with the archive. It waits for the store, and gets the last tail.
+        """
         self._fetched = time.monotonic()
         if not patiently:
             self._require_answer()
-        patient(lambda: self._loader.fetch(name, target), PATIENCE if patiently else 0)
+        patient(lambda: self._loader.fetch(name, target, or_tail=patiently), PATIENCE if patiently else 0)
 
     def _require_answer(self) -> None:
         if time.monotonic() > self._asked + PROBE_INTERVAL:
@@ -165,4 +168,4 @@ def push_one(file: Path, variables: Mapping[str, str]) -> None:
 def fetch_one(name: str, target: Path, variables: Mapping[str, str], *, patiently: bool) -> None:
     """``Service.fetch`` without prefetching."""
     archive = open_archive(variables)
-    patient(lambda: archive.fetch(name, target), PATIENCE if patiently else 0)
+    patient(lambda: archive.fetch(name, target, or_tail=patiently), PATIENCE if patiently else 0)

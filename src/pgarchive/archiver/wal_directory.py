@@ -17,6 +17,7 @@ from pathlib import Path
 
 from pgarchive.archiver.control_file import ControlFile
 from pgarchive.names import Segment, Timeline, history_file, is_history, is_segment
+from pgarchive.wal_records import PAGE, is_written
 
 MARKS = "archived"
 READY, DONE = ".ready", ".done"
@@ -47,6 +48,23 @@ class WalDirectory:
     def segments(self) -> list[str]:
         """Return the names of all segments, including the current one and those that are prepared for later."""
         return sorted(filter(is_segment, os.listdir(self.path)))
+
+    def current(self) -> Segment | None:
+        """Return the segment that a primary is writing; None if it has written nothing since it completed one."""
+        names, found = self.segments(), None
+        complete = {name.rpartition(".")[0] for name in os.listdir(self.path / "archive_status")}
+        for name in (name for name in names if name[:8] == names[-1][:8] and name not in complete):
+            with contextlib.suppress(FileNotFoundError), (self.path / name).open("rb", buffering=0) as file:
+                segment = Segment.parse(name, os.fstat(file.fileno()).st_size)
+                if not is_written(file.read(PAGE), segment.start):
+                    break
+                found = segment
+        return found
+
+    def timeline(self, number: int) -> Timeline:
+        """Return a timeline with the history that this server has of it."""
+        history = self.path / history_file(number)
+        return Timeline.parse(number, history.read_text() if history.exists() else "")
 
     def is_acknowledged(self, name: str) -> bool:
         """True if PostgreSQL regards this complete file as archived."""
@@ -103,6 +121,18 @@ class WalDirectory:
             return True
         return True
 
+    def accepts_writes(self) -> bool:
+        """True for a primary that has finished its recovery."""
+        is_recovering = self.is_standby() or self.is_restoring()
+        return not is_recovering and self.is_running() and self._state() == "ready"
+
+    def _state(self) -> str:
+        """Return the status in the postmaster's lock file, or ''."""
+        try:
+            return "".join((self._data / "postmaster.pid").read_text().splitlines()[7:8]).strip()
+        except FileNotFoundError:
+            return ""
+
     def is_restoring(self) -> bool:
         """True during archive recovery that will end in a new timeline."""
         return (self._data / "recovery.signal").exists() and not self.is_standby()
@@ -113,12 +143,12 @@ class WalDirectory:
 
     def stopping_for(self) -> float | None:
         """Seconds since the server was told to stop; None when it was not."""
-        status = self._data / "postmaster.pid"
         try:
-            lines, changed = status.read_text().splitlines(), status.stat().st_mtime
+            return (
+                time.time() - (self._data / "postmaster.pid").stat().st_mtime if self._state() == "stopping" else None
+            )
         except FileNotFoundError:
             return None
-        return time.time() - changed if lines[7:8] != [] and lines[7].strip() == "stopping" else None
 
     def mark(self, name: str) -> None:
         """Record that the file is durably archived."""

@@ -110,7 +110,8 @@ def restore(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
     sys.stdout.write(f"{' + '.join(backup.name for backup in choice.chain)}, then WAL up to {target}\n")
     if not options.dry_run:
         places = {oid: Path(directory) for oid, _, directory in (text.partition("=") for text in options.tablespace)}
-        restoring.restore(archive, choice.chain, options.data, restoring.Options(places=places))
+        how = restoring.Options(places, restoring.threads_of(variables))
+        restoring.restore(archive, choice.chain, options.data, how)
         command = f"{shlex.quote(sys.executable)} -m pgarchive wal-fetch %f %p"
         recovery.write(options.data, recovery.settings(choice, target, command, options.action))
     return 0
@@ -247,7 +248,7 @@ def describe_window(window: Window) -> Mapping[str, str]:
 def verify(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
     from pgarchive.archive import open_archive, read_contents
     from pgarchive.errors import Missing
-    from pgarchive.restore import Options
+    from pgarchive.restore import threads_of
     from pgarchive.verify import problems
 
     archive = open_archive(variables)
@@ -260,7 +261,7 @@ def verify(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
     )
     healthy = True
     for backup in chosen:
-        found = problems(archive, contents, backup, Options().threads)
+        found = problems(archive, contents, backup, threads_of(variables))
         healthy = healthy and not found
         sys.stdout.write("".join(f"{problem}\n" for problem in found) or f"{backup.name}: as it was written\n")
     return 0 if healthy else 1

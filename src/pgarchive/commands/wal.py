@@ -6,6 +6,7 @@ import argparse
 import logging
 import signal
 import sys
+import threading
 from collections.abc import Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -63,12 +64,19 @@ def fetch(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
 
 def archiver(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
     """Run until SIGTERM. No cleanup is needed, because PostgreSQL retries interrupted uploads."""
-    from pgarchive.archiver.server import Server
+    from pgarchive.archiver.disk import Volume
+    from pgarchive.archiver.server import Server, watch
     from pgarchive.archiver.service import Service
+    from pgarchive.archiver.tail_sender import TailSender, interval_of
+    from pgarchive.wal import open_archive
 
     signal.signal(signal.SIGTERM, signal.SIG_DFL)
-    with Server(options.socket, Service.of(options.data, variables)) as server:
+    archive = open_archive(variables)
+    service = Service(options.data, archive, Volume.of(options.data, variables))
+    tails = TailSender(options.data, archive, interval_of(variables))
+    with Server(options.socket, service) as server:
         logger.info("archiving for %s", options.data)
-        server.watch()
+        watch(service)
+        threading.Thread(target=tails.run, daemon=True, name="tails").start()
         server.serve_forever()
     return 0

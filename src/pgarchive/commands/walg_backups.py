@@ -72,7 +72,7 @@ def backup_fetch(options: argparse.Namespace, variables: Mapping[str, str]) -> i
     chain = contents.chain(backup) if backup else None
     if chain is None:
         raise Missing(f"{archive.store} has no backup {name}, or its chain is incomplete")
-    restore.restore(archive, chain, options.data, restore.Options())
+    restore.restore(archive, chain, options.data, restore.Options(threads=restore.threads_of(variables)))
     return 0
 
 

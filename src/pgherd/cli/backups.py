@@ -10,6 +10,7 @@ from typing import Any
 
 import yaml
 
+from pgherd.api.conditions import Reason
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
@@ -124,6 +125,8 @@ def output_windows(content: ArchiveContent, conditions: Mapping[str, Object]) ->
     ]
     if content.windows and conditions and not failed:
         output.say("later WAL is still on the members; pgherd restore archives it first")
+        if problems[0].get("reason") == Reason.ARCHIVED and problems[0].get("message"):
+            output.say(problems[0]["message"])
     if not content.windows:
         lacking = (
             "the WAL that the backups need is not in the archive" if content.backups else "there is no base backup"

@@ -46,6 +46,10 @@ class Archive:
     """Time since which archiving has failed."""
     full: str = ""
     """Predicted time at which the primary's volume fills up if archiving keeps failing."""
+    within: int = 0
+    """Seconds that the archive is at most behind the primary; 0 if it lags more, or if that is unknown."""
+    behind: str = ""
+    """Time up to which a lagging archive has all WAL."""
     conflict: str = ""
     """Reason and fix if the archive belongs to another cluster."""
     warning: str = ""
@@ -79,6 +83,8 @@ def archive_of(members: Iterable[Member]) -> Archive | None:
         problem=_text(leader, "problem"),
         failing=_text(leader, "failing"),
         full=_text(leader, "full"),
+        within=within if isinstance(within := leader.get("within"), int) else 0,
+        behind=_text(leader, "behind"),
         conflict=_text(leader, "conflict"),
         warning=_text(leader, "warning"),
     )

@@ -52,10 +52,17 @@ def _archiving(archive: Archive, volume: str) -> DerivedCondition:
     if archive.warning and not archive.problem:
         return DerivedCondition(kind, True, Reason.ARCHIVE_SHARED, archive.warning)
     if not archive.problem:
-        return DerivedCondition(kind, True, Reason.ARCHIVED)
+        return DerivedCondition(kind, True, Reason.ARCHIVED, _at_risk(archive))
     full = f"; {volume} will be full at about {archive.full}" if archive.full else ""
     message = f"nothing has been archived since {archive.failing}: {archive.problem}{full}"
     return DerivedCondition(kind, False, Reason.NOT_ARCHIVED, message)
+
+
+def _at_risk(archive: Archive) -> str:
+    """Say what the loss of all volumes would cost; empty if the primary does not report it."""
+    if archive.behind:
+        return f"the archive lags: without the volumes, commits since {archive.behind} would be lost"
+    return f"without the volumes, less than {archive.within} s of commits would be lost" if archive.within else ""
 
 
 def _backed_up(archive: Archive) -> DerivedCondition:

@@ -119,11 +119,12 @@ class Reading:
 
     @property
     def recoverable_until(self) -> float | None:
-        """Now if archiving works, otherwise the time when it began to fail. None if no leader reports an archive."""
+        """Now if archiving works, otherwise the time when it fell behind. None if no leader reports an archive."""
         leader, archive = self.patroni.leader, self.archive
         if leader is None or archive is None or not archive.since:
             return None
-        return seconds(archive.failing) if archive.problem else time.time()
+        stalled = archive.behind or (archive.failing if archive.problem else "")
+        return seconds(stalled) if stalled else time.time()
 
 
 async def read_clusters(controller: Controller) -> list[Reading]:

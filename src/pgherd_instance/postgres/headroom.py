@@ -7,12 +7,13 @@ from __future__ import annotations
 
 import contextlib
 import threading
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
 from pgarchive import restore
 from pgarchive.memory import CONTAINER, MEBIBYTE, Memory
+from pgarchive.restore import threads_of
 from pgherd_instance.postgres import postmaster
 from pgherd_instance.system import disk_space, threads
 from pgherd_instance.system.errors import InstanceError
@@ -59,9 +60,9 @@ class Headroom:
         buffers = min(max((usage.spare - SERVER) // 4, FEWEST_BUFFERS), MOST_BUFFERS)
         return {"shared_buffers": f"{buffers >> 20}MB", "maintenance_work_mem": f"{buffers >> 21}MB"}
 
-    def restore_options(self) -> restore.Options:
+    def restore_options(self, variables: Mapping[str, str]) -> restore.Options:
         """Return options with which a restore raises NoHeadroom or NoMemory instead of using too much."""
-        return restore.Options(before_write=self.require_disk, memory=self.memory)
+        return restore.Options(threads=threads_of(variables), before_write=self.require_disk, memory=self.memory)
 
     @contextlib.contextmanager
     def watching(self, data: Path) -> Iterator[None]:

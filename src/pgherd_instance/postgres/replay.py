@@ -20,6 +20,7 @@ from pathlib import Path
 
 from pgarchive.choose import Choice
 from pgarchive.contents import segment_size_of
+from pgarchive.durability import has_syncfs
 from pgarchive.names import Segment
 from pgarchive.progress import Progress
 from pgherd_instance.postgres import postmaster
@@ -40,6 +41,8 @@ RECOVERING = re.compile(rb"startup +(?:recovering|waiting for) ([0-9A-F]{24})")
 """Title of the startup process. It is the only source of the position while the server accepts no connections."""
 NO_WORKERS = {"max_worker_processes": "0", "max_logical_replication_workers": "0"}
 """Settings that keep subscriptions and the schedulers of all extensions from running. They would act as the source."""
+SYNCFS_SINCE = 14
+"""The first version that can flush its data with one call, instead of one for each file."""
 ORIGINS = "1000"
 """Number of replication origins. Recovery needs one for each subscription of the source, and fails otherwise."""
 _ISOLATED = {
@@ -101,15 +104,15 @@ def private_server(
         Path(directory, "ident").touch()
         own = {"config_file": str(configuration), "unix_socket_directories": directory, _origins(data): ORIGINS}
         own["max_prepared_transactions"] = str(prepared_transactions(data, programs))
+        if int(major_of(data) or 0) >= SYNCFS_SINCE and has_syncfs(data):
+            own["recovery_init_sync_method"] = "syncfs"
         parameters = {**own, **_ISOLATED, **settings}
         options = [argument for name, value in parameters.items() for argument in ("-c", f"{name}={value}")]
         command = [str(programs / "postgres"), "-D", str(data), *options]
         # The server must exit if this program dies, because nothing else would stop it.
         server = subprocess.Popen(command, env=environment, stderr=log, preexec_fn=bound_to_this())
         try:
-            _await_recovery(
-                server, [str(programs / "pg_isready"), "--quiet", "--host", directory, "--port", parameters["port"]]
-            )
+            _await_recovery(server, data)
             yield directory
         finally:
             if server.poll() is None:
@@ -131,14 +134,23 @@ def _origins(data: Path) -> str:
     return "max_active_replication_origins" if int(major_of(data) or 0) >= 18 else "max_replication_slots"
 
 
-def _await_recovery(server: subprocess.Popen[bytes], ready: list[str]) -> None:
-    while subprocess.run(ready, check=False).returncode:
+def _await_recovery(server: subprocess.Popen[bytes], data: Path) -> None:
+    while not _is_ready(server.pid, data):
         try:
             status = server.wait(PAUSE)
         except subprocess.TimeoutExpired:
             continue
         raise InstanceError(f"PostgreSQL exited with status {status} before its recovery was complete; see above")
     logger.info("recovery is complete")
+
+
+def _is_ready(pid: int, data: Path) -> bool:
+    """Read the status from the lock file, as ``pg_ctl`` does. Each attempt to connect would log an error."""
+    try:
+        lines = (data / "postmaster.pid").read_text().splitlines()
+    except FileNotFoundError:
+        return False
+    return lines[:1] == [str(pid)] and [line.strip() for line in lines[7:8]] == ["ready"]
 
 
 @contextlib.contextmanager

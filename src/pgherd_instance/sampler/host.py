@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from pgarchive.memory import Memory, kernel_file
+from pgarchive.processors import cpu_limit
 
 _CLIENT_TITLE = re.compile(r"postgres: (?:\S+: )?(.+?) \S+ (?:\[local\]|\S+\(\d+\))")
 """The title of a process with a client has the cluster's name, the role, the database and the client's address."""
@@ -20,8 +21,7 @@ class ControlGroup(Memory):
     """The container's cgroup, of version 1 or 2. ``root`` is None for a pod that has none of its own."""
 
     def cpu_limit(self) -> float:
-        words = self._read("cpu.max").split() or [self._read(f"cpu/cpu.cfs_{part}_us") for part in ("quota", "period")]
-        return int(words[0]) / int(words[1]) if words[0].isdecimal() else 0.0
+        return cpu_limit(self.root)
 
     def throttling(self) -> dict[str, float]:
         """Return the counters ``periods`` and ``throttled``."""

@@ -10,6 +10,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NoReturn
 
+from pgarchive.archiver.archived_until import archived_until
 from pgarchive.memory import own_group
 from pgherd_instance.postgres import connection
 from pgherd_instance.sampler import files, inheritance, metrics
@@ -61,10 +62,11 @@ def _serve_metrics(patroni: Mapping[str, Any], recorder: Recorder) -> None:
     taken = "bg_mon" in patroni["postgresql"]["parameters"].get("shared_preload_libraries", "")
     port = os.environ.get("PGHERD_METRICS_PORT", "" if taken else str(METRICS_PORT))
     host = patroni["restapi"]["listen"].rpartition(":")[0].strip("[]")
+    data = connection.data()
     if not port:
         logger.warning("serving no metrics: bg_mon uses port %d. Set PGHERD_METRICS_PORT to another", METRICS_PORT)
     elif files.is_enabled("METRICS_PORT"):
-        _start(lambda: serve(host, port, lambda: metrics.exposition(recorder.snapshot)))
+        _start(lambda: serve(host, port, lambda: metrics.exposition(recorder.snapshot, archived_until(data))))
 
 
 def _start(work: Callable[[], object]) -> None:

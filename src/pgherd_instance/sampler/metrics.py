@@ -119,10 +119,12 @@ class Snapshot:
     waits: Mapping[str, float]
 
 
-def exposition(snapshot: Snapshot | None) -> bytes:
+def exposition(snapshot: Snapshot | None, archived_until: float | None = None) -> bytes:
     """Render Prometheus' text format. prometheus_client would add ``_total`` to the exporter's counter names."""
     is_up = snapshot is not None and time.time() - snapshot.at < STALE
     samples: list[Sample] = [("pg_up", {}, is_up), *(_samples(snapshot) if snapshot and is_up else ())]
+    if archived_until is not None:
+        samples.append(("pgherd_archive_lag_seconds", {}, round(max(0.0, time.time() - archived_until), 1)))
     samples += [
         (alias[0], labels, value * alias[1]) for name, labels, value in samples if (alias := _ALIASES.get(name))
     ]

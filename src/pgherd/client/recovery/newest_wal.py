@@ -1,7 +1,7 @@
 """Archives the latest WAL before a restore to a recent time.
 
-A WAL segment is archived when it is full or after ``archive_timeout``. Until then only the members have it, so the
-primary must switch segments first. The archive then has the segment within seconds.
+An idle primary archives nothing, and released images archive only complete segments. So the primary commits and
+switches segments first. The archive then has the segment within seconds.
 """
 
 from __future__ import annotations

@@ -10,6 +10,8 @@
     true if ``archive_mode`` is off
 ``problem``, ``failing``, ``full``
     why WAL archiving fails, since when, and when the volume will be full
+``within``, ``behind``
+    on a primary that uploads tails: the seconds that the archive lags at most, or else the time up to which it reaches
 ``conflict``, ``warning``
     why the archive refuses this cluster, or why another cluster can write there too
 ``full_because``
@@ -32,6 +34,7 @@ the operator sees each change without polling.
 from __future__ import annotations
 
 import json
+import time
 from collections.abc import Sequence
 from contextlib import AbstractContextManager
 from datetime import UTC, datetime
@@ -40,6 +43,7 @@ from pathlib import Path
 from typing import Any
 
 from pgarchive.archiver import trouble
+from pgarchive.archiver.archived_until import archived_until
 from pgarchive.choose import all_windows
 from pgarchive.contents import Contents
 from pgarchive.ownership.notes import read_verdict
@@ -55,6 +59,8 @@ UNNAMED = "a user"
 """Name of a request that was made without one."""
 GAPS = 3
 """Maximum number of reported gaps. The tag is part of every member's DCS entry, so it must stay small."""
+USUAL_LAG = 30
+"""Seconds up to which the lag is not reported as a time. Each change of the tag is a write to the DCS."""
 _TIME = "%Y-%m-%dT%H:%M:%SZ"
 
 switched_off = False
@@ -69,12 +75,20 @@ def read(data: Path) -> dict[str, Any]:
     pending = bool(request) or VolumeLayout(data).backup_needed.exists()
     facts = {
         **renamed,
+        **_lag(data),
         "progress": _text(VolumeLayout(data).archiver / PROGRESS),
         "wanted": pending,
         "requested": request,
         "off": switched_off,
     }
     return {**_backups(data), **read_verdict(data), **{key: value for key, value in facts.items() if value}}
+
+
+def _lag(data: Path) -> dict[str, Any]:
+    if (until := archived_until(data)) is None:
+        return {}
+    is_recent = time.time() < until + USUAL_LAG
+    return {"within": USUAL_LAG} if is_recent else {"behind": datetime.fromtimestamp(until, UTC).strftime(_TIME)}
 
 
 def awaits_first_attempt(data: Path) -> bool:

@@ -18,7 +18,7 @@ from pgarchive import server
 from pgarchive.archiver.wal_directory import WalDirectory
 from pgarchive.choose import windows
 from pgarchive.contents import Contents
-from pgarchive.names import Segment, Timeline, history_file, is_segment
+from pgarchive.names import Segment, Timeline, is_segment
 from pgarchive.segment_index import SegmentIndex
 from pgherd_instance.postgres import connection
 
@@ -45,10 +45,8 @@ def unarchived_wal(data: Path) -> UnarchivedWal | None:
             return None
         ((name,),) = session.execute(CURRENT_SEGMENT).fetchall()
     current, wal = Segment.parse(str(name), identity.segment_size), WalDirectory(data, "")
-    history = wal.path / history_file(current.timeline)
-    timeline = Timeline.parse(current.timeline, history.read_text() if history.exists() else "")
     waiting = tuple(Segment.parse(file, current.size) for file in wal.waiting() if is_segment(file))
-    return UnarchivedWal(timeline, current, waiting)
+    return UnarchivedWal(wal.timeline(current.timeline), current, waiting)
 
 
 def has_gap(contents: Contents, wal: UnarchivedWal) -> bool:

@@ -47,7 +47,7 @@ class Evidence:
         if startup := _STARTUP.search(line):
             self.startup_pid = startup[1]
         record = _RECORD.search(line)
-        # Class 57 includes the refusals that pg_isready gets during recovery.
+        # Class 57 has the messages of a shutdown.
         if record is None or record["state"].startswith("57"):
             return
         message = record["message"].strip()[:LONGEST]

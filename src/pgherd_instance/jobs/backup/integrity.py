@@ -30,6 +30,7 @@ from psycopg.sql import SQL, Identifier, Literal
 
 from pgarchive import manifest
 from pgarchive.memory import CONTAINER, MEBIBYTE
+from pgarchive.processors import usable_cores
 from pgherd_instance.postgres import sessions
 from pgherd_instance.postgres.sessions import Session
 
@@ -122,7 +123,7 @@ def examine(programs: Path, socket: str, superuser: str) -> Count:
 
     Raises Unsound, Inconclusive.
     """
-    jobs = max(1, min(4, os.cpu_count() or 1, CONTAINER.usage().spare // JOB))
+    jobs = max(1, min(4, usable_cores(), CONTAINER.usage().spare // JOB))
     try:
         login, databases = _prepare(_Login(socket, superuser))
         command = [str(programs / "pg_amcheck"), "--host", socket, "--username", superuser, "--jobs", str(jobs)]

@@ -21,6 +21,7 @@ from pathlib import Path
 
 from pgarchive import data_size, proof, recovery, restore, target_search
 from pgarchive.archive import Archive, open_archive, read_contents
+from pgarchive.archiver.recovery import fetching
 from pgarchive.backup import await_wal
 from pgarchive.choose import Impossible, Target
 from pgarchive.contents import Contents
@@ -32,7 +33,6 @@ from pgherd_instance.config.environment import Environment, parse, with_secret_f
 from pgherd_instance.config.patroni_environment import patroni_environment
 from pgherd_instance.jobs.backup import evidence
 from pgherd_instance.jobs.backup.integrity import Count, Inconclusive, Unsound, compare_files, examine
-from pgherd_instance.jobs.copy.clone import RESTORE_COMMAND
 from pgherd_instance.postgres import extended_installation
 from pgherd_instance.postgres.headroom import Headroom, NoHeadroom
 from pgherd_instance.postgres.replay import prepared_transactions, recovered
@@ -147,9 +147,11 @@ def _examine(environment: Environment, source: Source, data: Path) -> Count:
     # If the size is not certain, the restore itself finds out.
     headroom.require_disk(data_size.of_chain(choice.chain).known)
     places = {space.oid: VolumeLayout(data).proof_tablespaces / space.oid for space in choice.chain[-1].tablespaces}
-    restore.restore(source.archive, choice.chain, data, replace(headroom.restore_options(), places=places, sync=False))
+    options = replace(headroom.restore_options(source.variables), places=places, sync=False)
+    restore.restore(source.archive, choice.chain, data, options)
     compare_files(data, environment.paths.bin_dir(source.major))
-    return _recover_and_read(environment, source, headroom, recovery.settings(choice, limit, RESTORE_COMMAND))
+    with fetching(source.variables, data) as command:
+        return _recover_and_read(environment, source, headroom, recovery.settings(choice, limit, command))
 
 
 def _recover_and_read(environment: Environment, source: Source, headroom: Headroom, target: Mapping[str, str]) -> Count:
@@ -171,5 +173,5 @@ def _recover_and_read(environment: Environment, source: Source, headroom: Headro
         if found.damage:
             raise Unsound(f"PostgreSQL reports damage: {found.damage}") from None
         if found.unfetched:
-            source.archive.wal.fetch(found.unfetched, data / "unfetched")
+            source.archive.wal.fetch(found.unfetched, data / "unfetched", or_tail=True)
         raise Inconclusive(found.error or str(error)) from None

@@ -11,16 +11,16 @@ import argparse
 import logging
 import os
 import re
-import shlex
-import sys
 from collections.abc import Mapping, Sequence
 from datetime import datetime
 from pathlib import Path
+from typing import Any
 
 import psycopg
 
 from pgarchive import environment, progress, recovery
 from pgarchive import restore as restoring
+from pgarchive.archiver.recovery import fetching
 from pgarchive.catalog import Found, directories_of, read_catalog
 from pgarchive.choose import Impossible, Target
 from pgarchive.errors import ArchiveError
@@ -29,14 +29,16 @@ from pgherd_instance.generations import timelines
 from pgherd_instance.jobs.copy import basebackup, copy_progress
 from pgherd_instance.jobs.copy.clone_source import refuse_other_namespace
 from pgherd_instance.jobs.copy.copied_data import Copy
-from pgherd_instance.postgres import connection
+from pgherd_instance.postgres import connection, postmaster
 from pgherd_instance.postgres.replay import reporting_progress
+from pgherd_instance.system import whole_files
 from pgherd_instance.system.errors import ConfigurationError, InstanceError
 from pgherd_instance.system.volume import major_of
 
 logger = logging.getLogger(__name__)
 
-RESTORE_COMMAND = f"{shlex.quote(sys.executable)} -m pgarchive wal-fetch %f %p"
+REPLAYING = "pgherd.replaying"
+"""Exists in a copy from the end of its files' restore to the end of its recovery, and names the target."""
 
 
 def from_primary(arguments: Sequence[str]) -> int:
@@ -100,24 +102,53 @@ def from_archive(arguments: Sequence[str]) -> int:
         given = environment.enter(options.environment)
         refuse_other_namespace(given)
         found = _find_source(given, target)
-        directory, choice, limit = found.directory, found.choice, found.limit
+        choice, limit = found.choice, found.limit
         logger.info("restoring %s, then WAL up to %s", ", ".join(backup.name for backup in choice.chain), limit)
         if not options.dry_run:
             copy = Copy.beginning(connection.patroni(), options.datadir)
             copy.require(str(choice.chain[-1].major))
-            if copy.layout.data.exists():
-                # Left by an earlier attempt. The marker makes the restore empty its tablespaces too.
-                (copy.layout.data / restoring.MARK).touch()
             with copy_progress.reporting(options.datadir, f"restoring {choice.chain[-1].name}"):
-                restoring.restore(directory.archive, choice.chain, copy.layout.data, restoring.Options())
+                _restore_files(found, copy.layout.data)
                 progress.say(f"replaying the WAL up to {limit}")
-                source = {**without_archives(os.environ), **directory.variables}
-                with reporting_progress(copy.layout.data, choice):
-                    copy.end_recovery(recovery.settings(choice, limit, RESTORE_COMMAND), source)
+                _replay(found, copy)
             copy.complete()
     except ArchiveError as error:
         raise InstanceError(f"cannot create the clone: {error}") from None
     return 0
+
+
+def _restore_files(found: Found, data: Path) -> None:
+    """Continue where an earlier attempt with the same source and target has stopped.
+
+    PostgreSQL continues an interrupted recovery from its last restartpoint.
+    """
+    last, note = found.choice.chain[-1], data / REPLAYING
+    goal = f"{last.name} of {last.system_identifier}, timeline {found.choice.timeline.number}, up to {found.limit}"
+    is_replaying = note.exists() and (data / "recovery.signal").exists() and not (data / restoring.MARK).exists()
+    if is_replaying and note.read_text() == goal:
+        postmaster.stop(data)
+        return
+    if data.exists():
+        # The restore continues what an earlier attempt has left, or empties it and its tablespaces.
+        (data / restoring.MARK).touch()
+    options = restoring.Options(threads=restoring.threads_of(found.directory.variables))
+    restoring.restore(found.directory.archive, found.choice.chain, data, options)
+    whole_files.write(note, goal)
+
+
+def _replay(found: Found, copy: Copy) -> None:
+    data, variables = copy.layout.data, found.directory.variables
+    with fetching(variables, data) as command, reporting_progress(data, found.choice):
+        settings = {**_resources(connection.patroni()), **recovery.settings(found.choice, found.limit, command)}
+        settings["recovery_end_command"] = f"rm -f {REPLAYING}"
+        copy.end_recovery(settings, {**without_archives(os.environ), **variables})
+
+
+def _resources(patroni: Mapping[str, Any]) -> dict[str, str]:
+    """Return the memory and the space for WAL that the cluster's own server will have."""
+    initial = patroni.get("bootstrap", {}).get("dcs", {}).get("postgresql", {}).get("parameters", {})
+    parameters = {**initial, **patroni["postgresql"].get("parameters", {})}
+    return {name: str(parameters[name]) for name in ("shared_buffers", "max_wal_size") if name in parameters}
 
 
 def _time(text: str) -> datetime | None:

@@ -15,6 +15,7 @@ from psycopg.conninfo import make_conninfo
 
 from pgarchive import data_size, environment, recovery, restore
 from pgarchive.archive import open_archive
+from pgarchive.archiver.recovery import fetching
 from pgarchive.catalog import Found, directories_of, read_catalog
 from pgarchive.choose import Impossible, Target
 from pgarchive.errors import ArchiveError
@@ -26,7 +27,6 @@ from pgherd_instance.config.archive_settings import FROM_ARCHIVE
 from pgherd_instance.generations import history, previous, timelines
 from pgherd_instance.generations.journal import Journal
 from pgherd_instance.generations.switch import Steps
-from pgherd_instance.jobs.copy.clone import RESTORE_COMMAND
 from pgherd_instance.postgres import connection, passwords
 from pgherd_instance.postgres.data_directory import CONTROL, control, delete_data
 from pgherd_instance.postgres.headroom import Headroom, NoHeadroom
@@ -74,11 +74,15 @@ def restore_data(layout: InstanceLayout, target_time: str) -> int:
 
 
 def _restore(layout: InstanceLayout, found: Found) -> None:
-    headroom, choice = Headroom(layout.root), found.choice
-    restore.restore(found.directory.archive, choice.chain, layout.new, headroom.restore_options())
-    settings = {**headroom.server_settings(), **recovery.settings(choice, found.limit, RESTORE_COMMAND)}
-    with headroom.watching(layout.new), reporting_progress(layout.new, choice):
-        replay(layout.new, connection.programs(), settings, {**os.environ, **found.directory.variables})
+    headroom, choice, variables = Headroom(layout.root), found.choice, found.directory.variables
+    restore.restore(found.directory.archive, choice.chain, layout.new, headroom.restore_options(variables))
+    with (
+        fetching(variables, layout.new) as command,
+        headroom.watching(layout.new),
+        reporting_progress(layout.new, choice),
+    ):
+        settings = {**headroom.server_settings(), **recovery.settings(choice, found.limit, command)}
+        replay(layout.new, connection.programs(), settings, {**os.environ, **variables})
 
 
 def complete(layout: InstanceLayout, entry: Journal) -> None:

@@ -1,0 +1,173 @@
+"""Uploads the written part of a primary's current WAL segment, so that the archive is only seconds behind.
+
+It reads only files, and therefore also works while the server has no free connection. An idle server causes no upload.
+Neither does one that completes its segments faster than the interval.
+
+Invariant: a piece continues a series only if all earlier pages are as they were sent. Otherwise a new series begins.
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+import time
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import BinaryIO, NoReturn
+
+from google_crc32c import extend as crc32c
+
+from pgarchive import numbers
+from pgarchive.archiver.archived_until import note_archived_until
+from pgarchive.archiver.wal_directory import WalDirectory
+from pgarchive.errors import ArchiveError, ConfigurationError, Postponed
+from pgarchive.names import Segment, is_segment
+from pgarchive.store import CHUNK
+from pgarchive.tails import Piece
+from pgarchive.wal import WalArchive
+from pgarchive.wal_records import PAGE, is_written
+
+logger = logging.getLogger(__name__)
+
+VARIABLE, INTERVAL = "PGARCHIVE_TAIL_SECONDS", 6.0
+"""Seconds for which written WAL waits for its upload. 0 disables tails."""
+TICK = 1.0
+UNWRITTEN_FOR = 1.0
+"""Seconds that may lie between a commit's timestamp and the write of its record, as with asynchronous commits."""
+RETRY = 30.0
+"""Seconds between attempts while the archive lacks the previous segment, and PostgreSQL does not offer it."""
+
+
+@dataclass(frozen=True)
+class _Sent:
+    """The last piece, the checksum of all pages before its last one, and that last page."""
+
+    piece: Piece
+    checksum: int
+    last_page: bytes
+
+
+def interval_of(variables: Mapping[str, str]) -> float:
+    """Return the default for an invalid value, because the archiver has more to do than this."""
+    try:
+        return numbers.seconds(variables, VARIABLE, INTERVAL)
+    except ConfigurationError as error:
+        logger.error("%s. Until then %g is used", error, INTERVAL)
+        return INTERVAL
+
+
+class TailSender:
+    """Call :meth:`run`, or :meth:`step` every second, from one thread."""
+
+    def __init__(self, data: Path, archive: WalArchive, interval: float) -> None:
+        self._archive, self._interval = archive, interval
+        self._data, self._directory = data, WalDirectory(data, "")
+        self._looked = self._covered = time.time()
+        self._begun: dict[str, float] = {}
+        """For each unarchived segment, a time at which it had no WAL yet."""
+        self._sent: _Sent | None = None
+        self._follows, self._has_leftovers = "", True
+        self._next_attempt = 0.0
+
+    def run(self) -> NoReturn:
+        problem = ""
+        while True:
+            try:
+                self.step()
+                problem = ""
+            except (ArchiveError, OSError, ValueError) as error:
+                if not (problem or isinstance(error, Postponed)):
+                    logger.warning("the newest WAL is not archived: %s", problem := str(error))
+            time.sleep(min(TICK, self._interval or TICK))
+
+    def step(self) -> None:
+        """Upload what is due, and note how far the archive reaches. Raises ArchiveError, OSError, ValueError."""
+        previous_look, self._looked = self._looked, time.time()
+        if not self._interval or not self._directory.accepts_writes():
+            self._covered = self._looked
+            note_archived_until(self._data, None)
+            return
+        # In this order, a segment that is completed in between counts twice instead of never.
+        current, waiting = self._directory.current(), self._directory.waiting()
+        unarchived = [*filter(is_segment, waiting), *([str(current)] if current else [])]
+        self._begun = {name: self._begun.get(name, previous_look) for name in unarchived}
+        self._covered = min(max(self._covered, min(self._begun.values(), default=self._looked)), self._looked)
+        try:
+            if not waiting:
+                self._catch_up(current)
+        finally:
+            note_archived_until(self._data, self._covered)
+
+    def _catch_up(self, current: Segment | None) -> None:
+        if self._sent and self._sent.piece.segment != str(current):
+            self._sent, self._has_leftovers = None, True
+        if current:
+            with (self._directory.path / str(current)).open("rb", buffering=0) as file:
+                if self._is_sent(file, current):
+                    self._covered = self._looked
+                elif self._looked >= self._covered + self._interval and time.monotonic() >= self._next_attempt:
+                    self._send(file, current)
+        if self._has_leftovers:
+            # Retention deletes what a failure leaves here.
+            self._has_leftovers = False
+            self._archive.delete_superseded_tails()
+
+    def _is_sent(self, file: BinaryIO, segment: Segment) -> bool:
+        if self._sent is None:
+            return False
+        end = self._sent.piece.end
+        return _read(file, end - PAGE, PAGE) == self._sent.last_page and _written(file, segment, end) == end
+
+    def _send(self, file: BinaryIO, segment: Segment) -> None:
+        self._next_attempt = time.monotonic() + self._interval / 2
+        if not self._follows_archive(segment):
+            self._next_attempt = time.monotonic() + RETRY
+            return
+        began, sent = time.time(), self._sent
+        if sent and _checksum(file, 0, sent.piece.end - PAGE) != sent.checksum:
+            sent = None
+        start = sent.piece.end - PAGE if sent else 0
+        if (end := _written(file, segment, start)) <= start:
+            self._sent = None
+            return
+        # Each page is read for the record before it is read for the upload. A later change is thus always noticed.
+        checksum = _checksum(file, start, end - PAGE, sent.checksum if sent else 0)
+        last_page = _read(file, end - PAGE, PAGE)
+        covers = int((began - UNWRITTEN_FOR) * 1000)
+        piece = Piece(str(segment), sent.piece.series if sent else covers, covers, start, end)
+        self._archive.push_tail(piece, self._content(file, segment, start, end))
+        self._sent, self._covered = _Sent(piece, checksum, last_page), began
+
+    def _content(self, file: BinaryIO, segment: Segment, start: int, end: int) -> Iterator[bytes]:
+        yield from _pieces(file, start, end)
+        if not (self._directory.path / str(segment)).exists():
+            raise Postponed(f"{segment} was archived and reused while it was read")
+
+    def _follows_archive(self, segment: Segment) -> bool:
+        """True if the archive has the previous segment. If not, the tail is useless, or archiving is off."""
+        if self._follows != str(segment):
+            previous = self._directory.timeline(segment.timeline).segment(segment.number - 1, segment.size)
+            self._follows = str(segment) if self._archive.has(str(previous)) else ""
+        return bool(self._follows)
+
+
+def _written(file: BinaryIO, segment: Segment, start: int) -> int:
+    """Return the end of the written pages that follow ``start``."""
+    while start < segment.size and is_written(_read(file, start, 24), segment.start + start):
+        start += PAGE
+    return start
+
+
+def _read(file: BinaryIO, start: int, length: int) -> bytes:
+    return os.pread(file.fileno(), length, start)
+
+
+def _pieces(file: BinaryIO, start: int, end: int) -> Iterator[bytes]:
+    return (_read(file, at, min(CHUNK, end - at)) for at in range(start, end, CHUNK))
+
+
+def _checksum(file: BinaryIO, start: int, end: int, checksum: int = 0) -> int:
+    for piece in _pieces(file, start, end):
+        checksum = crc32c(checksum, piece)
+    return checksum

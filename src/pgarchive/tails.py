@@ -1,0 +1,90 @@
+"""Tails: the written parts of WAL segments that are not complete yet. WAL-G ignores their directory.
+
+A tail is stored in pieces of whole pages. Each piece begins with the last page of the one before it, which may have
+grown since. The first piece begins at byte 0, and its time names the series. Of several series, the latest counts.
+
+Invariant: only a recovery that ends with the archive reads tails. A standby would keep one as if it were complete.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from datetime import UTC, datetime
+
+from pgarchive.codec import Codec, split_name
+from pgarchive.errors import Damaged, Missing, Refused
+from pgarchive.store import Store
+
+DIRECTORY = "wal_tails"
+REQUESTS_AT_ONCE = 8
+_NAME = re.compile(rf"{DIRECTORY}/([0-9A-F]{{24}})_(\d+)_(\d+)_([0-9A-F]{{8}})_([0-9A-F]{{8}})")
+_SEGMENT_SIZE = slice(32, 36)
+"""Where the first page of a segment states its size."""
+
+
+@dataclass(frozen=True)
+class Piece:
+    """The bytes from ``start`` to ``end`` of a segment. With earlier pieces, it has all WAL written before ``time``.
+
+    ``series`` and ``time`` are milliseconds since 1970, by the server's clock. ``suffix`` shows the compression.
+    """
+
+    segment: str
+    series: int
+    time: int
+    start: int
+    end: int
+    suffix: str = ""
+
+    @property
+    def name(self) -> str:
+        return f"{DIRECTORY}/{self.segment}_{self.series}_{self.time}_{self.start:08X}_{self.end:08X}{self.suffix}"
+
+    @property
+    def covers(self) -> datetime:
+        return datetime.fromtimestamp(self.time / 1000, UTC)
+
+
+def listed(store: Store) -> Iterator[Piece]:
+    """Yield all pieces. Raises Unavailable."""
+    # A bucket policy that is older than tails may deny their directory. Then there are none.
+    with contextlib.suppress(Refused):
+        for stored in store.tree(DIRECTORY):
+            plain, _ = split_name(stored.name)
+            if name := _NAME.fullmatch(plain):
+                numbers = (int(name[2]), int(name[3]), int(name[4], 16), int(name[5], 16))
+                yield Piece(name[1], *numbers, suffix=stored.name.removeprefix(plain))
+
+
+def joined(pieces: Iterable[Piece]) -> Mapping[str, Sequence[Piece]]:
+    """Return, by segment, the pieces of its latest series that follow each other from byte 0 on. Pure."""
+    series: dict[tuple[str, int], list[Piece]] = {}
+    for piece in sorted(pieces, key=lambda piece: (piece.end, piece.time)):
+        earlier = series.setdefault((piece.segment, piece.series), [])
+        if piece.start <= (earlier[-1].end if earlier else 0):
+            earlier.append(piece)
+    return {found[-1].segment: found for found in sorted(filter(None, series.values()), key=lambda one: one[-1].time)}
+
+
+def read(store: Store, codec: Codec, segment: str) -> bytearray:
+    """Return a segment's tail, filled up with zeros. Raises Missing, Damaged, Unavailable."""
+    pieces = joined(listed(store)).get(segment)
+    if not pieces:
+        raise Missing(f"{segment} is not in {store}")
+
+    def content_of(piece: Piece) -> bytes:
+        content = b"".join(codec.decode(piece.name, store.read(piece.name)))
+        if len(content) != piece.end - piece.start:
+            raise Damaged(f"{piece.name} has {len(content)} bytes instead of {piece.end - piece.start}")
+        return content
+
+    whole = bytearray()
+    with ThreadPoolExecutor(REQUESTS_AT_ONCE, "tail") as threads:
+        for piece, content in zip(pieces, threads.map(content_of, pieces), strict=True):
+            whole[piece.start :] = content
+    whole += bytes(max(0, int.from_bytes(whole[_SEGMENT_SIZE], "little") - len(whole)))
+    return whole
