@@ -37,7 +37,7 @@ from pgherd_instance.dcs.client import Dcs, wait
 from pgherd_instance.generations import history, journal, previous, snapshot
 from pgherd_instance.generations.history import Record
 from pgherd_instance.generations.journal import Journal, Kind, Phase
-from pgherd_instance.postgres import sessions
+from pgherd_instance.postgres import local_files, sessions
 from pgherd_instance.postgres.data_directory import CONTROL, control, delete_data, identifier
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.postgres.sessions import Session
@@ -207,12 +207,15 @@ def _join(layout: InstanceLayout, dcs: Dcs, own: str, leader: Leader) -> None:
         _exchange(layout, dcs, layout.new, layout.old)
         logger.info("joined PostgreSQL %s with hard links to the files of PostgreSQL %s", leader.major, current)
     else:
-        logger.warning("cannot reuse the data of PostgreSQL %s; copying the leader", current)
+        logger.warning("discarding the data of PostgreSQL %s; copying the leader", current)
         # Its hard links would keep the old files' space allocated.
         delete_data(layout.new)
         delete_data(layout.old)
-        layout.data.rename(layout.old)
-        delete_data(layout.old)
+        if current == leader.major:
+            local_files.keep(layout.data)
+        if layout.data.exists():
+            layout.data.rename(layout.old)
+            delete_data(layout.old)
 
 
 def _keep(layout: InstanceLayout, directory: Path) -> None:

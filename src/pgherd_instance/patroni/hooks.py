@@ -16,6 +16,7 @@ from pgherd_instance.patroni.features import (
     keepalive,
     leader_key,
     reinitialize,
+    reused_files,
     scheduled_jobs,
     slowness,
     upgrades,
@@ -76,6 +77,7 @@ WRAPPERS: Wrappers = {
     "patroni.ha.Ha.cancel_initialization": (failed_start.report_bootstrap, bootstrap.delete_marker),
     "patroni.ha.Ha.shutdown": (leader_key.note_shutdown,),
     "patroni.postgresql.Postgresql.initdb": (failed_start.report_initdb, bootstrap.initdb_in_staging),
+    "patroni.postgresql.bootstrap.Bootstrap.create_replica": (reused_files.keep_files,),
     "patroni.postgresql.config.ConfigHandler.get_server_parameters": (_change_parameters,),
     "patroni.postgresql.postmaster.PostmasterProcess.start": (scheduled_jobs.add_options, failed_start.read_errors),
 }

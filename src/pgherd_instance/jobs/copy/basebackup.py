@@ -15,13 +15,22 @@ import time
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from pgarchive.progress import Progress
+from psycopg import pq
+from psycopg.conninfo import make_conninfo
+
+from pgarchive import changed_pages
+from pgarchive.processors import usable_cores
+from pgarchive.progress import Progress, readable
+from pgarchive.server import ServerError
 from pgherd_instance.jobs.copy import copy_progress, new_data
+from pgherd_instance.postgres import connection, local_files
 from pgherd_instance.system.errors import InstanceError
 
 logger = logging.getLogger(__name__)
 
 PAUSE = 10.0
+SESSIONS = 4
+"""The most that compare pages at once. Each takes a core of the leader."""
 COPIED = re.compile(r"\s*(\d+)/(\d+) kB ")
 """The line that ``pg_basebackup --progress`` writes every second."""
 
@@ -34,10 +43,40 @@ def main(arguments: Sequence[str]) -> int:
     parser.add_argument("--retries", type=int, default=2)
     options, _ = parser.parse_known_args(arguments)
     with copy_progress.reporting(options.datadir, "copying the leader"):
-        if not copy(new_data.staging(options.datadir), options.connstring, options.retries):
+        is_copied = _copy_changed_pages(options.datadir, options.connstring, options.retries)
+        if not (is_copied or copy(new_data.staging(options.datadir), options.connstring, options.retries)):
             return 1
     new_data.complete(options.datadir)
     return 0
+
+
+def copies_changed_pages(data: Path) -> bool:
+    """True if this volume has files to start from. The source of a standby cluster never gets our superuser's login."""
+    is_standby_cluster = "standby_cluster" in connection.patroni().get("bootstrap", {}).get("dcs", {})
+    return not is_standby_cluster and local_files.exist(data, connection.major())
+
+
+def _copy_changed_pages(data: Path, connstring: str, retries: int) -> bool:
+    """Build the staging directory from local files and the pages that differ. Return True on success."""
+    if not copies_changed_pages(data):
+        return False
+    login = {key: value for key, value in connection.local().items() if key in ("user", "password", "dbname")}
+    conninfo, similar = (
+        make_conninfo(connstring, connect_timeout=10, **login),
+        local_files.similar(data, connection.major()),
+    )
+    for attempt in range(retries + 1):
+        time.sleep(PAUSE * attempt)
+        try:
+            size = changed_pages.copy(conninfo, new_data.staging(data), min(usable_cores(), SESSIONS), similar)
+        except (ServerError, OSError) as error:
+            logger.warning("cannot copy only the changed pages: %s", error)
+            if pq.PGconn.ping(conninfo.encode()) == pq.Ping.OK:
+                break  # waiting helps only if the server has gone away
+        else:
+            logger.info("the local files were reused, and %s were transferred", readable(size))
+            return True
+    return False
 
 
 def copy(data: Path, connstring: str, retries: int) -> bool:

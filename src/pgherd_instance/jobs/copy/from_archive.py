@@ -21,7 +21,7 @@ from pgarchive.errors import ArchiveError
 from pgarchive.names import parse_lsn
 from pgarchive.ownership.guard import is_own
 from pgarchive.store import PATIENCE, SHORT_PATIENCE
-from pgherd_instance.jobs.copy import copy_progress, new_data
+from pgherd_instance.jobs.copy import basebackup, copy_progress, new_data
 
 logger = logging.getLogger(__name__)
 
@@ -51,6 +51,9 @@ def main(arguments: Sequence[str]) -> int:
     if leader is None and not options.no_leader:
         logger.info("not restoring from the archive: the leader is unreachable and no_leader is off")
         return 1
+    if leader and basebackup.copies_changed_pages(options.datadir):
+        logger.info("not restoring from the archive: this volume has files from which the leader differs less")
+        return 1
     try:
         variables = environment.enter(options.environment)
         # If the leader can be copied instead, do not wait for the end of an archive outage.
@@ -70,10 +73,11 @@ def main(arguments: Sequence[str]) -> int:
         logger.info("restoring %s", ", ".join(backup.name for backup in choice.chain))
         directory = new_data.staging(options.datadir)
         if directory.exists():
-            # Left by an earlier attempt. The marker makes the restore empty its tablespaces too.
+            # Left by an earlier attempt. The restore continues it, or empties it and its tablespaces.
             (directory / restore.MARK).touch()
         with copy_progress.reporting(options.datadir, f"restoring {choice.chain[-1].name}"):
-            restore.restore(open_archive(variables), choice.chain, directory, restore.Options())
+            how = restore.Options(threads=restore.threads_of(variables))
+            restore.restore(open_archive(variables), choice.chain, directory, how)
         new_data.complete(options.datadir)
     except ArchiveError as error:
         logger.warning("not restoring from the archive: %s", error)

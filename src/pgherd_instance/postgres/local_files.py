@@ -1,0 +1,38 @@
+"""The files on this volume from which a new replica can be built, so that only changed pages come from the leader.
+
+They are those of a replica that is rebuilt, of an interrupted copy, or of the previous data after a restore.
+"""
+
+from __future__ import annotations
+
+import logging
+from pathlib import Path
+
+from pgarchive.restored_parts import MARK
+from pgherd_instance.system import tablespaces
+from pgherd_instance.system.volume import VolumeLayout, major_of
+
+logger = logging.getLogger(__name__)
+
+
+def keep(data: Path) -> None:
+    """Move discarded data to the staging directory, unless it is more than a plain directory or that one is taken."""
+    staging = VolumeLayout(data).staging
+    is_plain = not (data.is_symlink() or (data / "pg_wal").is_symlink() or tablespaces.exist(data))
+    if major_of(data) and is_plain and not staging.exists():
+        logger.info("keeping the files of the discarded data, to copy only what differs")
+        data.rename(staging)
+
+
+def similar(data: Path, major: str) -> Path | None:
+    """Return previous data of this major version. It is only read."""
+    return next((directory for directory in VolumeLayout(data).all_previous() if major_of(directory) == major), None)
+
+
+def exist(data: Path, major: str) -> bool:
+    """True if there are such files. An interrupted restore does not count, because it continues by itself."""
+    staging = VolumeLayout(data).staging
+    if (staging / MARK).exists() or tablespaces.exist(staging):
+        return False
+    # pg_basebackup may not have got to the file with the version.
+    return (major_of(staging) in ("", major) and (staging / "base").is_dir()) or similar(data, major) is not None
