@@ -1,11 +1,19 @@
-"""The error message when ``pg_upgrade`` fails."""
+"""The settings of ``pg_upgrade``, and its error message."""
 
 from __future__ import annotations
 
 from pathlib import Path
 from subprocess import CompletedProcess
 
-from pgherd_instance.postgres.pg_upgrade import error_message
+import psycopg
+import pytest
+
+from pgherd_instance.config.environment import Role
+from pgherd_instance.postgres.data_directory import recorded_limits
+from pgherd_instance.postgres.pg_upgrade import error_message, room_for_locks
+from pgherd_instance.postgres.programs import InstanceLayout
+from tests.pgarchive.databases import source
+from tests.support.servers.postgresql_server import binaries
 
 REFUSAL = """Performing Consistency Checks on Old Live Server
 ------------------------------------------------
@@ -21,8 +29,34 @@ Failure, exiting
 def test_only_the_refusal_is_reported_with_the_content_of_its_file(tmp_path: Path) -> None:
     file = tmp_path / "tables_using_reg.txt"
     file.write_text("In database: postgres\n  public.odd.f\n")
-    told = error_message(CompletedProcess([], 1, REFUSAL.format(file=file), ""))
+    told = error_message(CompletedProcess([], 1, REFUSAL.format(file=file), ""), tmp_path)
     assert told == (
         "pg_upgrade: Checking data type usage: failed check: reg* data types "
         f"A list of the problem columns is in the file: {file} In database: postgres public.odd.f"
     )
+
+
+@pytest.mark.parametrize("is_absolute", [True, False], ids=["since 15", "before 15"])
+def test_the_log_of_a_failed_tool_is_quoted(tmp_path: Path, is_absolute: bool) -> None:
+    log = tmp_path / "pg_upgrade_dump_16606.log"
+    log.write_text("pg_dump: error: query failed: ERROR:  out of shared memory\n")
+    output = f'*failure*\nConsult the last few lines of "{log if is_absolute else log.name}" for\nthe probable cause.'
+    assert "out of shared memory" in error_message(CompletedProcess([], 1, output, ""), tmp_path)
+
+
+@pytest.mark.parametrize("major", [17, pytest.param(18, marks=pytest.mark.long)])
+def test_the_old_server_can_lock_all_tables_without_a_change_that_replicas_see(tmp_path: Path, major: int) -> None:
+    locks = "SELECT count(pg_advisory_lock(n)) FROM generate_series(1, 30000) n"
+    (tmp_path / str(major)).symlink_to(binaries(major))
+    with source(major) as original:
+        database = original.database
+        layout = InstanceLayout(database.data, tmp_path, Role("postgres", ""))
+        with database.running() as connection, pytest.raises(psycopg.errors.OutOfMemory):
+            connection.execute(locks)
+        before = recorded_limits(layout)
+        for number in range(100_000, 130_000):
+            (database.data / f"base/1/{number}").touch()
+        name, _, value = room_for_locks(layout, str(major), 1).removeprefix("-c ").partition("=")
+        with database.running(**{name: value}) as connection:
+            assert connection.execute(locks).fetchone() == (30000,)
+        assert recorded_limits(layout) == before

@@ -1,7 +1,7 @@
 """Recovers and upgrades a copy of another cluster before it becomes the data directory (spec instance 1.16, 1.18).
 
 Invariant: the data directory is either empty or holds complete data of this pod's version. All work happens in a
-staging directory next to it, and starts over if the pod restarts.
+staging directory next to it. If the pod restarts, an upgrade starts over.
 
 Data of an older major version finishes recovery with its own binaries and then goes through ``pg_upgrade``. Extensions
 and statistics are updated when clients can already connect (:mod:`pgherd_instance.jobs.upgrade.finish`).
@@ -23,7 +23,7 @@ from pgherd_instance.jobs.bootstrap import own_extensions
 from pgherd_instance.jobs.copy import new_cluster, new_data
 from pgherd_instance.postgres import obstacles
 from pgherd_instance.postgres.data_directory import delete_data
-from pgherd_instance.postgres.pg_upgrade import error_message, pg_upgrade
+from pgherd_instance.postgres.pg_upgrade import pg_upgrade
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.postgres.replay import recovered, replay
 from pgherd_instance.replication import subscriptions
@@ -88,9 +88,8 @@ class Copy:
         """Like :meth:`end_recovery`, for an older version. The caller updates extensions and statistics."""
         source = major_of(self.layout.data)
         self._create_new_cluster(source, settings, environment)
-        upgraded = pg_upgrade(self.layout, source, self.target)
-        if upgraded.returncode:
-            raise InstanceError(f"{error_message(upgraded)}. {_workaround(source)}")
+        if failure := pg_upgrade(self.layout, source, self.target):
+            raise InstanceError(f"{failure}. {_workaround(source)}")
         logger.info("upgraded the data from PostgreSQL %s to %s", source, self.target)
         delete_data(self.layout.data)
         self.layout.new.rename(self.layout.data)

@@ -15,7 +15,7 @@ from pgherd_instance.generations.journal import Journal, Kind
 from pgherd_instance.jobs.bootstrap import own_extensions
 from pgherd_instance.jobs.copy.new_cluster import create_cluster
 from pgherd_instance.postgres import obstacles, sessions
-from pgherd_instance.postgres.pg_upgrade import error_message, pg_upgrade
+from pgherd_instance.postgres.pg_upgrade import pg_upgrade
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.system import disk_space, tablespaces
 from pgherd_instance.system.errors import InstanceError
@@ -51,9 +51,8 @@ def check(layout: InstanceLayout, store: Dcs, request: Journal, of_method: FindO
     problems += check_disk_space(layout, conninfo, copies=request.kind is Kind.LOGICAL)
     # Continue despite problems, so that pg_upgrade's findings are reported together with ours.
     create_cluster(layout, request.target, conninfo)
-    checked = pg_upgrade(layout, request.source, request.target, check=True)
-    if checked.returncode:
-        problems.append(error_message(checked))
+    if failure := pg_upgrade(layout, request.source, request.target, check=True):
+        problems.append(failure)
     if problems:
         raise Refused("; ".join(dict.fromkeys(problems)))
     if only:

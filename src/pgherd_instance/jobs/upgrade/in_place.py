@@ -10,7 +10,7 @@ from pgherd_instance.generations.journal import Journal
 from pgherd_instance.generations.switch import Steps
 from pgherd_instance.jobs.copy.new_cluster import altered
 from pgherd_instance.postgres.data_directory import CONTROL, delete_data
-from pgherd_instance.postgres.pg_upgrade import error_message, pg_upgrade
+from pgherd_instance.postgres.pg_upgrade import pg_upgrade
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.system import tablespaces
 from pgherd_instance.system.errors import InstanceError
@@ -22,9 +22,8 @@ def complete(layout: InstanceLayout, entry: Journal) -> None:
     """Run ``pg_upgrade --link``. Raises InstanceError."""
     (layout.new / "postgresql.auto.conf").write_text("".join(f"{line}\n" for line in altered(layout, entry.target)))
     logger.info("pg_upgrade begins: PostgreSQL %s → %s", entry.source, entry.target)
-    done = pg_upgrade(layout, entry.source, entry.target)
-    if done.returncode:
-        raise InstanceError(error_message(done))
+    if failure := pg_upgrade(layout, entry.source, entry.target):
+        raise InstanceError(failure)
     logger.info("pg_upgrade has finished")
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import partial
 
-from pgherd_instance.generations import previous
+from pgherd_instance.generations import previous, snapshot
 from pgherd_instance.generations.journal import Journal, Kind
 from pgherd_instance.jobs.cutover import checks, slots
 from pgherd_instance.jobs.cutover.prepare import job_type
@@ -17,6 +17,7 @@ from pgherd_instance.jobs.cutover.stop import stop_the_server
 from pgherd_instance.jobs.logical_upgrade import begin, preparation, replica_copies, rollback
 from pgherd_instance.jobs.runner import Job
 from pgherd_instance.postgres.data_directory import delete_data
+from pgherd_instance.system import lock
 from pgherd_instance.system.errors import InstanceError
 from pgjobs import COPY, Phase, Request
 
@@ -53,10 +54,15 @@ def _in_place(job: Job, entry: Journal) -> None:
 
 
 def delete_previous_data(request: Request) -> None:
+    """The operator repeats this while a deletion of many files is still running. A repetition does nothing."""
     job = Job(request)
-    rollback.end_replication(job.layout)
-    previous.delete_all(job.layout)
-    previous.report(job.layout, job.dcs)
+    job.layout.directory.mkdir(mode=0o700, exist_ok=True)
+    with lock.held(job.layout.directory / "deletion") as is_first:
+        if is_first:
+            rollback.end_replication(job.layout)
+            previous.delete_all(job.layout)
+            snapshot.delete(job.layout)
+            previous.report(job.layout, job.dcs)
 
 
 JOB = job_type(_upgrade)
