@@ -26,6 +26,7 @@ from pgherd.client.recovery.temporary_clone import (
     RestoreCost,
     clone_manifest,
     default_clone_name,
+    expiry_annotations,
     restore_cost,
 )
 from pgherd.client.recovery.timestamps import read_time
@@ -33,7 +34,7 @@ from pgherd.client.session import Session
 from pgherd.client.views.members import read_members, readable
 from pgherd.client.views.overview import find
 from pgherd.errors import Forbidden, PgherdError
-from pgherd.facts.temporary_clone import UNTIL
+from pgherd.facts.temporary_clone import LIFETIME
 from pgherd.kube.resources import POSTGRESQLS
 
 
@@ -76,7 +77,7 @@ async def clone(invocation: Invocation, name: str, options: CloneOptions) -> Non
             output.note(f"the restore continues if you interrupt this command; details: pgherd logs {new} --follow")
             await report_until(session, new, partial(_is_read_only, session, new))
         await say_what_is_off(session, new)
-        _guide(name, manifest)
+        _guide(name, await find(session, new))
 
 
 def _parse_ttl(text: str) -> timedelta:
@@ -94,7 +95,7 @@ async def _extend(session: Session, name: str, new: str, present: Object | None,
     if present is None:
         raise PgherdError(f"postgresql {session.namespace}/{new} does not exist. To create it, pass a time with --at")
     clone_time(present)
-    annotations = {UNTIL: until.strftime("%Y-%m-%dT%H:%M:%SZ")}
+    annotations = expiry_annotations(until, is_ready=LIFETIME not in present["metadata"]["annotations"])
     patch = {"metadata": {"annotations": annotations}}
     await change(session.kube, POSTGRESQLS.at(session.namespace, new), patch, present)
     _guide(name, await find(session, new))

@@ -7,13 +7,16 @@ clone's UID, which is set only when they are created.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Mapping
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 
 from pgherd.facts.view import View
 
 UNTIL = "pgherd.io/look-until"
 """Annotation of a temporary clone: the RFC 3339 time at which it is deleted, with its volume."""
+LIFETIME = "pgherd.io/look-for"
+"""Annotation of a temporary clone that is not ready yet: the seconds that it lives once it is."""
 CREATED_FOR = "pgherd.io/look"
 """Annotation of a claim: the UID of the temporary clone that it was created for."""
 
@@ -25,6 +28,12 @@ def expiry_of(annotations: Mapping[str, str]) -> datetime | None:
     except ValueError:
         return None
     return when.astimezone(UTC) if when.tzinfo is not None else None
+
+
+def lifetime_of(annotations: Mapping[str, str]) -> timedelta | None:
+    """Return the lifetime that has yet to begin; None if there is none, or if it is invalid."""
+    text = annotations.get(LIFETIME, "")
+    return timedelta(seconds=int(text)) if re.fullmatch("[0-9]{1,10}", text) else None
 
 
 def is_temporary_clone(resource: View | None, claims: Collection[View]) -> bool:

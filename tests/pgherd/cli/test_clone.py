@@ -11,6 +11,7 @@ from typer.testing import CliRunner
 
 from pgherd.cli.application import app
 from pgherd.client.recovery.temporary_clone import clone_manifest
+from pgherd.facts.temporary_clone import LIFETIME, UNTIL
 from pgherd.kube.resources import POSTGRESQLS
 from tests.pgherd.cli.servers import ROOT, Server
 
@@ -37,8 +38,9 @@ async def test_the_ttl_sets_the_expiry_of_an_existing_clone(server: Server, word
     before = datetime.now(UTC).replace(microsecond=0)
     ended = await server.pgherd(*words.split(), NAME)
     assert ended.code == 0, ended.err
-    (expiry,) = (await server.kube.get(POSTGRESQLS.at("default", f"{NAME}-look"))).metadata.annotations.values()
-    assert before <= datetime.fromisoformat(expiry) - timedelta(hours=hours) <= datetime.now(UTC)
+    annotations = (await server.kube.get(POSTGRESQLS.at("default", f"{NAME}-look"))).metadata.annotations
+    assert before <= datetime.fromisoformat(annotations[UNTIL]) - timedelta(hours=hours) <= datetime.now(UTC)
+    assert round(int(annotations[LIFETIME]) / 3600) == hours, "the clone is not ready yet"
 
 
 @pytest.mark.parametrize("command", ["recover", "bring-back"])

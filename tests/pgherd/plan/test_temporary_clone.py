@@ -7,12 +7,12 @@ from typing import Any
 
 import pytest
 
-from pgherd.facts.temporary_clone import CREATED_FOR, UNTIL
+from pgherd.facts.temporary_clone import CREATED_FOR, LIFETIME, UNTIL
 from pgherd.plan.plan import Plan
 from pgherd.plan.steps import Apply, Delete, PatchObject
 from pgherd.planning.passes import plan_tear_down
 from tests.pgherd.desired.contexts import configuration, manifest
-from tests.pgherd.plan.worlds import KEY, LEADER, NOW, deleted, lines, observed, plan
+from tests.pgherd.plan.worlds import KEY, LEADER, NOW, REPLICA, deleted, lines, observed, plan
 
 UID = manifest()["metadata"]["uid"]
 OVER = (NOW - timedelta(minutes=1)).isoformat()
@@ -37,6 +37,22 @@ def test_it_is_deleted_after_its_expiry_and_only_as_observed() -> None:
         step for step in end(claim(made_for=UID)).steps if isinstance(step, Delete) and step.kind == "postgresql"
     ]
     assert (step.kind, step.name, step.uid, step.resource_version) == ("postgresql", KEY.name, UID, "5")
+
+
+def test_the_lifetime_begins_when_the_clone_is_ready() -> None:
+    (step,) = [
+        one for one in end(claim(made_for=UID), more={LIFETIME: "7200"}).steps if one.reason.endswith("is ready")
+    ]
+    until = f"{NOW + timedelta(hours=2):%Y-%m-%dT%H:%M:%SZ}"
+    assert step.patch == {"metadata": {"annotations": {UNTIL: until, LIFETIME: None}}}
+
+
+@pytest.mark.parametrize(("hours", "copying", "stays"), [(1, "", True), (30, "restoring", True), (30, "", False)])
+def test_a_clone_that_is_not_ready_is_deleted_only_when_it_has_failed(hours: int, copying: str, stays: bool) -> None:
+    annotations = {UNTIL: (NOW - timedelta(hours=hours)).isoformat(), LIFETIME: "45"}
+    member = REPLICA.but(state="running custom bootstrap script", tags={"copying": copying})
+    made = plan([member], extra=[claim(made_for=UID)], metadata={"annotations": annotations})
+    assert (lines(made, "clone expiry") == []) is stays
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,7 @@ from datetime import datetime
 
 from pgherd.client.objects import Object, at_path
 from pgherd.errors import PgherdError
-from pgherd.facts.temporary_clone import UNTIL, expiry_of
+from pgherd.facts.temporary_clone import LIFETIME, UNTIL, expiry_of
 
 
 def clone_time(resource: Object) -> datetime:
@@ -27,7 +27,10 @@ def describe_clone(resource: Object) -> str:
     timestamp = (
         local_time(datetime.fromisoformat(source["timestamp"])) if source.get("timestamp") else "an earlier time"
     )
-    return f"is a clone of {source.get('cluster', 'a cluster')} at {timestamp} and expires at {local_time(until)}"
+    later = ", plus the time of its restore" if LIFETIME in resource["metadata"]["annotations"] else ""
+    return (
+        f"is a clone of {source.get('cluster', 'a cluster')} at {timestamp} and expires at {local_time(until)}{later}"
+    )
 
 
 def local_time(timestamp: datetime) -> str:

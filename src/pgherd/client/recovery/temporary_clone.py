@@ -16,7 +16,7 @@ from pgherd.client.recovery import sizes
 from pgherd.client.recovery.archive import ArchiveContent
 from pgherd.client.recovery.location import Location
 from pgherd.client.recovery.restore import restore_manifest
-from pgherd.facts.temporary_clone import UNTIL
+from pgherd.facts.temporary_clone import LIFETIME, UNTIL
 
 DEFAULT_TTL = timedelta(hours=2)
 OMITTED_FIELDS = frozenset(
@@ -62,9 +62,9 @@ def default_clone_name(cluster: str) -> str:
 def clone_manifest(
     source: Object, timestamp: datetime, name: str, until: datetime, location: Location | None = None
 ) -> dict[str, Any]:
-    """Build the manifest of a clone that expires at ``until``."""
+    """Build the manifest of a clone that expires at ``until``, plus the time that its restore takes."""
     manifest = restore_manifest(source, timestamp, name, location)
-    manifest["metadata"]["annotations"] = {UNTIL: until.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")}
+    manifest["metadata"]["annotations"] = expiry_annotations(until, is_ready=False)
     spec = {key: value for key, value in manifest["spec"].items() if key not in OMITTED_FIELDS}
     server = spec["postgresql"]
     spec["postgresql"] = {**server, "parameters": {**(server.get("parameters") or {}), READ_ONLY: "on"}}
@@ -73,6 +73,14 @@ def clone_manifest(
     if rules := at_path(source, ".spec.patroni.pg_hba"):
         spec["patroni"] = {"pg_hba": rules}
     return {**manifest, "spec": {**spec, **dict.fromkeys(SWITCHED_OFF, False)}}
+
+
+def expiry_annotations(until: datetime, *, is_ready: bool) -> dict[str, str]:
+    """Return the annotations of a clone that is to live for as long as it is from now to ``until``."""
+    seconds = max(0, round((until - datetime.now(UTC)).total_seconds()))
+    return {UNTIL: until.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")} | (
+        {} if is_ready else {LIFETIME: str(seconds)}
+    )
 
 
 def restore_cost(content: ArchiveContent, timestamp: datetime) -> RestoreCost | None:

@@ -1,4 +1,4 @@
-"""Deletes a temporary clone when it expires.
+"""Deletes a temporary clone when it expires. Its lifetime begins when it is ready, however long its restore takes.
 
 Invariant: only a cluster that was created as a temporary clone is deleted, and only at the observed resource version,
 so a concurrent extension wins. Its volume is deleted regardless of the configuration, because the source's archive has
@@ -8,12 +8,16 @@ the same data.
 from __future__ import annotations
 
 from collections.abc import Iterator
+from datetime import datetime, timedelta
 
-from pgherd.facts.temporary_clone import UNTIL, expiry_of
+from pgherd.facts.temporary_clone import LIFETIME, UNTIL, expiry_of, lifetime_of
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.deletion.tear_down import confirmation, unconfirmed
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Delete, PatchObject, Step
+
+GIVEN_UP = timedelta(days=1)
+"""A clone that is neither ready nor copying is deleted this long after it would have expired."""
 
 
 def plan_clone_expiry(cluster: Cluster) -> Iterator[Step | Blocked]:
@@ -22,6 +26,7 @@ def plan_clone_expiry(cluster: Cluster) -> Iterator[Step | Blocked]:
     if resource is None or resource.metadata.deleting or UNTIL not in resource.metadata.annotations:
         return
     subject, until = "deletion of the temporary clone", expiry_of(resource.metadata.annotations)
+    lifetime = lifetime_of(resource.metadata.annotations)
     # Every member has a volume. If none is visible, the cluster's origin cannot be verified.
     if not observed.is_temporary_clone or (observed.instances and not observed.claims):
         doubt = "its volumes were not created for a temporary clone, or cannot be read"
@@ -31,8 +36,29 @@ def plan_clone_expiry(cluster: Cluster) -> Iterator[Step | Blocked]:
             subject,
             f"the annotation {UNTIL} must be a time with a time zone. To fix: write it like 2026-12-31T14:05:00Z",
         )
-    elif until <= cluster.now:
+    elif lifetime is not None and observed.leader is not None and observed.leader.is_confirmed_leader:
+        yield _begin_lifetime(cluster, max(until, cluster.now + lifetime))
+    elif until <= cluster.now and not (lifetime is not None and _may_become_ready(cluster, until)):
         yield _end(cluster, f"the temporary clone expired at {until:%Y-%m-%d %H:%M} UTC")
+
+
+def _may_become_ready(cluster: Cluster, until: datetime) -> bool:
+    is_copying = any(instance.member and instance.member.copying for instance in cluster.observed.instances)
+    return is_copying or cluster.now < until + GIVEN_UP
+
+
+def _begin_lifetime(cluster: Cluster, until: datetime) -> Step:
+    resource, key = cluster.observed.resource, cluster.observed.key
+    assert resource is not None
+    return PatchObject(
+        reason="the temporary clone is ready",
+        kind="postgresql",
+        namespace=key.namespace,
+        name=key.name,
+        patch={"metadata": {"annotations": {UNTIL: f"{until:%Y-%m-%dT%H:%M:%SZ}", LIFETIME: None}}},
+        what="begin its lifetime",
+        resource_version=resource.metadata.resource_version,
+    )
 
 
 def _end(cluster: Cluster, reason: str) -> Step:
