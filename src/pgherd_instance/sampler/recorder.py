@@ -115,7 +115,8 @@ class Recorder:
         with contextlib.suppress(Unavailable):
             self._add_plans(frame, self._statements.add_to(frame))
         if time.monotonic() > self._sized + SIZES_INTERVAL:
-            self._sized = time.monotonic()
+            # A metric that cannot be read disappears, instead of keeping an old value.
+            self._sized, self._wal_files, self._sizes = time.monotonic(), {}, {}
             with contextlib.suppress(Unavailable):
                 self._wal_files = self._server.read(metrics.WAL_FILES, metrics.Row)
                 self._sizes = self._server.read(metrics.SIZES, dict[str, int])

@@ -22,7 +22,6 @@ from pgherd.errors import PgherdError
 from pgherd.kube.resources import PODS
 
 T = TypeVar("T")
-MOST_DATABASES = 50
 TABLES_SHOWN = 20
 TOPICS = ("transaction IDs", "memory", "vacuum", "indexes")
 """In the order of urgency."""
@@ -48,14 +47,12 @@ async def read_care(session: Session, name: str) -> Care:
     parameters = await _read(session, members, primary, (catalog.PARAMETERS, "postgres"), catalog.Parameters)
     found = Care([*care.on_memory(parameters, await _memory_limit(session, primary))])
     found.advice += care.on_statements(await current_statements(session, pods))
-    for database in parameters.databases[:MOST_DATABASES]:
+    for database in parameters.databases:
         copies = await _copies(session, members, pods, database, found)
         if copies:
             found.tables += copies[0].tables
             found.advice += care.on_tables(copies[0], parameters)
             found.advice += care.on_indexes(copies, complete=len(copies) == len(pods))
-    if more := parameters.databases[MOST_DATABASES:]:
-        found.unseen.append(f"{len(more)} databases after the first {MOST_DATABASES}")
     found.advice = [msgspec.structs.replace(advice, fix=named(advice.fix, name)) for advice in found.advice]
     found.advice.sort(key=lambda advice: TOPICS.index(advice.topic))
     found.tables = sorted((table for table in found.tables if table.size), key=lambda one: -one.size)[:TABLES_SHOWN]

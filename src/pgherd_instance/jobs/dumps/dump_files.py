@@ -20,7 +20,7 @@ import subprocess
 import time
 import urllib.parse
 from collections.abc import Iterable, Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, as_completed
 from dataclasses import asdict, dataclass
 
 from pgarchive.compression import METHODS, compress
@@ -71,7 +71,12 @@ def by_database(host: str, store: Store, timestamp: int, jobs: int) -> list[Stor
     with ThreadPoolExecutor(jobs, "dump") as threads:
         dumped = [threads.submit(dump, name) for name in sorted(sizes, key=lambda name: -sizes[name])]
         command = ["pg_dumpall", "--host", host, "--dbname", dump_store.conninfo("postgres"), "--globals-only"]
-        files = [_store(store, f"{timestamp}/{GLOBALS}", _gzipped(command), 0)]
+        try:
+            files = [_store(store, f"{timestamp}/{GLOBALS}", _gzipped(command), 0)]
+            for result in as_completed(dumped):
+                result.result()
+        finally:
+            threads.shutdown(cancel_futures=True)
         return files + [result.result() for result in dumped]
 
 
