@@ -10,7 +10,7 @@ import pytest
 from tests.support.host.polling import eventually
 from tests.support.kube.kubectl import Kubectl, kubectl_path
 from tests.support.platform.clusters import Cluster
-from tests.support.platform.platforms import platform
+from tests.support.platform.platforms import offered, platform
 from tests.system.e2e.commands import done
 
 __all__ = ["kubectl_path"]
@@ -36,5 +36,6 @@ def test_a_pod_answers_with_and_without_the_protocol(kubectl_path: Path, tmp_pat
             eventually(lambda: not json.loads(done(place, "slow", cluster.name, "-o", "json"))["note"], "it samples")
 
         ask()
-        kubectl("exec", pod, "--", "sh", "-c", 'cd "$PGHERD_POD_ROOT/scripts" && rm job.sh')
-        ask()
+        if "folders" in offered():  # a real container's user cannot change the image's files
+            kubectl("exec", pod, "--", "sh", "-c", 'cd "$PGHERD_POD_ROOT/scripts" && rm job.sh')
+            ask()
