@@ -13,7 +13,9 @@ import pytest
 
 from pgarchive import proof
 from pgarchive.archive import backups, open_archive
+from pgarchive.archiver.archived_until import archived_until
 from pgherd_instance.config.wal_environment import ON_THIS_MACHINE
+from pgherd_instance.jobs.copy.clone import REPLAYING
 from tests.pgarchive.extent import only_in_all
 from tests.pgherd_instance import api_server
 from tests.pgherd_instance.jobs.backup.archives import archiving
@@ -110,6 +112,14 @@ def test_a_replica_is_built_from_the_archive(pods: Pods, folder: Path, source: P
     assert "replica has been created using wal_g" in replica.log(), replica.log()[-5000:]
     assert replica.sql("SELECT n FROM item") == "1"
 
+    file = replica.data / replica.sql("SELECT pg_relation_filepath('item')")
+    source.sql("CHECKPOINT")
+    file.write_bytes(b"damaged")
+    assert replica.steer("POST", "/reinitialize", {"force": True}, password=replica.api_password) == 200
+    wait("it is rebuilt from its own files", lambda: "the local files were reused" in replica.log(), replica)
+    wait("the replica streams again", replica.is_streaming, source, replica)
+    assert replica.sql("SELECT n FROM item") == "1"
+
 
 def test_a_clone_has_the_data_of_a_point_in_time(pods: Pods, folder: Path, source: Pod) -> None:
     moment = source.sql("SELECT clock_timestamp()")
@@ -175,3 +185,31 @@ def test_the_first_backup_of_a_standby_cluster_is_restorable(pods: Pods) -> None
 
     wait("the standby has a backup", lambda: has_backup(pods.folder / "archive-keeper", "keeper"), standby)
     wait("the standby reports it as restorable", lambda: "since" in status(), standby)
+
+
+@pytest.mark.long
+def test_a_clone_continues_its_replay_and_ends_with_the_tail(pods: Pods, folder: Path, source: Pod) -> None:
+    place = folder / "spilo" / SCOPE / "wal" / str(MAJOR)
+    source.sql("CREATE TABLE late AS SELECT 1 AS n")
+    name = source.sql("SELECT pg_walfile_name(pg_switch_wal())")
+    (stored,) = wait(f"{name} is archived", lambda: list(place.glob(f"wal_005/{name}*")), source)
+    source.sql("INSERT INTO late VALUES (2)")
+    written = time.time()
+    wait("the tail is archived", lambda: (archived_until(source.data) or 0) > written, source)
+    wait("the member reports that", lambda: source.patroni()["tags"]["archive"].get("within"), source)
+    # Reading from a pipe blocks the replay.
+    kept = stored.rename(folder / "kept")
+    os.mkfifo(stored)
+    variables = {"CLONE_METHOD": "CLONE_WITH_WALG", "CLONE_SCOPE": SCOPE, "CLONE_WAL_S3_BUCKET": ON_THIS_MACHINE}
+    clone = pods.make("again-0", MAJOR, **archiving(folder), **variables)
+    clone.start()
+    wait("the clone replays", lambda: "starting archive recovery" in clone.log(), clone)
+    clone.end()
+    kept.replace(stored)
+    witness = clone.data.with_name("data_copy") / "witness"
+    witness.touch()
+    clone.start()
+    wait("the clone runs", clone.is_primary, clone, source)
+    assert clone.sql("SELECT sum(n) FROM late") == "3"
+    assert {file.name for file in clone.data.glob("*")} & {witness.name, REPLAYING} == {witness.name}
+    assert "FATAL:  the database system is" not in clone.log()
