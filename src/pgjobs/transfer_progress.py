@@ -6,7 +6,10 @@ from enum import StrEnum
 
 import msgspec
 
+from pgjobs.differences import Comparison
+
 PAGE_SIZE = 25
+MOST_OBJECTS = 500
 
 
 class TableState(StrEnum):
@@ -26,12 +29,14 @@ class TableState(StrEnum):
 class Selection(msgspec.Struct, frozen=True, kw_only=True):
     """Selects one ``page`` of the tables whose names contain ``search``.
 
-    ``database`` is a name at the source. The default is the first database that is not ready.
+    ``database`` is a name at the source. The default is the first database that is not ready. ``difference`` is the
+    id of the only difference whose objects are listed, up to :data:`MOST_OBJECTS`.
     """
 
     database: str = ""
     search: str = ""
     page: int = 1
+    difference: str = ""
 
 
 class TableProgress(msgspec.Struct, frozen=True, array_like=True):
@@ -75,11 +80,13 @@ class DatabaseProgress(msgspec.Struct, frozen=True, kw_only=True):
 class Progress(msgspec.Struct, frozen=True, kw_only=True):
     """``remote`` is the other server as ``HOST:PORT``. ``tables`` belong to the database ``selected``.
 
-    ``unread`` has a sentence for each part that could not be read.
+    ``comparison`` is None until the definitions have been compared. ``unread`` has a sentence for each part that could
+    not be read.
     """
 
     remote: str = ""
     databases: list[DatabaseProgress] = []
     selected: str = ""
     tables: Tables | None = None
+    comparison: Comparison | None = None
     unread: list[str] = []

@@ -46,6 +46,7 @@ from pgherd.ui.pages import (
     operator,
     performance,
     recovery,
+    transfers,
 )
 from pgherd.ui.pages.documentation import Reader
 from pgherd.ui.rendering import whole
@@ -81,6 +82,7 @@ PAGES: tuple[tuple[str, Handler, str], ...] = (
     (f"{HERE}/now", operations.now, "POST"),
     (f"{HERE}/wake", operations.wake, "GET"),
     (f"{HERE}/wake", operations.wake, "POST"),
+    *((f"{HERE}{below}", handler, method) for below, handler, method in transfers.PAGES),
     (f"{HERE}/{{action:str}}", operations.operation, "GET"),
     (f"{HERE}/{{action:str}}", operations.operation, "POST"),
 )
@@ -97,6 +99,7 @@ def application(kube: Kube, namespaces: tuple[str, ...] = (), operator: Session 
     async def lifespan(_: Starlette) -> AsyncIterator[None]:
         following = asyncio.create_task(console.changes.follow(), name="changes")
         yield
+        await console.runs.stop()
         following.cancel()
         with suppress(asyncio.CancelledError):
             await following

@@ -12,6 +12,7 @@ from contextlib import suppress
 
 from pgherd.errors import Forbidden
 from pgherd.facts.key import Key
+from pgherd.facts.view import fields
 from pgherd.kube.caches import Caches, Scope
 from pgherd.kube.client import Kube, Selection
 from pgherd.kube.resources import PODS, POSTGRESQLS
@@ -71,6 +72,18 @@ class Changes:
                 await asyncio.sleep(max(PAUSE, EACH * len(self._waiting)))
         finally:
             self._waiting.discard(waiting)
+
+    def notify(self, cluster: Key) -> None:
+        """Render the cluster's open pages again, after a change that no watch reports."""
+        for key, event in self._waiting:
+            if key == cluster:
+                event.set()
+
+    def transfers(self, key: Key) -> list[str]:
+        """Return ``import`` or ``export`` if the cluster's manifest has that section."""
+        resource = self.caches.get(POSTGRESQLS, *key)
+        spec = fields(resource.spec) if resource is not None else {}
+        return [direction for direction in ("import", "export") if spec.get(direction)]
 
     def _on_change(self, change: Change) -> None:
         for key, event in self._waiting:

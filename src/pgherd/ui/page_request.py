@@ -24,6 +24,7 @@ from pgherd.ui.changes import Changes
 from pgherd.ui.clock import COOKIE, Clock, clock_of
 from pgherd.ui.fleet import Row
 from pgherd.ui.permissions import RIGHTS, SEE, Offers, Permissions, Person
+from pgherd.ui.transfer_runs import Runs
 
 FRESH = 60.0
 """Seconds to cache a listing. Each one runs a program in a pod."""
@@ -55,6 +56,7 @@ class Console:
     """Reads the operator's configuration for forecasts, on behalf of users who may not read it."""
     permissions: Permissions = field(default_factory=Permissions)
     archives: Archives = field(default_factory=Archives)
+    runs: Runs = field(default_factory=Runs)
 
 
 @dataclass(frozen=True)

@@ -73,4 +73,5 @@ def _render(request: PageRequest, page: Page, template: str, **content: Any) -> 
     server, path = request.kube.server.partition("://")[2], request.http.url.path
     common = {"clock": request.clock, "person": request.person, "server": server, "path": path}
     common["not_seen"] = request.unread.sentences
+    common["transfers"] = request.console.changes.transfers(page.about) if page.about else []
     return TEMPLATES.get_template(template).render({**common, **page.content, **content})

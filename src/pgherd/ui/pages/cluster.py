@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+from contextlib import suppress
 
+from pgherd.client.transfers.state import read_state
 from pgherd.client.views.overview import find, overview
 from pgherd.client.views.performance import read_incidents
+from pgherd.errors import PgherdError
 from pgherd.fields.operation_kinds import KINDS
 from pgherd.history.timeline import in_order
 from pgherd.kube.resources import POSTGRESQLS
@@ -13,6 +16,7 @@ from pgherd.observe.history import read_history
 from pgherd.ui import fleet
 from pgherd.ui.page_request import Page, PageRequest
 from pgherd.ui.topology import draw
+from pgherd.ui.transfer_view import Summary, summary
 
 LAST = 3
 MENU = tuple((action.lower(), kind.menu) for action, kind in KINDS.items() if kind.menu)
@@ -22,12 +26,15 @@ async def cluster(request: PageRequest) -> Page:
     """Show members, endpoints and recent changes."""
     session, key = request.session, request.key
     seen, history = await asyncio.gather(overview(session, key.name), read_history(session.kube, key))
+    moves = await _moves(request)
+    closed = next((move.closed for move in moves if move.closed), "")
     endpoints = [
-        (pooler["name"], f"{pooler['pods']} pods, read and write", True) for pooler in seen.facts["poolers"][:1]
+        (pooler["name"], closed or f"{pooler['pods']} pods, read and write", True)
+        for pooler in seen.facts["poolers"][:1]
     ]
     for service in seen.facts["services"][:2]:
         replicas = service["name"].endswith("-repl")
-        endpoints.append((service["name"], "read only" if replicas else "read and write", not replicas))
+        endpoints.append((service["name"], "read only" if replicas else closed or "read and write", not replicas))
     resource = request.console.changes.caches.get(POSTGRESQLS, *key)
     return Page(
         "cluster.html",
@@ -37,6 +44,8 @@ async def cluster(request: PageRequest) -> Page:
             "facts": seen.facts,
             "conditions": {condition["type"]: condition for condition in seen.facts["conditions"]},
             "menu": MENU,
+            "moves": moves,
+            "closed": closed,
             "members": seen.members,
             "offers": await request.offers(),
             "drawing": draw(seen.members.rows, endpoints),
@@ -45,6 +54,16 @@ async def cluster(request: PageRequest) -> Page:
         key,
         live=True,
     )
+
+
+async def _moves(request: PageRequest) -> list[Summary]:
+    """Summarize the running import or export."""
+    directions = request.console.changes.transfers(request.key)
+    states = []
+    for direction in directions:
+        with suppress(PgherdError):  # the conditions report an invalid section
+            states.append(await read_state(request.session, request.key.name, direction))
+    return [summary(state) for state in states if state.operation is not None]
 
 
 async def history(request: PageRequest) -> Page:

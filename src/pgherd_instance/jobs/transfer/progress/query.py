@@ -12,13 +12,24 @@ from typing import NamedTuple
 import msgspec
 
 from pgherd_instance.jobs.transfer import compare, replication, tables
+from pgherd_instance.jobs.transfer.differences import store
 from pgherd_instance.jobs.transfer.progress import journal
 from pgherd_instance.jobs.transfer.progress.readings import Readings
 from pgherd_instance.jobs.transfer.sides import Database, Link, Server, Transfer
 from pgherd_instance.replication.slots import Slots
 from pgherd_instance.system.errors import InstanceError
 from pgjobs import Phase
-from pgjobs.transfer_progress import PAGE_SIZE, DatabaseProgress, Progress, Selection, TableProgress, Tables, TableState
+from pgjobs.differences import Comparison
+from pgjobs.transfer_progress import (
+    MOST_OBJECTS,
+    PAGE_SIZE,
+    DatabaseProgress,
+    Progress,
+    Selection,
+    TableProgress,
+    Tables,
+    TableState,
+)
 
 
 class Original(NamedTuple):
@@ -62,9 +73,24 @@ def read(transfer: Transfer, selection: Selection, *, is_switched: bool) -> Prog
             for one in databases
         ]
     selected = None if is_switched else _select(databases, selection.database)
-    found = _tables(transfer, selected, selection, unread) if selected else None
-    name = selected.source if selected else ""
-    return Progress(remote=str(transfer.remote), databases=databases, selected=name, tables=found, unread=unread)
+    return Progress(
+        remote=str(transfer.remote),
+        databases=databases,
+        selected=selected.source if selected else "",
+        tables=_tables(transfer, selected, selection, unread) if selected else None,
+        comparison=_comparison(transfer, selection.difference),
+        unread=unread,
+    )
+
+
+def _comparison(transfer: Transfer, listed: str) -> Comparison | None:
+    if (comparison := store.read(transfer)) is None:
+        return None
+    shortened = (
+        msgspec.structs.replace(one, objects=one.objects[:MOST_OBJECTS] if one.id == listed else ())
+        for one in comparison.differences
+    )
+    return msgspec.structs.replace(comparison, differences=tuple(shortened))
 
 
 def _select(databases: Sequence[DatabaseProgress], name: str) -> DatabaseProgress | None:

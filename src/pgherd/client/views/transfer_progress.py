@@ -1,0 +1,71 @@
+"""The tables, the lag and the differences of a running import or export, from the primary's pod."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+import msgspec
+
+from pgherd.client.refusals import explained
+from pgherd.client.session import Session
+from pgherd.client.transfers.state import State
+from pgherd.errors import Forbidden, PgherdError, UnknownJob
+from pgherd.kube.jobs import submit
+from pgherd.kube.resources import PODS
+from pgjobs import READ_TRANSFER, Request
+from pgjobs.differences import Difference, unaccepted
+from pgjobs.transfer_progress import Progress, Selection
+
+TIMEOUT = 45.0
+"""Seconds. The pod waits ten for each reading of a server that does not answer."""
+MISSING = "Tables and lag are not shown"
+
+
+@dataclass(frozen=True)
+class Details:
+    """If the pod has not answered, ``problem`` says why, and ``differences`` are the first ones, from its report.
+
+    ``differences`` is None until the sides have been compared. ``unaccepted`` counts those that prevent the switch.
+    """
+
+    progress: Progress | None = None
+    problem: str = ""
+    differences: Sequence[Difference] | None = None
+    unaccepted: int = 0
+
+
+async def read_details(session: Session, state: State, selection: Selection) -> Details:
+    """Ask the primary's pod. The caller needs ``pods/exec``, but no right to read Secrets."""
+    if not state.leader:
+        return _from_report(state, f"{MISSING}, because the cluster has no primary.")
+    arguments = {**state.request, "selection": selection, "is_switched": state.is_switched}
+    pod, request = PODS.at(session.namespace, state.leader), Request(kind=READ_TRANSFER, arguments=arguments)
+    try:
+        progress = msgspec.convert(await submit(session.kube, pod, request, timeout=TIMEOUT, reads=True), Progress)
+    except UnknownJob:
+        fix = "use pgherd's image of this release"
+        too_old = f"The image of {state.leader} is too old to report tables, lag and differences"
+        return _from_report(state, f"{too_old}. The steps and the buttons work. To fix: {fix}")
+    except Forbidden as refusal:
+        return _from_report(state, f"{MISSING}: {explained(refusal)}")
+    except (PgherdError, msgspec.ValidationError) as error:
+        return _from_report(state, f"{MISSING}: {error}")
+    if progress.comparison is None:
+        return Details(progress)
+    differences = progress.comparison.differences
+    return Details(progress, "", differences, len(unaccepted(differences, accepted_in(state))))
+
+
+def accepted_in(state: State) -> frozenset[str]:
+    """Return the ids of the accepted differences."""
+    return frozenset((state.section or {}).get("accepted") or ())
+
+
+def _from_report(state: State, problem: str) -> Details:
+    result = state.report.result if state.report is not None else {}
+    try:
+        differences = msgspec.convert(result.get("differences"), list[Difference] | None)
+    except msgspec.ValidationError:
+        differences = None
+    return Details(None, problem, differences or None, int(result.get("unaccepted") or 0))
