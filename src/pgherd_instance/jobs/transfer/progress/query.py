@@ -49,6 +49,10 @@ class Copy(NamedTuple):
 LAGS = Readings("lags", dict[str, int], seconds=5, factor=20)
 ORIGINALS = Readings("originals", dict[str, Original], seconds=60, factor=100)
 COPIES = Readings("copies", dict[str, Copy], seconds=3, factor=10)
+FILLED = """
+SELECT c.oid, n.nspname, c.relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+WHERE c.relkind = 'r' AND n.nspname !~ %s AND pg_relation_size(c.oid) > 0
+"""
 ORDER = {state: rank for rank, state in enumerate(TableState)}
 
 
@@ -140,15 +144,21 @@ def _copies(link: Link) -> dict[str, Copy]:
         return {}
     subscribed, results = replication.subscribed(link), link.target.group(compare.RECORD)
     timeline = compare.timeline(link.target)
+    # Small tables are filled before the subscription exists.
+    filled = set() if replication.subscription(link.target) else _filled(link.target)
 
     def state_of(name: str) -> TableState:
         if results.get(name) == "":
             return TableState.DIFFERS
         if not subscribed.get(name):
-            return TableState.COPYING if name in subscribed else TableState.WAITING
+            return TableState.COPYING if name in subscribed or name in filled else TableState.WAITING
         return TableState.EQUAL if results.get(name, "").startswith(f"{timeline} ") else TableState.COPIED
 
     return {name: Copy(size, state_of(name)) for name, size in tables.sizes(link.target).items()}
+
+
+def _filled(target: Database) -> set[str]:
+    return {tables.name_of(schema, name) for _, schema, name in tables.moved(target, FILLED)}
 
 
 def _combine(originals: Mapping[str, Original], copies: Mapping[str, Copy], *, replicates: bool) -> list[TableProgress]:
@@ -158,7 +168,9 @@ def _combine(originals: Mapping[str, Original], copies: Mapping[str, Copy], *, r
     rows = []
     for name, original in {**new, **originals}.items():
         present, state = copies.get(name, (0, TableState.WAITING))
-        if state == TableState.WAITING and (original.unreplicated or not replicates):
+        if state == TableState.WAITING:
+            present = 0  # an empty table can have the page of an index
+        if state in (TableState.WAITING, TableState.COPYING) and (original.unreplicated or not replicates):
             state = TableState.IN_SWITCH
         # The sizes of equal tables differ, because the source has dead rows and free space.
         copied = original.size if state in (TableState.COPIED, TableState.EQUAL) else min(present, original.size)
