@@ -42,7 +42,7 @@ test-upgrade: check ## upgrade between all pairs of versions, and kill each phas
 
 test-console: check ## test the console in a real browser (8 minutes; needs Chromium)
 	PGHERD_BROWSER=1 $(BIN)/pytest -n 2 --dist loadgroup tests/pgherd/ui tests/system/chart/test_console.py tests/system/e2e/test_console.py \
-	tests/system/e2e/test_console_changes.py $(PYTEST_ARGS)
+	tests/system/e2e/test_console_changes.py tests/system/e2e/test_console_transfer.py $(PYTEST_ARGS)
 
 test-forecast: check ## compare the forecasts of over thirty changes with what happens (`make test` runs a sample)
 	PGHERD_FORECAST=all $(BIN)/pytest --log-cli-level=INFO tests/system/e2e/test_forecast.py tests/pgherd/forecast $(PYTEST_ARGS)
