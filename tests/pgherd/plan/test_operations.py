@@ -117,9 +117,10 @@ def test_a_failover_promotes_the_named_member_of_a_leaderless_cluster() -> None:
     ]
 
 
-def test_a_failover_to_a_member_that_does_not_start_fails_with_the_reason() -> None:
+@pytest.mark.parametrize("state", ["start failed", "starting"])
+def test_a_failover_to_a_member_that_does_not_start_fails_with_the_reason(state: str) -> None:
     """Patroni refuses it, and the forecast must not promise it."""
-    down = REPLICA.but(state="start failed", tags={"start_failed": "no such library"})
+    down = REPLICA.but(state=state, tags={"start_failed": "no such library"})
     refusal = f"{ONE} cannot be promoted, because its server is not running. PostgreSQL does not start: no such library"
     assert told([down, down], operation("Failover", to=ONE)) == [write("Failed", refusal)]
 

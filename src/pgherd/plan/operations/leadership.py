@@ -58,7 +58,7 @@ def fail_over(cluster: Cluster, operation: PostgresOperation) -> Progress:
     if to not in {instance.name for instance in cluster.observed.instances}:
         return failed(f"there is no member {to}")
     chosen = next(instance for instance in cluster.observed.instances if instance.name == to)
-    if chosen.member is not None and chosen.member.state in DOWN_STATES:
+    if chosen.member is not None and (chosen.member.state in DOWN_STATES or chosen.member.start_failure):
         reason = chosen.start_failure or f"PostgreSQL is down ({chosen.member.state})"
         return failed(f"{to} cannot be promoted, because its server is not running. {reason}")
     step = _failover(cluster, operation, to)

@@ -15,6 +15,7 @@ import re
 import sys
 import tempfile
 import threading
+import time
 from collections import deque
 from collections.abc import Mapping, Sequence
 from multiprocessing import Pipe
@@ -31,6 +32,8 @@ from pgherd_instance.system.patching import Original, wrap
 TAG = "start_failed"
 KEPT_LINES = 200
 DOWN = (PostgresqlState.START_FAILED, PostgresqlState.CRASHED, PostgresqlState.STOPPED)
+FAILS_WITHIN = 15.0
+"""Seconds for which a repeated start keeps the tag. Otherwise it would come and go with each attempt."""
 LONGEST_ERROR = 300
 """Leaves room for the options in a termination message."""
 _PREFIX = re.compile(r"^(\S*initdb: (error: )?|\d{4}-\d\d-\d\d .*?(?=[A-Z]{3,}:  ))")
@@ -47,9 +50,11 @@ class LastStart:
         self._reader: threading.Thread | None = None
         self._directory = Path()
         self._sizes: Mapping[Path, int] = {}
+        self._earlier, self._began = "", 0.0
 
-    def begin(self, directory: Path) -> None:
-        """Begin a new start, given the directory of PostgreSQL's log files."""
+    def begin(self, directory: Path, *, has_failed: bool = False) -> None:
+        """Begin a new start, given the directory of PostgreSQL's log files, and whether the last one has failed."""
+        self._earlier, self._began = self.reason() if has_failed else "", time.monotonic()
         self._lines = deque(maxlen=KEPT_LINES)
         self._directory, self._sizes = directory, termination_log.sizes(directory)
 
@@ -65,6 +70,10 @@ class LastStart:
                 sys.stderr.buffer.flush()
                 lines.append(line.decode("utf-8", "replace"))
         pipe.close()
+
+    def earlier_reason(self) -> str:
+        """Return why the previous start failed, while this one may still fail in the same way."""
+        return self._earlier if time.monotonic() < self._began + FAILS_WITHIN else ""
 
     def reason(self) -> str:
         """Return why the start failed, or '' if no reason was logged."""
@@ -82,7 +91,8 @@ def install() -> None:
 
 def _begin_start(start: Original, server: Any, *arguments: Any, **options: Any) -> Any:
     parameters = server.config.get("parameters") or {}
-    _LAST.begin(Path(server.data_dir, str(parameters.get("log_directory") or "log")))
+    has_failed = server.state == PostgresqlState.START_FAILED
+    _LAST.begin(Path(server.data_dir, str(parameters.get("log_directory") or "log")), has_failed=has_failed)
     started = start(server, *arguments, **options)
     if started:
         termination_log.write("")
@@ -103,6 +113,8 @@ def read_errors(launch: Original, command: str, data: str, configuration: str, o
 
 
 def tags(ha: Any) -> dict[str, str]:
+    if ha.state_handler.state == PostgresqlState.STARTING:
+        return {TAG: _LAST.earlier_reason()}
     return {TAG: _report_reason()} if ha.state_handler.state in DOWN else {}
 
 
