@@ -157,6 +157,8 @@ def _postmaster(server: Server, programs: Path, data: Path, settings: dict[str, 
             stdout=log,
             stderr=log,
             cwd=data,
+            # A subscription that uses TLS looks for a client certificate there, and fails if it may not.
+            env={**os.environ, "HOME": str(data)},
             **unprivileged(),  # type: ignore[call-overload]
         )
     try:
