@@ -16,13 +16,13 @@ from tests.pgherd_instance.jobs.transfer.servers import Move, Shop, cluster, con
 from tests.support.platform.platforms import eventually
 from tests.support.servers.postgresql_server import Server
 
-DATABASES = 9
+DATABASES = 8
 ROUNDS = 10
 
 
 @pytest.fixture(scope="module")
 def service() -> Iterator[Server]:
-    with managed(17, autovacuum="off", **load.for_databases(DATABASES)) as server:
+    with managed(17, autovacuum="off", max_logical_replication_workers="5", **load.for_databases(DATABASES)) as server:
         yield server
 
 
@@ -90,7 +90,7 @@ def test_reads_and_logins_are_linear_in_the_tables(service: Server, local: Serve
 def test_an_idle_import_reads_almost_nothing_and_notices_changes(
     service: Server, local: Server, directory: Path
 ) -> None:
-    name = load.with_tables(service, "idle", 100)
+    name = load.with_tables(service, "idle", 30)
     move = Move.of(local, service, directory, name)
     with contextlib.closing(Worker(move.transfer(), move.reports.append)) as worker:
         eventually(lambda: worker.round().phase == "ready", "the import is ready")

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from pgherd_instance.jobs.transfer import check, replication
+from pgherd_instance.jobs.transfer.differences import store
 from tests.pgherd_instance.jobs.transfer.servers import Move, cluster, managed, new_shop, run, traces
 from tests.support.platform.platforms import eventually
 from tests.support.servers.postgresql_server import Server
@@ -49,6 +50,14 @@ def consumed(server: Server, database: str) -> str:
     return "".join(chr(kind) for kind, _ in run(server, database, CHANGES.format(database)) if chr(kind) not in "BCOR")
 
 
+def switch(move: Move) -> None:
+    """Switch, and accept the differences, such as a publication that stays behind."""
+    move.reach("ready")
+    listed = store.read(move.transfer())
+    assert listed is not None
+    move.reach("switched", stage="switch", accepted=tuple(one.id for one in listed.differences))
+
+
 def test_an_import_and_its_way_back_are_invisible_to_consumers_and_event_triggers(
     service: Server, local: Server, directory: Path
 ) -> None:
@@ -58,9 +67,8 @@ def test_an_import_and_its_way_back_are_invisible_to_consumers_and_event_trigger
     consume(service, shop)
     log_ddl(service, shop, "ENABLE")
     move = Move.of(local, service, directory, shop, way_back=True)
-    move.reach("ready")
     run(service, shop, "INSERT INTO items VALUES (2)", "app")
-    move.reach("switched", stage="switch")
+    switch(move)
     assert consumed(service, shop) == "I"
 
     run(local, shop, "SET session_replication_role = replica; CREATE PUBLICATION everything FOR ALL TABLES")
@@ -122,7 +130,7 @@ def test_event_triggers_of_every_mode_stay_silent_and_keep_their_mode(directory:
         move = Move.of(local, service, directory, shop, method=method, way_back=method == "logical")
         move.reach("ready")
         run(service, shop, "CREATE TABLE later (id int PRIMARY KEY); ALTER TABLE items ADD n int; TRUNCATE ddl_log")
-        move.reach("switched", stage="switch")
+        switch(move)
         move.reach("done", stage="confirm")
         for server in (service, local):
             assert run(server, shop, "TABLE ddl_log") == []
@@ -164,7 +172,7 @@ def test_a_trigger_that_cannot_be_silenced_does_not_run_into_the_fence(local: Se
         move = Move.of(local, service, directory, shop)
         move.reach("ready")
         log_ddl(service, shop, "ENABLE")
-        move.reach("switched", stage="switch")
+        switch(move)
         move.reach("done", stage="confirm")
         assert run(local, shop, "TABLE items") == [(1,)]
 
@@ -185,7 +193,7 @@ def test_state_in_tables_is_taken_over(local: Server, directory: Path) -> None:
         link.source.run("ALTER PUBLICATION {name} ADD TABLE {name}.marks; INSERT INTO {name}.marks VALUES (1, 1)")
         replication.refresh(link)
         link.close()
-        move.reach("switched", stage="switch")
+        switch(move)
         assert not [report for report in move.reports if "started again" in report.message]
         assert run(local, shop, "SELECT 1 FROM pg_proc WHERE prosrc ~ 'earlier secret'") == []
         move.reach("done", stage="confirm")
