@@ -10,7 +10,8 @@ The program runs in the primary's pod and needs no superuser on the other server
    :mod:`fence` keeps clients from writing to the target. :mod:`guard` and :mod:`rate` protect the source.
    :mod:`changes` replaces the objects that DDL has changed.
 3. :mod:`compare` proves that each table is equal. A table that differs is copied again. A failover of the target can
-   lose rows that the source will not send twice, so it voids all results.
+   lose rows that the source will not send twice, so it voids all results. :mod:`differences` compares all the rest, and
+   holds the switch until the user has accepted what does not move.
 4. :mod:`switch` fences the source, waits for the last change, copies what replication omits (:mod:`direct`), records
    the decision in the target, and opens it. The way back is the same procedure with the sides exchanged.
 5. :mod:`cleanup` removes slots, publications and state, after a confirmation or a cancellation.

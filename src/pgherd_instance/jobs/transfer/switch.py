@@ -59,9 +59,10 @@ def stage_of(links: Sequence[Link]) -> str:
     return SWITCHED if any(link.target.get("stage") for link in links) else ""
 
 
-def forward(transfer: Transfer, followers: Sequence[Follower]) -> float:
+def forward(transfer: Transfer, followers: Sequence[Follower], last: Callable[[Sequence[Link]], None]) -> float:
     """Decide the switch, and return the monotonic time at which writes stopped. Every follower must be ready.
 
+    ``last`` runs after the last rows, while writes are stopped.
     Raises InstanceError or psycopg.Error. The decision may have been committed anyway.
     """
     request, links = transfer.request, [follower.link for follower in followers]
@@ -83,6 +84,7 @@ def forward(transfer: Transfer, followers: Sequence[Follower]) -> float:
         for follower in followers:
             with _as_rehearsed(follower.link):
                 _complete(follower.link, follower.definitions.of(follower.link.source), replicates=request.replicates)
+        last(links)
         for link in links if request.way_back else ():
             link.target.put("definitions", definitions.checksum(baselines[link.target.name].of(link.target)))
             replication.replace_slot(link.back, SLOT_WITHIN)

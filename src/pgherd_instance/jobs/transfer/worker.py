@@ -217,8 +217,7 @@ class Worker:
     def _switch(self) -> None:
         if not self._transfer.request.is_export:
             self._prepare()
-        self._review.before_decision(self._links())
-        began = switch.forward(self._transfer, self._followers)
+        began = switch.forward(self._transfer, self._followers, self._review.before_decision)
         switch.settle(self._links(), SWITCHED, partial(self._opened, began, _names(self._links())))
 
     def _return(self) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from pathlib import Path
 
@@ -276,6 +277,22 @@ def test_an_import_after_a_return_updates_the_roles_of_the_first(own: Server, di
         asked = "SELECT rolcanlogin, pg_has_role('pg_monitor', 'MEMBER') FROM pg_roles WHERE rolname = 'ann'"
         assert run(local, shop, asked, "web") == [(False, False)]
         assert not [name for (name,) in run(local, shop, ROLES) if name.startswith("pgherd")]
+
+
+@pytest.mark.long
+def test_a_role_that_changes_while_writes_are_stopped_moves(own: Server, local: Server, directory: Path) -> None:
+    run(own, "postgres", "CREATE ROLE leaver LOGIN")
+    move = Move.of(local, own, directory, shop := new_shop(own), method="dump")
+    move.reach("ready")
+    with ThreadPoolExecutor(1) as pool, connect(local, shop) as blocker:
+        blocker.execute("SET application_name = pgherd_transfer_test; BEGIN; LOCK TABLE audit IN SHARE MODE")
+        outcome = pool.submit(move.reach, "switched", stage="switch")
+        eventually(lambda: run(own, shop, "SHOW default_transaction_read_only") == [("on",)], "writes are stopped")
+        run(own, "postgres", "ALTER ROLE leaver NOLOGIN")
+        blocker.execute("ROLLBACK")
+        outcome.result()
+    assert run(local, shop, "SELECT rolcanlogin FROM pg_roles WHERE rolname = 'leaver'") == [(False,)]
+    move.reach("done", stage="confirm")
 
 
 @pytest.mark.long

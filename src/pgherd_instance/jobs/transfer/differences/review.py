@@ -66,12 +66,15 @@ class Review:
         """Report on a transfer whose rows are ready. The phase is BLOCKED if a requested switch must wait."""
         request = self._transfer.request
         is_switching = request.stage == "switch"
+        copied = [follower.definitions.entries for follower in followers]
         found = self._compare(followers) if self._is_held or not is_switching else []
         if is_switching and not self._holding(found):
             self._roles, self._properties, self._objects = None, {}, {}
             found = self._compare(followers)
         self._is_held = is_switching and bool(self._holding(found))
         if holding := self._holding(found):
+            if copied != [follower.definitions.of(follower.link.source) for follower in followers]:
+                return Report(Phase.COMPARE, "the definitions have changed during their comparison")
             if is_switching:
                 return Report(Phase.BLOCKED, f"the switch waits, and writes continue. {_demand(holding)}")
             return Report(Phase.READY, f"ready to switch once the differences are accepted. {text}. {_demand(holding)}")
