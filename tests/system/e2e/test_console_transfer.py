@@ -1,4 +1,4 @@
-"""An import in a real browser: the page shows it, and its buttons lead it to each end while a client writes."""
+"""Imports and an export in a real browser: the page shows them, and its buttons lead them to each end."""
 
 from __future__ import annotations
 
@@ -201,3 +201,39 @@ def test_a_reader_an_outdated_page_an_old_pod_and_a_cancellation(
     decide(page, "Cancel")
     shows(page, "main h2", "Not completed")
     assert traces(source, shop) == []
+
+
+def test_an_export_with_many_tables(visitor: Visitor, cluster: Cluster, source: Server, axe: str) -> None:
+    visitor.leave()
+    with cluster.connect() as session:
+        session.execute("CREATE DATABASE stock OWNER app")
+    with cluster.connect(database="stock") as session:
+        session.execute("SET ROLE app; CREATE PUBLICATION feed")
+        session.execute("".join(f"CREATE TABLE bin_{n} (id int PRIMARY KEY);" for n in range(30)).encode())
+    cluster.change(export={"secretName": "old", "databases": ["stock"], "address": f"{cluster.service_address()}:5432"})
+    page = visitor.open(f"/clusters/{cluster.api.namespace}/{cluster.name}/export")
+    accept_all(page)
+    page.locator("#tables").get_by_role("link", name="Next").click()
+    shows(page, "#tables .pages", "26 to 30 of 30")
+    is_usable(page, axe, "export")
+
+    page.get_by_label("Find tables").fill("BIN_17")
+    cluster.change(export={"maxRate": "1Gi"})
+    shows(page, "#servers", "1Gi per second")
+    page.get_by_label("Find tables").press("Enter")  # the update has kept the text
+    expect(page.locator("#tables tbody code")).to_have_text(["public.bin_17"], timeout=MILLISECONDS)
+
+    page.locator("#differences li:has-text('publication')").get_by_role("link", name="Withdraw").click()
+    page.get_by_role("button", name="Withdraw now").click()
+    shows(page, "main h2", "1 difference needs a decision")
+    decide(page, "Switch")
+    shows(page, "#run [role=alert]", "publication feed")
+    accept_all(page)
+    decide(page, "Switch")
+    shows(page, "#run h2", "done")
+    page.get_by_role("link", name="Overview").click()
+    shows(page, ".topology", "exported databases are read only")
+    page.get_by_role("link", name="Show the export").click()
+    decide(page, "Confirm")
+    shows(page, "main h2", "Finished")
+    assert run(source, "stock", "SELECT count(*) FROM pg_tables WHERE tablename ~ '^bin_'") == [(30,)]
