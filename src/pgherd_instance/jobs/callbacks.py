@@ -44,16 +44,13 @@ def on_role_change(arguments: Sequence[str]) -> int:
     upgraded = finish.is_due(InstanceLayout.configured(connection.patroni()))
     if action == "on_start":
         if upgraded:
-            finish.begin()
-        _begin(["mend-indexes"])
+            _begin("finish-upgrade")
+        _begin("mend-indexes")
         return status
     conninfo = sessions.local()
     _wait_for_primary(conninfo)
-    if upgraded:
-        finish.begin()
-    else:
-        _begin(["analyze"])
-    _begin(["mend-indexes"])
+    _begin("finish-upgrade" if upgraded else "analyze")
+    _begin("mend-indexes")
     return status if repeat_after_restart(conninfo, lambda: _set_up(human_role, conninfo)) else 1
 
 
@@ -73,9 +70,9 @@ def _set_up(human_role: str, conninfo: str) -> bool:
     return succeeded
 
 
-def _begin(command: Sequence[str]) -> None:
+def _begin(name: str) -> None:
     """Start one of our commands in a separate session, because Patroni kills this callback for a newer event."""
-    command = [sys.executable, "-m", "pgherd_instance", *command]
+    command = [sys.executable, "-m", "pgherd_instance", name]
     subprocess.Popen(command, stdin=subprocess.DEVNULL, start_new_session=True)
 
 

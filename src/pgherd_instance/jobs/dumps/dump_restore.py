@@ -183,11 +183,8 @@ class DumpReader:
 
     def read(self, file: StoredFile) -> Iterator[bytes]:
         """Yield the file in chunks. Raises the errors of :meth:`pgarchive.store.Store.read`."""
-        return self._noted(file, self._store.read(file.name))
-
-    def _noted(self, file: StoredFile, content: Iterator[bytes]) -> Iterator[bytes]:
         checksum, size = hashlib.sha256(), 0
-        for piece in self._progress.counted(content):
+        for piece in self._progress.counted(self._store.read(file.name)):
             checksum.update(piece)
             size += len(piece)
             self._read[file.name] = size, ""

@@ -15,7 +15,7 @@ from pgherd_instance.jobs.cutover.prepare import job_type
 from pgherd_instance.jobs.cutover.stop import stop_the_server
 from pgherd_instance.jobs.logical_upgrade import differences, obstacles, preparation, publisher, rollback
 from pgherd_instance.jobs.runner import Job
-from pgherd_instance.postgres import postmaster
+from pgherd_instance.postgres import postmaster, sessions
 from pgherd_instance.postgres.data_directory import delete_data
 from pgherd_instance.system import lock, tablespaces
 from pgherd_instance.system.volume import major_of
@@ -36,7 +36,7 @@ def upgrade(job: Job, request: Journal) -> None:
     checks.check(layout, dcs, request, obstacles.find, only=True)
     delete_data(layout.new)
     if job.only_checks:
-        note = differences.note(preparation.Source.here(request.source).conninfo)
+        note = differences.note(sessions.local())
         job.say(Phase.DONE, f"all checks passed; the previous version will replicate from the new one{note}")
         return
 
@@ -44,7 +44,7 @@ def upgrade(job: Job, request: Journal) -> None:
         job.say(Phase.READY, f"PostgreSQL {request.target} has caught up and can take over")
         return job.may_reach(Goal.PAUSE)
 
-    source = preparation.Source.here(request.source)
+    source = sessions.local()
     preparation.prepare(layout, source, request.target, lambda text: job.say(Phase.CHECK, text), may_end)
     try:
         checks.require_leader(dcs)
@@ -73,12 +73,12 @@ def _roll_back(job: Job, request: Journal) -> None:
         if time.monotonic() > deadline:
             raise checks.Refused("the previous version did not catch up in time")
 
-    source = preparation.Source.here(request.source)
+    source = sessions.local()
     # The replication may have exited at a restart of the primary.
     with lock.awaiting_replication(layout.directory):
         preparation.catch_up(layout, source, limited)
     # The handover checks this again, but by then the clients are disconnected.
-    publisher.require_complete(source.conninfo)
+    publisher.require_complete(source)
     postmaster.stop(layout.beside(request.beside), gently=True)
     stop_the_server(job, request)
 

@@ -12,8 +12,8 @@ import signal
 import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
-from dataclasses import dataclass, replace
+from contextlib import AbstractContextManager, contextmanager
+from dataclasses import replace
 from pathlib import Path
 
 from psycopg.conninfo import make_conninfo
@@ -48,27 +48,16 @@ class _VolumeFull(BaseException):
     """Raised by a signal handler. It is no Exception, because logging would swallow that."""
 
 
-@dataclass(frozen=True)
-class Source:
-    """The running primary. ``conninfo`` connects as superuser."""
-
-    conninfo: str
-    version: str
-
-    @classmethod
-    def here(cls, version: str) -> Source:
-        return cls(sessions.local(), version)
-
-
-def prepare(layout: InstanceLayout, source: Source, target: str, say: Say, may_end: Callable[[], bool]) -> None:
+def prepare(layout: InstanceLayout, source: str, target: str, say: Say, may_end: Callable[[], bool]) -> None:
     """Build version ``target`` in ``layout.new`` and replicate to it until ``may_end`` returns True.
 
-    The new server is then shut down, and the primary's slots retain later changes. ``say`` receives progress messages.
+    The new server is then shut down, and the primary's slots retain later changes. ``source`` connects to
+    the primary as superuser. ``say`` receives progress messages.
 
     :raises InstanceError: the preparation failed and was removed from the primary.
     """
     delete_preparation(layout, source)
-    subscriber.end(source.conninfo)
+    subscriber.end(source)
     (layout.directory / PUBLISHED).touch()
     try:
         with disk_space_guard(layout):
@@ -104,48 +93,45 @@ def disk_space_guard(layout: InstanceLayout) -> Iterator[None]:
         signal.signal(signal.SIGUSR2, previous)
 
 
-def _prepare(layout: InstanceLayout, source: Source, target: str, say: Say, may_end: Callable[[], bool]) -> None:
+def _prepare(layout: InstanceLayout, source: str, target: str, say: Say, may_end: Callable[[], bool]) -> None:
     say("copying the data; the database is available")
     with listening(say):
         position = _copy(layout, source, target)
     say("the new version is catching up; the database is available")
     settings = {
-        **subscriber.settings(layout, len(publisher.databases(source.conninfo)), target),
+        **subscriber.settings(layout, len(publisher.databases(source)), target),
         **_open_to_replicas(layout),
     }
     with subscriber_server(layout, layout.new, as_superuser(layout), settings) as socket:
         conninfo = private_conninfo(layout, socket)
-        subscriber.subscribe(conninfo, source.conninfo, position, int(target))
+        subscriber.subscribe(conninfo, source, position, int(target))
         _analyze(layout, target, socket)
-        monitor = subscriber.Monitor(conninfo, source.conninfo, f"{Path.cwd()}/last_upgrade.log in the primary's pod")
+        monitor = subscriber.Monitor(conninfo, source, f"{Path.cwd()}/last_upgrade.log in the primary's pod")
         catch_up(layout, source, say, monitor)
         while not may_end():
             time.sleep(PAUSE)
             catch_up(layout, source, say, monitor)
-        publisher.require_complete(source.conninfo)
+        publisher.require_complete(source)
         with connected(conninfo, "postgres") as server:
             server.execute("CHECKPOINT")
 
 
-def delete_preparation(layout: InstanceLayout, source: Source) -> None:
+def delete_preparation(layout: InstanceLayout, source: str) -> None:
     """Remove all traces of a preparation, from the volume and from the primary."""
-    publisher.withdraw(source.conninfo)
+    publisher.withdraw(source)
     delete_new_data(layout)
     (layout.directory / PUBLISHED).unlink(missing_ok=True)
 
 
-@contextmanager
 def subscriber_server(
     layout: InstanceLayout, data: Path, publisher_at: Mapping[str, str], settings: Mapping[str, str]
-) -> Iterator[str]:
+) -> AbstractContextManager[str]:
     """Run a private server on ``data`` and yield its socket directory.
 
     Its subscriptions find the publisher through the libpq variables in ``publisher_at``, which keeps the password out
     of the catalog.
     """
-    programs = layout.bin_dir(major_of(data))
-    with private_server(data, programs, settings, publisher_at) as socket:
-        yield socket
+    return private_server(data, layout.bin_dir(major_of(data)), settings, publisher_at)
 
 
 def private_conninfo(layout: InstanceLayout, socket: str) -> str:
@@ -176,20 +162,21 @@ def as_superuser(layout: InstanceLayout) -> dict[str, str]:
     return {**layout.environment(), **variables, "PGPASSWORD": server["password"]}
 
 
-def _copy(layout: InstanceLayout, source: Source, target: str) -> str:
+def _copy(layout: InstanceLayout, source: str, target: str) -> str:
     """Copy the primary, recover the copy to the start of the slots, upgrade it, and return that position."""
     server = connection.local()
     replication = connection.roles()[-1]
     environment = {**layout.environment(), "PGPASSWORD": replication.password}
     reached = f"host={server['host']} port={server['port']} user={replication.name}"
-    with connected(source.conninfo, "postgres") as primary:
+    with connected(source, "postgres") as primary:
         libraries = sessions.value(primary, "SHOW shared_preload_libraries")
         primary.execute(MAKE_SLOT, (COPY_SLOT,))
     # The upgraded cluster is created next to the copy, as for a clone of an older version.
     copy = Copy(replace(layout, data=layout.new), layout.new, target, libraries)
-    command = [layout.program(source.version, "pg_basebackup"), "--pgdata", str(copy.layout.data), "--dbname", reached]
+    program = layout.program(major_of(layout.data), "pg_basebackup")
+    command = [program, "--pgdata", str(copy.layout.data), "--dbname", reached]
     basebackup.run([*command, "--slot", COPY_SLOT, "--no-sync"], environment)
-    position = publisher.publish(source.conninfo, holds=True)
+    position = publisher.publish(source, holds=True)
     (copy.layout.data / "standby.signal").touch(mode=0o600)
     target_settings = {
         "primary_conninfo": reached,
@@ -200,7 +187,7 @@ def _copy(layout: InstanceLayout, source: Source, target: str) -> str:
         "recovery_target_action": "promote",
     }
     copy.upgrade(target_settings, environment)
-    with connected(source.conninfo, "postgres") as primary:
+    with connected(source, "postgres") as primary:
         primary.execute(DROP_SLOT, (COPY_SLOT,))
     return position
 
@@ -213,12 +200,12 @@ def _analyze(layout: InstanceLayout, target: str, socket: str) -> None:
         logger.warning("vacuumdb --analyze-only: %s", analyzed.stderr.strip()[-300:])
 
 
-def catch_up(layout: InstanceLayout, source: Source, say: Say, monitor: subscriber.Monitor | None = None) -> None:
+def catch_up(layout: InstanceLayout, source: str, say: Say, monitor: subscriber.Monitor | None = None) -> None:
     """Wait until the subscriber's lag is small. With a ``monitor``, also check it for errors."""
     while True:
         if monitor:
             monitor.keep_running()
-        behind, connected_all = publisher.behind(source.conninfo)
+        behind, connected_all = publisher.behind(source)
         if connected_all and behind <= MAX_LAG and not (monitor and monitor.is_retrying):
             return
         if not disk_space.measure(layout.root).has_space_for(0):
@@ -240,4 +227,4 @@ def delete_abandoned(layout: InstanceLayout) -> None:
     """Remove what a logical upgrade has left, unless the previous version still replicates. Needs the lock."""
     if (layout.directory / PUBLISHED).exists() and not (layout.directory / FOLLOWS).exists():
         postmaster.stop(layout.new)
-        delete_preparation(layout, Source.here(""))
+        delete_preparation(layout, sessions.local())

@@ -7,7 +7,6 @@ pod only has to swap the two directories (:mod:`pgherd_instance.generations.join
 from __future__ import annotations
 
 import time
-from pathlib import Path
 from urllib.parse import urlsplit
 
 from pgherd_instance.dcs.client import Dcs
@@ -20,7 +19,6 @@ from pgherd_instance.jobs.logical_upgrade.subscriber import PORT
 from pgherd_instance.jobs.runner import Job
 from pgherd_instance.postgres import connection, sessions
 from pgherd_instance.postgres.data_directory import delete_data
-from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.replay import private_server
 from pgherd_instance.system import whole_files
 from pgherd_instance.system.errors import InstanceError
@@ -50,7 +48,8 @@ def follow_copy(job: Job, version: str) -> None:
     try:
         source = f"host={_leader(job.dcs)} port={PORT} user={replication.name} sslmode=require"
         with disk_space_guard(layout):
-            _copy(layout, version, directory, source, environment)
+            command = [layout.program(version, "pg_basebackup"), "--pgdata", str(directory), "--dbname", source]
+            basebackup.run(command, environment)
             (directory / "standby.signal").touch(mode=0o600)
             settings = {
                 **subscriber.settings(layout, len(publisher.databases(local)), version),
@@ -71,11 +70,6 @@ def _leader(dcs: Dcs) -> str:
     if host is None or leader is None or leader.name == dcs.name:
         raise checks.Refused("there is no leader to copy")
     return str(host)
-
-
-def _copy(layout: InstanceLayout, version: str, directory: Path, source: str, environment: dict[str, str]) -> None:
-    command = [layout.program(version, "pg_basebackup"), "--pgdata", str(directory), "--dbname", source]
-    basebackup.run(command, environment)
 
 
 def _stay(conninfo: str, job: Job, version: str) -> None:

@@ -6,8 +6,6 @@ Runs after the promotion, while clients are already connected. It is safe to rep
 from __future__ import annotations
 
 import logging
-import subprocess
-import sys
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -36,13 +34,6 @@ WHERE default_version <> extversion
 def is_due(layout: InstanceLayout) -> bool:
     entry = journal.read(layout)
     return entry is not None and entry.phase is Phase.FINISH
-
-
-def begin() -> None:
-    """Start :func:`main` in a separate session, because Patroni kills a running callback for a newer event."""
-    subprocess.Popen(
-        [sys.executable, "-m", "pgherd_instance", "finish-upgrade"], stdin=subprocess.DEVNULL, start_new_session=True
-    )
 
 
 def main(_: Sequence[str]) -> int:
