@@ -27,8 +27,12 @@ FROM (SELECT * FROM unnest(%s::oid[], %s::oid[]) a (classid, objid) WHERE classi
 """
 PARTS = """
 WITH RECURSIVE found (classid, objid) AS (
-  SELECT * FROM unnest(%s::oid[], %s::oid[]) UNION SELECT d.classid, d.objid FROM found f
-  JOIN pg_depend d ON d.refclassid = f.classid AND d.refobjid = f.objid AND d.deptype IN ('i', 'I', 'P', 'e'))
+  SELECT * FROM unnest(%s::oid[], %s::oid[]) UNION SELECT part.* FROM found f, LATERAL (
+    SELECT classid, objid FROM pg_depend
+    WHERE refclassid = f.classid AND refobjid = f.objid AND deptype IN ('i', 'I', 'P', 'e') UNION ALL
+    SELECT child.tableoid, child.oid FROM pg_constraint k JOIN pg_inherits ON inhparent = k.conrelid
+    JOIN pg_constraint child ON child.conrelid = inhrelid AND child.conname = k.conname AND NOT child.conislocal
+    WHERE k.tableoid = f.classid AND k.oid = f.objid) part)
 TABLE found
 """
 UNVALIDATED = """

@@ -16,6 +16,7 @@ from pgherd_instance.jobs.transfer.tables import Table
 
 NO_WAY_BACK = "pass --no-way-back"
 TRIES = 5
+PRIVILEGES = "SELECT oid, relacl::text FROM pg_class WHERE relkind IN ('r', 'p') AND relacl IS NOT NULL"
 # Refreshing a view would lock out its readers, and a rollback does not undo setval. So these rights are only read.
 UNWRITABLE: LiteralString = """
 SELECT c.oid, c.oid::regclass::text, c.relowner::regrole::text, quote_ident(current_user)
@@ -28,11 +29,11 @@ FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE n.nspname !~
 def fence_and_cleanup(database: Database) -> list[str]:
     """Close and open the fence, clean up, and roll that back. Return notes. Raises Failure.
 
-    One table stands for those of its owner in its schema, because each trial takes a lock.
+    One table stands for those with the same owner, schema and privileges, because each trial takes a lock.
     """
-    alike = defaultdict(list)
+    alike, privileges = defaultdict(list), dict(database.run(PRIVILEGES).fetchall())
     for table in fence.unfenced(database):
-        alike[table.owner, table.parts[0], table.has_rows].append(table)
+        alike[table.owner, table.parts[0], table.has_rows, privileges.get(table.oid)].append(table)
     with database.session.transaction(force_rollback=True):
         with concerning(f"cannot stop the writes to {database}"):
             fence.close(database)
@@ -96,5 +97,5 @@ def _fences(database: Database, table: Table) -> bool:
 
 @contextlib.contextmanager
 def _unless_locked(database: Database) -> Iterator[None]:
-    with contextlib.suppress(errors.LockNotAvailable), database.session.transaction():
+    with contextlib.suppress(errors.LockNotAvailable), database.session.transaction(force_rollback=True):
         yield
