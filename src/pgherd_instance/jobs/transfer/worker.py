@@ -203,6 +203,8 @@ class Worker:
         if self._refusal:
             return Report(Phase.REFUSED, self._refusal)
         if report.phase != Phase.READY:
+            if all(self._rehearsal.is_complete(one, reports.get(one)) for one in self._followers):
+                self._review.ready(self._followers, "")  # lists the refusals, so that the user can accept them
             return report
         text = ". ".join(dict.fromkeys(reports[one].message for one in self._followers))
         self._reviewed = self._reviewed or self._review.ready(self._followers, text)

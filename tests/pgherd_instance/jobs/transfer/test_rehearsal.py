@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import pickle
+import re
 import signal
 import subprocess
 import sys
@@ -12,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from pgherd_instance.jobs.transfer import check, survey
+from pgherd_instance.jobs.transfer.differences import store
 from tests.pgherd_instance.jobs.transfer.outcomes import accept_differences, accept_refusals, scratch_databases
 from tests.pgherd_instance.jobs.transfer.servers import (
     PASSWORD,
@@ -108,6 +110,9 @@ def test_the_views_of_a_superuser_block(service: Server, local: Server, director
     assert "permission denied for table accounts" in blocked
     assert f'GRANT that privilege to its owner "{boss}"' in blocked
     assert "the query of VIEW public.rich" in blocked
+    listed = store.read(move.transfer())
+    assert listed
+    assert set(re.findall(r"--accept (\w+)", blocked)) <= {one.id for one in listed.differences}
     run(service, shop, f"GRANT SELECT ON accounts TO {boss}")
     move.reach("ready")
     accept_differences(move)

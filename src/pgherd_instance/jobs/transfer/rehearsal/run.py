@@ -39,6 +39,7 @@ class Rehearsal:
     def __init__(self, transfer: Transfer, say: Callable[[Link, Report], None]) -> None:
         self._transfer, self._say = transfer, say
         self._attempts: dict[str, _Attempt] = {}
+        self._refused: dict[str, Report] = {}
         self._logins_work = False
 
     def after(self, follower: Follower, report: Report) -> Report:
@@ -54,8 +55,17 @@ class Rehearsal:
         if (not is_rehearsed and not attempt.failure) or (self._problem(link, attempt) and attempt.patience.is_due):
             self._attempt(link, entries, attempt)
         if problem := self._problem(link, attempt):
-            return Report(Phase.BLOCKED, f"{link.source.name}: {problem}")
+            blocked = Report(Phase.BLOCKED, f"{link.source.name}: {problem}")
+            if not attempt.failure:
+                self._refused[link.target.name] = blocked
+            return blocked
         return report._replace(message=report.message + link.target.get(NOTES))
+
+    def is_complete(self, follower: Follower, report: Report | None) -> bool:
+        """True if this report of :meth:`after` says that the database is ready, or only lacks an acceptance."""
+        return report is not None and (
+            report.phase == Phase.READY or report is self._refused.get(follower.link.target.name)
+        )
 
     def of_logins(self, links: Sequence[Link]) -> Report | None:
         """Return a report if the target refuses the login of an application. The switch tries them itself."""
