@@ -10,6 +10,7 @@ import pytest
 
 from pgherd_instance.jobs.transfer import check
 from pgherd_instance.jobs.transfer.definitions import Definitions
+from pgherd_instance.jobs.transfer.guard import Guard
 from pgherd_instance.jobs.transfer.worker import Worker
 from tests.pgherd_instance.jobs.transfer import load
 from tests.pgherd_instance.jobs.transfer.servers import Move, Shop, cluster, connect, managed, new_shop, run, traces
@@ -18,6 +19,9 @@ from tests.support.servers.postgresql_server import Server
 
 DATABASES = 8
 ROUNDS = 10
+WAITING = """
+SELECT datname FROM pg_subscription JOIN pg_database d ON d.oid = subdbid WHERE subname ~ '{}' AND NOT subenabled
+"""
 
 
 @pytest.fixture(scope="module")
@@ -130,6 +134,24 @@ def test_many_databases_share_ten_connections(service: Server, local: Server, di
     for client in (first, last):
         client.assert_complete(serving)
     assert traces(serving, shops[-1]) == []
+
+
+@pytest.mark.long
+def test_a_lagging_database_gets_a_turn_while_the_worker_is_busy(
+    service: Server, local: Server, directory: Path
+) -> None:
+    move = Move.of(local, service, directory, *(load.with_tables(service, f"turn_{n}", 1) for n in range(4)))
+    move.reach("ready")
+    ((waiting,),) = run(local, "postgres", WAITING.format(move.request.name))
+    run(service, waiting, "INSERT INTO t0 SELECT n, repeat('x', 1000) FROM generate_series(3, 12000) n", "app")
+    links, guard = move.transfer().links(), Guard(80 * 2**20)
+    try:
+        guard.watch([link.source for link in links], [link.target for link in links])
+        eventually(lambda: run(local, waiting, "SELECT count(*) FROM t0") == [(12000,)], "the rows arrive")
+    finally:
+        guard.stop()
+    assert len(run(local, "postgres", WAITING.format(move.request.name))) == 1
+    move.reach("cancelled", stage="end")
 
 
 def size(server: Server) -> int:
