@@ -151,24 +151,30 @@ def test_an_upgrade_whose_released_pod_is_replaced_meanwhile(machine: LocalkubeP
 
 @pytest.mark.parametrize(("operator", "pods"), [("", LATEST), (LATEST, "")], ids=["released-pods", "new-pods"])
 def test_an_import(machine: LocalkubePlatform, operator: str, pods: str) -> None:
-    """The command line has the operator's version."""
+    """The released operator and command line begin it. The command line then has the operator's version."""
     spec = {"numberOfInstances": 1, "users": {"app": []}, "databases": {}}
     name, login = "app.acid-mixed.credentials.postgresql.acid.zalan.do", {"username": "app", "password": PASSWORD}
     machine.api.call("POST", f"{machine.core}/secrets", {"metadata": {"name": name}, "stringData": login})
-    cluster, source = mixed(machine, operator=operator, pods=pods, **spec)
+    cluster, source = mixed(machine, operator=LATEST, pods=pods, **spec)
 
-    def pgherd(*words: str) -> str:
+    def pgherd(*words: str, status: int = 0) -> str:
         place = ["--kubeconfig", str(machine.kubeconfig), "-n", machine.api.namespace]
         argv = [sys.executable, "-m", "pgherd.cli", *place, "import", cluster.name, *words, "--yes"]
         variables = {**os.environ, "PYTHONPATH": str(source), "PGPASSWORD": PASSWORD}
         done = subprocess.run(argv, env=variables, capture_output=True, text=True, check=False, timeout=600)
-        assert done.returncode == 0, done.stdout + done.stderr
+        assert done.returncode == status, done.stdout + done.stderr
         return done.stdout + done.stderr
 
     with managed(18) as service:
         here = Server(18, cluster.service_address(), 5432, Path())
         with Shop(new_shop(service), service, here) as client:
             assert "ready to switch" in pgherd("--from", f"postgresql://master@{service.host}:{service.port}")
+            if not operator:
+                run_operator(machine, source := CHECKOUT)
+                crd = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/postgresqls.acid.zalan.do"
+                eventually(lambda: "excludeTables" in str(machine.api.get(crd)), "the operator has updated the CRD")
+                assert "cannot exclude tables" in pgherd("--exclude-table", "public.audit", status=1)
+                assert "ready to switch" in pgherd("--no-exclude-table", "public.audit")
             assert "takes the writes" in pgherd("--switch")
             client.progress()
             pgherd("--confirm")
