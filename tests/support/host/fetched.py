@@ -6,6 +6,7 @@ import contextlib
 import os
 import shutil
 import subprocess
+import sys
 import tempfile
 from collections.abc import Callable
 from pathlib import Path
@@ -43,6 +44,37 @@ def from_npm(package: str) -> Path:
         return fetched(package, install)
     except subprocess.CalledProcessError as error:
         pytest.skip(f"npm does not give {package}: {str(error.stderr).strip()[-200:]}")
+
+
+def from_pypi(package: str, *others: str) -> Path:
+    """A virtual environment with a package with its version, and with the other requirements."""
+    uv = str(Path(sys.executable).with_name("uv"))
+
+    def install(folder: Path) -> None:
+        _run(folder, uv, "venv", "--no-project", "--relocatable", f"--python={sys.executable}", str(folder))
+        _run(folder, uv, "pip", "install", f"--python={folder}/bin/python", package, *others)
+
+    try:
+        return fetched(package, install)
+    except subprocess.CalledProcessError as error:
+        pytest.fail(f"PyPI does not give {package}: {str(error.stderr).strip()[-500:]}")
+
+
+def from_maven(artifact: str) -> Path:
+    """A folder with the content of the archive ``GROUP:NAME:VERSION:TYPE``. Skips without Maven."""
+    if not shutil.which("mvn"):
+        pytest.skip(f"no {artifact}: install Maven")
+
+    def install(folder: Path) -> None:
+        _run(folder, "mvn", "-B", "-q", "dependency:copy", f"-Dartifact={artifact}", f"-DoutputDirectory={folder}")
+        (archive,) = folder.iterdir()
+        shutil.unpack_archive(archive, folder)
+        archive.unlink()
+
+    try:
+        return fetched(artifact.replace(":", "_"), install)
+    except subprocess.CalledProcessError as error:
+        pytest.fail(f"Maven does not give {artifact}: {str(error.stdout).strip()[-500:]}")
 
 
 def from_go(package: str) -> Path:
