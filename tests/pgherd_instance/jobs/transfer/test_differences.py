@@ -10,8 +10,10 @@ from pathlib import Path
 
 import psycopg
 import pytest
+from psycopg.conninfo import make_conninfo
 
 from localkube.node.packages import MAJORS
+from pgherd_instance.jobs.bootstrap import post_init
 from pgherd_instance.jobs.transfer import check, survey
 from pgherd_instance.jobs.transfer.differences import store
 from pgherd_instance.jobs.transfer.request import Request
@@ -293,6 +295,35 @@ def test_a_role_that_changes_while_writes_are_stopped_moves(own: Server, local: 
         outcome.result()
     assert run(local, shop, "SELECT rolcanlogin FROM pg_roles WHERE rolname = 'leaver'") == [(False,)]
     move.reach("done", stage="confirm")
+
+
+@pytest.mark.long
+def test_the_own_objects_of_a_cluster_need_no_acceptance(directory: Path) -> None:
+    with managed(15) as old, cluster(shared_preload_libraries="pg_stat_statements") as local, managed(18) as new:
+        with connect(local) as session:
+            conninfo = make_conninfo(session.info.dsn, password=session.info.password)
+
+        def prepare() -> None:
+            post_init.run("zalandos", conninfo)
+
+        prepare()
+        move = Move.of(local, old, directory, shop := new_shop(old, "CREATE EXTENSION citext"))
+        with closing(Worker(move.transfer(), move.reports.append, prepare)) as worker:
+            eventually(lambda: worker.round().phase == "ready", "it is ready")
+        assert told(listed(move)) == set()
+        assert told(listed(move), needs_acceptance=False) >= {
+            ("role robot_zmon", "only at the target"),
+            ("schema metric_helpers", "only at the target"),
+            ("extension pg_stat_statements", "only at the target"),
+            ("function pg_switch_wal()", "admin has EXECUTE only at the target"),
+        }
+        move.reach("switched", stage="switch")
+        move.reach("done", stage="confirm")
+
+        move = Move.of(local, new, directory, shop, direction="export")
+        move.reach("ready")
+        assert told(listed(move)) == set()
+        assert "schema metric_helpers" in {name for name, _ in told(listed(move), needs_acceptance=False)}
 
 
 @pytest.mark.long

@@ -41,7 +41,7 @@ MISSING_BY_TYPE = {
 }
 INVALID = Verdict("invalid at the source, and not copied", "No query uses it", "drop it, or REINDEX it at the source")
 FOREIGN_MEMBER = MISSING._replace(fix="detach it from its extension at the source: ALTER EXTENSION … DROP")
-ADDED = Verdict("only at the target", "The target's server has added it, and no moved object depends on it")
+ADDED = Verdict("only at the target", "It belongs to the target's server, and stays")
 ATTACHED = Verdict("only at the target", "It changes a moved table", "drop it at the target", True)
 OF_TABLES = ("pg_attrdef", "pg_attribute", "pg_constraint", "pg_policy", "pg_rewrite", "pg_trigger")
 TUNING = re.compile(r"att(storage|compression)|\w+stattarget|indisclustered|relam|pro(cost|rows)")
