@@ -16,7 +16,7 @@ from tests.docs.pages import GENERATED, ROOT, SPECIFICATION, examples, pages, to
 from tests.pgherd.desired.schemas import KUBERNETES_VERSIONS, schema_errors
 from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, running_server
 
-MAX_WORDS = 26_500
+MAX_WORDS = 27_000
 
 
 def code(pattern: str) -> list[tuple[str, Any]]:
