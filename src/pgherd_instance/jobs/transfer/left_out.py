@@ -63,6 +63,8 @@ SELECT cause, classid, objid, bool_or(is_part), classid = 1259 AND EXISTS (
       AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = 1259 AND objid = c.oid AND deptype = 'e'))
 FROM found f GROUP BY 1, 2, 3
 """
+NO_JIT = "SELECT set_config('jit', 'off', false) WHERE current_setting('jit', true) IS NOT NULL"
+"""The planner overestimates a recursive query, and would compile it."""
 
 
 class Why(Enum):
@@ -165,6 +167,7 @@ def _followed(source: Database, found: list[Cause]) -> list[Cause]:
     """Add the dependents to the causes."""
     if not found:
         return found
+    source.run(NO_JIT)
     roots = [(number, *root) for number, cause in enumerate(found) for root in cause.roots]
     excluded = {oid for number, catalog, oid in roots if catalog == RELATION and found[number].why is Why.EXCLUDED}
     columns: dict[str, Collection[int]] = {"relations": list(excluded)}

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from pgherd_instance.jobs.transfer import failures
+from pgherd_instance.jobs.transfer import failures, follow
 from pgherd_instance.jobs.transfer.worker import Worker
 from tests.pgherd_instance.jobs.transfer.outcomes import accept_differences
 from tests.pgherd_instance.jobs.transfer.servers import Move, cluster, new_shop, run
@@ -52,8 +52,14 @@ def test_a_table_that_cannot_be_copied(service: Server, local: Server, directory
     move.reach("cancelled", stage="end")
 
 
-def test_a_change_that_cannot_be_applied(service: Server, local: Server, directory: Path) -> None:
-    shop = new_shop(service, PICKY + SLUGS)
+@pytest.fixture
+def impatient(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(follow, "STUCK_AFTER", follow.TRIES)
+
+
+@pytest.mark.usefixtures("impatient")
+def test_a_change_that_needs_a_search_path(service: Server, local: Server, directory: Path) -> None:
+    shop = new_shop(service, SLUGS)
     move = Move.of(local, service, directory, shop)
     move.reach("ready")
     run(service, shop, "INSERT INTO towns VALUES ('Ulm')", "app")
@@ -63,9 +69,16 @@ def test_a_change_that_cannot_be_applied(service: Server, local: Server, directo
     blocked = move.reach("blocked", way_back=True)
     assert "for the way back: replication cannot call public.slug" in blocked
     assert "ALTER FUNCTION public.slug(pg_catalog.text) SET search_path = 'app', 'public'" in blocked
+    move.reach("cancelled", stage="end")
 
+
+@pytest.mark.usefixtures("impatient")
+def test_a_change_that_cannot_be_applied(service: Server, local: Server, directory: Path) -> None:
+    shop = new_shop(service, PICKY)
+    move = Move.of(local, service, directory, shop)
+    move.reach("ready")
     run(service, shop, "INSERT INTO numbers VALUES (13); INSERT INTO accounts VALUES (99, 0)", "app")
-    assert REFUSED.format(shop) in move.reach("blocked", way_back=False)
+    assert REFUSED.format(shop) in move.reach("blocked")
     assert run(local, shop, "SELECT count(*) FROM accounts") == [(51,)]
     move.reach("ready", exclude_tables=("public.numbers",))
     move.reach("cancelled", stage="end")
