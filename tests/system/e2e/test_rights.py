@@ -22,6 +22,7 @@ RARE: Mapping[str, Mapping[str, str]] = {
         "create customresourcedefinitions.apiextensions.k8s.io": "where neither Helm nor kubectl made them",
         "approve signers.certificates.k8s.io pgherd.io/login": "looked for by the API server itself, at each approval",
         "create pods/exec": "asked for by Kubernetes 1.35 and later, where a WebSocket is no mere get",
+        "get priorityclasses.scheduling.k8s.io": "where a manifest or the configuration names a priority class",
     },
     PODS: {
         "delete configmaps": REMOVAL,
@@ -30,14 +31,20 @@ RARE: Mapping[str, Mapping[str, str]] = {
         "deletecollection endpoints": REMOVAL,
         "update configmaps": OTHER_PATRONI,
         "update endpoints": OTHER_PATRONI,
-        "get pods": OTHER_PATRONI,
         "update pods": OTHER_PATRONI,
     },
 }
 """Permissions for paths that no test takes, with the reason. Remove an entry once a test uses it."""
 
+CHILDREN = (
+    "cronjobs.batch", "deployments.apps", "endpoints", "networkpolicies.networking.k8s.io",
+    "poddisruptionbudgets.policy", "services", "statefulsets.apps",
+)  # fmt: skip
 BY_CHANCE: Mapping[str, Mapping[str, str]] = {
-    OPERATOR: {"get events": "an operator says again what a previous one had said, and the event is still there"},
+    OPERATOR: {
+        "get events": "an operator says again what a previous one had said, and the event is still there",
+        **{f"get {children}": "a creation meets an object that the cache lacks: whose is it?" for children in CHILDREN},
+    },
     PODS: {
         "get configmaps": "Patroni looks again after an update that met another one's",
         "get endpoints": "the same",
@@ -51,7 +58,7 @@ def test_every_right_is_used(whose: str) -> None:
     granted, used = recorded(Path(os.environ["PGHERD_RECORDED_RIGHTS"]), whose)
     idle = set(used.idle(granted))
     expected, chance = RARE[whose].keys(), BY_CHANCE[whose].keys()
-    assert sorted(idle - expected - chance) == [], "granted by the chart and never used"
+    assert not (unused := sorted(idle - expected - chance)), f"granted by the chart and never used: {unused}"
     assert sorted(expected - idle) == [], "expected to be granted and never used, and is not so"
     never = DONE_WITHOUT[whose].keys() - used.refusals.keys()
     assert used.refusals.keys() <= DONE_WITHOUT[whose].keys()
