@@ -85,7 +85,8 @@ def test_a_new_cluster_and_its_application_follow_the_writes(
         assert f"keys of Secret {ours} at {cluster.name}." in command(shared, *start, "--check")
         assert api.find(cluster.path) is None
 
-        command(shared, *start, "--way-back", "--address", "127.0.0.1:1")
+        with pytest.raises(AssertionError, match=r"for the way back: .* cannot subscribe: .* correct --address"):
+            command(shared, *start, "--way-back", "--address", "127.0.0.1:1")
         here = Server(18, cluster.service_address(), 5432, Path())
         with Shop(shop, service, here) as client:
             command(shared, "import", cluster.name, "--switch", "--address", f"{here.host}:5432")

@@ -67,7 +67,7 @@ def seen_by(cluster: Cluster, archive: Path) -> dict[str, Any]:
     conditions = cluster.resource["status"]["conditions"]
     return {
         "rows": cluster.ask(ROWS),
-        "archive": {str(file) for file in archive.rglob("*") if not file.match("wal_005/00000001*") and file.suffix},
+        "archive": {str(file) for file in archive.rglob("*") if not file.match("wal_*/00000001*") and file.suffix},
         "conditions": {one["type"]: (one["status"], one["reason"]) for one in conditions},
         "secrets": {name: (secret["metadata"]["uid"], secret["data"]) for name, secret in secrets},
     }
