@@ -198,7 +198,7 @@ spec:
     # Schemas that stay behind, in every moved database.
     excludeSchemas: ["example"]
     # Tables that stay behind, each as `SCHEMA.TABLE`, in every moved database.
-    excludeTables: ["100Mi"]
+    excludeTables: ["public.sessions"]
     # Bytes per second that the copy and the comparison read from the source, such as `20Mi`. By
     # default, there is no limit. It does not apply while writes are stopped, or to a table whose copy
     # began without any limit.
@@ -268,7 +268,7 @@ spec:
     # Schemas that stay behind, in every moved database.
     excludeSchemas: ["example"]
     # Tables that stay behind, each as `SCHEMA.TABLE`, in every moved database.
-    excludeTables: ["100Mi"]
+    excludeTables: ["public.sessions"]
     # Bytes per second that the copy and the comparison read from the source, such as `20Mi`. By
     # default, there is no limit. It does not apply while writes are stopped, or to a table whose copy
     # began without any limit.

@@ -28,6 +28,7 @@ EXAMPLES: Mapping[str, Any] = {
     "cluster": "acid-source",
     "database": "foo",
     "eventType": "order-event",
+    "excludeTables": "public.sessions",
     "logicalBackupSchedule": "30 00 * * *",
     "logical_backup_schedule": "30 00 * * *",
     "maintenanceWindows": "Sat:02:00-04:00",

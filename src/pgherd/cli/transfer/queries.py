@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
@@ -63,10 +62,12 @@ async def check(
 
 async def has_unknown_database(session: Session, state: State) -> bool:
     """True if the operator would refuse the switch, because a labelled Secret does not name its database."""
-    with suppress(Forbidden):
+    try:
         if apps := await applications.secrets_of(session, state.name):
             url, request = await stored_url.read(session, state), {**state.request, "stage": "switch"}
             return "refusal" in arguments_of(request, session.namespace, state.name, url, apps)
+    except Forbidden as refusal:
+        session.unread.add("whether the applications' Secrets name their databases", refusal)
     return False
 
 

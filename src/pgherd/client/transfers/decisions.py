@@ -252,9 +252,11 @@ async def _remove_own(session: Session, watch: Watch) -> list[str]:
     if watch.secret_name != state.own_secret:
         return []
     added = ""
-    with suppress(Forbidden):
+    try:
         stored = await session.kube.find(ref)
         added = stored.metadata.annotations.get(ADDED_USERS, "") if stored is not None else ""
+    except Forbidden as refusal:
+        session.unread.add("which roles the import has added to spec.users", refusal)
     await session.kube.delete(ref)
     kept = [name for name in added.split(",") if name in (state.resource["spec"].get("users") or ())]
     is_moved = last is not None and has_switched(last)
