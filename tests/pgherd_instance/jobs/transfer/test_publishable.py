@@ -14,6 +14,7 @@ from psycopg.conninfo import make_conninfo
 
 from pgherd_instance.jobs.logical_upgrade import obstacles, publisher
 from pgherd_instance.jobs.transfer import guard, replication, sides, tables
+from pgherd_instance.jobs.transfer.differences import store
 from pgherd_instance.replication import publishable
 from pgherd_instance.system.errors import InstanceError
 from tests.pgherd_instance.jobs.transfer.servers import Move, cluster, connect, managed, new_shop, run, traces
@@ -189,8 +190,11 @@ def test_every_kind_of_table_moves_and_returns(local: Server, directory: Path) -
         shop = new_shop(service, creating(REFUSED, ACCEPTED))
         move = Move.of(local, service, directory, shop, way_back=True)
         move.reach("ready")
+        # No statement can create a replica identity whose index is gone.
+        (identity,) = [one for one in store.read(move.transfer()).differences if one.needs_acceptance]
+        assert identity.object == "table public.dropped_index"
         write_to_all(service, shop)
-        move.reach("switched", stage="switch")
+        move.reach("switched", stage="switch", accepted=(identity.id,))
         write_to_all(local, shop)
         move.reach("done", stage="back")
         for name in (*REFUSED, *ACCEPTED):
