@@ -2,8 +2,8 @@
 
 Invariants:
 
-* ``push`` returns only when exactly this content is durably archived.
-* An archived file is never replaced. Pushing identical content succeeds, as after a crash. Different content raises
+* ``push`` returns only when all WAL of this file is durably archived.
+* An archived file is never replaced. Pushing the same WAL succeeds, as after a crash. Different WAL raises
   ForeignContent, because two clusters write to one location. For partial segments, the first upload wins.
 * ``fetch`` creates its target atomically.
 """
@@ -19,6 +19,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from concurrent.futures import Future
 from dataclasses import replace
 from pathlib import Path
+from typing import BinaryIO
 
 from pgarchive import tails
 from pgarchive.codec import Codec, codec_of, split_name
@@ -27,6 +28,7 @@ from pgarchive.names import (
     BACKUP_DIRECTORY,
     SENTINEL_SUFFIX,
     WAL_DIRECTORY,
+    Segment,
     Timeline,
     history_file,
     is_segment,
@@ -34,6 +36,7 @@ from pgarchive.names import (
 )
 from pgarchive.ownership.guard import open_guarded, require_owner
 from pgarchive.store import CHUNK, SHORT_PATIENCE, Store
+from pgarchive.wal_records import PAGE, is_written
 
 logger = logging.getLogger(__name__)
 
@@ -70,7 +73,7 @@ class WalArchive:
                 self._compare(name, file)
 
     def _compare(self, name: str, file: Path) -> None:
-        """Raises ForeignContent, unless the archive has exactly this file."""
+        """Raises ForeignContent, unless the archive has the WAL of this file."""
         try:
             if self._is_equal(self._codec, name, file):
                 return
@@ -84,12 +87,23 @@ class WalArchive:
         raise ForeignContent(f"{name} in {self} has other content: {_origin(beginning, file)}. Nothing was replaced")
 
     def _is_equal(self, codec: Codec, name: str, file: Path) -> bool:
-        """Raises Damaged."""
+        """Compare the lengths, and the bytes up to the end of the file's WAL. Raises Damaged.
+
+        The rest of a segment differs between members. A standby replays a WAL switch before the zeros after it arrive,
+        and if its stream then breaks, it never asks for them. Its file keeps the pages of an earlier use.
+        """
         with file.open("rb", buffering=0) as local:
+            size, at = os.fstat(local.fileno()).st_size, 0
+            end = size
+            if size and is_segment(file.name):
+                with contextlib.suppress(ValueError):  # a file of the wrong size
+                    end = written_end(local, Segment.parse(file.name, size)) or size
             for piece in codec.decode(name, self._store.read(name)):
-                if _read_exactly(local.fileno(), len(piece)) != piece:
+                wal = piece[: max(end - at, 0)]
+                if _read_exactly(local.fileno(), len(wal)) != wal:
                     return False
-            return not local.read(1)
+                at += len(piece)
+            return at == size
 
     def push_tail(self, piece: tails.Piece, content: Iterable[bytes]) -> None:
         """Store a piece of an incomplete segment. Raises Unavailable, NotOwner."""
@@ -204,6 +218,13 @@ class WalArchive:
 def open_archive(variables: Mapping[str, str]) -> WalArchive:
     """Open the archive with short retries, for callers that retry themselves. Raises ConfigurationError."""
     return WalArchive(open_guarded(variables, SHORT_PATIENCE), codec_of(variables))
+
+
+def written_end(file: BinaryIO, segment: Segment, start: int = 0) -> int:
+    """Return the end of the written pages that follow the offset ``start``."""
+    while start < segment.size and is_written(os.pread(file.fileno(), _LONG_HEADER.size, start), segment.start + start):
+        start += PAGE
+    return start
 
 
 def _pieces(file: Path) -> Iterator[memoryview]:

@@ -14,6 +14,7 @@ from pgarchive.errors import ArchiveError, Damaged, ForeignContent, Missing
 from pgarchive.names import SEGMENT_SIZE, WAL_DIRECTORY, Segment, is_segment
 from pgarchive.store import Store, open_store
 from pgarchive.wal import WalArchive, open_archive, system_identifier
+from pgarchive.wal_records import PAGE
 from tests.support.servers.postgresql_server import binaries
 
 pytestmark = pytest.mark.xdist_group("archive-wal")
@@ -92,6 +93,34 @@ def test_a_shorter_or_longer_file_counts_as_different_content(
         (tmp_path / FIRST).write_bytes(content)
         with pytest.raises(ForeignContent, match="another server that came from the same cluster"):
             archive.push(tmp_path / FIRST)
+
+
+@pytest.mark.parametrize("step", [1, -1], ids=["the primary first", "the standby first"])
+def test_the_pages_after_a_wal_switch_may_differ(variables, segment, tmp_path, step):
+    """A standby whose stream broke after the switch has the pages of an earlier segment there."""
+    content, earlier = segment.read_bytes(), tmp_path / "earlier"
+    end = -(-len(content.rstrip(b"\0")) // PAGE) * PAGE
+    walg_archive("lz4-chain-pg17").fetch(str(Segment.parse(FIRST).plus(-1)), earlier)
+    reused = tmp_path / FIRST
+    reused.write_bytes(content[:end] + (earlier.read_bytes()[:PAGE] * (SEGMENT_SIZE // PAGE))[end:])
+    assert reused.read_bytes() != content
+    archive = open_archive(variables)
+    for file in [segment, reused][::step]:
+        archive.push(file)
+
+    with reused.open("r+b") as file:
+        file.seek(end - 1)
+        file.write(bytes([content[end - 1] ^ 1]))
+    with pytest.raises(ForeignContent):
+        archive.push(reused)
+
+
+def test_an_archived_segment_that_ends_earlier_counts_as_different_content(variables, segment, tmp_path):
+    archive, shorter = open_archive(variables), tmp_path / FIRST
+    shorter.write_bytes(segment.read_bytes()[:64].ljust(SEGMENT_SIZE, b"\0"))
+    archive.push(shorter)
+    with pytest.raises(ForeignContent):
+        archive.push(segment)
 
 
 def test_of_two_partial_segments_the_first_one_stays(variables: dict[str, str], segment: Path, tmp_path: Path) -> None:

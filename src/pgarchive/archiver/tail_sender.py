@@ -25,8 +25,8 @@ from pgarchive.errors import ArchiveError, ConfigurationError, Postponed
 from pgarchive.names import Segment, is_segment
 from pgarchive.store import CHUNK
 from pgarchive.tails import Piece
-from pgarchive.wal import WalArchive
-from pgarchive.wal_records import PAGE, is_written
+from pgarchive.wal import WalArchive, written_end
+from pgarchive.wal_records import PAGE
 
 logger = logging.getLogger(__name__)
 
@@ -117,7 +117,7 @@ class TailSender:
         if self._sent is None:
             return False
         end = self._sent.piece.end
-        return _read(file, end - PAGE, PAGE) == self._sent.last_page and _written(file, segment, end) == end
+        return _read(file, end - PAGE, PAGE) == self._sent.last_page and written_end(file, segment, end) == end
 
     def _send(self, file: BinaryIO, segment: Segment) -> None:
         self._next_attempt = time.monotonic() + self._interval / 2
@@ -128,7 +128,7 @@ class TailSender:
         if sent and _checksum(file, 0, sent.piece.end - PAGE) != sent.checksum:
             sent = None
         start = sent.piece.end - PAGE if sent else 0
-        if (end := _written(file, segment, start)) <= start:
+        if (end := written_end(file, segment, start)) <= start:
             self._sent = None
             return
         # Each page is read for the record before it is read for the upload. A later change is thus always noticed.
@@ -150,13 +150,6 @@ class TailSender:
             previous = self._directory.timeline(segment.timeline).segment(segment.number - 1, segment.size)
             self._follows = str(segment) if self._archive.has(str(previous)) else ""
         return bool(self._follows)
-
-
-def _written(file: BinaryIO, segment: Segment, start: int) -> int:
-    """Return the end of the written pages that follow ``start``."""
-    while start < segment.size and is_written(_read(file, start, 24), segment.start + start):
-        start += PAGE
-    return start
 
 
 def _read(file: BinaryIO, start: int, length: int) -> bytes:
