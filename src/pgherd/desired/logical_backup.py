@@ -113,7 +113,7 @@ def _container(ctx: Context, mounts: list[Manifest]) -> Manifest:
 
 def _environment(ctx: Context) -> Environment:
     config, superuser = ctx.config.logical_backup, ctx.config.users.super_username
-    form = config.logical_backup_format
+    form, role_label = config.logical_backup_format, ctx.config.kubernetes.pod_role_label
     return [
         variable("SCOPE", ctx.name),
         variable("CLUSTER_NAME_LABEL", ctx.config.kubernetes.cluster_name_label),
@@ -129,6 +129,7 @@ def _environment(ctx: Context) -> Environment:
         variable("LOGICAL_BACKUP_S3_BUCKET_PREFIX", config.logical_backup_s3_bucket_prefix),
         variable("LOGICAL_BACKUP_S3_BUCKET_SCOPE_SUFFIX", f"/{ctx.uid}"),
         *([variable("LOGICAL_BACKUP_FORMAT", form)] if form != "sql" else []),
+        *([variable("KUBERNETES_ROLE_LABEL", role_label)] if role_label != "spilo-role" else []),
         *_PROVIDERS.get(config.logical_backup_provider, _no_provider)(ctx),
     ]
 

@@ -49,7 +49,7 @@ def main(_: Sequence[str]) -> int:
 def _restore(environment: Mapping[str, str], store: Store, desired: str) -> None:
     cluster = environment["LOGICAL_BACKUP_RESTORE_INTO"]
     members = pods({**environment, "SCOPE": cluster})
-    primaries = [pod for pod in members if pod["metadata"]["labels"]["spilo-role"] == "master"]
+    primaries = [pod for pod in members if pod["metadata"]["labels"][_role_label(environment)] == "master"]
     if not primaries:
         raise InstanceError(f"cluster {cluster} has no primary to restore into")
     host = str(primaries[0]["status"]["podIP"])
@@ -88,16 +88,21 @@ def pods(environment: Mapping[str, str]) -> list[dict[str, Any]]:
     The request is repeated while connections fail, as they do until a service mesh's proxy has started.
     """
     api = Api({"namespace": environment["POD_NAMESPACE"]}, environment["SCOPE"], member="")
+    selector = f"{environment['CLUSTER_NAME_LABEL']}={api.scope},{_role_label(environment)},!connection-pooler"
     retries = number(environment, "LOGICAL_BACKUP_CONNECT_RETRIES") - 1
     while True:
         try:
-            return api.pods(f"{environment['CLUSTER_NAME_LABEL']}={api.scope},spilo-role,!connection-pooler")
+            return api.pods(selector)
         except ApiError as error:
             if error.status or retries <= 0:
                 raise InstanceError(f"cannot list the pods of cluster {api.scope}: {error}") from None
             logger.warning("the API server does not answer: %s", error)
         retries -= 1
         time.sleep(seconds(environment, "LOGICAL_BACKUP_CONNECT_RETRY_DELAY", 2))
+
+
+def _role_label(environment: Mapping[str, str]) -> str:
+    return environment.get("KUBERNETES_ROLE_LABEL") or "spilo-role"
 
 
 def sources(environment: Mapping[str, str], members: Sequence[Mapping[str, Any]]) -> list[str]:
@@ -109,7 +114,7 @@ def sources(environment: Mapping[str, str], members: Sequence[Mapping[str, Any]]
     def order(pod: Mapping[str, Any]) -> int:
         metadata = pod["metadata"]
         patroni = json.loads(metadata.get("annotations", {}).get("status") or "{}")
-        if metadata["labels"]["spilo-role"] != "replica":
+        if metadata["labels"][_role_label(environment)] != "replica":
             return 1
         return 0 if patroni.get("replication_state") == "streaming" else 2
 
