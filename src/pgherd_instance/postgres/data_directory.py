@@ -60,11 +60,11 @@ def delete_new_data(layout: VolumeLayout) -> None:
 
 def delete_data(directory: Path) -> None:
     """Delete a data directory and its tablespaces. The control file goes early, so leftovers never look valid."""
+    if directory.is_symlink():
+        raise InstanceError(f"{directory} is a link; remove it by hand")
     if major := major_of(directory):
         tablespaces.remove(directory, major)
     for name in (CONTROL, f"{CONTROL}.old"):
         (directory / name).unlink(missing_ok=True)
-    if directory.is_symlink():
-        raise InstanceError(f"{directory} is a link; remove it by hand")
     if directory.exists():
         shutil.rmtree(directory)
