@@ -89,8 +89,8 @@ def _preload_extensions(parameters: dict[str, Any], environment: Environment, in
     """Append the libraries of ``spec.extensions``, and return a note on each one that is missing."""
     desired = [name for one in declared(environment.variables, environment.paths) for name in one.preload]
     if present := [name for name in desired if name in installation.libraries]:
-        listed = [name.strip() for name in str(parameters.get("shared_preload_libraries") or "").split(",")]
-        parameters["shared_preload_libraries"] = ",".join(dict.fromkeys(filter(None, (*listed, *present))))
+        listed = defaults.library_names(parameters.get("shared_preload_libraries"))
+        parameters["shared_preload_libraries"] = ",".join(dict.fromkeys((*listed, *present)))
     return [
         f"spec.extensions: {name} is missing for this version; not preloaded" for name in desired if name not in present
     ]

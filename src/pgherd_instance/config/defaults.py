@@ -41,6 +41,11 @@ def libraries(installed: frozenset[str], *, pg_mon: bool) -> tuple[list[str], li
     return [name for name in desired if name in installed], [name for name in desired if name not in installed]
 
 
+def library_names(setting: object) -> list[str]:
+    """Split a value of ``shared_preload_libraries``."""
+    return list(filter(None, (name.strip().strip('"') for name in str(setting or "").split(","))))
+
+
 def hba_lines(environment: Environment, *, pam: bool) -> list[str]:
     """Return the default ``pg_hba`` lines. The first match wins, and ``md5`` also accepts SCRAM verifiers.
 

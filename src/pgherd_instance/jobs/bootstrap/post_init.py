@@ -20,6 +20,7 @@ import psycopg
 from psycopg import sql
 from psycopg.conninfo import make_conninfo
 
+from pgherd_instance.config.defaults import library_names
 from pgherd_instance.jobs.bootstrap import missing_files, upgrade_objects
 from pgherd_instance.postgres import sessions
 from pgherd_instance.postgres.sessions import Session
@@ -183,7 +184,7 @@ def _in_database(server: Session, human_role: str) -> None:
     for extension, script in IN_EACH_DATABASE.items():
         if _extension(server, extension, "public") and script and is_ours:
             _dependent(server, script)
-    if "pg_mon" in sessions.value(server, "SHOW shared_preload_libraries").split(","):
+    if "pg_mon" in library_names(sessions.value(server, "SHOW shared_preload_libraries")):
         _extension(server, "pg_mon", "public")
     if _installed(server, "hypopg"):
         _dependent(server, "hypopg")

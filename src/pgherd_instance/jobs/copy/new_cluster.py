@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from pgherd_instance.config import machine
+from pgherd_instance.config.defaults import library_names
 from pgherd_instance.generations import timelines
 from pgherd_instance.postgres import sessions
 from pgherd_instance.postgres.data_directory import delete_data
@@ -83,7 +84,7 @@ def settings(server: Session, layout: InstanceLayout, target: str) -> str:
 def loadable(layout: InstanceLayout, major: str, libraries: str) -> str:
     """Filter ``shared_preload_libraries`` to those that this version has and that are safe in a second server."""
     usable = machine.libraries(layout.bin_dir(major)) - NEVER_PRELOADED
-    return ",".join(name for name in map(str.strip, libraries.split(",")) if name in usable)
+    return ",".join(name for name in library_names(libraries) if name in usable)
 
 
 def altered(layout: InstanceLayout, target: str) -> Iterator[str]:

@@ -16,6 +16,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
+from pgherd_instance.config.defaults import library_names
 from pgherd_instance.system.patching import Original
 
 PRELOADED, CRON_SWITCH = "shared_preload_libraries", "cron.launch_active_jobs"
@@ -38,7 +39,7 @@ def remove_schedulers(parameters: dict[str, Any], section: Mapping[str, Any]) ->
     # Patroni would otherwise report a pending restart forever.
     for name in _forced:
         parameters.pop(name, None)
-    libraries = [name.strip() for name in str(parameters.get(PRELOADED) or "").split(",")]
+    libraries = library_names(parameters.get(PRELOADED))
     if _forced and is_clone and "pg_cron" in libraries and not _can_pause_pg_cron(section["bin_dir"]):
         parameters[PRELOADED] = ",".join(name for name in libraries if name != "pg_cron")
 
