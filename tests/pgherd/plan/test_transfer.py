@@ -62,6 +62,20 @@ def test_completion_is_noted_before_the_operation_ends() -> None:
     ]
 
 
+@pytest.mark.parametrize(
+    ("recorded", "ending"),
+    [
+        (["copy"], "Failed on PostgresOperation/wish (copying)"),
+        (["switched"], "Succeeded on PostgresOperation/wish (complete)"),
+        (["switched", "back"], "Succeeded on PostgresOperation/wish (returned to the source with every row)"),
+    ],
+)
+def test_a_worker_that_finds_nothing_left_does_not_change_the_outcome(recorded, ending):
+    status = {**RUNNING, "steps": [{"name": name} for name in recorded]}
+    begun = operation("Import", status=status, id="abc", secretName="old")
+    assert steps([reporting(LEADER, "cancelled")], begun)[-1] == f"set the phase to {ending}"
+
+
 def test_the_applications_follow_the_writes_before_the_status_shows_it() -> None:
     switched = operation("Import", status={**RUNNING, "steps": [{"name": "switched"}]}, id="abc", secretName="old")
     moved, point = {"shop": "shop"}, "import: copying; redirect any labelled Secrets (copying)"

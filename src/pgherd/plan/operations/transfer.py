@@ -281,8 +281,9 @@ def _ended(cluster: Cluster, operation: PostgresOperation, report: Report) -> Pr
         progress = succeeded(report.message)
         if section is not None:
             notes = {COMPLETED.format(direction): operation.metadata.name, MOVED.format(direction): _subject(section)}
-    elif report.phase is JobPhase.CANCELLED and report.result.get("moved") is None and has_switched(operation):
-        progress = succeeded("complete")  # a previous worker cleaned up, and its report was lost
+    elif report.phase is JobPhase.CANCELLED and report.result.get("moved") is None and operation.step(SWITCHED):
+        # A previous worker cleaned up, and was replaced before its report arrived.
+        progress = succeeded("complete" if has_switched(operation) else "returned to the source with every row")
     elif report.phase is JobPhase.CANCELLED:
         progress = failed(report.message)
     elif report.phase is JobPhase.UNSTARTED and section is None and _has_done_nothing(operation):
