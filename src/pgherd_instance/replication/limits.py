@@ -8,8 +8,26 @@ from pgherd_instance.replication import Session
 
 UNSUPPORTED_EXTENSIONS = ("citus", "timescaledb")
 """These extensions store data in ways that a publication does not cover."""
+APPLIES_AS_TABLE_OWNER_SINCE = 16
+PARSING = {"array_nulls": "on", "xmloption": "content"}
+"""Settings that change how a subscriber reads the text of a value, each with the only value that is right."""
+# In the listed types, equal values are identical.
+AMBIGUOUS = """
+SELECT c.oid, min(a.atttypid::regtype::text) FROM pg_class c
+JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped JOIN pg_type t ON t.oid = a.atttypid
+JOIN pg_type e ON e.oid = CASE WHEN t.typtype = 'd' THEN t.typbasetype WHEN t.typlen < 0 AND t.typelem <> 0
+  THEN t.typelem ELSE t.oid END
+LEFT JOIN pg_collation o ON o.oid = a.attcollation
+WHERE c.relreplident = 'f' AND c.relkind = 'r'
+  AND NOT EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND indimmediate)
+  AND (to_jsonb(o) ->> 'collisdeterministic' = 'false' OR e.typtype <> 'e' AND e.oid <> ALL (
+    '{bool,int2,int4,int8,oid,money,text,varchar,name,bytea,uuid,date,time,timestamp,timestamptz,inet}'::regtype[])
+    AND NOT (a.atttypid = 'bpchar'::regtype AND a.atttypmod >= 0)
+    AND NOT (a.atttypid = 'numeric'::regtype AND a.atttypmod >= 0))
+GROUP BY 1
+"""
 FIRING = """
-SELECT n.nspname, c.relname, t.tgname
+SELECT n.nspname, c.relname, t.tgname, t.tgenabled = 'A'
 FROM pg_trigger AS t JOIN pg_class AS c ON c.oid = t.tgrelid JOIN pg_namespace AS n ON n.oid = c.relnamespace
 WHERE t.tgenabled IN ('A', 'R') AND NOT t.tgisinternal AND coalesce(c.oid = ANY (%s::oid[]), true) ORDER BY 1, 2, 3
 """
@@ -20,11 +38,26 @@ def firing_triggers(session: Session, tables: list[int] | None = None) -> list[t
 
     ``tables`` are OIDs. The default is all tables.
     """
-    change = sql.SQL("ALTER TABLE {} ENABLE TRIGGER {}")
-    return [
-        (f"{name} of {schema}.{table}", change.format(sql.Identifier(schema, table), sql.Identifier(name)).as_string())
-        for schema, table, name in session.execute(FIRING, (tables,)).fetchall()
-    ]
+    found = []
+    for schema, table, name, is_always in session.execute(FIRING, (tables,)).fetchall():
+        change = sql.SQL("ALTER TABLE {} ENABLE TRIGGER {}" if is_always else "ALTER TABLE {} DISABLE TRIGGER {}")
+        statement = change.format(sql.Identifier(schema, table), sql.Identifier(name)).as_string()
+        found.append((f"{name} of {schema}.{table}", statement))
+    return found
+
+
+def ambiguous_tables(session: Session) -> dict[int, str]:
+    """Return the tables in which a subscriber can change the wrong row, by OID, each with the type that allows it.
+
+    Without a key, it takes the first row whose values are equal. But 1.0 equals 1.00, and a month equals 30 days.
+    """
+    return dict(session.execute(AMBIGUOUS).fetchall())
+
+
+def misreading_settings(session: Session) -> list[tuple[str, str]]:
+    """Return the settings with which a subscription of the session's user would misread values, each with its fix."""
+    rows = session.execute("SELECT name, reset_val FROM pg_settings WHERE name = ANY (%s)", (list(PARSING),)).fetchall()
+    return [(name, PARSING[name]) for name, value in rows if value != PARSING[name]]
 
 
 def count_large_objects(session: Session) -> int:

@@ -47,7 +47,7 @@ def test_no_extension_or_library_counts_as_missing(server: Server, tmp_path: Pat
 
 @pytest.mark.parametrize("server", ["SQL_ASCII"], indirect=True)
 def test_a_logical_upgrade_names_its_obstacles(server: Server) -> None:
-    found = [obstacle.problem for obstacle in logical_obstacles.find(conninfo(server))]
+    found = [obstacle.problem for obstacle in logical_obstacles.find(conninfo(server), 18)]
     assert "the unlogged table public.notes of database odd would be empty" in found
 
 

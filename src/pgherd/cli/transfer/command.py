@@ -38,7 +38,7 @@ async def transfer(invocation: Invocation, name: str, options: TransferOptions) 
             raise PgherdError(refusal(state, "switch"))
         if options.mode == "check":
             await move.check(url)
-            output.say("no obstacles")
+            output.say("no obstacles to the copy")
         elif options.mode == "compare":
             await queries.compare(session, state)
         elif options.mode:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import time
 from dataclasses import replace
+from functools import partial
 
 from pgherd_instance.generations import previous
 from pgherd_instance.generations.journal import Journal, Kind
@@ -33,7 +34,7 @@ def upgrade(job: Job, request: Journal) -> None:
     if not job.only_checks:
         # The operator deletes the data from before the last upgrade once the check has passed.
         previous.require_none(layout)
-    checks.check(layout, dcs, request, obstacles.find, only=True)
+    checks.check(layout, dcs, request, partial(obstacles.find, target=int(request.target)), only=True)
     delete_data(layout.new)
     if job.only_checks:
         note = differences.note(sessions.local())

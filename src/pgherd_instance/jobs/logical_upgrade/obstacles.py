@@ -29,6 +29,10 @@ WHERE slot_type = 'logical' AND NOT temporary AND NOT pg_catalog.starts_with(slo
 SUBSCRIPTIONS = "SELECT subname FROM pg_catalog.pg_subscription WHERE subname <> %s ORDER BY 1"
 SPARE = 2
 """Number of slots and WAL senders that must stay free."""
+BOUND_OWNERS = """
+SELECT c.oid::regclass::text FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_roles AS r ON r.oid = c.relowner
+WHERE c.relkind = 'r' AND c.relrowsecurity AND c.relforcerowsecurity AND NOT (r.rolsuper OR r.rolbypassrls) ORDER BY 1
+"""
 UNLOGGED = """
 SELECT n.nspname, c.relname
 FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON n.oid = c.relnamespace
@@ -36,7 +40,7 @@ WHERE c.relkind = 'r' AND c.relpersistence = 'u' AND n.nspname <> %s ORDER BY 1,
 """
 
 
-def find(conninfo: str) -> Iterator[Obstacle]:
+def find(conninfo: str, target: int) -> Iterator[Obstacle]:
     """Yield the obstacles. ``conninfo`` connects to the primary as superuser. Raises psycopg.Error."""
     databases = publisher.databases(conninfo)
     with connected(conninfo, "postgres") as server:
@@ -44,6 +48,7 @@ def find(conninfo: str) -> Iterator[Obstacle]:
     for database in databases:
         with connected(conninfo, database) as server:
             yield from _of_database(server, database)
+            yield from _of_subscriber(server, database, target)
 
 
 def _of_the_server(server: Session, databases: int) -> Iterator[Obstacle]:
@@ -85,3 +90,16 @@ def _of_database(server: Session, database: str) -> Iterator[Obstacle]:
     for extension in limits.extensions(server):
         if extension in limits.UNSUPPORTED_EXTENSIONS:
             yield Obstacle(f"logical replication does not support the tables of {extension} in {database}", IN_PLACE)
+
+
+def _of_subscriber(server: Session, database: str, target: int) -> Iterator[Obstacle]:
+    """Yield what would stop or falsify the changes in the new version, which has the same tables and settings."""
+    for oid, kind in limits.ambiguous_tables(server).items():
+        table = f"{sessions.value(server, 'SELECT %s::oid::regclass::text', oid)} of database {database}"
+        problem = f"the table {table} has no key, and different values of its type {kind} can be equal"
+        yield Obstacle(f"{problem}, so a change could reach the wrong row", f"add a primary key, or {IN_PLACE}")
+    for (table,) in server.execute(BOUND_OWNERS).fetchall() if target >= limits.APPLIES_AS_TABLE_OWNER_SINCE else ():
+        yield Obstacle(f"forced row security would refuse the changes of {table} in database {database}", IN_PLACE)
+    for name, value in limits.misreading_settings(server):
+        fix = f"ALTER ROLE {sql.Identifier(server.info.user).as_string()} SET {name} = {value}, or {IN_PLACE}"
+        yield Obstacle(f"with its value of {name}, database {database} would misread replicated rows", fix)

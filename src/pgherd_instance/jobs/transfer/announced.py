@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
 
-from pgherd_instance.jobs.transfer import left_out, refusals, remedies
+from pgherd_instance.jobs.transfer import left_out, refusals, remedies, views
 from pgherd_instance.jobs.transfer.definitions import Entry
 from pgherd_instance.jobs.transfer.left_out import Address, Cause, Why
 from pgherd_instance.jobs.transfer.sides import Database, Link
@@ -50,7 +50,8 @@ GONE = "It does not exist after the switch"
 def differences(link: Link) -> list[Difference]:
     """The target must have a state."""
     name = link.source.name
-    return [*staying_behind(link.source), *refusals.differences(name, refusals.read(link.target)), *_adapted(link)]
+    refused = refusals.differences(name, refusals.read(link.target))
+    return [*staying_behind(link.source), *refused, *_adapted(link), *views.recomputed(link.source)]
 
 
 def staying_behind(source: Database) -> Iterator[Difference]:

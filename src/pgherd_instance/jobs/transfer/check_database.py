@@ -24,6 +24,11 @@ SELECT pg_encoding_to_char(encoding), datcollate::text, datctype::text, coalesce
 FROM pg_database d, to_jsonb(d) j WHERE datname = %s
 """
 OWNER = "SELECT pg_has_role(datdba, 'USAGE'), datdba::regrole::text FROM pg_database WHERE datname = current_database()"
+BYPASSES = "SELECT quote_ident(rolname), rolsuper OR rolbypassrls FROM pg_roles WHERE rolname = current_user"
+HASHED_BY_ENUM = """
+SELECT partrelid FROM pg_partitioned_table, unnest(partclass) class JOIN pg_opclass o ON o.oid = class
+WHERE partstrat = 'h' AND opcintype = 'anyenum'::regtype
+"""
 USER_OBJECTS = """
 SELECT n.nspname, o.name FROM (
   SELECT oid, relnamespace, relname FROM pg_class UNION ALL SELECT oid, pronamespace, proname FROM pg_proc
@@ -55,6 +60,8 @@ def find(request: Request, link: Link) -> Iterator[Finding]:
     yield from of_source(request, link.source)
     yield from other_transfers.findings_at_target(link.source, link.target)
     yield from _of_target(link)
+    if request.replicates:
+        yield from _of_subscribers(request, link)
     yield from _of_extensions(link)
 
 
@@ -93,12 +100,12 @@ def of_source(request: Request, source: Database) -> Iterator[Finding]:
         yield f"the replication slot {name} is not moved; its consumer needs a new one"
     if request.replicates:
         yield from _of_unreplicated(source, found, sizes)
+    yield from _of_hashed(source, found)
+    yield from (f"the copy and the switch wait for {one}" for one in tables.prepared_transactions(source))
 
 
 def _of_rights(source: Database, found: Sequence[Table]) -> Iterator[Finding]:
-    user, bypasses = source.run(
-        "SELECT quote_ident(rolname), rolsuper OR rolbypassrls FROM pg_roles WHERE rolname = current_user"
-    ).fetchall()[0]
+    ((user, bypasses),) = source.run(BYPASSES).fetchall()
     ((owns_database, owner),) = source.run(OWNER).fetchall()
     foreign = [table for table in found if not (table.is_owned or table.of_extension)]
     reserved = services.reserved(source, {table.owner for table in foreign})
@@ -148,6 +155,30 @@ def _of_target(link: Link) -> Iterator[Finding]:
             yield Obstacle(f"{target.server} lacks the collation {name}", "use a target image that has it")
 
 
+def _of_subscribers(request: Request, link: Link) -> Iterator[Finding]:
+    """Yield what would stop the replicated changes, or falsify them."""
+    target = link.target
+    for side in (target, *([link.source] if request.way_back else [])):
+        with side.server.connect(side.name if side.exists() else "") as session:
+            ((user, bypasses),) = session.execute(BYPASSES).fetchall()
+            for name, value in limits.misreading_settings(session):
+                fix = f"ALTER ROLE {user} SET {name} = {value}"
+                yield Obstacle(f"with its value of {name}, {side.server} would misread replicated rows", fix)
+        if side is target and not bypasses:
+            for table in (one for one in tables.replicated(link.source) if one.hides_rows):
+                problem = f"row security keeps {user} from writing the rows of {table.name} in {target.server}"
+                yield Obstacle(problem, f"ALTER ROLE {user} BYPASSRLS")
+
+
+def _of_hashed(source: Database, found: Sequence[Table]) -> Iterator[Finding]:
+    """The hash of an enum's value depends on its OID, which differs at the target."""
+    hashed = {oid for (oid,) in source.run(HASHED_BY_ENUM).fetchall()}
+    for table in (one for one in found if one.oid in hashed):
+        problem = f"{table.name} is partitioned by the hash of an enum, so the target has other partitions for its rows"
+        fix = f"pass --exclude-table {'.'.join(table.parts)}, and copy it with pg_dump --load-via-partition-root"
+        yield Obstacle(problem, fix)
+
+
 def _of_extensions(link: Link) -> Iterator[Finding]:
     source, server = link.source, link.target.server
     staying = left_out.causes(source)
@@ -184,7 +215,13 @@ def _refusal(target: Database, extension: str) -> psycopg.Error | None:
 
 def _of_unreplicated(source: Database, found: Sequence[Table], sizes: dict[str, int]) -> Iterator[Finding]:
     """Report what is copied while writes are stopped."""
+    ambiguous = limits.ambiguous_tables(source.session)
     for table in found:
+        if table.oid in ambiguous and not table.unreplicated:
+            yield (
+                f"the table {table.name} ({readable(sizes.get(table.name, 0))}) is compared while writes are stopped, "
+                f"because it has no primary key, and different values of its type {ambiguous[table.oid]} can be equal"
+            )
         if not table.has_rows or not table.unreplicated:
             continue
         size = sizes.get(table.name, 0)

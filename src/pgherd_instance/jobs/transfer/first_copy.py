@@ -44,7 +44,8 @@ def start(transfer: Transfer, link: Link, replicated: Sequence[Table], say: Call
     for name in link.target.group(compare.RECORD):
         link.target.delete(compare.RECORD + name)
     link.target.delete("analyzed")
-    say("waiting for the source's running transactions to end")
+    prepared = "".join(f", and for {one}" for one in tables.prepared_transactions(source)[:1])
+    say(f"waiting for the source's running transactions to end{prepared}")
     copied: set[str] = set()
     with replication.new_slot(link) as snapshot:
         for batch in compare.batches(small, sizes, request.max_rate):

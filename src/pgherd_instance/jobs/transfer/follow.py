@@ -145,7 +145,7 @@ class Follower:
         return self._complete([entry for entry in missing if not entry.early]) or self._compare(replicated)
 
     def _report(self, phase: Phase, text: str) -> Report:
-        again = self.link.source.get("again")
+        again = self.link.source.get("again") if phase is Phase.COPY else ""
         return Report(
             phase, f"{self.link.source.name}: {text}" + (f" (started again, because {again})" if again else "")
         )
@@ -169,6 +169,7 @@ class Follower:
         if not replication.subscription(link.target):
             first_copy.start(self._transfer, link, replicated, lambda text: self._say(self._report(Phase.COPY, text)))
             self._is_connected = True
+        replication.bypass_row_security(link, replicated)
         self._connect()
 
     def _connect(self) -> None:

@@ -12,7 +12,7 @@ from pgherd_instance.jobs.transfer.differences.ledger import Ledger, Outcome
 from pgherd_instance.jobs.transfer.differences.server_settings import Settings
 from pgherd_instance.jobs.transfer.request import PREFIX
 from pgherd_instance.jobs.transfer.sides import Database, Link
-from pgherd_instance.replication import properties
+from pgherd_instance.replication import limits, properties
 from pgherd_instance.replication.properties import Key, Kind, Properties
 
 PROVIDERS = {"i": "LOCALE_PROVIDER icu ICU_LOCALE {}", "b": "LOCALE_PROVIDER builtin BUILTIN_LOCALE {}", "c": ""}
@@ -74,6 +74,10 @@ def copy_properties(link: Link, settings: Settings | None = None) -> Outcome:
         for key, value in wanted.items()
         if key not in (OWNER, READ_ONLY) and not (key.kind is Kind.SETTING and key.role in powerful)
     }
+    for key in [key for key in wanted if key.kind is Kind.SETTING and not key.role and key.name in limits.PARSING]:
+        if wanted[key] != limits.PARSING[key.name]:
+            refusals[key] = "it would change the copied rows"
+            del wanted[key]
     record = Ledger(target, target.name, ledger.decode(target.get(RECORD)), partial(target.put, RECORD))
     refusals |= record.apply(wanted, read(target))
     return Outcome(found, read(target), refusals, frozenset(record.previous))

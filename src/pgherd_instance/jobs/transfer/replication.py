@@ -20,7 +20,7 @@ from psycopg.conninfo import make_conninfo
 from pgherd_instance.jobs.transfer import tables, triggers, turns
 from pgherd_instance.jobs.transfer.sides import Database, Link, Server, Transfer
 from pgherd_instance.jobs.transfer.tables import Table
-from pgherd_instance.replication import catch_up, event_triggers, publishable, subscriptions
+from pgherd_instance.replication import catch_up, event_triggers, limits, publishable, subscriptions
 from pgherd_instance.replication.slots import Slots, create_slot
 from pgherd_instance.system import whole_files
 from pgherd_instance.system.errors import InstanceError
@@ -227,6 +227,18 @@ def subscribe(transfer: Transfer, link: Link, *, copy: bool) -> None:
     """Create a disabled subscription. This proves that the target reaches the source."""
     name, publisher = name_of(link), _publisher(transfer, link.source)
     subscriptions.create(link.target.session, name, publisher, link.target.server.name, slot_name=name, copy_data=copy)
+
+
+def bypass_row_security(link: Link, replicated: Sequence[Table]) -> None:
+    """Apply the changes as the subscription's owner if row security binds the owner of a table.
+
+    Otherwise each table's owner applies them, who has fewer rights. Older versions always use the subscription's.
+    """
+    if link.target.major < limits.APPLIES_AS_TABLE_OWNER_SINCE or not any(table.hides_rows for table in replicated):
+        return
+    if not link.target.value("SELECT subrunasowner FROM pg_subscription WHERE subname = %s", name_of(link)):
+        with patiently(link.target):
+            link.target.run("ALTER SUBSCRIPTION {it} SET (run_as_owner = true)", it=sql.Identifier(name_of(link)))
 
 
 def reconnect(transfer: Transfer, link: Link) -> None:

@@ -34,7 +34,7 @@ SET search_path = pg_catalog; SET statement_timeout = 0; SET lock_timeout = '2s'
 SET idle_in_transaction_session_timeout = 0; SET default_transaction_read_only = off; SET synchronous_commit = on;
 SET default_transaction_isolation = 'read committed'; SET client_min_messages = error; SET timezone = 'GMT';
 SET datestyle = 'ISO, MDY'; SET intervalstyle = postgres; SET extra_float_digits = 3; SET bytea_output = hex;
-SET lc_monetary = 'C'; SET standard_conforming_strings = on; SET xmloption = content"""
+SET lc_monetary = 'C'; SET standard_conforming_strings = on; SET xmloption = content; SET array_nulls = on"""
 QUIET: LiteralString = "SET log_statement = none; SET log_min_error_statement = panic"
 """Keeps password hashes out of this cluster's log."""
 LIBPQ = {"connect_timeout": "10", "keepalives_idle": "10", "keepalives_interval": "5", "keepalives_count": "3"}

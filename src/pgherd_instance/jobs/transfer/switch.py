@@ -30,7 +30,7 @@ from pgherd_instance.jobs.transfer.definitions import Definitions, Entry
 from pgherd_instance.jobs.transfer.failures import Failure
 from pgherd_instance.jobs.transfer.follow import Follower
 from pgherd_instance.jobs.transfer.sides import Database, Link, Transfer
-from pgherd_instance.replication import catch_up
+from pgherd_instance.replication import catch_up, limits
 from pgherd_instance.system.errors import InstanceError
 
 SWITCHED, RETURNED = "switched", "returned"
@@ -73,6 +73,7 @@ def forward(transfer: Transfer, followers: Sequence[Follower], last: Callable[[S
             with _as_rehearsed(link):
                 direct.copy_tables(link, tables.copied_directly(link.source, replicates=True))
                 _refresh_views(link)
+                views.record_content(link)
         if request.way_back:
             prepare_way_back(transfer, link)
             baselines[link.target.name].of(link.target)
@@ -131,7 +132,7 @@ def back(links: Sequence[Link], current: Sequence[Definitions]) -> float:
         compare.prove_small(link, compare.unproven(link, tables.replicated(link.source)))
         for table in compare.unproven(link, tables.replicated(link.source)):
             compare.run(link, table)
-        views.require_refreshed(link)
+        views.require_refreshed(link, views.unchanged(link.back))
         fence.install(link.source)
     with _paused(returning, replicates=True) as began:
         for link, known in zip(links, current, strict=True):
@@ -214,6 +215,7 @@ def prepare_way_back(transfer: Transfer, link: Link) -> None:
         if table.name not in added:
             replication.add(link.target, table)
     replication.subscribe(transfer, link.back, copy=False)
+    replication.bypass_row_security(link.back, wanted)
 
 
 @contextlib.contextmanager
@@ -264,7 +266,8 @@ def _copy_the_rest(link: Link, *, replicates: bool, adapts: bool = False) -> Non
         subscribed, published = replication.subscribed(link), replication.published(link.source)
         if behind := [one.name for one in replicated if not subscribed.get(one.name) or one.name not in published]:
             raise InstanceError(f"the table {behind[0]} of {link.source} is not replicated yet")
-    for table in compare.unproven(link, replicated):
+    unproven, ambiguous = set(compare.unproven(link, replicated)), limits.ambiguous_tables(link.source.session)
+    for table in (one for one in replicated if one in unproven or one.oid in ambiguous):
         result = compare.run(link, table, is_fenced=True)
         if result is None or result.difference:
             remaining.append(table)

@@ -38,6 +38,14 @@ SIZES = """
 SELECT c.oid, n.nspname, c.relname, coalesce(pg_table_size(c.oid), 0) FROM pg_class c
 JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind = 'r' AND n.nspname !~ %s
 """
+PREPARED = """
+SELECT quote_literal(gid), p.database::text FROM pg_prepared_xacts p
+WHERE CASE WHEN %s::oid IS NULL THEN prepared < now() - interval '1 min'
+ELSE p.database = current_database() AND EXISTS (
+  SELECT FROM pg_locks own JOIN pg_locks held USING (virtualtransaction)
+  WHERE own.transactionid = p.transaction AND held.relation = %s::oid AND held.mode <> 'AccessShareLock') END
+ORDER BY prepared LIMIT 3
+"""
 SEQUENCES = """
 SELECT c.oid, n.nspname, c.relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
 LEFT JOIN pg_depend d ON d.classid = 'pg_class'::regclass AND d.objid = c.oid AND d.deptype = 'e'
@@ -149,7 +157,20 @@ def locked(database: Database, table: Table) -> Iterator[None]:
             database.run("LOCK TABLE ONLY {table} IN SHARE ROW EXCLUSIVE MODE", table=table.identifier)
             yield
     except errors.LockNotAvailable:
+        holder = next(iter(prepared_transactions(database, table)), "")
+        if holder:
+            raise InstanceError(f"{table.name} in {database} is locked by {holder}") from None
         raise InstanceError(f"a long transaction holds a lock on {table.name} in {database}") from None
+
+
+def prepared_transactions(database: Database, locking: Table | None = None) -> list[str]:
+    """Describe the prepared transactions of the server that are older than a minute, or those that lock the table.
+
+    No session shows them, so each comes with its fix.
+    """
+    rows = database.run(PREPARED, *[locking.oid if locking else None] * 2).fetchall()
+    ending = "COMMIT PREPARED {0} or ROLLBACK PREPARED {0}"
+    return [f"the prepared transaction {gid}. To fix: in database {name}: {ending.format(gid)}" for gid, name in rows]
 
 
 def replicated(database: Database) -> list[Table]:

@@ -16,6 +16,7 @@ from pgherd_instance.jobs.transfer import failures, remedies, tables
 from pgherd_instance.jobs.transfer.failures import Failure
 from pgherd_instance.jobs.transfer.refusals import Refusal
 from pgherd_instance.jobs.transfer.sides import Database, Link
+from pgjobs.differences import Difference
 
 VIEWS: LiteralString = """
 SELECT c.oid, c.relkind = 'm', n.nspname, c.relname, pg_get_userbyid(c.relowner)::text
@@ -26,8 +27,11 @@ WHERE (c.relkind = 'v' OR c.relkind = 'm' AND c.relispopulated) AND n.nspname !~
 AS_CLIENT: LiteralString = """
 SET LOCAL search_path TO DEFAULT; SET LOCAL timezone TO DEFAULT; SET LOCAL datestyle TO DEFAULT;
 SET LOCAL intervalstyle TO DEFAULT; SET LOCAL lc_monetary TO DEFAULT; SET LOCAL extra_float_digits TO DEFAULT;
-SET LOCAL bytea_output TO DEFAULT; SET LOCAL xmloption TO DEFAULT; SET LOCAL row_security TO DEFAULT"""
+SET LOCAL bytea_output TO DEFAULT; SET LOCAL xmloption TO DEFAULT; SET LOCAL row_security TO DEFAULT;
+SET LOCAL array_nulls TO DEFAULT"""
 """The content of a materialized view depends on the settings of the database."""
+STATE: LiteralString = "SELECT (pg_relation_filenode({text}), count(*), sum(xmin::text::bigint))::text FROM {view}"
+CONTENT = "view:"
 View = tuple[str, str, str]
 """The schema, the name and the owner."""
 
@@ -58,6 +62,37 @@ def require_refreshed(link: Link, skipped: Collection[str] = ()) -> None:
     """Raises Failure with the first view that cannot be refreshed."""
     for refusal in refresh(link, skipped):
         raise Failure(f"cannot run {refusal.key} in {link.target}: {refusal.message}", refusal.fix)
+
+
+def record_content(link: Link) -> None:
+    """Record the state of the target's materialized views for :func:`unchanged`."""
+    link.target.put_all({CONTENT + key: state for key, state in _states(link).items()})
+
+
+def unchanged(link: Link) -> set[str]:
+    """Return the keys of those that were not refreshed since. On the way back, the source keeps its own content."""
+    recorded = link.target.group(CONTENT)
+    return {key for key, state in _states(link).items() if recorded.get(key) == state}
+
+
+def _states(link: Link) -> dict[str, str]:
+    """A refresh gives a view a new file, or changes its rows."""
+    states = {}
+    for view in materialized(link):
+        it = sql.Identifier(*view[:2])
+        name = sql.Literal(it.as_string())
+        # A view whose refresh was refused cannot be read.
+        with contextlib.suppress(errors.ObjectNotInPrerequisiteState):
+            states[_key("MATERIALIZED VIEW", view)] = link.target.value(STATE, view=it, text=name)
+    return states
+
+
+def recomputed(source: Database) -> Iterator[Difference]:
+    """No statement can copy the rows of a materialized view."""
+    found = (row for row in tables.moved(source, VIEWS) if row[1])
+    if names := [f"materialized view {tables.name_of(*row[2:4])}" for row in found]:
+        consequence = "It then shows the current rows, instead of those of its last refresh"
+        yield Difference.of(source.name, names, "is refreshed for the switch", consequence, "", needs_acceptance=False)
 
 
 def broken(link: Link) -> Iterator[Refusal]:

@@ -188,13 +188,13 @@ TAMPERED = {
     ("type public.mood", "pg_enum.enumlabel is sad at the source, and blue at the target"),
     ('policy everyone on public."Kinds"', "only at the target"),
     ("user mapping app on server nowhere", "pg_user_mapping.umoptions differs"),
+    ("table column public.child.last", "has another position at the target"),
 }
 TAMPERED_NOTES = {
     ("schema extra", "the comment differs"),
     ("schema tools", "only at the target"),
     ("table public.typed", "in the tablespace fast only at the source"),
     ("index public.broken", "invalid at the source, and not copied"),
-    ("table column public.child.last", "has another position at the target"),
     ("table column public.parent.last", "pg_attribute.attstattarget is null at the source, and 9 at the target"),
 }
 

@@ -96,7 +96,7 @@ def write_to_all(server: Server, database: str = "shop") -> None:
 
 def test_a_transfer_and_an_upgrade_refuse_the_same_tables(primary: Server, conninfo: str) -> None:
     run(primary, "shop", creating(REFUSED, ACCEPTED), "app")
-    found = [obstacle.problem for obstacle in obstacles.find(conninfo)]
+    found = [obstacle.problem for obstacle in obstacles.find(conninfo, 18)]
     assert sorted(problem.split()[2] for problem in found) == sorted(f"public.{name}" for name in REFUSED)
     assert traces(primary, "shop") == []
     with publishing(conninfo) as source:
@@ -133,7 +133,7 @@ def test_the_trial_fires_no_trigger_and_ignores_what_other_publications_break(pr
     CREATE TRIGGER counted BEFORE UPDATE OR DELETE ON keyed EXECUTE FUNCTION count_call();
     CREATE PUBLICATION theirs FOR TABLE full_keyed (n)"""
     run(primary, "shop", creating(ACCEPTED) + counted, "app")
-    assert list(obstacles.find(conninfo)) == []
+    assert list(obstacles.find(conninfo, 18)) == []
     with publishing(conninfo) as source:
         assert len(replication.published(source)) == len(ACCEPTED)
     assert run(primary, "shop", "SELECT is_called, (SELECT count(*) FROM keyed) FROM calls") == [(False, 1)]

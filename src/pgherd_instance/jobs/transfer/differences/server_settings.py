@@ -14,6 +14,7 @@ import psycopg
 
 from pgherd_instance.jobs.transfer.sides import Link, Server, first_line
 from pgherd_instance.replication import Session, properties
+from pgherd_instance.replication.limits import PARSING
 from pgjobs.differences import Difference
 
 VALUES = "SELECT name, setting, coalesce(unit, ''), source, context, category FROM pg_catalog.pg_settings"
@@ -27,8 +28,6 @@ WITHOUT_MEANING = re.compile(
     r"|synchronize_seqscans|session_replication_role|default_transaction_read_only|event_triggers"
 )
 """Members of these categories that only affect speed, storage, messages or one session."""
-BREAK_THE_COPY = ("array_nulls", "xmloption")
-"""They change how the target parses replicated rows."""
 FEATURES = {
     "max_prepared_transactions": "PREPARE TRANSACTION fails at the target",
     "track_commit_timestamp": "pg_xact_commit_timestamp() fails at the target",
@@ -87,7 +86,7 @@ class Settings:
     @property
     def moving(self) -> dict[str, str]:
         """The settings for the database. This cluster's custom settings configure its own extensions."""
-        chosen = self.meaningful.intersection(self.differing).difference(BREAK_THE_COPY)
+        chosen = self.meaningful.intersection(self.differing).difference(PARSING)
         values = {name: properties.canonical(name, self.source[name].value) for name in sorted(chosen)}
         return values if self.link.source.server.is_local else {**self.custom, **values}
 

@@ -52,7 +52,12 @@ LABEL = Verdict(
     f"load its provider and run SECURITY LABEL {AFTERWARDS}",
     needs_acceptance=True,
 )
-POSITION = Verdict("has another position at the target", "SELECT * returns the columns in another order")
+POSITION = Verdict(
+    "has another position at the target",
+    "SELECT * returns the columns in another order, and INSERT without a column list expects it",
+    "name the columns in such statements",
+    needs_acceptance=True,
+)
 
 
 def grouped(database: str, findings: Iterable[Finding]) -> list[Difference]:
