@@ -29,8 +29,4 @@ def reporting(data: Path, begin: str) -> Iterator[None]:
 
 def read(data: Path) -> str:
     """Return the latest progress line, or '' if no copy is running."""
-    file = VolumeLayout(data).copy_progress
-    try:
-        return file.read_text() if file.stat().st_mtime >= _LOADED else ""
-    except OSError:
-        return ""
+    return progress_file.read(VolumeLayout(data).copy_progress, since=_LOADED)
