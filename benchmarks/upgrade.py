@@ -1,20 +1,17 @@
-"""Duration of ``pg_upgrade`` and of the snapshot for replicas, by number of tables and size of the data.
+"""Duration and disk space of ``pg_upgrade`` with the snapshot for replicas, against the pod's estimates.
 
-This is the part of the write pause that depends on the data. Shutdown, Patroni's start and promotion do not. CPU
-seconds are printed next to wall time, because they also hold on a busy machine. PostgreSQL refuses to run as root, so
-run this as another user:
+This is the part of the write pause that depends on the data. Shutdown, Patroni's start and promotion do not. PostgreSQL
+refuses to run as root, so run this as another user:
 
-    python benchmarks/upgrade.py FOLDER_WITH_PROGRAMS 15 18
+    python benchmarks/upgrade.py FOLDER_WITH_PROGRAMS 17 18 [DATABASESxTABLES ...]
 
-``FOLDER_WITH_PROGRAMS`` has one folder for each major version.
+``FOLDER_WITH_PROGRAMS`` has one folder for each major version. Each table has a primary key and a TOAST table.
 """
 
 from __future__ import annotations
 
-import contextlib
-import ctypes
+import logging
 import os
-import resource
 import subprocess
 import sys
 import tempfile
@@ -27,61 +24,64 @@ from psycopg import sql
 from pgherd_instance.config.environment import Role
 from pgherd_instance.generations import snapshot
 from pgherd_instance.generations.journal import Journal, Phase
+from pgherd_instance.postgres import upgrade_cost
 from pgherd_instance.postgres.pg_upgrade import pg_upgrade
 from pgherd_instance.postgres.programs import InstanceLayout, run
 
-PR_SET_CHILD_SUBREAPER = 36
-CASES = ((10, 10), (10, 300), (10, 1200), (1000, 300), (5000, 300))
-"""(tables, megabytes)."""
+CASES = ("1x10", "1x2000", "1x20000", "200x10")
 
 
-def measure(installed: Path, source: str, target: str, tables: int, megabytes: int) -> tuple[float, float, float]:
-    """Return the wall and CPU seconds of pg_upgrade, and the seconds of the snapshot."""
-    with tempfile.TemporaryDirectory(prefix="upg-") as folder:
-        layout = InstanceLayout(Path(folder) / "data", installed, Role("postgres", ""))
-        for major, data in ((source, layout.data), (target, layout.new)):
-            sums = ["--no-data-checksums"] if int(major) >= 18 else []
-            options = ["--username=postgres", "--auth=trust", "--no-sync", "--encoding=UTF8", "--locale=C", *sums]
-            run(layout, [layout.program(major, "initdb"), "-D", str(data), *options], Path(folder)).check_returncode()
-        control = [layout.program(source, "pg_ctl"), "-D", str(layout.data), "-w", "-l", f"{folder}/log"]
-        start = f"-c listen_addresses='' -k {folder} -c fsync=off -c max_wal_size=8GB -c max_locks_per_transaction=9999"
-        subprocess.run([*control, "-o", start, "start"], check=True, stdout=subprocess.DEVNULL)
-        with psycopg.connect(host=folder, user="postgres", dbname="postgres", autocommit=True) as server:
-            for number in range(tables):
-                table = sql.Identifier(f"t{number}")
-                server.execute(sql.SQL("CREATE TABLE {} (id int PRIMARY KEY, word text)").format(table))
-            # A row of 1,000 bytes; seven fit into a page.
-            fill = "INSERT INTO t0 SELECT n, repeat('x', 1000) FROM generate_series(1, %s) AS n"
-            server.execute(fill, (megabytes * 900,))
-        subprocess.run([*control, "stop"], check=True, stdout=subprocess.DEVNULL)
-        os.sync()
-        began, before = time.monotonic(), processors()
-        done = pg_upgrade(layout, source, target)
-        upgraded, after = time.monotonic(), processors()
-        if done.returncode:
-            raise SystemExit(done.stdout[-2000:])
-        snapshot.write(layout, Journal(Phase.LINKED, source, target))
-        return upgraded - began, after - before, time.monotonic() - upgraded
+def initdb(layout: InstanceLayout, major: str, data: Path) -> float:
+    """Return its seconds."""
+    options = ["--username=postgres", "--auth=trust", "--no-sync", "--encoding=UTF8", "--locale=C", "--data-checksums"]
+    began = time.monotonic()
+    run(layout, [layout.program(major, "initdb"), "-D", str(data), *options]).check_returncode()
+    return time.monotonic() - began
 
 
-def processors() -> float:
-    """Return the CPU seconds of all exited descendants, including orphaned servers."""
-    with contextlib.suppress(ChildProcessError):
-        while os.waitpid(-1, os.WNOHANG)[0]:
-            pass
-    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return usage.ru_utime + usage.ru_stime
+def prepare(layout: InstanceLayout, source: str, target: str, databases: int, tables: int) -> None:
+    """Create the old data, and the new cluster as the check of an upgrade does."""
+    initdb(layout, source, layout.data)
+    control = [layout.program(source, "pg_ctl"), "-D", str(layout.data), "-w", "-l", f"{layout.root}/log"]
+    start = f"-c listen_addresses='' -k {layout.root} -c fsync=off"
+    subprocess.run([*control, "-o", start, "start"], check=True, stdout=subprocess.DEVNULL)
+    conninfo = f"host={layout.root} user=postgres dbname=postgres"
+    with psycopg.connect(conninfo, autocommit=True) as server:
+        for name in (f"d{number}" for number in range(databases)):
+            server.execute(sql.SQL("CREATE DATABASE {}").format(sql.Identifier(name)))
+            with psycopg.connect(conninfo, dbname=name, autocommit=True) as session:
+                for table in (sql.Identifier(f"t{number}") for number in range(tables)):
+                    session.execute(sql.SQL("CREATE TABLE {} (id int PRIMARY KEY, word text)").format(table))
+    subprocess.run([*control, "stop"], check=True, stdout=subprocess.DEVNULL)
+    os.sync()
+    upgrade_cost.record_initdb(layout, initdb(layout, target, layout.new))
+
+
+def measure(layout: InstanceLayout, source: str, target: str) -> str:
+    counts, began = upgrade_cost.Counts.of(layout.data), time.monotonic()
+    expected = upgrade_cost.duration(layout, counts)
+    if failure := pg_upgrade(layout, source, target):
+        raise SystemExit(failure)
+    snapshot.write(layout, Journal(Phase.LINKED, source, target))
+    seconds = time.monotonic() - began
+    files = (file.stat() for directory in (layout.new, layout.directory) for file in directory.rglob("*"))
+    space = sum(file.st_blocks * 512 for file in files if file.st_nlink == 1)
+    initdb = (layout.directory / upgrade_cost.MEASURED).read_text()
+    return (
+        f"{sum(counts.relations)} relations: {seconds:.1f} s (estimate {expected:.1f}), {space >> 20} MiB "
+        f"(estimate {counts.space >> 20}); initdb {initdb} s, load {os.getloadavg()[0]:.0f}"
+    )
 
 
 def main() -> None:
-    """Print one line for each case."""
-    installed, source, target = Path(sys.argv[1]), sys.argv[2], sys.argv[3]
-    ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
-    print(f"{'tables':>7} {'MB':>6} {'pg_upgrade':>11} {'processors':>11} {'snapshot':>9} {'load':>6}")
-    for tables, megabytes in CASES:
-        upgrade, used, copy = measure(installed, source, target, tables, megabytes)
-        load = os.getloadavg()[0]
-        print(f"{tables:7} {megabytes:6} {upgrade:9.1f} s {used:9.1f} s {copy:7.1f} s {load:6.1f}", flush=True)
+    installed, source, target, *cases = sys.argv[1:]
+    logging.basicConfig(format="  %(message)s")
+    for case in cases or CASES:
+        with tempfile.TemporaryDirectory(prefix="upg-") as folder:
+            layout = InstanceLayout(Path(folder) / "data", Path(installed), Role("postgres", ""))
+            databases, tables = map(int, case.split("x"))
+            prepare(layout, source, target, databases, tables)
+            print(f"{case}, {measure(layout, source, target)}", flush=True)
 
 
 if __name__ == "__main__":

@@ -20,6 +20,9 @@ from pgarchive.sentinel import Backup
 
 NO_BACKUP_YET = Refusal("the cluster's latest data has no backup yet", "name a time, or wait for that backup")
 
+REPLAY_RATE = 200 * 2**20
+"""Bytes of WAL that a server is assumed to replay in a second."""
+
 
 @dataclass(frozen=True)
 class Target:
@@ -64,6 +67,11 @@ class Choice:
     timeline: Timeline
     wal_size: int = 0
     """Estimated bytes of WAL to replay; 0 if unknown."""
+
+    @property
+    def seconds(self) -> float:
+        """The expected duration. Restoring a backup moves the same files and bytes as taking it, which was measured."""
+        return sum((one.finished - one.started).total_seconds() for one in self.chain) + self.wal_size / REPLAY_RATE
 
 
 @dataclass(frozen=True)

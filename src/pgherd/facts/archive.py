@@ -26,6 +26,8 @@ class Archive:
     """The parameter ``archive_mode`` of the leader is off."""
     backup: str = ""
     """When the newest base backup was finished."""
+    restore: int = 0
+    """Expected seconds of its restore; 0 if they are few or unknown."""
     progress: str = ""
     """Progress of the running base backup."""
     settings: str = ""
@@ -73,6 +75,7 @@ def archive_of(members: Iterable[Member]) -> Archive | None:
         gaps=_gaps(newest),
         off=leader.get("off") is True,
         backup=_text(newest, "backup"),
+        restore=restore if isinstance(restore := newest.get("restore"), int) else 0,
         progress=next(filter(None, (_text(tag, "progress") for _, tag in said)), ""),
         settings=_text(newest, "settings"),
         unsaved=_text(newest, "unsaved"),

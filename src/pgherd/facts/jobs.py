@@ -22,3 +22,9 @@ def runs_script(annotations: Mapping[str, str], job: str) -> bool:
     """True if Spilo's script is running, so the operator must poll its progress."""
     report = job_report({SCRIPT: annotations.get(SCRIPT, "")}, UPGRADE, job)
     return report is not None and report.phase is Phase.RUN
+
+
+def switches_data(annotations: Mapping[str, str]) -> bool:
+    """True if the pod's server is about to stop, or has stopped, for an upgrade, a restore or a rollback."""
+    report = released.decode(annotations.get(annotation_of(UPGRADE), ""))
+    return report is not None and report.phase in (Phase.STOP, Phase.RUN)

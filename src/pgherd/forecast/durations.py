@@ -1,6 +1,7 @@
 """Estimates how long each kind of step takes, and how long it pauses writes.
 
-The defaults describe a small, healthy cluster. Measurements from the cluster's own history override them.
+The defaults describe a small, healthy cluster. Measurements from the cluster's own history override them. The
+members' estimates raise both, because the data may have grown since a measurement.
 """
 
 from __future__ import annotations
@@ -9,6 +10,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from types import MappingProxyType
 
+from pgherd.facts.estimates import Estimates
 from pgherd.plan.operations.steps import ForOperation, SubmitJob
 from pgherd.plan.steps import Impact, RecreatePod, Step
 
@@ -46,7 +48,11 @@ PAUSES: Seconds = MappingProxyType(
         "NameData": 15.0,
     }
 )
-"""Default write pauses. The pause of an in-place upgrade grows with the number of tables."""
+"""Default write pauses."""
+COPIES = ("StartRestore", "RebuildMember", "CopyBeside")
+"""Kinds of steps that move all data."""
+BESIDE_THE_DATA = 30.0
+"""Seconds that a step takes in addition to the members' estimate."""
 CHECK = "CheckUpgrade"
 """A :class:`SubmitJob` that only checks."""
 ONE_REQUEST = 0.2
@@ -60,6 +66,14 @@ class Durations:
 
     whole: Seconds = field(default_factory=dict)
     pauses: Seconds = field(default_factory=dict)
+
+    def at_least(self, estimates: Estimates) -> Durations:
+        """Return these durations, raised to the estimates."""
+        expected = {"StartUpgrade": estimates.upgrade_pause, **dict.fromkeys(COPIES, estimates.restore)}
+        whole = {kind: max(self.of_kind(kind), BESIDE_THE_DATA + least) for kind, least in expected.items() if least}
+        pause = estimates.upgrade_pause
+        pauses = {"StartUpgrade": max(self.pauses.get("StartUpgrade", 0), pause)} if pause else {}
+        return Durations({**self.whole, **whole}, {**self.pauses, **pauses})
 
     def seconds_of(self, step: Step) -> float:
         """Return the seconds until the next step can start."""

@@ -20,6 +20,7 @@ from pgherd.api.configuration.operator_configuration import OperatorConfiguratio
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.api.operation import Phase
 from pgherd.errors import ManifestError
+from pgherd.facts.estimates import estimates_of
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import fields
@@ -120,6 +121,7 @@ def until_settled(
 ) -> Forecast:
     """Plan and simulate until nothing is left to do. Leaves ``world`` in its final state."""
     steps: list[ForecastStep] = []
+    measured = measured.at_least(estimates_of([one.member for one in world.observed.instances if one.member]))
     unforeseen = list(_unknown(world.observed))
     waiting = _Waiting(_unhealthy(world.observed))
     world.observed = _begun(world.observed, world.now)

@@ -17,6 +17,7 @@ from pgherd.api.types import END_OF_LIFE_VERSIONS
 from pgherd.errors import ManifestError, Misnamed
 from pgherd.facts.data_volume import data_volume
 from pgherd.facts.instances import Instance
+from pgherd.facts.jobs import switches_data
 from pgherd.facts.members import MemberRole, PatroniCluster
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.postgresql import ROLLED_OUT
@@ -156,6 +157,8 @@ def _ready(facts: StatusFacts) -> DerivedCondition:
         lacking = "the standby cluster has no leader" if _is_standby(facts) else "no member accepts writes"
         if copying := _copying(facts):
             return DerivedCondition(kind, False, Reason.NO_PRIMARY, f"{lacking} yet: {copying}")
+        if switching := _switching(observed):
+            return DerivedCondition(kind, False, Reason.NO_PRIMARY, f"{lacking} {switching}")
         if causes := store_outage(observed) or causes_of_all(observed):
             lacking += f"; {causes}"
         elif facts.created and observed.leader is None and isinstance(observed.patroni, PatroniCluster):
@@ -192,6 +195,13 @@ def _copying(facts: StatusFacts) -> str:
     """Name the members that are copying the initial data. Their progress changes too often for a condition."""
     names = [one.name for one in facts.observed.instances if one.member is not None and one.member.copying]
     return "" if facts.created or not names else f"{', '.join(names)} copies the data"
+
+
+def _switching(observed: Observed) -> str:
+    """Describe the planned pause of writes, in which a failover or a resume would undo the operation."""
+    is_paused = isinstance(observed.patroni, PatroniCluster) and observed.patroni.paused
+    names = [one.name for one in observed.instances if one.running and not one.lost and switches_data(one.annotations)]
+    return f"while {names[0]} switches its data for an upgrade, restore or rollback" if names and is_paused else ""
 
 
 def _is_standby(facts: StatusFacts, primary: Instance | None = None) -> bool:
@@ -278,6 +288,8 @@ def _paused(facts: StatusFacts) -> DerivedCondition:
         return DerivedCondition(ConditionType.PAUSED, None, Reason.UNKNOWN, "Patroni is unreachable")
     if patroni.paused:
         message = "Patroni is paused: automatic failover is off until you run patronictl resume"
+        if switching := _switching(facts.observed):
+            message = f"Patroni is paused {switching}. Do not resume it: that ends the operation"
         return DerivedCondition(ConditionType.PAUSED, True, Reason.MAINTENANCE_MODE, message)
     return DerivedCondition(ConditionType.PAUSED, False, Reason.AUTOMATIC)
 

@@ -56,6 +56,12 @@ def report_switch(layout: VolumeLayout, dcs: Dcs, job: str, phase: Phase, messag
     publish(layout, dcs, UPGRADE, Report(id=job, goal=Goal.SWITCH, phase=phase, message=message))
 
 
+def report_progress(layout: VolumeLayout, dcs: Dcs, message: str) -> None:
+    """Replace the message of the switch. Its phase stays, because the operator holds the clients by it."""
+    if report := read(layout, UPGRADE):
+        publish(layout, dcs, UPGRADE, msgspec.structs.replace(report, message=message))
+
+
 def publish_again(layout: VolumeLayout, dcs: Dcs, kind: str) -> None:
     """Publish the stored report of a job that is not running. Its old time makes the operator submit it again."""
     with _in_order(layout):

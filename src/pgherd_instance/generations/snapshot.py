@@ -42,18 +42,9 @@ def write(layout: VolumeLayout, entry: Journal) -> None:
 
 
 def _write(layout: VolumeLayout, entry: Journal) -> None:
-    previous = {(stat.st_dev, stat.st_ino): name for name, stat in _files(layout.data)}
-    links: list[tuple[str, str, int]] = []
     with tarfile.open(layout.directory / FILES, "w") as archive:
-        for directory in _directories(layout.new):
-            archive.add(layout.new / directory, directory, recursive=False)
-        # The control file comes last, so that a partial snapshot is never valid.
-        for name, stat in sorted(_files(layout.new), key=lambda file: file[0] == CONTROL):
-            origin = previous.get((stat.st_dev, stat.st_ino))
-            if origin is None:
-                archive.add(layout.new / name, name)
-            else:
-                links.append((name, origin, stat.st_size))
+        # The keeper copies the leader. If it is the only replica, the files would only lengthen the pause.
+        links = [] if entry.keeper and entry.members == 2 else _add_files(layout, archive)
     description = {
         "identifiers": entry.identifiers,
         "checkpoint": entry.checkpoint,
@@ -61,6 +52,22 @@ def _write(layout: VolumeLayout, entry: Journal) -> None:
         "links": links,
     }
     whole_files.write_durably(layout.directory / LINKS, json.dumps(description))
+
+
+def _add_files(layout: VolumeLayout, archive: tarfile.TarFile) -> list[tuple[str, str, int]]:
+    """Save the files that are new. Return the others, each with its old name and its size."""
+    previous = {(stat.st_dev, stat.st_ino): name for name, stat in _files(layout.data)}
+    links: list[tuple[str, str, int]] = []
+    for directory in _directories(layout.new):
+        archive.add(layout.new / directory, directory, recursive=False)
+    # The control file comes last, so that a partial snapshot is never valid.
+    for name, stat in sorted(_files(layout.new), key=lambda file: file[0] == CONTROL):
+        origin = previous.get((stat.st_dev, stat.st_ino))
+        if origin is None:
+            archive.add(layout.new / name, name)
+        else:
+            links.append((name, origin, stat.st_size))
+    return links
 
 
 def delete(layout: VolumeLayout) -> None:

@@ -13,13 +13,15 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import pgjobs
 from pgarchive.history import Generation, SwitchKind
+from pgarchive.progress import listening
 from pgherd_instance.dcs.client import Dcs
-from pgherd_instance.dcs.reports import report_switch
+from pgherd_instance.dcs.reports import report_progress, report_switch
 from pgherd_instance.generations import history, join, journal, previous, snapshot
 from pgherd_instance.generations.journal import Journal, Kind, Phase
 from pgherd_instance.postgres.data_directory import control
@@ -61,7 +63,8 @@ def resume(layout: InstanceLayout, dcs: Dcs, entry: Journal, steps: Steps) -> No
         try:
             checkpoint = _require_clean_stop(layout, dcs, entry)
             entry = journal.write(layout, replace(entry, phase=Phase.LINK, checkpoint=checkpoint))
-            steps.complete(layout, entry)
+            with listening(partial(report_progress, layout, dcs)):
+                steps.complete(layout, entry)
             entry = journal.write(layout, entry.at(Phase.LINKED))
         except InstanceError as error:
             reason = str(error)

@@ -13,18 +13,27 @@ from pgherd_instance.patroni.features import (
     dead_server,
     failed_start,
     full_volume,
+    idle_slots,
     keepalive,
     leader_key,
     reinitialize,
     reused_files,
     scheduled_jobs,
     slowness,
+    upgrade_pause,
     upgrades,
 )
 from pgherd_instance.patroni.fixes import bootstrap, interrupted_rewind, wal_summaries
 from pgherd_instance.system.patching import Original, wrap
 
-TAGS = (slowness.tags, reinitialize.tags, failed_start.tags, archive.tags, full_volume.GUARD.tags)
+TAGS = (
+    slowness.tags,
+    reinitialize.tags,
+    failed_start.tags,
+    archive.tags,
+    full_volume.GUARD.tags,
+    upgrade_pause.ESTIMATE.tags,
+)
 """Each takes Patroni's ``Ha`` and returns tags of this member. Empty tags are not published."""
 PARAMETERS = (
     archive.archive_on_standbys,
@@ -33,8 +42,8 @@ PARAMETERS = (
     wal_summaries.SUMMARIES.switch_off,
 )
 """Each changes the server's parameters in place, given them and Patroni's section ``postgresql``."""
-BEFORE_CYCLE = (full_volume.GUARD.watch,)
-AFTER_CYCLE = (full_volume.GUARD.apply, wal_summaries.SUMMARIES.observe)
+BEFORE_CYCLE = (full_volume.GUARD.watch, upgrade_pause.ESTIMATE.watch)
+AFTER_CYCLE = (full_volume.GUARD.apply, wal_summaries.SUMMARIES.observe, idle_slots.IDLE_SLOTS.advance)
 """Each takes ``Ha``. They run outside Patroni's handler for unexpected errors, so an exception ends Patroni."""
 
 

@@ -2,24 +2,26 @@
 
 from __future__ import annotations
 
-import os
+import contextlib
 import re
 import shutil
 import subprocess
 import tempfile
+import threading
+import time
 from pathlib import Path
 
-from pgarchive.memory import CONTAINER
-from pgarchive.processors import usable_cores
+from pgarchive import progress
+from pgherd_instance.postgres import upgrade_cost
 from pgherd_instance.postgres.data_directory import LIMITS, control
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.postgres.replay import LOCKS, NO_WORKERS
+from pgherd_instance.postgres.upgrade_cost import Counts
+from pgherd_instance.system import threads
 
 # Options for the servers that pg_upgrade starts: no archiving, no subscriptions or jobs, and a readable log.
 SETTINGS = {"archive_mode": "off", "logging_collector": "off", "log_destination": "stderr", "ssl": "off", **NO_WORKERS}
 OPTIONS = " ".join(f"-c {name}={value}" for name, value in SETTINGS.items())
-JOB = 128 << 20
-"""Bytes of memory for one ``pg_restore`` and its session."""
 MOST_PROCESSES = 100_000
 _FILE = re.compile(r'^(\S+\.(?:txt|log))$|"([^"]+\.log)"')
 SHOWN = 20
@@ -31,7 +33,7 @@ def pg_upgrade(layout: InstanceLayout, source: str, target: str, *, check: bool 
     directory = layout.directory / "work"
     shutil.rmtree(directory, ignore_errors=True)
     directory.mkdir(mode=0o700, parents=True)
-    jobs = max(1, min(usable_cores(), CONTAINER.usage().spare // JOB))
+    jobs = upgrade_cost.jobs()
     # A socket path is limited to 107 bytes.
     with tempfile.TemporaryDirectory(prefix="pgu-") as sockets:
         command = [
@@ -48,7 +50,8 @@ def pg_upgrade(layout: InstanceLayout, source: str, target: str, *, check: bool 
             "--link",
             *(["--check"] if check else []),
         ]
-        done = run(layout, command, directory)
+        with contextlib.nullcontext() if check else _reporting_progress(layout):
+            done = run(layout, command, directory)
     return error_message(done, directory) if done.returncode else ""
 
 
@@ -59,15 +62,35 @@ def room_for_locks(layout: InstanceLayout, source: str, jobs: int) -> str:
     Unlike ``max_locks_per_transaction``, their number is not recorded in the WAL, where it would stop the replicas if
     the upgrade failed.
     """
-    counts = sorted(sum(name.isdecimal() for name in os.listdir(one)) for one in _databases(layout.data))
+    counts = Counts.of(layout.data).relations
     each = min(int(control(layout, layout.data).get(LIMITS["max_locks_per_transaction"], LOCKS)), int(LOCKS))
     name = "autovacuum_worker_slots" if int(source) >= 18 else "autovacuum_max_workers"
     return f"-c {name}={min(16 + sum(counts[-jobs:]) // each, MOST_PROCESSES)}"
 
 
-def _databases(data: Path) -> list[Path]:
-    """Return the directories with the files of one database in one tablespace."""
-    return [one for pattern in ("base/*", "pg_tblspc/*/*/*") for one in data.glob(pattern) if one.name.isdecimal()]
+def _reporting_progress(layout: InstanceLayout) -> contextlib.AbstractContextManager[None]:
+    """Log the progress until the block ends. It is visible only in the files that appear in the new cluster."""
+
+    def watch(ended: threading.Event) -> None:
+        began, old, empty = time.monotonic(), Counts.of(layout.data), sum(Counts.of(layout.new).relations)
+        expected, total = upgrade_cost.duration(layout, old), max(sum(old.relations) - empty, 1)
+        while not ended.wait(max(progress.FIRST, expected / 200)):
+            share = (sum(Counts.of(layout.new).relations) - empty) / total
+            progress.say(describe_progress(share, time.monotonic() - began, expected))
+
+    return threads.beside_block(watch, "upgrade progress")
+
+
+def describe_progress(share: float, elapsed: float, expected: float) -> str:
+    """``share`` of the relations exist. The further it has got, the more the rate so far replaces the estimate."""
+    if share <= 0:
+        text, left = "pg_upgrade reads the definitions", expected - elapsed
+    elif share < 1:
+        text = f"pg_upgrade has created {int(share * 100)} % of the tables and indexes"
+        left = (1 - share) * ((1 - share) * expected + elapsed)
+    else:
+        return "pg_upgrade completes the definitions and links the files"
+    return f"{text}, about {progress.duration(left)} left" if left > 0 else f"{text}, which takes longer than expected"
 
 
 def error_message(done: subprocess.CompletedProcess[str], directory: Path) -> str:

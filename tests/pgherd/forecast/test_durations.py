@@ -29,6 +29,21 @@ def test_an_upgrade_announces_its_pause() -> None:
     assert upgrade.seconds > 60
 
 
+def test_the_estimate_of_a_large_cluster_raises_the_pause():
+    members = [LEADER.but(tags={"upgradePause": 240}), REPLICA]
+    cluster = make_cluster(members, spec=version(), was={"postgresql": {"version": "17"}}, extra=[FINISHED])
+    for earlier, expected in ((20, 240), (300, 300)):
+        known = Durations({"StartUpgrade": earlier + 10}, {"StartUpgrade": earlier})
+        upgrade = forecast(cluster.observed, cluster.config, NOW, known)
+        assert upgrade.seconds > upgrade.write_pause == expected
+
+
+def test_a_rebuild_takes_as_long_as_the_backup_did():
+    members = [LEADER.but(tags={"archive": {"backup": "2026-03-01T00:00:00Z", "restore": 3600}}), REPLICA]
+    cluster = make_cluster(members, extra=[operation("Rebuild", member="acid-demo-1")])
+    assert 3600 < forecast(cluster.observed, cluster.config, NOW).seconds < 3700
+
+
 def test_writes_pause_for_a_part_of_a_step() -> None:
     """Its end is recorded later, when the operator sees the cluster healthy again."""
     began = datetime.fromisoformat("2026-03-01T12:00:00+00:00")

@@ -276,3 +276,13 @@ def test_a_new_cluster_that_copies_its_data_has_not_failed() -> None:
 def test_many_steps_are_counted() -> None:
     message = conditions(LEADER, spec={"users": {f"r{number}": [] for number in range(100)}}, was={})["Progressing"]
     assert message.endswith("; and 70 more steps")
+
+
+def test_the_pause_of_an_upgrade_is_no_reason_for_a_failover_or_a_resume():
+    stopping = {"pgherd.io/upgrade": '{"id": "up/1", "phase": "stop"}'}
+    stopped, paused = REPLICA.but(state="stopped"), {"paused": True}
+    found = conditions(stopped.but(annotations=stopping), REPLICA, **paused)
+    assert "while acid-demo-0 switches its data" in found["Ready"]
+    assert "failover" not in found["Ready"]
+    assert "Do not resume it" in found["Paused"]
+    assert "patronictl resume" in conditions(stopped, REPLICA, **paused)["Paused"]

@@ -42,7 +42,9 @@ def test_a_shared_method_names_all_its_patches(found: dict[str, dict[str, list[s
         "fixes/etcd_timeouts.py",
         "features/etcd_errors.py",
         "features/full_volume.py",
+        "features/upgrade_pause.py",
         "fixes/wal_summaries.py",
+        "features/idle_slots.py",
     ]
 
 

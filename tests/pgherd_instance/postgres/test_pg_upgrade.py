@@ -10,7 +10,7 @@ import pytest
 
 from pgherd_instance.config.environment import Role
 from pgherd_instance.postgres.data_directory import recorded_limits
-from pgherd_instance.postgres.pg_upgrade import error_message, room_for_locks
+from pgherd_instance.postgres.pg_upgrade import describe_progress, error_message, room_for_locks
 from pgherd_instance.postgres.programs import InstanceLayout
 from tests.pgarchive.databases import source
 from tests.support.servers.postgresql_server import binaries
@@ -60,3 +60,17 @@ def test_the_old_server_can_lock_all_tables_without_a_change_that_replicas_see(t
         with database.running(**{name: value}) as connection:
             assert connection.execute(locks).fetchone() == (30000,)
         assert recorded_limits(layout) == before
+
+
+@pytest.mark.parametrize(
+    ("share", "elapsed", "line"),
+    [
+        (0, 10, "reads the definitions, about 50 s left"),
+        (0, 70, "reads the definitions, which takes longer than expected"),
+        (0.5, 30, "has created 50 % of the tables and indexes, about 30 s left"),
+        (0.9, 540, "has created 90 % of the tables and indexes, about 55 s left"),
+        (1.01, 30, "completes the definitions and links the files"),
+    ],
+)
+def test_the_remaining_time_follows_the_rate_so_far(share, elapsed, line):
+    assert describe_progress(share, elapsed, expected=60) == f"pg_upgrade {line}"

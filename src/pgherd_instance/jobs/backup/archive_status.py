@@ -2,6 +2,8 @@
 
 ``backup``
     when the newest base backup finished
+``restore``
+    the expected seconds of its restore, if they are many
 ``since``
     the earliest point in time that can be restored
 ``gaps``
@@ -37,6 +39,7 @@ import json
 import time
 from collections.abc import Sequence
 from contextlib import AbstractContextManager
+from dataclasses import replace
 from datetime import UTC, datetime
 from itertools import pairwise
 from pathlib import Path
@@ -44,7 +47,7 @@ from typing import Any
 
 from pgarchive.archiver import trouble
 from pgarchive.archiver.archived_until import archived_until
-from pgarchive.choose import all_windows
+from pgarchive.choose import Choice, Target, all_windows, choose
 from pgarchive.contents import Contents
 from pgarchive.ownership.notes import read_verdict
 from pgherd_instance.postgres import connection
@@ -61,6 +64,7 @@ GAPS = 3
 """Maximum number of reported gaps. The tag is part of every member's DCS entry, so it must stay small."""
 USUAL_LAG = 30
 """Seconds up to which the lag is not reported as a time. Each change of the tag is a write to the DCS."""
+QUICK_RESTORE = 10
 _TIME = "%Y-%m-%dT%H:%M:%SZ"
 
 switched_off = False
@@ -76,7 +80,7 @@ def read(data: Path) -> dict[str, Any]:
     facts = {
         **renamed,
         **_lag(data),
-        "progress": _text(VolumeLayout(data).archiver / PROGRESS),
+        "progress": progress_file.read(VolumeLayout(data).archiver / PROGRESS),
         "wanted": pending,
         "requested": request,
         "off": switched_off,
@@ -115,6 +119,9 @@ def record_backups(data: Path, contents: Contents, request: str = "", settings: 
         facts |= {"since": possible[0].start.strftime(_TIME)} if possible else {}
         gaps = [(previous.end, later.start) for previous, later in pairwise(possible) if previous.end < later.start]
         facts |= {"gaps": [[edge.strftime(_TIME) for edge in gap] for gap in gaps[-GAPS:]]} if gaps else {}
+        choice = choose(contents, Target())
+        seconds = round(replace(choice, wal_size=0).seconds) if isinstance(choice, Choice) else 0
+        facts |= {"restore": seconds} if seconds > QUICK_RESTORE else {}
         facts |= {"full_because": newest.no_increment} if newest.no_increment else {}
     _write(data, facts)
     _delete_request(data, request)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import shutil
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -11,7 +12,7 @@ from typing import Any
 from pgherd_instance.config import machine
 from pgherd_instance.config.defaults import library_names
 from pgherd_instance.generations import timelines
-from pgherd_instance.postgres import sessions
+from pgherd_instance.postgres import sessions, upgrade_cost
 from pgherd_instance.postgres.data_directory import delete_data
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.postgres.sessions import Session, value
@@ -36,10 +37,12 @@ def create_cluster(layout: InstanceLayout, target: str, conninfo: str) -> None:
     with sessions.connect(conninfo) as server:
         options = initdb_options(server, int(target))
         configuration = settings(server, layout, target)
+    began = time.monotonic()
     made = run(layout, [layout.program(target, "initdb"), "-D", str(layout.new), *options])
     if made.returncode:
         complaint = (made.stderr.strip().splitlines() or ["no message"])[-1]
         raise InstanceError(f"initdb of PostgreSQL {target}: {complaint}")
+    upgrade_cost.record_initdb(layout, time.monotonic() - began)
     with (layout.new / "postgresql.conf").open("a") as stream:
         stream.write(configuration)
     dynamic = layout.data / "patroni.dynamic.json"

@@ -17,14 +17,12 @@ from pgherd_instance.jobs.copy.new_cluster import create_cluster
 from pgherd_instance.postgres import obstacles, sessions
 from pgherd_instance.postgres.pg_upgrade import pg_upgrade
 from pgherd_instance.postgres.programs import InstanceLayout, run
+from pgherd_instance.postgres.upgrade_cost import EMPTY_CLUSTER, Counts
 from pgherd_instance.system import disk_space, tablespaces
 from pgherd_instance.system.errors import InstanceError
 
 MAX_LAG = 16 * 1024 * 1024
 """Bytes that a replica may be behind before the primary stops (spec lifecycle 6.4)."""
-NEW_CATALOGS = 64 * 1024 * 1024
-"""Bytes for an empty cluster and its first WAL. The snapshot needs the same amount again."""
-PER_DATABASE = 16 * 1024 * 1024
 
 FindObstacles = Callable[[str], Iterable[obstacles.Obstacle]]
 """Takes the primary's connection string, and finds the obstacles that only one method of upgrading has."""
@@ -91,7 +89,7 @@ def keeper(layout: InstanceLayout, store: Dcs) -> tuple[str, str]:
     """
     replicas = [str(member.name) for member in store.read().members if member.name != store.name]
     with sessions.connect(sessions.local()) as server:
-        needed = sessions.value(server, sessions.TOTAL_SIZE) + NEW_CATALOGS
+        needed = sessions.value(server, sessions.TOTAL_SIZE) + EMPTY_CLUSTER
     if not replicas:
         return "", "there is no replica"
     if tablespaces.exist(layout.data):
@@ -104,10 +102,9 @@ def keeper(layout: InstanceLayout, store: Dcs) -> tuple[str, str]:
 def check_disk_space(layout: InstanceLayout, conninfo: str, *, copies: bool) -> list[str]:
     """Return a message if the volume is too small. With ``copies``, a full second copy of the data must fit."""
     with sessions.connect(conninfo) as server:
-        count = sessions.value(server, "SELECT pg_catalog.count(*) FROM pg_catalog.pg_database")
         size = sessions.value(server, sessions.TOTAL_SIZE) if copies else 0
     volume = disk_space.measure(layout.root)
-    needed = 2 * (NEW_CATALOGS + PER_DATABASE * count)
+    needed = Counts.of(layout.data).space
     if size:
         needed += size + int(2 * volume.reserve)
     if volume.free >= needed:

@@ -23,6 +23,7 @@ from pgarchive.history import Generation
 from pgarchive.locate import Refusal, locate
 from pgarchive.names import parse_lsn
 from pgarchive.ownership.guard import require_owner
+from pgarchive.progress import duration
 from pgherd_instance.config.archive_settings import FROM_ARCHIVE
 from pgherd_instance.generations import history, previous, timelines
 from pgherd_instance.generations.journal import Journal
@@ -40,6 +41,8 @@ logger = logging.getLogger(__name__)
 
 SPACE_FACTOR = 1.2
 """Disk space that a restore needs, relative to the size of the data. Recovery also writes WAL."""
+STARTS = 5.0
+"""Seconds to start and stop the servers of a restore."""
 SMALLEST, LARGEST = 200, 600
 """Range of offsets that contains the control file's checksum in every version."""
 
@@ -47,7 +50,8 @@ SMALLEST, LARGEST = 200, 600
 def check(layout: InstanceLayout, target_time: str) -> str:
     """Describe what would be restored. Raises InstanceError if the restore is impossible."""
     choice = _find(layout, target_time).choice
-    return f"{choice.chain[-1].name} and the WAL after it reach that time, and the volume has enough space"
+    found = f"{choice.chain[-1].name} and the WAL after it reach that time, and the volume has enough space"
+    return f"{found}; restoring takes about {duration(choice.seconds + STARTS)}"
 
 
 def restore_data(layout: InstanceLayout, target_time: str) -> int:

@@ -9,6 +9,7 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import partial
 
+from pgarchive.progress import duration
 from pgherd_instance.generations import previous, snapshot
 from pgherd_instance.generations.journal import Journal, Kind
 from pgherd_instance.jobs.cutover import checks, slots
@@ -16,6 +17,7 @@ from pgherd_instance.jobs.cutover.prepare import job_type
 from pgherd_instance.jobs.cutover.stop import stop_the_server
 from pgherd_instance.jobs.logical_upgrade import begin, preparation, replica_copies, rollback
 from pgherd_instance.jobs.runner import Job
+from pgherd_instance.postgres import upgrade_cost
 from pgherd_instance.postgres.data_directory import delete_data
 from pgherd_instance.system import lock
 from pgherd_instance.system.errors import InstanceError
@@ -48,7 +50,9 @@ def _in_place(job: Job, entry: Journal) -> None:
     if job.only_checks:
         delete_data(layout.new)
         reason = f": {reason}" if reason else ""
-        job.say(Phase.DONE, f"all checks passed; {keeper or 'no member'} will keep the previous data{reason}")
+        pause = round(upgrade_cost.write_pause(layout, upgrade_cost.Counts.of(layout.data)))
+        kept = f"{keeper or 'no member'} will keep the previous data{reason}"
+        job.say(Phase.DONE, f"all checks passed; {kept}; writes will pause for about {duration(pause)}")
         return
     stop_the_server(job, replace(entry, keeper=keeper))
 
