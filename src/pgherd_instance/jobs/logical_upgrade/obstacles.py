@@ -16,7 +16,7 @@ from pgherd_instance.jobs.logical_upgrade.publisher import connected
 from pgherd_instance.postgres import sessions
 from pgherd_instance.postgres.obstacles import Obstacle, in_database
 from pgherd_instance.postgres.sessions import Session
-from pgherd_instance.replication import limits
+from pgherd_instance.replication import limits, publishable
 from pgherd_instance.system.lock import SLOTS
 
 IN_PLACE = "upgrade in place: pgherd upgrade without --strategy"
@@ -94,7 +94,10 @@ def _of_database(server: Session, database: str) -> Iterator[Obstacle]:
 
 def _of_subscriber(server: Session, database: str, target: int) -> Iterator[Obstacle]:
     """Yield what would stop or falsify the changes in the new version, which has the same tables and settings."""
+    refused = {problem.oid for problem in publishable.problems(server)}
     for oid, kind in limits.ambiguous_tables(server).items():
+        if oid in refused:
+            continue
         table = f"{sessions.value(server, 'SELECT %s::oid::regclass::text', oid)} of database {database}"
         problem = f"the table {table} has no key, and different values of its type {kind} can be equal"
         yield Obstacle(f"{problem}, so a change could reach the wrong row", f"add a primary key, or {IN_PLACE}")

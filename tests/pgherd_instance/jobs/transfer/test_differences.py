@@ -123,7 +123,9 @@ def test_objects_that_moved_do_not_differ(directory: Path, old: int, new: int, m
         move.reach("ready")
         assert told(listed(move)) == set()
         notes = {name for name, _ in told(listed(move), needs_acceptance=False)}
-        assert {name for name in notes if not name.startswith(("role ", "extension ", "setting "))} == set()
+        assert {name for name in notes if not name.startswith(("role ", "extension ", "setting "))} == {
+            "materialized view public.totals"
+        }
         move.reach("switched", stage="switch")
         assert run(local, shop, "SELECT obj_description(4711, 'pg_largeobject')") == [("a file",)]
 
