@@ -6,6 +6,7 @@ import base64
 import re
 import sys
 import threading
+import time
 import traceback
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
@@ -16,6 +17,7 @@ import psycopg
 import urllib3
 import yaml
 from psycopg import sql
+from psycopg.conninfo import make_conninfo
 
 from pgherd.history.ledger import Entry
 from pgherd.history.pages import history_of, load
@@ -26,6 +28,7 @@ QUICK = {"ttl": 20, "loop_wait": 2, "retry_timeout": 5}
 Without failsafe mode, a primary steps down 4 s after the API server becomes unreachable.
 """
 
+ROUTED_WITHIN = 10.0
 SYNCHRONOUS = {"synchronous_mode": True}
 CONFIRMING = ("sync_standby", "quorum_standby")
 """Roles of members for which commits wait."""
@@ -176,15 +179,19 @@ class Cluster:
         return str(self.api.get(f"{self.core}/services/{self.name}{suffix}")["spec"]["clusterIP"])
 
     def connect(self, host: str = "", *, database: str = "postgres", user: str = "postgres") -> psycopg.Connection[Any]:
-        """Connect through the master Service, or to one address."""
-        return psycopg.connect(
-            host=host or self.service_address(),
-            dbname=database,
-            user=user,
-            password=self.password(user),
-            connect_timeout=10,
-            autocommit=True,
-        )
+        """Connect through the master Service, or to one address.
+
+        kube-proxy routes a Service's address some seconds after it has endpoints.
+        """
+        login = {"host": host or self.service_address(), "user": user, "password": self.password(user)}
+        deadline = time.monotonic() + ROUTED_WITHIN
+        while True:
+            try:
+                return psycopg.connect(make_conninfo("", **login), dbname=database, connect_timeout=10, autocommit=True)
+            except psycopg.OperationalError as error:
+                if "Network is unreachable" not in str(error) or time.monotonic() > deadline:
+                    raise
+            time.sleep(0.1)
 
     def ask(self, query: str, host: str = "", **where: str) -> Any:
         """Return the first column of the first row."""

@@ -57,7 +57,8 @@ def test_the_preview_matches_what_happens(visitor: Visitor, two: Cluster) -> Non
     page = visitor.window()
     heard = complaints(page)
     page.goto(f"{visitor.origin}/")
-    page.get_by_role("link", name=two.name, exact=True).first.click()
+    # On real Kubernetes, the list also has the clusters of other tests.
+    page.locator(f'a[href$="/clusters/{two.api.namespace}/{two.name}"]').first.click()
     expect(page.locator("#live")).to_have_text("live", timeout=MILLISECONDS)
     expect(page.get_by_text("Both members are healthy")).to_be_visible(timeout=MILLISECONDS)
     picture(page, "cluster")

@@ -22,7 +22,7 @@ from tests.system.e2e.role_secrets import secret
 pytestmark = [
     pytest.mark.cluster,
     pytest.mark.long,
-    pytest.mark.needs("processes"),
+    pytest.mark.needs("processes", "folders"),
     pytest.mark.xdist_group("e2e-console-transfer"),
     pytest.mark.timeout(1800),
 ]

@@ -95,7 +95,7 @@ def test_life_with_etcd_host_alone(place: Platform, etcd: Etcd) -> None:
         assert leaders(etcd, cluster) == [heir]
         eventually(lambda: has_failed_over_to(cluster, heir), "the history has the failover")
     assert etcd.keys() == {}
-    assert cluster.children("configmaps") == {}
+    eventually(lambda: cluster.children("configmaps") == {}, "Kubernetes has collected the history")
 
 
 @pytest.mark.long
