@@ -127,6 +127,14 @@ def test_pods_get_the_new_digest_only_after_their_node_reports_the_amounts() -> 
     ]
 
 
+def test_a_resize_is_not_rolled_out_before_kubernetes_has_observed_the_statefulset():
+    cluster = Resizing(sized()).want(sized(cpu="2"))
+    seen = cluster.world.observed.statefulset
+    earlier = msgspec.structs.replace(seen.status, observed_generation=seen.metadata.generation - 1)
+    cluster.world.put("StatefulSet", msgspec.structs.replace(seen, status=earlier))
+    assert cluster.lines() == ["wait (pods are resized once the StatefulSet has the new template)"]
+
+
 def test_the_forecast_has_no_restart_and_waits_for_no_window() -> None:
     closed = {"maintenanceWindows": ["Sun:02:00-04:00"]}
     options = {"maintenance_window_operations": ["rolling_update", "restart"]}

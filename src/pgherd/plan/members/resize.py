@@ -96,7 +96,10 @@ def plan_resizes(cluster: Cluster, recreated: Mapping[str, str]) -> Iterator[Ste
     """Resize the pods that are not ``recreated``, once new pods would get the same amounts."""
     current = cluster.observed.statefulset
     pods = [resizable(cluster, one) for one in cluster.observed.instances if one.name not in recreated]
-    if not any(pods) or current is None or not is_written(current, cluster.statefulset):
+    if not any(pods):
+        return
+    if current is None or not is_written(current, cluster.statefulset):
+        yield Wait(reason="pods are resized once the StatefulSet has the new template", seconds=RECHECK)
         return
     for pod in filter(None, pods):
         metadata = pod.metadata
