@@ -191,6 +191,7 @@ TAMPERED = {
     ('policy everyone on public."Kinds"', "only at the target"),
     ("user mapping app on server nowhere", "pg_user_mapping.umoptions differs"),
     ("table column public.child.last", "has another position at the target"),
+    ("table column public.child.own", "has another position at the target"),
 }
 TAMPERED_NOTES = {
     ("schema extra", "the comment differs"),
