@@ -65,6 +65,7 @@ GAPS = 3
 USUAL_LAG = 30
 """Seconds up to which the lag is not reported as a time. Each change of the tag is a write to the DCS."""
 QUICK_RESTORE = 10
+"""Seconds up to which the duration of a restore is not reported."""
 _TIME = "%Y-%m-%dT%H:%M:%SZ"
 
 switched_off = False

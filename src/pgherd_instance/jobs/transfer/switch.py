@@ -73,8 +73,8 @@ def forward(transfer: Transfer, followers: Sequence[Follower], last: Callable[[S
             with _as_rehearsed(link):
                 direct.copy_tables(link, tables.copied_directly(link.source, replicates=True))
                 _refresh_views(link)
-                views.record_content(link)
         if request.way_back:
+            views.record_content(link)
             prepare_way_back(transfer, link)
             baselines[link.target.name].of(link.target)
     if refused := next(logins.obstacles_at_target(transfer, links), None):
