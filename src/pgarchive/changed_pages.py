@@ -7,6 +7,7 @@ Invariants:
 
 * Every page is compared or copied while the server is in backup mode, so its WAL repairs pages that were changing.
 * ``pg_control`` is removed first and written last, so PostgreSQL cannot start on a partial copy.
+* The server keeps little WAL for the copy: each complete file is copied, and the session of a hanging client ends.
 * No other directory changes. A file with several hard links is replaced instead of patched.
 """
 
@@ -17,8 +18,8 @@ import hashlib
 import os
 import shutil
 import threading
-from collections.abc import Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import FIRST_EXCEPTION, ThreadPoolExecutor, wait
 from pathlib import Path
 from typing import Any
 
@@ -28,7 +29,7 @@ from pgarchive import server
 from pgarchive.data_directory import CONTROL, EMPTY_DIRECTORIES, selected
 from pgarchive.durability import sync, sync_tree
 from pgarchive.increment import PAGE
-from pgarchive.names import Timeline, history_file
+from pgarchive.names import Timeline, format_lsn, history_file, parse_lsn
 from pgarchive.progress import Progress
 from pgarchive.server import ServerError
 
@@ -48,6 +49,13 @@ LATERAL (
   ) pages WHERE sha256(page) <> substr(%s::bytea, number * 32 + 1, 32)
 ) differing"""  # noqa: S608
 SLOT = "SELECT pg_create_physical_replication_slot('pgarchive_' || pg_backend_pid(), true, true)"
+ADVANCE = "SELECT pg_replication_slot_advance('pgarchive_' || pg_backend_pid(), %s::pg_lsn)"
+POSITION = """
+SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END::text"""
+# PostgreSQL 12 and 13 lack this parameter.
+IDLE_LIMIT = "SELECT set_config(name, '10min', false) FROM pg_settings WHERE name = 'idle_session_timeout'"
+WAL_INTERVAL = 2.0
+"""Seconds between two looks for complete WAL files."""
 SESSION = """SET search_path = pg_catalog; SET jit = off; SET log_statement = none; SET log_duration = off;
 SET log_min_duration_statement = -1"""
 
@@ -68,13 +76,13 @@ def copy(conninfo: str, data: Path, threads: int, similar: Path | None = None) -
         start = server.start(session, identity, "pgarchive")
         files = list(_prepare(session, data, ""))
         pages = _Pages(data, similar, Progress("comparing with the server", sum(size for _, size in files)))
-        pages.copy_all(conninfo, [name for name, _ in sorted(files, key=lambda file: -file[1])], threads)
+        wal = _Wal(session, pages, start, identity.segment_size)
+        session.execute(IDLE_LIMIT)
+        largest_first = [name for name, _ in sorted(files, key=lambda file: -file[1])]
+        pages.copy_all(conninfo, largest_first, threads, meanwhile=wal.release_complete)
         control = _read_control(session)
         stopped = server.stop(session, identity, start)
-        wal = Timeline(start.segment.timeline).segments(start.lsn, stopped.lsn, identity.segment_size)
-        for name in map(str, wal):
-            if not pages.copy(session, f"pg_wal/{name}"):
-                raise ServerError(f"the server has removed the WAL file {name}")
+        wal.copy_until(stopped.lsn)
         pages.copy(session, f"pg_wal/{history_file(start.segment.timeline)}")
     (data / "pg_wal/archive_status").mkdir(mode=0o700)
     (data / "backup_label").write_text(stopped.label)
@@ -131,22 +139,26 @@ class _Pages:
         self._lock, self._failed = threading.Lock(), threading.Event()
         self.transferred = 0
 
-    def copy_all(self, conninfo: str, names: Sequence[str], threads: int) -> None:
-        """The first error ends all threads."""
+    def copy_all(self, conninfo: str, names: Sequence[str], threads: int, meanwhile: Callable[[], None]) -> None:
+        """Call ``meanwhile`` at intervals. The first error ends all threads."""
         left = iter(names)  # a list's iterator is thread-safe
 
         def copy_some() -> None:
+            with _connect(conninfo) as session:
+                while not self._failed.is_set() and (name := next(left, None)):
+                    self.copy(session, name)
+
+        with ThreadPoolExecutor(threads, "pages") as pool:
+            running = {pool.submit(copy_some) for _ in range(threads)}
             try:
-                with _connect(conninfo) as session:
-                    while not self._failed.is_set() and (name := next(left, None)):
-                        self.copy(session, name)
+                while running:
+                    ended, running = wait(running, WAL_INTERVAL, FIRST_EXCEPTION)
+                    for result in ended:
+                        result.result()
+                    meanwhile()
             except BaseException:
                 self._failed.set()
                 raise
-
-        with ThreadPoolExecutor(threads, "pages") as pool:
-            for result in [pool.submit(copy_some) for _ in range(threads)]:
-                result.result()
 
     def copy(self, session: Session, name: str) -> bool:
         """Return False if the server no longer has the file."""
@@ -182,6 +194,27 @@ class _Pages:
             self.transferred += len(received) + len(checksums)
         self._progress.add(length or 0)
         return None if length is None else int(length)
+
+
+class _Wal:
+    """Copies the WAL from the start of the backup, in the session that owns the slot."""
+
+    def __init__(self, session: Session, pages: _Pages, start: server.Started, segment_size: int) -> None:
+        self._session, self._pages, self._size = session, pages, segment_size
+        self._timeline, self._copied = Timeline(start.segment.timeline), start.lsn
+
+    def release_complete(self) -> None:
+        """Copy the complete files, and let the server remove them."""
+        ((position,),) = self._session.execute(POSITION).fetchall()
+        if (end := parse_lsn(position) // self._size * self._size) > self._copied:
+            self.copy_until(end)
+            self._session.execute(ADVANCE, [format_lsn(end)])
+
+    def copy_until(self, end: int) -> None:
+        for name in self._timeline.segments(self._copied, end, self._size) if end > self._copied else ():
+            if not self._pages.copy(self._session, f"pg_wal/{name}"):
+                raise ServerError(f"the server has removed the WAL file {name}")
+        self._copied = end
 
 
 def _opened(files: contextlib.ExitStack, path: Path) -> int | None:

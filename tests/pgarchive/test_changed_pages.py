@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import shutil
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -13,6 +14,7 @@ from pgarchive.data_directory import CONTROL
 from pgarchive.server import ServerError
 from tests.pgarchive.databases import place, source
 from tests.pgarchive.extent import ALL
+from tests.support.host.polling import eventually
 
 pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("archive-changed-pages")]
 
@@ -117,3 +119,25 @@ def test_a_failed_copy_cannot_start(primary):
             changed_pages.copy(database.conninfo, copy.data, 1)
         assert not (copy.data / CONTROL).exists()
     connection.execute("DROP TABLESPACE space")
+
+
+def test_the_server_keeps_no_complete_wal_for_a_copy_that_waits(primary):
+    database, connection = primary
+    kept_from = "SELECT restart_lsn >= %s FROM pg_replication_slots"
+    with place(database.major) as copy, ThreadPoolExecutor(1) as thread:
+        # Opening a pipe blocks one thread of the copy.
+        (similar := copy.folder / "similar").mkdir()
+        os.mkfifo(similar / "PG_VERSION")
+        copying = thread.submit(changed_pages.copy, database.conninfo, copy.data, 2, similar)
+        try:
+            eventually(lambda: any(copy.data.glob("base/*/*")))
+            for _ in range(2):
+                connection.execute("INSERT INTO event VALUES (0, 'during the copy')")
+                ((switched,),) = connection.execute("SELECT pg_switch_wal()").fetchall()
+            eventually(lambda: connection.execute(kept_from, [switched]).fetchone() == (True,))
+            connection.execute("CHECKPOINT")
+        finally:
+            (copy.data / "PG_VERSION").write_text("outdated")
+            (similar / "PG_VERSION").write_text("")
+        copying.result()
+        assert_equal(copy, connection)
