@@ -35,6 +35,7 @@ COMMANDS = {
     "finish-upgrade": "pgherd_instance.jobs.upgrade.finish:main",
     "follow-upgrade": "pgherd_instance.jobs.logical_upgrade.rollback:main",
     "forget-upgrade": "pgherd_instance.jobs.logical_upgrade.preparation:clean_up",
+    "delete-restore": "pgherd_instance.jobs.restore.job:delete_unfinished",
     "prove-backup": "pgherd_instance.jobs.backup.prove_backup:main",
     "check-image": "pgherd_instance.supervisor.image_check:main",
     "check-extensions": "pgherd_instance.supervisor.image_check:main",

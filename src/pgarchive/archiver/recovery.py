@@ -12,7 +12,7 @@ from pgarchive.archiver import settings
 from pgarchive.archiver.loader import Loader, threads_of
 from pgarchive.archiver.server import Server
 from pgarchive.archiver.service import PATIENCE, patient
-from pgarchive.errors import ArchiveError
+from pgarchive.errors import ArchiveError, Unavailable
 from pgarchive.wal import open_archive
 
 POLL_INTERVAL = 0.05
@@ -21,12 +21,18 @@ POLL_INTERVAL = 0.05
 class _Recovery:
     def __init__(self, loader: Loader) -> None:
         self._loader = loader
+        self.outage: Unavailable | None = None
 
     def push(self, name: str) -> None:
         raise ArchiveError(f"{name} is not archived: this archive is only read")
 
     def fetch(self, name: str, target: Path, *, patiently: bool) -> None:
-        patient(lambda: self._loader.fetch(name, target, or_tail=patiently), PATIENCE if patiently else 0)
+        try:
+            patient(lambda: self._loader.fetch(name, target, or_tail=patiently), PATIENCE if patiently else 0)
+        except Unavailable as error:
+            # Only a patient request ends the recovery when it fails.
+            self.outage = error if patiently else None
+            raise
 
 
 @contextlib.contextmanager
@@ -34,15 +40,22 @@ def fetching(variables: Mapping[str, str], data: Path) -> Iterator[str]:
     """Yield a ``restore_command`` for the server on ``data``. Raises ConfigurationError.
 
     The server should have the variables too. The command uses them if this process does not answer.
+
+    :raises Unavailable: the block failed because the store did, which the server's exit status does not tell.
     """
     loader = Loader(open_archive(variables), data / "pg_wal" / "ahead", threads_of(variables))
+    recovery = _Recovery(loader)
     with (
         contextlib.closing(loader),
         tempfile.TemporaryDirectory(prefix="pgf-") as directory,
-        Server(Path(directory, "socket"), _Recovery(loader)) as server,
+        Server(Path(directory, "socket"), recovery) as server,
     ):
         threading.Thread(target=server.serve_forever, args=(POLL_INTERVAL,), daemon=True, name="fetching").start()
         try:
             yield settings.restore_command(Path(directory, "socket"), Path(directory))
+        except Exception as error:
+            if recovery.outage is None:
+                raise
+            raise recovery.outage from error
         finally:
             server.shutdown()

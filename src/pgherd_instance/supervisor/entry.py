@@ -93,7 +93,7 @@ def settle(environment: Environment) -> bool:
     """
     layout = InstanceLayout.of(environment)
     interrupted = journal.unfinished(layout) is not None
-    if not interrupted:
+    if not (interrupted or layout.has_unfinished_restore()):
         delete_new_data(layout)
     moved = os.environ.pop(reexec.MOVED, "")
     if not (interrupted or moved or layout.all_previous() or layout.standby.exists()):

@@ -14,7 +14,7 @@ from functools import partial
 from pathlib import Path
 
 from pgherd_instance.sampler.files import is_enabled
-from pgherd_instance.system import children, lock, supervision
+from pgherd_instance.system import children, disk_space, lock, supervision
 from pgherd_instance.system.signals import bound_to_this
 from pgherd_instance.system.volume import HISTORY, VolumeLayout
 
@@ -28,6 +28,8 @@ SAMPLER_INTERVAL = 15.0
 """Seconds before the sampler's first start, and between two starts. A starting pod needs its CPU for recovery."""
 CHECKPOINT_LIMIT = 10.0
 """Seconds that a stopping primary waits for its checkpoint. Most of the pod's grace period must remain."""
+RESTORE_KEPT = 3600.0
+"""Seconds for which an interrupted restore in place can be continued."""
 POD = "pgherd_instance"
 
 
@@ -65,6 +67,7 @@ def of_this_pod(layout: VolumeLayout) -> list[Helper]:
             archiver = ["pgarchive", "--environment", archive, "archiver", str(layout.data), socket]
             helpers.append(Helper(lambda: archiver, ARCHIVER_INTERVAL))
         helpers.append(Helper(partial(_base_backup, layout, Path(archive))))
+    helpers.append(Helper(UnfinishedRestore(layout), UPGRADE_INTERVAL))
     helpers.append(Helper(partial(_logical_upgrade, layout.directory), UPGRADE_INTERVAL))
     if is_enabled("SAMPLER"):
         helpers.append(Helper(lambda: [POD, "sampler"], SAMPLER_INTERVAL, SAMPLER_INTERVAL))
@@ -101,6 +104,21 @@ def _logical_upgrade(directory: Path) -> list[str]:
         return [POD, "follow-upgrade"]
     is_abandoned = (directory / lock.PUBLISHED).exists() and not lock.is_held(directory)
     return [POD, "forget-upgrade"] if is_abandoned else []
+
+
+class UnfinishedRestore:
+    """Its deletion is due when no job has continued it for ``seconds``, or as soon as the database needs the space."""
+
+    def __init__(self, layout: VolumeLayout, seconds: float = RESTORE_KEPT) -> None:
+        self._layout, self._seconds = layout, seconds
+        self._in_use = time.monotonic()
+
+    def __call__(self) -> list[str]:
+        if not self._layout.has_unfinished_restore() or lock.is_held(self._layout.directory):
+            self._in_use = time.monotonic()
+            return []
+        is_wanted = time.monotonic() < self._in_use + self._seconds
+        return [] if is_wanted and disk_space.measure(self._layout.root).has_space_for(0) else [POD, "delete-restore"]
 
 
 def _claim_run(next_run: Path, *markers: Path) -> bool:

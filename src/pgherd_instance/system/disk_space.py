@@ -6,11 +6,12 @@ the volume is enlarged, and no rows can be deleted. So the database becomes read
 WRITE``. Transactions that are already writing are terminated when half of the reserve is used. Writes resume
 automatically when there is enough space again.
 
-Everything here is pure except :func:`measure`.
+Everything here is pure except :func:`measure` and :func:`used_by`.
 """
 
 from __future__ import annotations
 
+import contextlib
 import os
 from collections import deque
 from collections.abc import Mapping
@@ -68,6 +69,16 @@ def measure(directory: Path) -> Volume:
     """Measure the file system that contains this directory."""
     found = os.statvfs(directory)
     return Volume((found.f_blocks - found.f_bfree + found.f_bavail) * found.f_frsize, found.f_bavail * found.f_frsize)
+
+
+def used_by(directory: Path) -> int:
+    """Return the bytes that the files below a directory occupy."""
+    used = 0
+    for parent, _, files in os.walk(directory):
+        for name in files:
+            with contextlib.suppress(FileNotFoundError):
+                used += os.lstat(os.path.join(parent, name)).st_blocks * 512
+    return used
 
 
 @dataclass

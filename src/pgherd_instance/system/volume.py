@@ -10,8 +10,12 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from pgarchive.restored_parts import MARK
+
 HISTORY = "pgherd.history"
 """The record in a data directory (:mod:`pgherd_instance.generations.history`)."""
+REPLAYING = "pgherd.replaying"
+"""Exists in a copy from the end of its files' restore to the end of its recovery, and names the target."""
 SPARE = "spare_"
 
 
@@ -34,6 +38,10 @@ class VolumeLayout:
     def new(self) -> Path:
         """The directory in which the new data is built."""
         return self.data.with_name(f"{self.data.name}_new")
+
+    def has_unfinished_restore(self) -> bool:
+        """True if :attr:`new` holds a restore in place that runs, or that another attempt can continue."""
+        return any((self.new / name).exists() for name in (MARK, REPLAYING))
 
     @property
     def old(self) -> Path:

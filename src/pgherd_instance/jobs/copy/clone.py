@@ -18,9 +18,7 @@ from typing import Any
 
 import psycopg
 
-from pgarchive import environment, progress, recovery
-from pgarchive import restore as restoring
-from pgarchive.archiver.recovery import fetching
+from pgarchive import environment, progress, restore
 from pgarchive.catalog import Found, directories_of, read_catalog
 from pgarchive.choose import Impossible, Target
 from pgarchive.errors import ArchiveError
@@ -29,16 +27,11 @@ from pgherd_instance.generations import timelines
 from pgherd_instance.jobs.copy import basebackup, copy_progress
 from pgherd_instance.jobs.copy.clone_source import refuse_other_namespace
 from pgherd_instance.jobs.copy.copied_data import Copy
-from pgherd_instance.postgres import connection, postmaster
-from pgherd_instance.postgres.replay import reporting_progress
-from pgherd_instance.system import whole_files
+from pgherd_instance.postgres import archive_copy, connection
 from pgherd_instance.system.errors import ConfigurationError, InstanceError
 from pgherd_instance.system.volume import major_of
 
 logger = logging.getLogger(__name__)
-
-REPLAYING = "pgherd.replaying"
-"""Exists in a copy from the end of its files' restore to the end of its recovery, and names the target."""
 
 
 def from_primary(arguments: Sequence[str]) -> int:
@@ -108,7 +101,8 @@ def from_archive(arguments: Sequence[str]) -> int:
             copy = Copy.beginning(connection.patroni(), options.datadir)
             copy.require(str(choice.chain[-1].major))
             with copy_progress.reporting(options.datadir, f"restoring {choice.chain[-1].name}"):
-                _restore_files(found, copy.layout.data)
+                how = restore.Options(threads=restore.threads_of(found.directory.variables))
+                archive_copy.restore_files(copy.layout, copy.layout.data, target, found, how)
                 progress.say(f"replaying the WAL up to {limit}")
                 _replay(found, copy)
             copy.complete()
@@ -117,31 +111,10 @@ def from_archive(arguments: Sequence[str]) -> int:
     return 0
 
 
-def _restore_files(found: Found, data: Path) -> None:
-    """Continue where an earlier attempt with the same source and target has stopped.
-
-    PostgreSQL continues an interrupted recovery from its last restartpoint.
-    """
-    last, note = found.choice.chain[-1], data / REPLAYING
-    goal = f"{last.name} of {last.system_identifier}, timeline {found.choice.timeline.number}, up to {found.limit}"
-    is_replaying = note.exists() and (data / "recovery.signal").exists() and not (data / restoring.MARK).exists()
-    if is_replaying and note.read_text() == goal:
-        postmaster.stop(data)
-        return
-    if data.exists():
-        # The restore continues what an earlier attempt has left, or empties it and its tablespaces.
-        (data / restoring.MARK).touch()
-    options = restoring.Options(threads=restoring.threads_of(found.directory.variables))
-    restoring.restore(found.directory.archive, found.choice.chain, data, options)
-    whole_files.write(note, goal)
-
-
 def _replay(found: Found, copy: Copy) -> None:
-    data, variables = copy.layout.data, found.directory.variables
-    with fetching(variables, data) as command, reporting_progress(data, found.choice):
-        settings = {**_resources(connection.patroni()), **recovery.settings(found.choice, found.limit, command)}
-        settings["recovery_end_command"] = f"rm -f {REPLAYING}"
-        copy.end_recovery(settings, {**without_archives(os.environ), **variables})
+    with archive_copy.replaying(found, copy.layout.data) as target:
+        settings = {**_resources(connection.patroni()), **target}
+        copy.end_recovery(settings, {**without_archives(os.environ), **found.directory.variables})
 
 
 def _resources(patroni: Mapping[str, Any]) -> dict[str, str]:

@@ -42,7 +42,8 @@ def _run(prepare: Prepare, job: Job) -> None:
         _end_interrupted(layout, job.dcs)
         prepare(job, Journal(journal.Phase.PAUSE, version, version, members=members, operation=job.request.id))
     except (InstanceError, psycopg.Error, OSError) as error:
-        delete_data(layout.new)
+        if not layout.has_unfinished_restore():
+            delete_data(layout.new)
         own_extensions.create_again(layout)
         job.say(Phase.FAILED, str(error).strip())
         logger.error("%s", error)

@@ -5,7 +5,8 @@ So the restore is committed by one write, a rollback is one write too, and no me
 
 With a running primary (:mod:`job`, :mod:`restore_in_place`):
 
-1. The primary restores the archive into ``data_new`` while it serves clients.
+1. The primary restores the archive into ``data_new`` while it serves clients. After a restart of the pod or an
+   outage of the store, the next job continues that copy. The supervisor has it deleted if none comes.
 2. Patroni is paused, and the server stops. The restored data starts a timeline without ancestors, beyond the end of the
    old WAL. It overwrites nothing in the archive, so every time before and after the restore stays recoverable.
 3. The switch is recorded in the restored data, and the directories are swapped. The old data becomes the primary's

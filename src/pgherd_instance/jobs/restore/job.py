@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import replace
 
 from pgarchive.progress import listening
@@ -11,6 +12,10 @@ from pgherd_instance.jobs.cutover.prepare import job_type
 from pgherd_instance.jobs.cutover.stop import stop_the_server
 from pgherd_instance.jobs.restore import restore_in_place, without_server
 from pgherd_instance.jobs.runner import Job
+from pgherd_instance.postgres import connection
+from pgherd_instance.postgres.data_directory import delete_data
+from pgherd_instance.postgres.programs import InstanceLayout
+from pgherd_instance.system import lock
 from pgjobs import Phase
 
 
@@ -30,6 +35,15 @@ def _restore(job: Job, entry: Journal) -> None:
         timeline = restore_in_place.restore_data(job.layout, entry.target_time)
     checks.require_leader(job.dcs)
     stop_the_server(job, replace(entry, timeline=timeline))
+
+
+def delete_unfinished(_: Sequence[str]) -> int:
+    """Delete an interrupted restore that no job continues. Return the exit status."""
+    layout = InstanceLayout.configured(connection.patroni())
+    with lock.held(layout.directory) as acquired:
+        if acquired and layout.has_unfinished_restore():
+            delete_data(layout.new)
+    return 0
 
 
 JOB = job_type(_restore)

@@ -13,12 +13,11 @@ from pathlib import Path
 from google_crc32c import value as crc32c
 from psycopg.conninfo import make_conninfo
 
-from pgarchive import data_size, environment, recovery, restore
+from pgarchive import data_size, environment
 from pgarchive.archive import open_archive
-from pgarchive.archiver.recovery import fetching
 from pgarchive.catalog import Found, directories_of, read_catalog
 from pgarchive.choose import Impossible, Target
-from pgarchive.errors import ArchiveError
+from pgarchive.errors import ArchiveError, Unavailable
 from pgarchive.history import Generation
 from pgarchive.locate import Refusal, locate
 from pgarchive.names import parse_lsn
@@ -28,11 +27,11 @@ from pgherd_instance.config.archive_settings import FROM_ARCHIVE
 from pgherd_instance.generations import history, previous, timelines
 from pgherd_instance.generations.journal import Journal
 from pgherd_instance.generations.switch import Steps
-from pgherd_instance.postgres import connection, passwords
+from pgherd_instance.postgres import archive_copy, connection, passwords
 from pgherd_instance.postgres.data_directory import CONTROL, control, delete_data
 from pgherd_instance.postgres.headroom import Headroom, NoHeadroom
 from pgherd_instance.postgres.programs import InstanceLayout
-from pgherd_instance.postgres.replay import replay, reporting_progress
+from pgherd_instance.postgres.replay import replay
 from pgherd_instance.replication import subscriptions
 from pgherd_instance.system import disk_space, tablespaces
 from pgherd_instance.system.errors import InstanceError
@@ -57,12 +56,16 @@ def check(layout: InstanceLayout, target_time: str) -> str:
 def restore_data(layout: InstanceLayout, target_time: str) -> int:
     """Restore into ``layout.new``, shut it down cleanly, and return the timeline on which it can continue.
 
-    Raises InstanceError, in which case the current data is unchanged.
+    Raises InstanceError, in which case the current data is unchanged. After an outage of the store, the copy stays.
     """
     found = _find(layout, target_time)
-    delete_data(layout.new)
+    if not layout.has_unfinished_restore():
+        delete_data(layout.new)
     try:
-        _restore(layout, found)
+        _restore(layout, _target(target_time), found)
+    except Unavailable as error:
+        fix = "To fix: repeat the command within an hour, and it continues where it stopped"
+        raise InstanceError(f"the archive is unavailable: {error}. {fix}") from None
     except NoHeadroom as error:
         raise InstanceError(f"the restore was stopped to protect the running database: {error}") from None
     except ArchiveError as error:
@@ -77,16 +80,17 @@ def restore_data(layout: InstanceLayout, target_time: str) -> int:
     return timelines.after(max(current, timelines.newest(found.directory.archive)))
 
 
-def _restore(layout: InstanceLayout, found: Found) -> None:
-    headroom, choice, variables = Headroom(layout.root), found.choice, found.directory.variables
-    restore.restore(found.directory.archive, choice.chain, layout.new, headroom.restore_options(variables))
-    with (
-        fetching(variables, layout.new) as command,
-        headroom.watching(layout.new),
-        reporting_progress(layout.new, choice),
-    ):
-        settings = {**headroom.server_settings(), **recovery.settings(choice, found.limit, command)}
-        replay(layout.new, connection.programs(), settings, {**os.environ, **variables})
+def _restore(layout: InstanceLayout, target: Target, found: Found) -> None:
+    headroom, variables = Headroom(layout.root), found.directory.variables
+    try:
+        archive_copy.restore_files(layout, layout.new, target, found, headroom.restore_options(variables))
+        with archive_copy.replaying(found, layout.new) as recovery, headroom.watching(layout.new):
+            settings = {**headroom.server_settings(), **recovery}
+            replay(layout.new, connection.programs(), settings, {**os.environ, **variables})
+    except Exception as error:
+        if not isinstance(error, Unavailable):
+            delete_data(layout.new)
+        raise
 
 
 def complete(layout: InstanceLayout, entry: Journal) -> None:
@@ -116,7 +120,7 @@ def _find(layout: InstanceLayout, target_time: str) -> Found:
     if section is None:
         raise InstanceError("this cluster has no archive")
     previous.require_none(layout)
-    target = Target(time=datetime.fromisoformat(target_time))
+    target = _target(target_time)
     try:
         variables = dict(environment.read(Path(section["environment"])))
         require_owner(open_archive(variables).store)
@@ -131,9 +135,15 @@ def _find(layout: InstanceLayout, target_time: str) -> Found:
     if newest.tablespaces or tablespaces.exist(layout.data):
         raise InstanceError("an in-place restore does not support tablespaces. To fix: restore into a new cluster")
     headroom, volume = Headroom(layout.root), disk_space.measure(layout.root)
-    headroom.require_disk(int(data_size.of_chain(found.choice.chain).likely(volume.size - volume.free) * SPACE_FACTOR))
+    restored = disk_space.used_by(layout.new) if layout.has_unfinished_restore() else 0
+    size = data_size.of_chain(found.choice.chain).likely(volume.size - volume.free - restored)
+    headroom.require_disk(max(0, int(size * SPACE_FACTOR) - restored))
     headroom.server_settings()
     return found
+
+
+def _target(target_time: str) -> Target:
+    return Target(time=datetime.fromisoformat(target_time))
 
 
 def _require_current_version(located: Generation | Refusal) -> None:

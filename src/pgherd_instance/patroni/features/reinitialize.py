@@ -25,7 +25,6 @@ until its next cycle. The member that has swapped in the kept data has the only 
 from __future__ import annotations
 
 import logging
-import os
 import re
 import shlex
 import shutil
@@ -40,6 +39,7 @@ from patroni.postgresql.rewind import REWIND_STATUS
 from pgherd_instance.patroni.features.divergence import divergence
 from pgherd_instance.patroni.features.missing_wal import missing_wal
 from pgherd_instance.postgres.sessions import TOTAL_SIZE
+from pgherd_instance.system import disk_space
 from pgherd_instance.system.patching import Original, wrap
 
 logger = logging.getLogger(__name__)
@@ -169,14 +169,7 @@ def find_obstacle(ha: Any, leader: Any) -> str:
 
 def free_space_without(data: Path) -> int:
     """Return the number of bytes that would be free without this directory."""
-    used = 0
-    for directory, _, files in os.walk(data):
-        for name in files:
-            try:
-                used += os.lstat(os.path.join(directory, name)).st_blocks * 512
-            except FileNotFoundError:
-                continue
-    return shutil.disk_usage(data).free + used
+    return shutil.disk_usage(data).free + disk_space.used_by(data)
 
 
 def _connected(rewind: Any, leader: Any) -> Any:

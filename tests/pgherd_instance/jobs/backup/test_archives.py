@@ -15,7 +15,7 @@ from pgarchive import proof
 from pgarchive.archive import backups, open_archive
 from pgarchive.archiver.archived_until import archived_until
 from pgherd_instance.config.wal_environment import ON_THIS_MACHINE
-from pgherd_instance.jobs.copy.clone import REPLAYING
+from pgherd_instance.system.volume import REPLAYING
 from tests.pgarchive.extent import only_in_all
 from tests.pgherd_instance import api_server
 from tests.pgherd_instance.jobs.backup.archives import archiving

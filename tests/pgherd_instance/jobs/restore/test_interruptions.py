@@ -1,0 +1,68 @@
+"""A restore in place continues after a restart of the pod or an outage of the store."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from pgarchive.restore import MARK
+from pgherd_instance.system.volume import REPLAYING, VolumeLayout
+from tests.pgherd_instance.jobs.restore.restores import MAJOR, archived, restore_to, rows, spoiled
+from tests.pgherd_instance.jobs.upgrade.upgrades import report
+from tests.pgherd_instance.pods import Pods, wait
+
+pytestmark = [pytest.mark.cluster, pytest.mark.long]
+
+
+def test_an_outage_and_a_restart_repeat_nothing(pods: Pods) -> None:
+    (pod,), place = archived(pods, "again", 1)
+    archive, layout = Path(place["WALG_FILE_PREFIX"]), VolumeLayout(pod.data)
+    pod.sql("CREATE TABLE early ()")
+    segment = pod.sql("SELECT pg_walfile_name(pg_switch_wal())")
+    moment = spoiled(pod)
+    (last_part,) = archive.glob("basebackups_005/*/tar_partitions/pg_control*")
+    last_part.chmod(0)
+    with pytest.raises(subprocess.CalledProcessError):
+        restore_to(pod, moment)
+    assert "repeat the command within an hour" in report(pods, pod)["message"]
+    last_part.chmod(0o644)
+    witness = layout.new / "witness"
+    witness.touch()
+
+    # Reading from a pipe blocks the replay.
+    (stored,) = archive.glob(f"wal_005/{segment}*")
+    aside = stored.rename(pods.folder / "aside")
+    os.mkfifo(stored)
+    script = f"{pod.root}/scripts/inplace_upgrade.py"
+    job = pod.begin(f"PGVERSION={MAJOR}", "python3", script, "1", "--past", moment)
+    wait("it replays", lambda: (layout.new / "postmaster.pid").exists(), pod)
+    pod.end()
+    job.wait()
+    aside.replace(stored)
+    pod.start()
+    wait("the current data serves", lambda: pod.is_primary() and rows(pod) == "0", pod)
+    restore_to(pod, moment)
+    wait("the past serves", lambda: pod.is_primary() and rows(pod) == "20000", pod)
+    assert {file.name for file in pod.data.glob("*")} & {witness.name, REPLAYING, MARK} == {witness.name}
+
+
+def test_a_damaged_backup_leaves_no_copy_and_an_abandoned_one_is_deleted(pods: Pods) -> None:
+    (pod,), place = archived(pods, "left", 1)
+    moment, layout = spoiled(pod), VolumeLayout(pod.data)
+    (last_part,) = Path(place["WALG_FILE_PREFIX"]).glob("basebackups_005/*/tar_partitions/pg_control*")
+    last_part.chmod(0)
+    with pytest.raises(subprocess.CalledProcessError):
+        restore_to(pod, moment)
+    assert layout.has_unfinished_restore()
+    pod.run(pod.sandbox.python, "-m", "pgherd_instance", "delete-restore")
+    assert not layout.new.exists()
+
+    last_part.chmod(0o644)
+    last_part.write_bytes(b"damaged")
+    with pytest.raises(subprocess.CalledProcessError):
+        restore_to(pod, moment)
+    assert last_part.name in report(pods, pod)["message"]
+    assert not layout.new.exists()
