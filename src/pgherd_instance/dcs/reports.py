@@ -36,11 +36,14 @@ def kinds(layout: VolumeLayout) -> list[str]:
     return [file.stem for file in layout.directory.glob(f"*{SUFFIX}")]
 
 
-def publish(layout: VolumeLayout, dcs: Dcs, kind: str, report: Report) -> None:
-    """Store and publish a report with the current time. A full volume must not stop the job, so it is only logged."""
+def publish(layout: VolumeLayout, dcs: Dcs, kind: str, report: Report, *, stores_message: bool = False) -> None:
+    """Store and publish a report with the current time. A full volume must not stop the job, so it is only logged.
+
+    A report that differs only in its message is stored if ``stores_message``.
+    """
     report = msgspec.structs.replace(report, at=datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ"))
     with _in_order(layout):
-        stored = read(layout, kind)
+        stored = None if stores_message else read(layout, kind)
         if stored is None or msgspec.structs.replace(stored, message=report.message, at=report.at) != report:
             try:
                 whole_files.write_durably(_file(layout, kind), msgspec.json.encode(report))
@@ -57,9 +60,12 @@ def report_switch(layout: VolumeLayout, dcs: Dcs, job: str, phase: Phase, messag
 
 
 def report_progress(layout: VolumeLayout, dcs: Dcs, message: str) -> None:
-    """Replace the message of the switch. Its phase stays, because the operator holds the clients by it."""
+    """Replace the message of the switch. Its phase stays, because the operator holds the clients by it.
+
+    No job runs by now, so each request of the operator publishes the stored report again.
+    """
     if report := read(layout, UPGRADE):
-        publish(layout, dcs, UPGRADE, msgspec.structs.replace(report, message=message))
+        publish(layout, dcs, UPGRADE, msgspec.structs.replace(report, message=message), stores_message=True)
 
 
 def publish_again(layout: VolumeLayout, dcs: Dcs, kind: str) -> None:
