@@ -20,8 +20,10 @@ from pgarchive.sentinel import Backup
 
 NO_BACKUP_YET = Refusal("the cluster's latest data has no backup yet", "name a time, or wait for that backup")
 
-REPLAY_RATE = 200 * 2**20
-"""Bytes of WAL that a server is assumed to replay in a second."""
+REPLAY_RATE = 100 * 2**20
+"""Bytes of fetched WAL that a server replays in a second, as in ``benchmarks/recovery.py``."""
+MEASURABLE = 2**30
+"""Bytes from which the duration of a backup tells the speed of the store and the disk."""
 
 
 @dataclass(frozen=True)
@@ -70,8 +72,11 @@ class Choice:
 
     @property
     def seconds(self) -> float:
-        """The expected duration. Restoring a backup moves the same files and bytes as taking it, which was measured."""
-        return sum((one.finished - one.started).total_seconds() for one in self.chain) + self.wal_size / REPLAY_RATE
+        """The expected duration. A restore moves the same files as the backups did, and the WAL at their speed."""
+        taken = [(one.finished - one.started).total_seconds() for one in self.chain]
+        size = self.chain[0].uncompressed_size
+        fetching = taken[0] / size if size >= MEASURABLE else 0
+        return sum(taken) + self.wal_size * (fetching + 1 / REPLAY_RATE)
 
 
 @dataclass(frozen=True)
