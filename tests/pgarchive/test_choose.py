@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from datetime import datetime, timedelta
 from itertools import pairwise
 
@@ -10,7 +11,7 @@ import pytest
 from pgarchive.choose import Choice, Impossible, Target, all_windows, choose, windows
 from pgarchive.contents import Contents
 from pgarchive.history import TICK, Generation, History, SwitchKind
-from pgarchive.names import SEGMENT_SIZE
+from pgarchive.names import SEGMENT_SIZE, Timeline
 from tests.pgarchive.timelines import DATA, absence, contents, full_backup, increment_on, time_of, with_history
 
 FIRST = full_backup(10)
@@ -194,3 +195,14 @@ def test_the_end_of_the_archive_is_refused_until_new_data_has_a_backup() -> None
     recorded = with_history(archive, History().after(SwitchKind.RESTORE, DATA, RESTORED, time_of(19)))
     for each in (archive, recorded):
         assert "has no backup yet" in refused(each, Target()).reason
+
+
+def test_the_speed_of_a_large_backup_enters_the_estimate_of_the_replay() -> None:
+    def replay_seconds(backup_size: int, backup_seconds: int) -> float:
+        started = FIRST.finished - timedelta(seconds=backup_seconds)
+        choice = Choice((replace(FIRST, started=started, uncompressed_size=backup_size),), Timeline(1))
+        assert choice.seconds == backup_seconds
+        return replace(choice, wal_size=10 << 30).seconds - choice.seconds
+
+    assert replay_seconds(10 << 30, 500) - replay_seconds(10 << 30, 100) == pytest.approx(400)
+    assert replay_seconds(30 << 20, 500) == pytest.approx(replay_seconds(30 << 20, 1))
