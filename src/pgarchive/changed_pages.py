@@ -78,8 +78,7 @@ def copy(conninfo: str, data: Path, threads: int, similar: Path | None = None) -
         pages = _Pages(data, similar, Progress("comparing with the server", sum(size for _, size in files)))
         wal = _Wal(session, pages, start, identity.segment_size)
         session.execute(IDLE_LIMIT)
-        largest_first = [name for name, _ in sorted(files, key=lambda file: -file[1])]
-        pages.copy_all(conninfo, largest_first, threads, meanwhile=wal.release_complete)
+        pages.copy_all(conninfo, evenly_mixed(files), threads, meanwhile=wal.release_complete)
         control = _read_control(session)
         stopped = server.stop(session, identity, start)
         wal.copy_until(stopped.lsn)
@@ -93,6 +92,16 @@ def copy(conninfo: str, data: Path, threads: int, similar: Path | None = None) -
     aside.rename(data / CONTROL)
     sync(aside.parent)
     return pages.transferred
+
+
+def evenly_mixed(files: Sequence[tuple[str, int]]) -> list[str]:
+    """Return the names in rounds, each of one large file and its share of the small ones.
+
+    Small files take time but have few bytes. Spread evenly, they do not distort the estimate of the remaining time.
+    """
+    by_size = sorted(files, key=lambda file: -file[1])
+    rounds = sum(size for _, size in files) // max(by_size[0][1], 1) or 1
+    return [name for first in range(rounds) for name, _ in by_size[first::rounds]]
 
 
 def _connect(conninfo: str) -> Session:

@@ -141,3 +141,10 @@ def test_the_server_keeps_no_complete_wal_for_a_copy_that_waits(primary):
             (similar / "PG_VERSION").write_text("")
         copying.result()
         assert_equal(copy, connection)
+
+
+def test_small_files_are_spread_between_the_large_ones():
+    files = [*((f"small {number}", 8192) for number in range(400)), *((f"large {n}", 2**30) for n in range(4))]
+    order = changed_pages.evenly_mixed(files)
+    assert sorted(order) == sorted(name for name, _ in files)
+    assert [place for place, name in enumerate(order) if name.startswith("large")] == [0, 101, 202, 303]

@@ -121,7 +121,8 @@ def until_settled(
 ) -> Forecast:
     """Plan and simulate until nothing is left to do. Leaves ``world`` in its final state."""
     steps: list[ForecastStep] = []
-    measured = measured.at_least(estimates_of([one.member for one in world.observed.instances if one.member]))
+    estimates = estimates_of([one.member for one in world.observed.instances if one.member])
+    measured = measured.at_least(estimates)
     unforeseen = list(_unknown(world.observed))
     waiting = _Waiting(_unhealthy(world.observed))
     world.observed = _begun(world.observed, world.now)
@@ -143,7 +144,8 @@ def until_settled(
         settle(world)
         moved = world.observed is not this.observed
         if any(instance.uid not in before for instance in world.observed.instances):
-            taken = [_with_start(item, measured.of_kind(START_OF_A_POD)) for item in taken]
+            copying = estimates.restore if len(world.observed.instances) > len(before) else 0
+            taken = [_with_start(item, measured.of_kind(START_OF_A_POD) + copying) for item in taken]
         steps += [waiting.explain(item) for item in taken]
         if moved or taken:
             world.now += max(PASS, timedelta(seconds=sum(item.seconds for item in taken)))

@@ -44,6 +44,12 @@ def test_a_rebuild_takes_as_long_as_the_backup_did():
     assert 3600 < forecast(cluster.observed, cluster.config, NOW).seconds < 3700
 
 
+def test_a_new_member_takes_as_long_as_the_backup_did():
+    members = [LEADER.but(tags={"archive": {"backup": "2026-03-01T00:00:00Z", "restore": 3600}}), REPLICA]
+    cluster = make_cluster(members, spec={"numberOfInstances": 3}, was={"numberOfInstances": 2})
+    assert 3600 < forecast(cluster.observed, cluster.config, NOW).seconds < 3700
+
+
 def test_writes_pause_for_a_part_of_a_step() -> None:
     """Its end is recorded later, when the operator sees the cluster healthy again."""
     began = datetime.fromisoformat("2026-03-01T12:00:00+00:00")

@@ -104,7 +104,8 @@ def rebuild(cluster: Cluster, operation: PostgresOperation) -> Progress:
         is_lost = not restarted and state not in COPYING and begun.age(cluster.now) > REBUILD_SHOWS_WITHIN
         again = (_rebuild(operation, instance, repeated=True),) if is_lost and can_copy else ()
         copying = instance.member.copying if instance.member else ""
-        return running(f"{name} copies the data: {copying or state}", None, *again)
+        has_begun = restarted or state in COPYING
+        return running(f"{name} copies the data: {copying or (state if has_begun else 'not begun yet')}", None, *again)
     if instance.is_leader:
         return failed(f"{name} is the leader; request a Switchover first")
     if leader is None or not can_copy:
