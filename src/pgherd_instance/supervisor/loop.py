@@ -106,7 +106,7 @@ def _wait(
         if status is not None:
             if restarting:
                 return reexec.REQUESTED, True
-            if not asked:
+            if not asked and status != reexec.OTHER_DATA:
                 reason = termination_log.read()
                 logger.error("Patroni exited unexpectedly with status %d%s", status, f". {reason}" if reason else "")
             # No later signal would stop a main program that starts again, because the node sends only one.
