@@ -27,11 +27,12 @@ FIRST, LONGEST = 3.0, 60.0
 class Progress:
     """Counts the bytes of one transfer. Several threads may add to it.
 
-    ``total`` in bytes; 0 if it is unknown.
+    ``total`` is 0 if it is unknown. With a ``unit``, such as ``tables``, the numbers are not bytes.
     """
 
-    def __init__(self, title: str, total: int, clock: Callable[[], float] = time.monotonic) -> None:
+    def __init__(self, title: str, total: int, clock: Callable[[], float] = time.monotonic, unit: str = "") -> None:
         self.title, self.total, self.done = title, total, 0
+        self._show = (lambda count: f"{count} {unit}") if unit else readable
         self._clock, self._begin = clock, clock()
         self._next = self._begin + FIRST
         self._told: int | None = None
@@ -68,10 +69,10 @@ class Progress:
     def describe(self, elapsed: float) -> str:
         """The line for this many seconds since the start."""
         if not self.total:
-            return f"{self.title}: {readable(self.done)}"
+            return f"{self.title}: {self._show(self.done)}"
         # An estimate of the total can be too low, and 100 % would claim an end.
         share = min(self.done * 100 // self.total, 99 if self.done != self.total else 100)
-        line = f"{self.title}: {readable(self.done)} of {readable(max(self.total, self.done))} ({share} %)"
+        line = f"{self.title}: {self._show(self.done)} of {self._show(max(self.total, self.done))} ({share} %)"
         if self.total * ESTIMATED_FROM < self.done < self.total and elapsed > 0:
             line += f", about {duration(elapsed * (self.total - self.done) / self.done)} left"
         return line

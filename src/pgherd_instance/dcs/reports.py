@@ -65,7 +65,8 @@ def report_progress(layout: VolumeLayout, dcs: Dcs, message: str) -> None:
     No job runs by now, so each request of the operator publishes the stored report again.
     """
     if report := read(layout, UPGRADE):
-        publish(layout, dcs, UPGRADE, msgspec.structs.replace(report, message=message), stores_message=True)
+        progress = msgspec.structs.replace(report, message=message, result={"progress": "true"})
+        publish(layout, dcs, UPGRADE, progress, stores_message=True)
 
 
 def publish_again(layout: VolumeLayout, dcs: Dcs, kind: str) -> None:

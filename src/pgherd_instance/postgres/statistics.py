@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 
 from psycopg.conninfo import make_conninfo
 
+from pgarchive.progress import Progress
 from pgherd_instance.postgres import connection, sessions
 from pgherd_instance.postgres.restarts import repeat_after_restart
 
@@ -20,24 +21,28 @@ def main(_: Sequence[str]) -> int:
     return 0 if analyze(["--analyze-only"]) else 1
 
 
-def analyze(options: Sequence[str]) -> bool:
+def analyze(options: Sequence[str], progress: Progress | None = None) -> bool:
     """Run ``vacuumdb`` with these options in all databases, and again if a restart interrupts it.
 
-    Return True if it succeeds.
+    Return True if it succeeds. ``progress`` counts the tables.
     """
     server = connection.local()
-    return repeat_after_restart(make_conninfo(**server), lambda: analyze_databases(server, options))
+    return repeat_after_restart(make_conninfo(**server), lambda: analyze_databases(server, options, progress))
 
 
-def analyze_databases(server: Mapping[str, str], options: Sequence[str]) -> bool:
+def analyze_databases(server: Mapping[str, str], options: Sequence[str], progress: Progress | None = None) -> bool:
     """``vacuumdb --all`` ends at its first error, so each database then gets its own attempt. Raises psycopg.Error."""
     # Other processes can read the command line.
     environment = {**os.environ, "PGPASSWORD": server["password"]}
     address = make_conninfo(**{key: value for key, value in server.items() if key != "password"})
 
     def vacuumdb(*target: str) -> bool:
-        command = ["vacuumdb", *options, "--quiet", *target]
-        return subprocess.run(command, env=environment, stdin=subprocess.DEVNULL).returncode == 0
+        command = ["vacuumdb", *options, "--quiet", "--echo", *target]
+        with subprocess.Popen(command, env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE) as program:
+            for statement in program.stdout or ():
+                if progress and statement.startswith(b"ANALYZE "):
+                    progress.add(1)
+        return program.returncode == 0
 
     if vacuumdb("--all", "--maintenance-db", address):
         return True

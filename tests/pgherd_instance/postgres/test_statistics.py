@@ -6,6 +6,8 @@ import os
 
 import psycopg
 
+from pgarchive.progress import Progress
+from pgherd_instance.jobs.upgrade.finish import TABLES
 from pgherd_instance.postgres.statistics import analyze_databases
 from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, binaries, running_server
 
@@ -31,3 +33,15 @@ def test_a_database_that_fails_does_not_keep_later_ones_without_statistics(monke
             assert not analyze_databases(server, ["--analyze-only"])
             assert shop.execute("SELECT count(*) FROM pg_stats WHERE tablename = 'orders'").fetchone() == (1,)
     assert caplog.messages == ["statistics are incomplete in these databases: postgres"]
+
+
+def test_each_analyzed_table_counts_as_progress(monkeypatch):
+    monkeypatch.setenv("PATH", f"{binaries(18) / 'bin'}:{os.environ['PATH']}")
+    with running_server(18, {"autovacuum": "off"}) as running:
+        server = {"host": running.host, "port": str(running.port), "user": "postgres", "dbname": "postgres"}
+        server["password"] = SUPERUSER_PASSWORD.reveal()
+        with psycopg.connect(**server, autocommit=True) as session:
+            ((tables,),) = session.execute(TABLES).fetchall()
+        progress = Progress("statistics", 2 * tables, unit="tables")  # template1 has the same
+        assert analyze_databases(server, ["--analyze-only"], progress)
+    assert progress.describe(1) == f"statistics: {2 * tables} tables of {2 * tables} tables (100 %)"

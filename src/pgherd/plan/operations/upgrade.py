@@ -187,7 +187,8 @@ def _follow(cluster: Cluster, operation: PostgresOperation, begun: OperationStep
     if others:
         return running(f"PostgreSQL {target} is running; {', '.join(others)} is rejoining")
     if report is not None and report.phase is not JobPhase.DONE:
-        return running(f"PostgreSQL {target} is running; statistics and extensions follow")
+        last_step = report.message if report.result.get("progress") else "statistics and extensions follow"
+        return running(f"PostgreSQL {target} is running; {last_step}")
     message = f"{message}; {rollback_hint(cluster)}"
     now = cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ")
     mark = annotate(cluster, {SUCCEEDED_AT: now}, f"upgraded to PostgreSQL {target}")

@@ -7,13 +7,14 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Mapping, Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import psycopg
 from psycopg import sql
 
 import pgjobs
-from pgherd_instance.dcs.reports import report_switch
+from pgarchive.progress import Progress, listening
+from pgherd_instance.dcs.reports import report_progress, report_switch
 from pgherd_instance.generations import journal
 from pgherd_instance.generations.journal import Journal, Kind, Phase
 from pgherd_instance.jobs.bootstrap.post_init import UPDATED_HERE
@@ -23,8 +24,12 @@ from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.restarts import repeat_after_restart
 from pgherd_instance.system import lock
 
+if TYPE_CHECKING:
+    from pgherd_instance.dcs.client import Dcs
+
 logger = logging.getLogger(__name__)
 
+TABLES = "SELECT count(*) FROM pg_catalog.pg_class WHERE relkind IN ('r', 'm')"
 OUTDATED = """
 SELECT extname FROM pg_catalog.pg_extension JOIN pg_catalog.pg_available_extensions ON name = extname
 WHERE default_version <> extversion
@@ -61,7 +66,8 @@ def _finish() -> bool:
         return True
     errors = _update_extensions(sessions.local())
     if entry.kind is Kind.IN_PLACE:  # a logical upgrade collects them before the switch
-        errors += _update_statistics(entry.target)
+        with listening(lambda line: report_progress(layout, _dcs(patroni), line)):
+            errors += _update_statistics(entry.target)
     delete_data(layout.old)
     since = "again, with all writes since the upgrade" if entry.kind is Kind.ROLLBACK else "after the upgrade"
     message = "; ".join([f"PostgreSQL {entry.target} is running {since}", *errors])
@@ -71,13 +77,17 @@ def _finish() -> bool:
 
 def _end(layout: InstanceLayout, entry: Journal, message: str, patroni: Mapping[str, Any]) -> None:
     """Report completion, and request the full backup with which the new archive begins."""
-    # Imported on demand: the role change callback imports this module, and needs nothing of Patroni.
-    from pgherd_instance.dcs.client import Dcs
-
     if layout.archiver.is_dir():
         layout.backup_needed.touch()
     journal.write(layout, entry.at(Phase.DONE, message))
-    report_switch(layout, Dcs(patroni), entry.operation, pgjobs.Phase.DONE, message)
+    report_switch(layout, _dcs(patroni), entry.operation, pgjobs.Phase.DONE, message)
+
+
+def _dcs(patroni: Mapping[str, Any]) -> Dcs:
+    # Imported on demand: the role change callback imports this module, and needs nothing of Patroni.
+    from pgherd_instance.dcs.client import Dcs
+
+    return Dcs(patroni)
 
 
 def _update_extensions(conninfo: str) -> list[str]:
@@ -106,5 +116,14 @@ def analyze_options(major: str) -> tuple[tuple[str, ...], ...]:
 
 def _update_statistics(major: str) -> list[str]:
     """Analyze all databases and return the errors."""
-    failed = [options for options in analyze_options(major) if not statistics.analyze(options)]
+    tables = sum(sessions.value(server, TABLES) for server in sessions.in_each_database(sessions.local()))
+    failed = [one for one in analyze_options(major) if not statistics.analyze(one, _progress(one, tables))]
     return [f"vacuumdb {' '.join(options)} failed in a database, which the pod's log names" for options in failed]
+
+
+def _progress(options: Sequence[str], tables: int) -> Progress:
+    if "--missing-stats-only" in options:
+        return Progress("collecting missing statistics", 0, unit="tables")
+    if "--analyze-in-stages" in options:
+        return Progress("collecting statistics in three passes", 3 * tables, unit="tables")
+    return Progress("refreshing statistics", tables, unit="tables")
