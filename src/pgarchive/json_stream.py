@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import codecs
 import json
+from collections import deque
 from collections.abc import Iterable, Iterator
 from typing import Any
 
@@ -28,7 +29,10 @@ def entries(chunks: Iterable[bytes], key: str) -> Iterator[Any]:
         if name == key and text.next() in "[{":
             yield from _collection(text)
             return
-        text.value()
+        if text.next() in "[{":
+            deque(_collection(text), maxlen=0)
+        else:
+            text.value()
         if text.next() == ",":
             text.skip(",")
 
@@ -45,6 +49,7 @@ def _collection(text: _Text) -> Iterator[Any]:
         yield value
         if text.next() == ",":
             text.skip(",")
+    text.skip(closing)
 
 
 class _Text:

@@ -24,6 +24,7 @@ from tarfile import TarInfo
 
 from pgarchive import increment, restored_parts, sentinel, tar
 from pgarchive.archive import Archive
+from pgarchive.codec import split_name
 from pgarchive.data_directory import CONTROL, SERVER_STATE
 from pgarchive.durability import sync, sync_tree
 from pgarchive.errors import ArchiveError, Damaged, Missing
@@ -40,6 +41,8 @@ from pgarchive.tar import Reader
 FEWEST_THREADS, MOST_THREADS = 2, 16
 """One thread decompresses while another waits for the store. Beyond the second number, the interpreter is the limit."""
 CONTROL_ASIDE = f"{CONTROL}.new"
+SHOWN = 5
+"""The most missing parts that an error names."""
 LAST = ("backup_label.", "pg_control.")
 """Tars that are unpacked after all others, in this order."""
 
@@ -141,7 +144,21 @@ def _parts(archive: Archive, backup: Backup) -> Sequence[StoredObject]:
     stored = archive.store.listing(f"{BackupName.parse(backup.name).directory}/tar_partitions").objects
     if not stored:
         raise Damaged(f"{backup.name} has no files in the archive")
+    if missing := missing_parts(archive, backup, stored):
+        raise Damaged(f"{backup.name} lacks {', '.join(missing[:SHOWN])} in the archive")
     return stored
+
+
+def missing_parts(archive: Archive, backup: Backup, stored: Iterable[StoredObject]) -> list[str]:
+    """Compare with the backup's own list, if it has one. A server starts even if all files of a table are missing."""
+    try:
+        listed = sentinel.read_parts(_list_of_files(archive, backup))
+    except Missing:
+        return []
+    except ValueError as error:
+        raise Damaged(f"the list of files of {backup.name} cannot be read: {error}") from None
+    present = {split_name(part.name.rpartition("/")[2])[0] for part in stored}
+    return sorted(name for name in listed if split_name(name)[0] not in present)
 
 
 def _write_manifest(archive: Archive, backup: Backup, data: Path) -> None:
@@ -215,10 +232,12 @@ def _select(archive: Archive, chain: Sequence[Backup]) -> Sequence[_Selection]:
 
 
 def _files(archive: Archive, backup: Backup) -> Iterator[tuple[str, Content]]:
+    return sentinel.read_files(_list_of_files(archive, backup))
+
+
+def _list_of_files(archive: Archive, backup: Backup) -> Iterator[bytes]:
     name = BackupName.parse(backup.name)
-    return sentinel.read_files(
-        archive.store.read(name.sentinel if backup.version < 2 else f"{name.directory}/files_metadata.json")
-    )
+    return archive.store.read(name.sentinel if backup.version < 2 else f"{name.directory}/files_metadata.json")
 
 
 class _Unpacking:

@@ -19,6 +19,7 @@ from pgarchive.contents import Contents
 from pgarchive.data_directory import CONTROL, is_left_out
 from pgarchive.errors import Damaged, Missing
 from pgarchive.names import BackupName
+from pgarchive.restore import missing_parts
 from pgarchive.sentinel import Backup
 
 
@@ -46,7 +47,10 @@ def _inside(archive: Archive, backup: Backup, threads: int) -> Iterator[str]:
     except Missing:
         # WAL-G writes none.
         checksums = None
-    parts = [part.name for part in archive.store.listing(f"{directory}/tar_partitions").objects]
+    objects = archive.store.listing(f"{directory}/tar_partitions").objects
+    parts = [part.name for part in objects]
+    if checksums is None:
+        yield from (f"{backup.name}: {part} is missing" for part in missing_parts(archive, backup, objects))
     endings = {"backup_label": incremental.reference(backup.parent, backup.major)} if backup.parent else {}
     with ThreadPoolExecutor(threads, "verify") as pool:
         results = list(pool.map(lambda part: _part(archive, part, checksums, endings), parts))

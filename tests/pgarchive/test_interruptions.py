@@ -18,7 +18,7 @@ from pgarchive.archive import Archive, open_archive, read_contents
 from pgarchive.codec import codec_of
 from pgarchive.data_directory import CONTROL
 from pgarchive.draft import Draft
-from pgarchive.errors import AlreadyStored, Unavailable
+from pgarchive.errors import AlreadyStored, Damaged, Unavailable
 from pgarchive.names import SENTINEL_SUFFIX, BackupName
 from pgarchive.store import Store
 from pgarchive.verify import problems
@@ -215,3 +215,15 @@ def test_a_restore_continues_with_the_unfinished_parts(running: Source, meanwhil
         assert len(repeated) == (3 if meanwhile == "a deleted file" else 0)
         proof = copy.program("pg_verifybackup", "--no-parse-wal", copy.data)
         assert proof.returncode == 0, proof.stderr
+
+
+def test_a_restore_names_a_missing_part_before_it_unpacks_any(running: Source) -> None:
+    archive = running.archive
+    made = full.back_up(archive, running.database.data, running.database.conninfo, full.Options(2, 4 << 20))
+    parts = archive.store.listing(f"basebackups_005/{made.name}/tar_partitions").objects
+    last = max(part.name for part in parts if "/part_" in part.name)
+    archive.store.delete([last])
+    with place(17) as copy:
+        with pytest.raises(Damaged, match=f"lacks {last.rpartition('/')[2]} in the archive"):
+            restore.restore(archive, [made], copy.data, restore.Options())
+        assert not (copy.data / "base").exists()
