@@ -21,7 +21,7 @@ class Archive:
     since: str = ""
     """Earliest point in time that can be restored."""
     gaps: tuple[tuple[str, str], ...] = ()
-    """The newest spans since then that cannot be restored."""
+    """Spans since then that cannot be restored. The oldest may stand for several."""
     off: bool = False
     """The parameter ``archive_mode`` of the leader is off."""
     backup: str = ""
@@ -42,6 +42,8 @@ class Archive:
     """True if a member reports that a backup is due."""
     requests: frozenset[str] = frozenset()
     """Names of the requests that members are working on."""
+    answered: frozenset[str] = frozenset()
+    """Names of the last request that each member has ended. Version 0.1.0 reports none."""
     problem: str = ""
     """Reason why WAL is not archived."""
     failing: str = ""
@@ -83,6 +85,7 @@ def archive_of(members: Iterable[Member]) -> Archive | None:
         full_because=_text(newest, "full_because"),
         backup_pending=any(tag.get("wanted") is True for _, tag in said),
         requests=frozenset(filter(None, (_text(tag, "requested") for _, tag in said))),
+        answered=frozenset(filter(None, (_text(tag, "answered") for _, tag in said))),
         problem=_text(leader, "problem"),
         failing=_text(leader, "failing"),
         full=_text(leader, "full"),

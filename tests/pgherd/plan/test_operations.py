@@ -338,8 +338,17 @@ def test_a_backup_reports_its_progress() -> None:
             [write("Succeeded", "the base backup of 2026-03-02T11:59:58Z is complete")],
         ),
         ({"unsaved": "no room", "tried": "2026-03-02T11:59:58Z"}, "11:59:00", [write("Failed", "no room")]),
+        ({"backup": "2026-03-02T11:59:45Z"}, "11:59:50", []),
+        (
+            {"backup": "2026-03-02T11:59:45Z", "answered": "uid-of-wish"},
+            "11:59:50",
+            [write("Succeeded", "the base backup of 2026-03-02T11:59:45Z is complete")],
+        ),
     ],
-    ids=["just requested", "the member does not know", "it is being made", "another one was made", "done", "failed"],
+    ids=[
+        *("just requested", "the member does not know", "it is being made", "another one was made", "done", "failed"),
+        *("an earlier one is reported late", "the pod's clock is behind"),
+    ],
 )
 def test_a_backup_runs_until_the_members_report_a_new_one(
     facts: dict[str, Any], since: str, expected: list[str]

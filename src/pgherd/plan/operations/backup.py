@@ -46,7 +46,10 @@ def back_up(cluster: Cluster, operation: PostgresOperation) -> Progress:
 
 def _go_on(cluster: Cluster, operation: PostgresOperation, begun: OperationStep, archive: Archive) -> Progress:
     is_working = operation.metadata.uid in archive.requests
-    if archive.backup != begun.before.get("backup", "") and not is_working:
+    # A report can arrive after the request, and be about a backup that ended before it.
+    is_answer = operation.metadata.uid in archive.answered and archive.tried < archive.backup
+    is_later = is_answer or archive.backup >= (begun.start_time or "")
+    if archive.backup != begun.before.get("backup", "") and is_later and not is_working:
         return succeeded(f"the base backup of {archive.backup} is complete")
     if archive.tried != begun.before.get("tried", "") and not is_working:
         return failed(archive.unsaved)
