@@ -176,7 +176,8 @@ async def _tell_loss(session: Session, leader: str, superuser: str, previous: Pr
     (since,) = await rows(session, leader, superuser, COUNTED_SINCE)
     if previous is not None and previous.state:
         output.say(f"The previous version has every row up to this event: {previous.state}.")
-    output.say(f"The rollback loses these writes, as counted by {leader}:")
-    for line in written or ["none in user tables"]:
+    output.say(f"The rollback loses all writes since the switch. {leader} counted these, in each database's top 20:")
+    for line in written or ["none"]:
         output.say(f"  {line}")
     output.say(f"Counting began at {since} UTC. Uncounted writes, before then or on another primary, are lost too.")
+    output.say("So are TRUNCATE, new and dropped tables, and all other changes of definitions, which are not counted.")

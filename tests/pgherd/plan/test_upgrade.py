@@ -116,6 +116,16 @@ def test_progress_is_read_from_the_pods(members: list[One], status: Mapping[str,
     assert steps(members, status) == [write("Running", expected)]
 
 
+@pytest.mark.parametrize(
+    ("result", "shown"), [({"progress": "true"}, "12 tables"), ({}, "statistics and extensions follow")]
+)
+def test_the_last_step_shows_its_progress_if_the_pod_reports_any(result, shown):
+    report = {"operation": NAME, "phase": "run", "message": "12 tables", "result": result}
+    leader = LEADER.but(version="18", annotations={"pgherd.io/upgrade": json.dumps(report)})
+    made = steps([leader, REPLICA.but(version="18")], begun("check", "upgrade the primary", "members follow"))
+    assert made == [write("Running", f"PostgreSQL 18 is running; {shown}")]
+
+
 def test_a_member_that_waits_for_the_poolers_is_released() -> None:
     exchange = f"switch to the prepared data in {ZERO} (requested by PostgresOperation {NAME})"
     for status in (begun("check"), begun("check", "upgrade the primary")):
