@@ -96,7 +96,8 @@ class Impossible:
 class Window:
     """A recovery window: any point in time from ``start`` to ``end`` can be restored.
 
-    ``backup`` is its oldest backup. ``start_lsn`` and ``end_lsn`` are the same bounds as LSNs.
+    ``backup`` is its oldest backup. ``start_lsn`` and ``end_lsn`` are the same bounds as LSNs. ``missing`` is the WAL
+    file whose lack ends the window, although later ones are archived.
     """
 
     start: datetime
@@ -104,6 +105,7 @@ class Window:
     start_lsn: int
     end_lsn: int
     backup: str
+    missing: str = field(default="", compare=False)
 
 
 def choose(contents: Contents, target: Target) -> Choice | Impossible:
@@ -177,7 +179,8 @@ def windows(contents: Contents, timeline: Timeline) -> Sequence[Window]:
             and timeline.includes(backup.timeline, backup.finish_lsn)
         ):
             end = max(run.ends, backup.finished)
-            found[run] = Window(backup.finished, end, backup.finish_lsn, run.end_lsn, backup.name)
+            missing = "" if run is runs[-1] else str(run.missing)
+            found[run] = Window(backup.finished, end, backup.finish_lsn, run.end_lsn, backup.name, missing)
     return tuple(found.values())
 
 
@@ -190,10 +193,10 @@ def all_windows(contents: Contents) -> Sequence[Window]:
         replaced = following[0].backups[0].finished - TICK if following else LATEST
         served = _served(contents, own)
         for window in windows(replace(contents, backups=branch.backups), branch.timeline):
-            found += [
-                replace(window, start=max(window.start, start), end=min(window.end, end, replaced))
-                for start, end in served
-            ]
+            for start, end in served:
+                last = min(window.end, end, replaced)
+                missing = window.missing if last == window.end else ""
+                found.append(replace(window, start=max(window.start, start), end=last, missing=missing))
     return tuple(sorted((window for window in found if window.start <= window.end), key=lambda window: window.start))
 
 

@@ -206,3 +206,9 @@ def test_the_speed_of_a_large_backup_enters_the_estimate_of_the_replay() -> None
 
     assert replay_seconds(10 << 30, 500) - replay_seconds(10 << 30, 100) == pytest.approx(400)
     assert replay_seconds(30 << 20, 500) == pytest.approx(replay_seconds(30 << 20, 1))
+
+
+def test_a_window_names_the_file_that_is_missing_before_later_ones() -> None:
+    (whole,) = all_windows(WHOLE)
+    (broken,) = all_windows(contents([FIRST], [*range(5, 15), *range(16, 20)]))
+    assert (whole.missing, broken.missing) == ("", "00000001000000000000000F")

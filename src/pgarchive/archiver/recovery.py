@@ -12,7 +12,7 @@ from pgarchive.archiver import settings
 from pgarchive.archiver.loader import Loader, threads_of
 from pgarchive.archiver.server import Server
 from pgarchive.archiver.service import PATIENCE, patient
-from pgarchive.errors import ArchiveError, Unavailable
+from pgarchive.errors import ArchiveError, Damaged, Unavailable
 from pgarchive.wal import open_archive
 
 POLL_INTERVAL = 0.05
@@ -21,7 +21,7 @@ POLL_INTERVAL = 0.05
 class _Recovery:
     def __init__(self, loader: Loader) -> None:
         self._loader = loader
-        self.outage: Unavailable | None = None
+        self.failure: ArchiveError | None = None
 
     def push(self, name: str) -> None:
         raise ArchiveError(f"{name} is not archived: this archive is only read")
@@ -29,9 +29,9 @@ class _Recovery:
     def fetch(self, name: str, target: Path, *, patiently: bool) -> None:
         try:
             patient(lambda: self._loader.fetch(name, target, or_tail=patiently), PATIENCE if patiently else 0)
-        except Unavailable as error:
+        except (Damaged, Unavailable) as error:
             # Only a patient request ends the recovery when it fails.
-            self.outage = error if patiently else None
+            self.failure = error if patiently else None
             raise
 
 
@@ -41,7 +41,7 @@ def fetching(variables: Mapping[str, str], data: Path) -> Iterator[str]:
 
     The server should have the variables too. The command uses them if this process does not answer.
 
-    :raises Unavailable: the block failed because the store did, which the server's exit status does not tell.
+    If the block fails after a file could not be fetched, it raises that Damaged or Unavailable instead.
     """
     loader = Loader(open_archive(variables), data / "pg_wal" / "ahead", threads_of(variables))
     recovery = _Recovery(loader)
@@ -54,8 +54,8 @@ def fetching(variables: Mapping[str, str], data: Path) -> Iterator[str]:
         try:
             yield settings.restore_command(Path(directory, "socket"), Path(directory))
         except Exception as error:
-            if recovery.outage is None:
+            if recovery.failure is None:
                 raise
-            raise recovery.outage from error
+            raise recovery.failure from error
         finally:
             server.shutdown()

@@ -242,6 +242,7 @@ def describe_window(window: Window) -> Mapping[str, str]:
         "end": window.end.isoformat(),
         "startLsn": format_lsn(window.start_lsn),
         "endLsn": format_lsn(window.end_lsn),
+        **({"missing": window.missing} if window.missing else {}),
     }
 
 

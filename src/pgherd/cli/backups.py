@@ -55,11 +55,11 @@ async def show_deleted(invocation: Invocation, name: str, form: Format) -> None:
         raise PgherdError(f"the operator's archives contain no backup of a cluster named {session.namespace}/{name}")
     for archive in archives:
         _print(archive.content, {})
-        _print_way_back(name, archive)
+        _print_way_back(name, archive, is_latest=archive is archives[0])
         output.say()
 
 
-def _print_way_back(name: str, archive: FoundArchive) -> None:
+def _print_way_back(name: str, archive: FoundArchive, *, is_latest: bool) -> None:
     """Print whose archive it is and, unless its cluster still exists, the sections of a manifest that restore it."""
     content = archive.content
     if archive.owner is Owner.RUNNING:
@@ -68,10 +68,11 @@ def _print_way_back(name: str, archive: FoundArchive) -> None:
     if archive.owner is Owner.UNKNOWN:
         output.say("the owner is unknown: this may be a running cluster of another namespace", style="red")
     if content.windows:
-        is_own = archive.owner is Owner.DELETED
-        purpose = "to restore the latest data" if is_own else "only if you know that this archive is yours"
+        purpose = "to restore the latest data" if is_latest else "to restore this earlier data, not the latest"
+        if archive.owner is Owner.UNKNOWN:
+            purpose = "only if you know that this archive is yours"
         sections = clone_sections(name, content.uid, content.windows[-1].end.isoformat(), content.location)
-        output.say(f"{purpose}, add this to the spec of a new cluster:")
+        output.say(f"{purpose}, add this to the spec of a new cluster with PostgreSQL {content.major}:")
         output.say(textwrap.indent(yaml.safe_dump(sections, sort_keys=False).rstrip().replace("'", '"'), "  "))
 
 
@@ -123,6 +124,8 @@ def output_windows(content: ArchiveContent, conditions: Mapping[str, Object]) ->
     failed = [
         str(problem.get("message") or problem["reason"]) for problem in problems if problem.get("status") == "False"
     ]
+    if content.windows and (missing := content.windows[-1].missing):
+        failed.append(f"later times lack the WAL file {missing}. If it does not arrive, pgherd backup ends the gap")
     if content.windows and conditions and not failed:
         output.say("later WAL is still on the members; pgherd restore archives it first")
         if problems[0].get("reason") == Reason.ARCHIVED and problems[0].get("message"):

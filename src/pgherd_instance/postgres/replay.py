@@ -140,7 +140,9 @@ def _await_recovery(server: subprocess.Popen[bytes], data: Path) -> None:
             status = server.wait(PAUSE)
         except subprocess.TimeoutExpired:
             continue
-        raise InstanceError(f"PostgreSQL exited with status {status} before its recovery was complete; see above")
+        raise InstanceError(
+            f"PostgreSQL exited with status {status} before its recovery was complete; its log says why"
+        )
     logger.info("recovery is complete")
 
 

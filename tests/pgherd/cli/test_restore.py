@@ -258,3 +258,9 @@ def test_a_file_stored_after_the_target_may_end_before_it() -> None:
     assert reaches(window, TARGET_TIME, "1/AFFFFE8")
     assert not reaches(window, TARGET_TIME, "1/B000180")
     assert not reaches(window, TARGET_TIME.replace(hour=15), "0/FF000180")
+
+
+def test_a_missing_wal_file_is_named() -> None:
+    windows = as_windows([{"start": "2026-12-17T10:00:00Z", "end": "2026-12-17T11:00:00Z", "missing": "FILE"}])
+    with pytest.raises(PgherdError, match="the archive lacks the WAL file FILE"):
+        require(TARGET_TIME.replace(hour=12), windows)

@@ -51,7 +51,7 @@ def test_the_rows_of_an_incomplete_wal_file_survive(fails_over):
             done(place, "delete", cluster.name, "--yes")
             eventually(lambda: not cluster.children("persistentvolumeclaims"), "the volumes are gone")
 
-        advice = done(place, "backups", cluster.name, "--deleted").partition("of a new cluster:\n")[2]
+        advice = done(place, "backups", cluster.name, "--deleted").partition("a new cluster with PostgreSQL 18:\n")[2]
         restored = Cluster(place.api, "acid-found").create(
             numberOfInstances=1, **yaml.safe_load(advice.split("\n\n")[0])
         )

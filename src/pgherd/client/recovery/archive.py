@@ -39,12 +39,16 @@ TIMEOUT = 300.0
 
 @dataclass(frozen=True)
 class Window:
-    """A range in which every point in time can be restored, with its LSNs in PostgreSQL's notation."""
+    """A range in which every point in time can be restored, with its LSNs in PostgreSQL's notation.
+
+    ``missing`` is the WAL file whose lack ends the window, although later ones are archived.
+    """
 
     start: datetime
     end: datetime
     start_lsn: str = ""
     end_lsn: str = ""
+    missing: str = ""
 
     def covers(self, timestamp: datetime) -> bool:
         return self.start <= timestamp <= self.end
@@ -183,6 +187,7 @@ def as_windows(answer: Sequence[Mapping[str, Any]]) -> Sequence[Window]:
             datetime.fromisoformat(window["end"]),
             window.get("startLsn", ""),
             window.get("endLsn", ""),
+            window.get("missing", ""),
         )
         for window in answer
     )

@@ -148,7 +148,10 @@ def require(timestamp: datetime, windows: Sequence[Window]) -> None:
     second = nearest.replace(microsecond=0)
     nearest = next((near for near in (second, second + timedelta(seconds=1)) if _covers(windows, near)), nearest)
     fix = f"{nearest.isoformat().replace('+00:00', 'Z')} is the nearest restorable time"
-    if timestamp > max(edges):
+    before = max((window for window in windows if window.end < timestamp), key=lambda one: one.end, default=None)
+    if before is not None and before.missing:
+        reason = f"the archive lacks the WAL file {before.missing}"
+    elif timestamp > max(edges):
         reason = "that is after the last archived WAL"
     else:
         reason = "that is before the oldest backup" if timestamp < min(edges) else "the archive has a gap there"

@@ -61,7 +61,9 @@ PROGRESS = "backup-progress"
 UNNAMED = "a user"
 """Name of a request that was made without one."""
 GAPS = 3
-"""Maximum number of reported gaps. The tag is part of every member's DCS entry, so it must stay small."""
+"""Maximum number of reported gaps. The tag is part of every member's DCS entry, so it must stay small.
+
+The oldest ones are joined, so that no time is wrongly reported as restorable."""
 USUAL_LAG = 30
 """Seconds up to which the lag is not reported as a time. Each change of the tag is a write to the DCS."""
 QUICK_RESTORE = 10
@@ -119,7 +121,9 @@ def record_backups(data: Path, contents: Contents, request: str = "", settings: 
         facts |= {"backup": newest.finished.strftime(_TIME)}
         facts |= {"since": possible[0].start.strftime(_TIME)} if possible else {}
         gaps = [(previous.end, later.start) for previous, later in pairwise(possible) if previous.end < later.start]
-        facts |= {"gaps": [[edge.strftime(_TIME) for edge in gap] for gap in gaps[-GAPS:]]} if gaps else {}
+        if len(gaps) > GAPS:
+            gaps[: 1 - GAPS] = [(gaps[0][0], gaps[-GAPS][1])]
+        facts |= {"gaps": [[edge.strftime(_TIME) for edge in gap] for gap in gaps]} if gaps else {}
         choice = choose(contents, Target())
         seconds = round(replace(choice, wal_size=0).seconds) if isinstance(choice, Choice) else 0
         facts |= {"restore": seconds} if seconds > QUICK_RESTORE else {}

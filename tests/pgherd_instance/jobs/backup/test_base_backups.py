@@ -163,6 +163,16 @@ def test_times_before_a_gap_can_still_be_restored(tmp_path: Path) -> None:
     assert end == backups[1].finished.strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
+def test_many_gaps_are_joined_instead_of_left_out(tmp_path: Path) -> None:
+    starts = range(20, 140, 20)
+    archive = contents([full_backup(start) for start in starts], [start + n for start in starts for n in range(5)])
+    archive_status.record_backups(tmp_path / "data", archive)
+    gaps = archive_status.read(tmp_path / "data")["gaps"]
+    assert len(gaps) == archive_status.GAPS
+    for start in starts[:-1]:
+        assert any(first < f"{time_of(start + 10):%Y-%m-%dT%H:%M:%SZ}" < last for first, last in gaps)
+
+
 @pytest.mark.parametrize(
     ("archived", "waiting", "is_gap"),
     [([8, 9], [], False), ([], [8, 9], False), ([9], [8], False), ([9], [], True), ([], [9], True)],

@@ -51,8 +51,10 @@ def test_an_outage_and_a_restart_repeat_nothing(pods: Pods) -> None:
 
 def test_a_damaged_backup_leaves_no_copy_and_an_abandoned_one_is_deleted(pods: Pods) -> None:
     (pod,), place = archived(pods, "left", 1)
-    moment, layout = spoiled(pod), VolumeLayout(pod.data)
-    (last_part,) = Path(place["WALG_FILE_PREFIX"]).glob("basebackups_005/*/tar_partitions/pg_control*")
+    pod.sql("CREATE TABLE early ()")
+    segment = pod.sql("SELECT pg_walfile_name(pg_switch_wal())")
+    archive, moment, layout = Path(place["WALG_FILE_PREFIX"]), spoiled(pod), VolumeLayout(pod.data)
+    (last_part,) = archive.glob("basebackups_005/*/tar_partitions/pg_control*")
     last_part.chmod(0)
     with pytest.raises(subprocess.CalledProcessError):
         restore_to(pod, moment)
@@ -61,8 +63,9 @@ def test_a_damaged_backup_leaves_no_copy_and_an_abandoned_one_is_deleted(pods: P
     assert not layout.new.exists()
 
     last_part.chmod(0o644)
-    last_part.write_bytes(b"damaged")
-    with pytest.raises(subprocess.CalledProcessError):
-        restore_to(pod, moment)
-    assert last_part.name in report(pods, pod)["message"]
-    assert not layout.new.exists()
+    for damaged in (*archive.glob(f"wal_005/{segment}*"), last_part):
+        damaged.write_bytes(b"damaged")
+        with pytest.raises(subprocess.CalledProcessError):
+            restore_to(pod, moment)
+        assert damaged.name in report(pods, pod)["message"]
+        assert not layout.new.exists()
