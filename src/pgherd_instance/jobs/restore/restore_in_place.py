@@ -50,7 +50,7 @@ def check(layout: InstanceLayout, target_time: str) -> str:
     """Describe what would be restored. Raises InstanceError if the restore is impossible."""
     choice = _find(layout, target_time).choice
     found = f"{choice.chain[-1].name} and the WAL after it reach that time, and the volume has enough space"
-    return f"{found}; restoring takes about {duration(choice.seconds + STARTS)}"
+    return f"{found}; restoring the copy takes about {duration(choice.seconds + STARTS)}"
 
 
 def restore_data(layout: InstanceLayout, target_time: str) -> int:
