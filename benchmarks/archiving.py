@@ -2,6 +2,9 @@
 
     python benchmarks/archiving.py [--store folder|s3] [--megabytes 450] [--segments 32] [--rounds 3]
 
+It needs pgbackrest and barman-cloud-backup on the PATH. All tools use lz4 and two processes, or four for WAL. S3 is a
+local SeaweedFS.
+
 One PostgreSQL holds pgbench's tables. In each round, every tool starts with an empty archive and runs the same steps.
 The order of the tools rotates between rounds. A step is one command that a user or PostgreSQL would run.
 

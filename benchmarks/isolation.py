@@ -4,8 +4,10 @@
 
 The other clusters: one gains 5,000 roles and 500 databases at once, one has 600,000 SCRAM iterations and gains a user
 in each round, and ten have pods that accept connections and never answer. In each round, the primary of a synchronous
-cluster is killed. The rounds end when the large cluster is complete.
+cluster is killed. The time until its lock is free includes the kubelet's report. The rounds end when the large cluster
+is complete. All run on localkube. ``--source`` runs another version's operator.
 
+The large cluster shares the quota with the rounds, so its roles and databases take 1,000 s, sometimes over 1,200 s.
 It needs root, cgroups version 1, and 4 GB for the databases. The exit code is 1 if a goal is missed.
 """
 

@@ -4,7 +4,8 @@
 
 Needs ``make kubernetes images``, and disk space for three and a half times the database. The archive is an S3 store,
 and PostgreSQL has its default parameters. The output has each step's duration, the estimates and the progress that the
-user saw, and the pods' highest anonymous memory. The run fails if a row differs, or if a container restarts.
+user saw, and the pods' highest anonymous memory. The store shares the cores and the disk. With less space, the
+upgrade keeps no previous data. The run fails if the compared rows differ, or if a container restarts.
 """
 
 from __future__ import annotations

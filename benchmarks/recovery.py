@@ -3,7 +3,7 @@
     python benchmarks/recovery.py [--megabytes 5000] [--segments 300] [--latency 30]
     python benchmarks/recovery.py --estimates 1x2000 1x20000 200x10
 
-Needs pgBackRest 2.55 or newer, on the PATH or in ``PGBACKREST``.
+Needs pgBackRest 2.55 or newer, on the PATH or in ``PGBACKREST``. It gets eight processes; two were slower.
 
 One PostgreSQL holds pgbench's tables. Each tool backs it up to one S3 store, and archives the WAL of later updates.
 
