@@ -17,6 +17,7 @@ import re
 import subprocess
 import sys
 import tarfile
+import threading
 import zipfile
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -34,6 +35,8 @@ PUBLIC = "https://conda.anaconda.org"
 TIMEOUT = 60
 """Network timeout in seconds."""
 
+_EXTRACTING = threading.Lock()
+"""tar fails if another one creates a missing directory at the same moment."""
 DOWNLOADS = 4
 """Packages that are fetched and unpacked at once."""
 
@@ -177,10 +180,10 @@ def _download(url: str, digest: str) -> bytes:
 def _extract(content: bytes, tree: Path, omitted: Sequence[str]) -> None:
     left_out = [f"--exclude={pattern}" for pattern in omitted]
     command = ["tar", "-x", "--no-same-owner", "--anchored", "--wildcards", "--no-wildcards-match-slash", *left_out]
-    with subprocess.Popen([*command, "-C", str(tree)], stdin=subprocess.PIPE, stderr=subprocess.PIPE) as tar:
-        _, problem = tar.communicate(content)
+    with _EXTRACTING:
+        tar = subprocess.run([*command, "-C", str(tree)], input=content, stderr=subprocess.PIPE, check=False)
     if tar.returncode:
-        raise PackageError(f"tar failed: {problem.decode().strip()[-200:]}")
+        raise PackageError(f"tar failed: {tar.stderr.decode().strip()[-200:]}")
 
 
 def _tars(url: str, package: bytes) -> tuple[bytes, bytes]:

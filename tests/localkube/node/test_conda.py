@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import io
+import os
 import re
 import subprocess
+import tarfile
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
 
@@ -89,3 +93,19 @@ def test_the_environment_overrides_files(home: Path, monkeypatch: pytest.MonkeyP
     (home / ".condarc").write_text("channel_alias: https://a.example")
     monkeypatch.setenv("CONDA_CHANNEL_ALIAS", "https://d.example/")
     assert conda.address() == "https://d.example/conda-forge"
+
+
+def test_packages_that_share_directories_can_be_extracted_by_several_threads(tmp_path):
+    def package(number):
+        content = io.BytesIO()
+        with tarfile.open(fileobj=content, mode="w") as archive:
+            for directory in range(200):
+                link = tarfile.TarInfo(f"{directory}/lib/{number}.so")
+                link.type, link.linkname = tarfile.SYMTYPE, "library"
+                archive.addfile(link)
+        return content.getvalue()
+
+    packages = [package(number) for number in range(16)]
+    with ThreadPoolExecutor(len(packages)) as pool:
+        list(pool.map(lambda content: conda._extract(content, tmp_path, ()), packages))
+    assert sum(len(os.listdir(directory)) for directory in tmp_path.glob("*/lib")) == 200 * 16
