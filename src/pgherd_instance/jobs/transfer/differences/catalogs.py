@@ -18,7 +18,6 @@ from pgherd_instance.jobs.transfer.differences.columns import Catalog
 from pgherd_instance.jobs.transfer.request import PREFIX
 from pgherd_instance.jobs.transfer.sides import Database
 
-FIRST_OF_USER = 16384
 REFERENCES_SINCE = 14
 # A new copy has no statistics, and a nested loop would then be quadratic.
 PLANNER = """
