@@ -139,7 +139,8 @@ class _Keeper:
                 sys.stderr.write(f"{time.strftime('%FT%T')} {self.service.name} ended ({code}), again in {pause:g} s\n")
                 sys.stderr.flush()
                 with contextlib.suppress(TimeoutError):
-                    await asyncio.wait_for(stopping.wait(), pause)
+                    async with asyncio.timeout(pause):
+                        await stopping.wait()
             ended.cancel()
             asked.cancel()
 
@@ -148,7 +149,8 @@ class _Keeper:
         if pid := self.found():
             processes.send(pid, signal.Signals[number or self.service.stop])
             try:
-                await asyncio.wait_for(processes.ended(pid), STOP_SECONDS)
+                async with asyncio.timeout(STOP_SECONDS):
+                    await processes.ended(pid)
             except TimeoutError:
                 processes.send(pid, signal.SIGKILL)
                 await processes.ended(pid)

@@ -124,7 +124,8 @@ class Agent:
     ) -> Exec:
         running = (await self._find(namespace, pod)).container(container)
         with contextlib.suppress(TimeoutError):
-            await asyncio.wait_for(running.adopted.wait(), TAKEOVER)
+            async with asyncio.timeout(TAKEOVER):
+                await running.adopted.wait()
         try:
             argv, environment = running.command_in(command, tty=tty)
         except StartError as error:

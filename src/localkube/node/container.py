@@ -313,7 +313,8 @@ class Container:
 
     async def _sleep(self, seconds: float) -> None:
         with contextlib.suppress(TimeoutError):
-            await asyncio.wait_for(self._stopping.wait(), seconds)
+            async with asyncio.timeout(seconds):
+                await self._stopping.wait()
 
     async def _probe(self) -> None:
         async def ready(good: bool, problem: str) -> None:

@@ -94,7 +94,8 @@ async def next_neighbour(folder: Path) -> AsyncIterator[Neighbour]:
         yield Neighbour(orders, statuses)
         # Until the script has exited, it would be taken for the next one.
         with contextlib.suppress(TimeoutError):
-            await asyncio.wait_for(statuses.read(), 30)
+            async with asyncio.timeout(30):
+                await statuses.read()
 
 
 def _open_if_read(pipe: Path) -> int | None:

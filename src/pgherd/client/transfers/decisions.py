@@ -177,7 +177,8 @@ async def _move(session: Session, decision: Decision, watch: Watch) -> State:
     except Stopped as stop:
         await manifest.edit(session, state, Edit(), "switch" if stop.state.is_switched else "follow")
         with suppress(TimeoutError):
-            await asyncio.wait_for(watch.until(_has_answered), WITHDRAWN_WITHIN)
+            async with asyncio.timeout(WITHDRAWN_WITHIN):
+                await watch.until(_has_answered)
         if mode == "back" and (reason := refusal(watch.state, mode)):
             raise PgherdError(reason) from None
         raise
