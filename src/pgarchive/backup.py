@@ -106,7 +106,11 @@ def back_up(archive: Archive, data: Path, conninfo: str, policy: Policy) -> Back
     if identity.in_recovery:
         # This covers an increment, and a segment that was being dropped when a full backup began.
         first = Segment.parse(BackupName.parse(backup.name).start, identity.segment_size)
-        recall_wal(archive.wal, WalDirectory(data, ""), first, backup.finish_lsn)
+        received = backup.finish_lsn - 1
+        # The backup is stored, even if the server has stopped since.
+        with suppress(ServerError), server.connect(conninfo) as connection:
+            received = server.received(connection)
+        recall_wal(archive.wal, WalDirectory(data, ""), first, received)
     if identity.in_recovery and policy.primary:
         try:
             server.switch_wal(policy.primary)

@@ -71,7 +71,7 @@ def back_up(archive: Archive, data: Path, conninfo: str, options: Options) -> Ba
         with Draft(archive, BackupName(str(start.segment)), options.budget()) as draft:
             if identity.in_recovery:
                 # The next restartpoint would remove these segments.
-                recall_wal(archive.wal, WalDirectory(data, ""), start.segment, server.replayed(connection))
+                recall_wal(archive.wal, WalDirectory(data, ""), start.segment, server.received(connection))
             progress = Progress(f"storing {draft.name}", server.size(connection))
             _store_files(draft, _Queue(_without_new_tablespaces(walk(data), known)), options, progress)
             control = _read_control(data)

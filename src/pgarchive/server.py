@@ -116,11 +116,15 @@ def switch_wal(conninfo: str) -> None:
         connection.execute("SELECT pg_switch_wal()")
 
 
-@refusal("cannot read the replayed position")
-def replayed(connection: psycopg.Connection[tuple[object, ...]]) -> int:
-    """Return the position up to which a standby has replayed its WAL. Raises ServerError."""
-    ((position,),) = connection.execute("SELECT pg_last_wal_replay_lsn()::text").fetchall()
-    return parse_lsn(str(position))
+@refusal("cannot read the received position")
+def received(connection: psycopg.Connection[tuple[object, ...]]) -> int:
+    """Return the position up to which a standby's WAL files are written. Raises ServerError.
+
+    A replay up to the end of a segment does not count: a WAL switch is replayed before its padding has arrived.
+    """
+    query = "SELECT coalesce(pg_last_wal_receive_lsn(), '0/0')::text, pg_last_wal_replay_lsn()::text"
+    ((streamed, replayed),) = connection.execute(query).fetchall()
+    return max(parse_lsn(str(streamed)), parse_lsn(str(replayed)) - 1)
 
 
 @refusal("cannot enter backup mode")

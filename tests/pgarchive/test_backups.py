@@ -31,6 +31,7 @@ from pgarchive.verify import problems
 from pgherd_instance.postgres.replay import reporting_progress
 from tests.pgarchive.databases import Database, Source, place, restore_command, source
 from tests.pgarchive.extent import only_in_all
+from tests.support.host.polling import PATIENCE
 from tests.support.kube.api_client import eventually
 
 pytestmark = pytest.mark.cluster
@@ -285,9 +286,14 @@ def test_a_backup_whose_last_segment_is_completed_after_a_promotion_is_restorabl
         primary.stop()
 
 
-@pytest.mark.parametrize("is_acknowledged", [False, True])
-def test_a_standby_with_its_own_archive_supplies_the_wal_of_its_first_backup(is_acknowledged: bool) -> None:
-    """The backup starts at the checkpoint of ``pg_basebackup``, in a segment that the standby has not streamed."""
+@pytest.mark.parametrize(
+    ("is_acknowledged", "is_idle"), [(False, False), (True, False), pytest.param(False, True, marks=pytest.mark.long)]
+)
+def test_a_standby_with_its_own_archive_supplies_the_wal_of_its_first_backup(is_acknowledged, is_idle) -> None:
+    """The backup starts at the checkpoint of ``pg_basebackup``, in a segment that the standby has not streamed.
+
+    With an idle source, the standby replays nothing beyond that segment.
+    """
     with source(17) as original, place(17) as standby:
         primary, archive = original.database, original.archive
         primary.start()
@@ -300,19 +306,27 @@ def test_a_standby_with_its_own_archive_supplies_the_wal_of_its_first_backup(is_
         (directory.path / f"archive_status/{first}.done").touch()
         if not is_acknowledged:
             (directory.path / f"archive_status/{first}.done").unlink()
-        with standby.running(**{**original.archiving, "archive_mode": "always"}):
+        with standby.running(**{**original.archiving, "archive_mode": "always"}) as reader:
             assert is_settled(archive.wal, directory, first), "WAL without a backup is dropped"
             with Draft(archive, BackupName(first)):
                 assert not is_settled(archive.wal, directory, first), "an unfinished backup needs its WAL"
-            with primary.connect() as writer:
-                writer.execute("CREATE TABLE event AS SELECT 42 AS n")
-                standby.replayed(writer)
+            eventually(lambda: reader.execute("SELECT pid FROM pg_stat_wal_receiver").fetchone(), "the standby streams")
+            if not is_idle:
+                with primary.connect() as writer:
+                    writer.execute("CREATE TABLE event AS SELECT 42 AS n")
+                    standby.replayed(writer)
 
-            made = backup.back_up(archive, standby.data, standby.conninfo, replace(FULL, primary=primary.conninfo))
+            policy = replace(FULL, primary="" if is_idle else primary.conninfo, wait=PATIENCE)
+            made = backup.back_up(archive, standby.data, standby.conninfo, policy)
 
         assert made.name == f"base_{first}"
-        assert isinstance(choose(read_contents(archive), Target(lsn=made.finish_lsn)), Choice)
         primary.stop()
+        with place(17) as copy:
+            choice = restored(original, Target(), copy)
+            recovery.write(copy.data, recovery.settings(choice, Target(), restore_command(original.root)))
+            with copy.running() as connection:
+                copy.recovered()
+                assert connection.execute("SELECT to_regclass('event') IS NULL").fetchone() == (is_idle,)
 
 
 def test_a_backup_that_spans_two_timelines_is_refused() -> None:

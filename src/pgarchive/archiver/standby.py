@@ -63,16 +63,15 @@ def is_settled(archive: WalArchive, directory: WalDirectory, name: str) -> bool:
     return True
 
 
-def recall_wal(archive: WalArchive, directory: WalDirectory, first: Segment, replayed: int) -> None:
+def recall_wal(archive: WalArchive, directory: WalDirectory, first: Segment, received: int) -> None:
     """Mark the complete segments from ``first`` on as ready, unless the archive has them. Raises Unavailable.
 
-    A standby's backup starts at its last restartpoint, so PostgreSQL still has them. ``replayed`` is a position that
-    the standby has reached. Reaching a segment's end is not enough: a WAL switch is replayed before its padding
-    has arrived.
+    A standby's backup starts at its last restartpoint, so PostgreSQL still has them. Its files are written up to the
+    position ``received``.
     """
     for name in directory.segments():
         segment = Segment.parse(name, first.size)
         is_needed = segment.timeline == first.timeline and segment.number >= first.number
-        is_complete = segment.end < replayed or directory.is_acknowledged(name)
+        is_complete = segment.end <= received or directory.is_acknowledged(name)
         if is_needed and is_complete and not directory.waits_since(name) and not archive.has(name):
             directory.make_ready(name)
