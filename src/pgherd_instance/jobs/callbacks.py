@@ -41,17 +41,19 @@ def on_role_change(arguments: Sequence[str]) -> int:
     # Patroni before 4.0 says master.
     if action not in {"on_start", "on_role_change"} or role not in {"primary", "master"}:
         return status
-    upgraded = finish.is_due(InstanceLayout.configured(connection.patroni()))
-    if action == "on_start":
-        if upgraded:
-            _begin("finish-upgrade")
-        _begin("mend-indexes")
-        return status
-    conninfo = sessions.local()
-    _wait_for_primary(conninfo)
-    _begin("finish-upgrade" if upgraded else "analyze")
+    layout, conninfo = InstanceLayout.configured(connection.patroni()), sessions.local()
+    is_promotion = action == "on_role_change"
+    if is_promotion:
+        _wait_for_primary(conninfo)
+    if finish.is_due(layout):
+        finish.request_backup(layout)
+        _begin("finish-upgrade")
+    elif is_promotion:
+        _begin("analyze")
     _begin("mend-indexes")
-    return status if repeat_after_restart(conninfo, lambda: _set_up(human_role, conninfo)) else 1
+    if is_promotion and not repeat_after_restart(conninfo, lambda: _set_up(human_role, conninfo)):
+        return 1
+    return status
 
 
 def _set_up(human_role: str, conninfo: str) -> bool:

@@ -22,7 +22,7 @@ from pgherd_instance.postgres import connection, sessions, statistics
 from pgherd_instance.postgres.data_directory import delete_data
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.restarts import repeat_after_restart
-from pgherd_instance.system import lock
+from pgherd_instance.system import lock, supervision
 
 if TYPE_CHECKING:
     from pgherd_instance.dcs.client import Dcs
@@ -39,6 +39,15 @@ WHERE default_version <> extversion
 def is_due(layout: InstanceLayout) -> bool:
     entry = journal.read(layout)
     return entry is not None and entry.phase is Phase.FINISH
+
+
+def request_backup(layout: InstanceLayout) -> None:
+    """Request the full backup with which the new archive begins.
+
+    Call this before the promotion starts a backup. One that began before the request does not satisfy it.
+    """
+    if layout.archiver.is_dir():
+        layout.backup_needed.touch()
 
 
 def main(_: Sequence[str]) -> int:
@@ -76,9 +85,8 @@ def _finish() -> bool:
 
 
 def _end(layout: InstanceLayout, entry: Journal, message: str, patroni: Mapping[str, Any]) -> None:
-    """Report completion, and request the full backup with which the new archive begins."""
-    if layout.archiver.is_dir():
-        layout.backup_needed.touch()
+    # A restart may have interrupted the requested backup.
+    supervision.schedule_backup_check()
     journal.write(layout, entry.at(Phase.DONE, message))
     report_switch(layout, _dcs(patroni), entry.operation, pgjobs.Phase.DONE, message)
 

@@ -15,8 +15,11 @@ import pytest
 
 from localkube.node.packages import MAJORS, PREVIEWS
 from pgarchive.history import SwitchKind
+from pgherd_instance.config.wal_environment import BUCKETS_DIRECTORY
 from pgherd_instance.generations import history
 from pgherd_instance.jobs.upgrade import finish
+from pgherd_instance.system import lock
+from pgherd_instance.system.volume import VolumeLayout
 from tests.pgherd_instance.jobs.upgrade.upgrades import (
     DEATHS,
     SOURCE,
@@ -107,6 +110,28 @@ def test_upgrade_and_rollback(pods: Pods) -> None:
     for replica in (first, second):
         wait(f"{replica.name} follows", lambda replica=replica: follows(replica, TARGET), *made)
     archives(third)
+
+
+@pytest.mark.long
+def test_a_backup_during_the_last_step_is_not_repeated(pods: Pods) -> None:
+    """With many tables, the statistics take longer than the start of the backup."""
+    variables = pods.archive("once")
+    (pod,) = cluster(pods, "once", 1, **variables)
+    layout, archive = VolumeLayout(pod.data), Path(variables[BUCKETS_DIRECTORY], f"spilo/once/wal/{TARGET}")
+
+    def backups() -> list[Path]:
+        return list(archive.glob("basebackups_005/*_backup_stop_sentinel.json"))
+
+    finishing = pod.data.with_name("upgrade") / lock.FINISHING
+    pod.run("mkdir", "-p", str(finishing.parent))
+    pod.run("touch", str(finishing))
+    with lock.locked(finishing):
+        assert upgrade(pod, 1) == ""
+        wait("the new version has a backup", lambda: backups() and not layout.backup_needed.exists(), pod)
+        assert report(pods, pod)["phase"] != "done"
+    wait("all is done", lambda: report(pods, pod)["phase"] == "done", pod)
+    assert not layout.backup_needed.exists()
+    assert len(backups()) == 1
 
 
 @pytest.mark.parametrize("name", ["late", "killed"])
