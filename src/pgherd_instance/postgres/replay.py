@@ -140,10 +140,14 @@ def _await_recovery(server: subprocess.Popen[bytes], data: Path) -> None:
             status = server.wait(PAUSE)
         except subprocess.TimeoutExpired:
             continue
-        raise InstanceError(
-            f"PostgreSQL exited with status {status} before its recovery was complete; its log says why"
-        )
+        raise InstanceError(f"PostgreSQL exited with status {status} before its recovery was complete; see {_log()}")
     logger.info("recovery is complete")
+
+
+def _log() -> str:
+    """Name the place of our standard error. A detached job writes to its own file."""
+    file = Path("/dev/stderr").resolve()
+    return f"{file} in the pod" if file.is_file() else "the pod's log"
 
 
 def _is_ready(pid: int, data: Path) -> bool:
