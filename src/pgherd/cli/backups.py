@@ -27,7 +27,7 @@ from pgherd.errors import PgherdError
 async def show(invocation: Invocation, name: str, form: Format) -> None:
     """Print base backups and recovery windows. Raises PgherdError if there is no archive."""
     async with invocation.session() as session:
-        resource = await find(session, name)
+        resource = await find(session, name, for_backups=True)
         content = replace(await archive_content(session, name), uid=resource["metadata"]["uid"])
     if form.for_programs:
         others = [{"version": other.major, "restorable": _windows(other)} for other in content.others]

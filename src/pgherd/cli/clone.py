@@ -98,7 +98,7 @@ async def clone(invocation: Invocation, name: str, options: CloneOptions) -> Non
 
 async def plan_clone(session: Session, name: str, new: NewClone) -> Object:
     """Describe the clone, and return its manifest. The latest data comes from the archive, if there is a backup."""
-    source, timestamp, cost = await find(session, name), new.timestamp, None
+    source, timestamp, cost = await find(session, name, for_backups=True), new.timestamp, None
     if timestamp is None and conditions_of(source).get(ConditionType.BACKED_UP, {}).get("status") == "True":
         timestamp = await _server_time(session, name)
     if timestamp is None:

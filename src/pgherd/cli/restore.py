@@ -71,7 +71,7 @@ async def restore(invocation: Invocation, name: str, options: Restore) -> None:
     """Create the new cluster. Raises PgherdError if the archive does not cover the time."""
     timestamp = read_time(options.at)
     async with invocation.session() as session:
-        source = await find(session, name)
+        source = await find(session, name, for_backups=True)
         content = await archive_to_restore(session, name, timestamp)
         usable, _ = await startable(session, source)
         manifest = restore_manifest(

@@ -30,7 +30,7 @@ async def restore(invocation: Invocation, name: str, at: str, *, yes: bool, dry_
     """Check the restore, ask for confirmation, and follow it. Raises PgherdError if it is not possible."""
     timestamp = read_time(at)
     async with invocation.session() as session:
-        source = await find(session, name)
+        source = await find(session, name, for_backups=True)
         require_current_version(await archive_content(session, name), name, timestamp)
         require(timestamp, await restorable_with(session, name, timestamp))
         arguments = {"at": timestamp.astimezone(UTC).isoformat()}

@@ -70,8 +70,11 @@ def unprocessed(resource: Mapping[str, Any]) -> str:
     )
 
 
-async def find(session: ReadingSession, name: str) -> dict[str, Any]:
-    """Get the cluster's resource. If it does not exist, raises PgherdError that lists the existing names."""
+async def find(session: ReadingSession, name: str, *, for_backups: bool = False) -> dict[str, Any]:
+    """Get the cluster's resource. If it does not exist, raises PgherdError that lists the existing names.
+
+    ``for_backups`` adds how to find the backups of a deleted cluster.
+    """
     try:
         return await session.kube.get(POSTGRESQLS.whole().at(session.namespace, name))
     except NotFound:
@@ -79,9 +82,10 @@ async def find(session: ReadingSession, name: str) -> dict[str, Any]:
             cluster.metadata.name for cluster in await session.kube.list(POSTGRESQLS, Selection(session.namespace))
         ]
         there = f"there are {', '.join(sorted(names))}" if names else "there is none"
+        deleted = f"If it was deleted: pgherd backups {name} -n {session.namespace} --deleted. " if for_backups else ""
         raise PgherdError(
             f"postgresql {session.namespace}/{name} does not exist on {session.server}; {there} in this namespace. "
-            f"To list all clusters: pgherd get -A"
+            f"{deleted}To list all clusters: pgherd get -A"
         ) from None
 
 
