@@ -7,6 +7,7 @@ import contextlib
 import http.client
 import json
 import os
+import re
 import secrets
 import shutil
 import signal
@@ -32,6 +33,8 @@ from tests.support.servers.postgresql_server import binaries
 ELSEWHERE = "192.0.2.7"
 INITDB = [{"auth-host": "scram-sha-256"}, {"auth-local": "trust"}]
 DCS = {"ttl": 20, "loop_wait": 1, "retry_timeout": 5}
+_ROUTINE = re.compile(r".* INFO: no action\. .*\n")
+"""Patroni logs this line every second. After a long wait, it would fill the end of the log."""
 
 
 def wait(what: str, ready: Callable[[], object], *concerned: Pod, lives: bool = True) -> Any:
@@ -44,7 +47,7 @@ def wait(what: str, ready: Callable[[], object], *concerned: Pod, lives: bool = 
         return [pod.name for pod in concerned if lives and pod.process is not None and pod.process.poll() is not None]
 
     def logs() -> str:
-        tails = (f"--- {pod.name}\n{pod.remains()}\n{pod.log()[-9000:]}" for pod in concerned)
+        tails = (f"--- {pod.name}\n{pod.remains()}\n{_ROUTINE.sub('', pod.log())[-9000:]}" for pod in concerned)
         return "\n".join([f"{', '.join(ended()) or 'nothing'} ended", *tails])
 
     return eventually(ready, what, ignored=(OSError, subprocess.CalledProcessError), details=logs, is_hopeless=ended)

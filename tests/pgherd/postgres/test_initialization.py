@@ -83,8 +83,8 @@ async def test_a_failure_names_its_place_leaves_nothing_and_can_be_corrected(con
         "SET CONSTRAINTS ALL DEFERRED; INSERT INTO notes VALUES (2, 9)": "^initSql: .* violates foreign key",
         "DO $$ BEGIN COMMIT; END $$": "invalid transaction termination",
         "ROLLBACK; CREATE TABLE outside ()": "line 1: all scripts run in one transaction",
-        # The splitting is wrong for these strings, and the server notices.
-        "SET standard_conforming_strings = off; SELECT 'a\\''; COMMIT; --'": "cannot insert multiple commands",
+        # The splitting is wrong for these strings, and the server notices. PostgreSQL 19 refuses the setting.
+        "SET standard_conforming_strings = off; SELECT 'a\\''; COMMIT; --'": "multiple commands|non-standard string",
         "RESET SESSION AUTHORIZATION; CREATE ROLE intruder": "line 1: the scripts must run as shop_owner",
         "CREATE ROLE intruder": "permission denied",
         "CREATE INDEX CONCURRENTLY ON notes (parent)": "cannot run inside a transaction block",

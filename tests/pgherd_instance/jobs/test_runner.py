@@ -27,6 +27,11 @@ def report(pods: Pods, pod: Pod) -> dict[str, Any]:
     return dict(json.loads(annotations.get(REPORT, "{}")))
 
 
+def await_preparation(pods: Pods, pod: Pod) -> None:
+    wait("it is ready", lambda: report(pods, pod)["phase"] in ("ready", "failed"), pod)
+    assert report(pods, pod)["phase"] == "ready", report(pods, pod)["message"]
+
+
 def replace_pod(pods: Pods, pod: Pod) -> None:
     """Start again with only the volume."""
     pod.signal(signal.SIGTERM)
@@ -40,7 +45,7 @@ def replace_pod(pods: Pods, pod: Pod) -> None:
 def test_a_job_runs_once_and_its_report_outlives_the_pod(pods: Pods) -> None:
     pod = pods.make("once-0", 18, KUBERNETES_USE_CONFIGMAPS="true")
     pod.start()
-    wait("it leads", pod.is_primary, pod)
+    wait("it has the leader lock", lambda: pod.patroni("leader"), pod)
     assert submit(pod, kind="brew") == {"error": "the image does not know the request brew", "is_unknown": True}
     assert "one line of JSON" in submit(pod, kind=7)["error"]
     assert submit(pod, kind="upgrade", goal="cancel") == {"result": False}
@@ -65,12 +70,12 @@ def test_a_job_waits_for_its_goal_and_starts_again_in_a_new_pod(pods: Pods) -> N
     pod = pods.make("goals-0", 17, KUBERNETES_USE_CONFIGMAPS="true")
     (pod.root / "usr/lib/postgresql/18").symlink_to(binaries(18))
     pod.start()
-    wait("it leads", pod.is_primary, pod)
+    wait("it has the leader lock", lambda: pod.patroni("leader"), pod)
     job = {"kind": "upgrade", "id": "a/1"}
     prepare = {**job, "goal": "prepare", "arguments": {"version": "18", "members": 1}}
     assert submit(pod, **prepare) == {"result": True}
     assert submit(pod, **prepare) == {"result": False}
-    wait("it is ready", lambda: report(pods, pod)["phase"] == "ready", pod)
+    await_preparation(pods, pod)
     first = report(pods, pod)["at"]
     wait("its heart beats", lambda: report(pods, pod)["at"] > first, pod)
     assert submit(pod, kind="upgrade", id="a/2", goal="switch") == {"result": False}
@@ -80,9 +85,10 @@ def test_a_job_waits_for_its_goal_and_starts_again_in_a_new_pod(pods: Pods) -> N
     wait("a goal starts nothing", lambda: submit(pod, **job, goal="pause") == {"result": False}, pod)
     assert report(pods, pod)["message"] == "the preparation was interrupted"
     replace_pod(pods, pod)
-    wait("it is published again", lambda: report(pods, pod).get("phase") == "check" and pod.is_primary(), pod)
+    wait("it is published again", lambda: report(pods, pod).get("phase") == "check", pod)
+    wait("it leads again", lambda: pod.is_primary() and pod.patroni("leader"), pod)
     assert submit(pod, **prepare) == {"result": True}
-    wait("it is ready", lambda: report(pods, pod)["phase"] == "ready", pod)
+    await_preparation(pods, pod)
     assert submit(pod, **job, goal="pause") == {"result": True}
     wait("it waits for the poolers", lambda: report(pods, pod)["phase"] == "stop", pod)
     assert submit(pod, **job, goal="switch") == {"result": True}
