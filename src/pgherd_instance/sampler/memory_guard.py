@@ -33,6 +33,8 @@ NEARLY_FULL, FULL = 0.8, 0.97
 """Fractions of the limit. Above the first, the guard acts if two more measurements are expected to reach the second."""
 GROWING = 0.005
 """Fraction of the limit. More growth between two measurements shortens the pause."""
+SETTLED = 0.5
+"""Seconds for which the pause stays short. A session that waits for a core stops growing only for a moment."""
 SEARCH = 8
 """Number of measurements that a search of all processes may take on a busy node."""
 CULPRIT = 0.15
@@ -56,6 +58,7 @@ class MemoryGuard:
     record: Callable[[Change], None]
     supervisor: int = field(default_factory=os.getppid)
     _used: int | None = None
+    _growing_until: float = 0
     _limit: tuple[float, int] = (-SLOW, 0)
 
     def __post_init__(self) -> None:
@@ -73,7 +76,9 @@ class MemoryGuard:
         growth, self._used = max(0, used - (self._used or used)), used
         if not limit:
             return SLOW
-        least = QUICKEST if growth > GROWING * limit else QUICK
+        if growth > GROWING * limit:
+            self._growing_until = time.monotonic() + SETTLED
+        least = QUICKEST if time.monotonic() < self._growing_until else QUICK
         if used < NEARLY_FULL * limit:
             return min(SLOW, max(least, (NEARLY_FULL * limit - used) / FASTEST))
         is_full = used + 2 * growth >= FULL * limit
@@ -103,7 +108,7 @@ class MemoryGuard:
     def _terminate_largest(self, limit: int) -> bool:
         """Search the processes, because a statement can fill the memory between two samples of the sessions."""
         parent, sampled = postmaster.find(self.data), {session.pid: session for session in self.sessions()}
-        sizes = ((private_memory(pid), pid) for pid in (postmaster.children(parent) if parent else ()))
+        sizes = ((private_memory(pid), pid) for pid in (_children(parent) if parent else ()))
         clients = (
             (size, sampled.get(pid) or Session(pid, role=client_role(pid)))
             for size, pid in sorted(sizes, reverse=True)
@@ -119,9 +124,9 @@ class MemoryGuard:
         return True
 
 
-def _children(supervisor: int) -> list[int]:
+def _children(parent: int) -> list[int]:
     """Ask the kernel for the list, if it keeps one. Searching all processes would delay the end of a fast session."""
     try:
-        return [int(pid) for pid in Path(f"/proc/{supervisor}/task/{supervisor}/children").read_text().split()]
+        return [int(pid) for pid in Path(f"/proc/{parent}/task/{parent}/children").read_text().split()]
     except OSError:
-        return postmaster.children(supervisor)
+        return postmaster.children(parent)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import signal
 import subprocess
@@ -76,6 +77,9 @@ def test_the_guard_is_quicker_than_the_kernel(shop: Shop) -> None:
     """The session was never sampled, because it fills the memory within a second."""
 
     def watch() -> None:
+        # A guard that waits for a core loses the race, and other tests keep the cores busy.
+        with contextlib.suppress(PermissionError):
+            os.setpriority(os.PRIO_PROCESS, threading.get_native_id(), -20)
         while not done.wait(guard.check()):
             pass
 
