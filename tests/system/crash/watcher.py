@@ -3,7 +3,7 @@
 * Once a cluster is complete, at most one member is missing at a time, unless the cluster is being deleted.
 * The leader is not stopped while other members exist, unless it switched over first.
 * A claim is deleted only with its cluster, and after the pods.
-* The content of a Secret never changes.
+* A key of a Secret keeps its value. Keys may be added, such as those for a new certificate.
 * A recreated pod uses the desired template.
 """
 
@@ -86,11 +86,13 @@ class Watcher:
             self.violations.append(f"{metadata['name']} was ended while it led")
 
     def _secret(self, event: Event) -> None:
-        metadata, data = event.object["metadata"], event.object.get("data")
+        metadata, data = event.object["metadata"], event.object.get("data") or {}
         if event.type == "DELETED":
             self._secrets.pop(metadata["uid"], None)
-        elif self._secrets.setdefault(metadata["uid"], data) != data:
-            self.violations.append(f"the content of Secret {metadata['name']} changed")
+            return
+        if changed := sorted(key for key, _ in self._secrets.get(metadata["uid"], {}).items() - data.items()):
+            self.violations.append(f"{', '.join(changed)} of Secret {metadata['name']} changed")
+        self._secrets[metadata["uid"]] = data
 
     def _is_going(self, cluster: tuple[str, str]) -> bool:
         return cluster in self._deleted
