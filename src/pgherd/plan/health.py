@@ -53,8 +53,7 @@ def awaited(facts: StatusFacts) -> tuple[Blocked, ...]:
 def stalled(facts: StatusFacts, conditions: Conditions, now: str) -> DerivedCondition | None:
     """Return ``Stalled``: true after a failure, unknown while a problem may pass, and None without a problem."""
     stored = facts.stored(ConditionType.STALLED)
-    # A certain failure ends with its cause, and says nothing about the problems that follow it.
-    if stored.get("observedGeneration") != facts.generation or stored.get("reason") in (Reason.INVALID, Reason.REFUSED):
+    if stored.get("observedGeneration") != facts.generation:
         stored = {}
     was_failing = stored.get("reason") == Reason.FAILING
     problem = _problem(facts, conditions, was_failing=was_failing)

@@ -24,6 +24,10 @@ COPYING = REPLICA.but(state="creating replica")
 SILENT = One(role="", label="")
 
 
+def timeless(status: dict[str, Any]) -> dict[str, Any]:
+    return {**status, "conditions": [{**one, "lastTransitionTime": ""} for one in status.get("conditions", ())]}
+
+
 @dataclass
 class Life:
     """A cluster's stored status and the operator's clock."""
@@ -38,7 +42,8 @@ class Life:
     def write(self, facts: StatusFacts, after: int = 0) -> str:
         """Run a pass ``after`` some seconds. Return the summary, the conditions of kstatus, and Argo CD's verdict."""
         self.now += timedelta(seconds=after)
-        self.status = derive_status(facts, self.now.strftime("%Y-%m-%dT%H:%M:%SZ"))
+        before, self.status = self.status, derive_status(facts, self.now.strftime("%Y-%m-%dT%H:%M:%SZ"))
+        assert self.status == before or timeless(self.status) != timeless(before), "time alone changes no status"
         true = [one["type"] for one in self.status["conditions"] if one["status"] == "True"]
         kstatus = [kind for kind in true if kind in ("Reconciling", "Stalled")]
         return " ".join((self.status["PostgresClusterStatus"], *kstatus, assess(self.resource)[0]))
@@ -111,6 +116,7 @@ def test_an_invalid_manifest_fails_at_once(life: Life) -> None:
     fault = ManifestError("postgresql pg-demo/acid-demo", [Fault("spec.volume.size", "is no quantity")])
     broken = replace(facts, observed=replace(facts.observed, manifest=fault), plan=Plan(KEY), desired=None)
     assert life.write(broken) == "UpdateFailed Stalled Degraded"
+    assert life.write(replace(broken, previous=life.status), after=15) == "UpdateFailed Stalled Degraded"
     assert assess(life.resource)[1] == "spec.volume.size: is no quantity"
 
 
@@ -183,6 +189,8 @@ def test_a_change_that_cannot_be_carried_out_fails(life: Life) -> None:
     life.generation = 3
     refused = Blocked("the new pod template", "the image failed the check", alarm=True)
     assert life.hold("template check", refused) == "UpdateFailed Stalled Degraded"
+    assert life.hold("template check", refused, after=15) == "UpdateFailed Stalled Degraded"
+    assert life.hold("volumes", shrink) == "Running Reconciling Progressing", "the next problem gets its own time"
 
 
 def test_a_grant_on_a_table_that_the_application_will_create_delays_nothing(life: Life) -> None:
