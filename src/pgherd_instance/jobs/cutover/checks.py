@@ -15,6 +15,7 @@ from pgherd_instance.generations.journal import Journal, Kind
 from pgherd_instance.jobs.bootstrap import own_extensions
 from pgherd_instance.jobs.copy.new_cluster import create_cluster
 from pgherd_instance.postgres import obstacles, sessions
+from pgherd_instance.postgres.data_directory import delete_data
 from pgherd_instance.postgres.pg_upgrade import pg_upgrade
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.postgres.upgrade_cost import EMPTY_CLUSTER, Counts
@@ -46,7 +47,7 @@ def check(layout: InstanceLayout, store: Dcs, request: Journal, of_method: FindO
         (layout.directory / own_extensions.NOTE).touch()
     problems = [*map(str, obstacles.find(conninfo, request.target, Path(share) / "extension"))]
     problems += map(str, of_method(conninfo))
-    problems += check_disk_space(layout, conninfo, copies=request.kind is Kind.LOGICAL)
+    problems += make_disk_space(layout, conninfo, copies=request.kind is Kind.LOGICAL)
     # Continue despite problems, so that pg_upgrade's findings are reported together with ours.
     create_cluster(layout, request.target, conninfo)
     if failure := pg_upgrade(layout, request.source, request.target, check=True):
@@ -99,8 +100,13 @@ def keeper(layout: InstanceLayout, store: Dcs) -> tuple[str, str]:
     return max(replicas, key=lambda name: (len(name), name)), ""
 
 
-def check_disk_space(layout: InstanceLayout, conninfo: str, *, copies: bool) -> list[str]:
-    """Return a message if the volume is too small. With ``copies``, a full second copy of the data must fit."""
+def make_disk_space(layout: InstanceLayout, conninfo: str, *, copies: bool) -> list[str]:
+    """Delete an interrupted restore, and return a message if the volume is still too small.
+
+    With ``copies``, a full second copy of the data must fit.
+    """
+    if layout.has_unfinished_restore():
+        delete_data(layout.new)
     with sessions.connect(conninfo) as server:
         size = sessions.value(server, sessions.TOTAL_SIZE) if copies else 0
     volume = disk_space.measure(layout.root)

@@ -39,7 +39,7 @@ def follow_copy(job: Job, version: str) -> None:
         delete_data(layout.beside(note.read_text()))
     previous.require_none(layout)
     local = sessions.local()
-    if lacking := checks.check_disk_space(layout, local, copies=True):
+    if lacking := checks.make_disk_space(layout, local, copies=True):
         raise checks.Refused(*lacking)
     whole_files.write_durably(note, directory.name)
     job.say(Phase.CHECK, f"copying PostgreSQL {version} next to the current data")

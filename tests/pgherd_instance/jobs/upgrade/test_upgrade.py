@@ -15,6 +15,7 @@ import pytest
 
 from localkube.node.packages import MAJORS, PREVIEWS
 from pgarchive.history import SwitchKind
+from pgarchive.restore import MARK
 from pgherd_instance.config.wal_environment import BUCKETS_DIRECTORY
 from pgherd_instance.generations import history
 from pgherd_instance.jobs.upgrade import finish
@@ -38,7 +39,9 @@ from tests.pgherd_instance.jobs.upgrade.upgrades import (
     version,
 )
 from tests.pgherd_instance.pods import DCS, INITDB, PATIENCE, Pod, Pods, wait
+from tests.pgherd_instance.small_disks import fill, small_disk
 from tests.support.host.system_processes import signal_all
+from tests.support.servers.postgresql_server import binaries
 
 pytestmark = [pytest.mark.cluster, pytest.mark.usefixtures("with_sampler")]
 
@@ -132,6 +135,25 @@ def test_a_backup_during_the_last_step_is_not_repeated(pods: Pods) -> None:
     wait("all is done", lambda: report(pods, pod)["phase"] == "done", pod)
     assert not layout.backup_needed.exists()
     assert len(backups()) == 1
+
+
+@pytest.mark.long
+def test_an_interrupted_restore_gives_its_space_to_an_upgrade(pods: Pods) -> None:
+    pod = pods.make("space-0", SOURCE, KUBERNETES_USE_CONFIGMAPS="true")
+    (pod.root / f"usr/lib/postgresql/{TARGET}").symlink_to(binaries(TARGET))
+    with small_disk(pod.root / "home/postgres/pgdata", 700) as is_small:
+        if not is_small:
+            pytest.skip("mounting a small file system needs root")
+        pod.start()
+        wait("it leads", pod.is_primary, pod)
+        layout, filling = VolumeLayout(pod.data), fill(pod, leaving=150 << 20)
+        assert "MiB are free on the volume" in upgrade(pod, 1)
+
+        pod.run("mkdir", str(layout.new))
+        filling.rename(layout.new / MARK)
+        assert upgrade(pod, 1) == ""
+        wait("the new version serves", lambda: serves(pod, TARGET), pod)
+        pod.end()
 
 
 @pytest.mark.parametrize("name", ["late", "killed"])
