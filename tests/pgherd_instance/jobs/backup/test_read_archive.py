@@ -29,13 +29,14 @@ def bucket(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path / "spilo"
 
 
+@pytest.mark.parametrize("arguments", [[], ["--deleted"]], ids=["running", "deleted"])
 @pytest.mark.parametrize("history", [ROLLED_BACK, History()], ids=["recorded", "not recorded"])
 def test_the_archive_with_the_newest_data_wins_over_the_one_with_the_newest_backup(
-    bucket: Path, capsys: pytest.CaptureFixture[str], history: History
+    bucket: Path, capsys: pytest.CaptureFixture[str], history: History, arguments: list[str]
 ) -> None:
     """The archive of version 18 remains from a rolled-back upgrade."""
     store_rolled_back_upgrade(bucket / "acid-x/wal", history)
-    assert read_archive.main([]) == 0
+    assert read_archive.main(arguments) == 0
     current, other = map(content_of, json.loads(capsys.readouterr().out))
     assert (current.major, other.major) == (17, 18)
     both = replace(current, others=[other])
