@@ -14,7 +14,8 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 TESTS = Path(__file__).parent
-END_TO_END = TESTS / "system/e2e"
+SYSTEM = TESTS / "system"
+END_TO_END = SYSTEM / "e2e"
 
 # A failed assertion in a helper module shows its values, as it does in a test file.
 pytest.register_assert_rewrite(*(f"tests.{folder.name}" for folder in TESTS.iterdir() if folder.is_dir()))
@@ -86,8 +87,9 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Keep groups on one worker, and run the longest tests first."""
     for item in items:
         _keep_group(item)
-    # The platforms of tests/system/e2e stop when a worker leaves that package. Short tests fill the end.
-    items.sort(key=lambda item: (END_TO_END not in item.path.parents, item.get_closest_marker("cluster") is None))
+    # Short tests fill the end. The platforms of tests/system/e2e stop when a worker leaves that package.
+    items.sort(key=lambda item: (item.get_closest_marker("cluster") is None, SYSTEM not in item.path.parents))
+    items.sort(key=lambda item: END_TO_END not in item.path.parents)
     # The examples install an operator for all namespaces, which would also manage the clusters that other tests share.
     items.sort(key=lambda item: item.path != END_TO_END / "test_examples.py")
 
