@@ -20,6 +20,7 @@ from tests.support.servers.etcd_server import Etcd, etcd_server
 pytestmark = pytest.mark.cluster
 
 PROBLEM, VERSION = "pgherd.io/store-error", "pgherd.io/lock-version"
+KEPT = "continue to run as a leader because failsafe mode"
 SHORT = {"ttl": 10, "retry_timeout": 3}
 TIGHTEST = {"ttl": 20, "loop_wait": 10, "retry_timeout": 5}
 """The lock leaves no time for a third request that times out."""
@@ -45,9 +46,13 @@ def copied_lock(pods: Pods, holder: Pod) -> dict[str, str]:
     return annotations(pods, path)
 
 
+def lock_key(holder: Pod) -> str:
+    return f"/pgherd/default/uid/{holder.variables['SCOPE']}/leader"
+
+
 def lock_version(etcd: Etcd, holder: Pod) -> str:
     """Ask etcd itself. With API version 2, each renewal changes the answer."""
-    key = f"/pgherd/default/uid/{holder.variables['SCOPE']}/leader"
+    key = lock_key(holder)
     if "ETCD_HOSTS" in holder.variables:
         return str(urllib3.request("GET", f"{etcd.url}/v2/keys{key}").json()["node"]["modifiedIndex"])
     return str(etcd.call("kv/range", key=base64.b64encode(key.encode()).decode())["kvs"][0]["mod_revision"])
@@ -115,10 +120,9 @@ def config(pods: Pods, pod: Pod) -> str:
 
 def survives(pods: Pods, outage: AbstractContextManager[None], primary: Pod, replica: Pod) -> None:
     """The outage lasts for five cycles in failsafe mode, which is longer than the lock."""
-    kept = "continue to run as a leader because failsafe mode"
-    before = primary.log().count(kept)
+    before = primary.log().count(KEPT)
     with outage:
-        wait("failsafe mode keeps the primary", lambda: primary.log().count(kept) >= before + 5, primary, replica)
+        wait("failsafe mode keeps the primary", lambda: primary.log().count(KEPT) >= before + 5, primary, replica)
         primary.sql("CHECKPOINT", "SELECT txid_current()")
         assert (role_label(pods, primary), role_label(pods, replica)) == ("master", "replica")
         assert "etcd" in annotations(pods, f"pods/{primary.name}")[PROBLEM]
@@ -135,6 +139,19 @@ def test_failsafe_mode_keeps_the_primary(pods: Pods, etcd: Etcd, family: str, ti
     survives(pods, etcd.frozen(), primary, replica)
     survives(pods, etcd.down(), primary, replica)
     assert (primary.sql("SELECT pg_postmaster_start_time()"), replica.is_primary()) == (started, False)
+
+
+@pytest.mark.long
+def test_a_lock_that_the_primary_takes_again_renews_its_watchdog(pods: Pods, etcd: Etcd) -> None:
+    """The lock has expired in an outage, and the next outage begins before the new lock's first renewal."""
+    primary, replica = pair(pods, etcd, "retaken", failsafe_mode=True, **TIGHTEST)
+    wait("both are in the list", lambda: replica.name in primary.patroni("failsafe"), primary)
+    has_label(pods, replica, "replica")
+    with etcd.frozen():
+        wait("failsafe mode keeps the primary", lambda: KEPT in primary.log(), primary)
+    etcd.call("kv/deleterange", key=base64.b64encode(lock_key(primary).encode()).decode())
+    wait("it takes the lock again", lambda: "acquired session lock as a leader" in primary.log(), primary)
+    survives(pods, etcd.down(), primary, replica)
 
 
 @pytest.mark.long
