@@ -32,7 +32,7 @@ def test_a_pod_answers_with_and_without_the_protocol(kubectl_path: Path, tmp_pat
             before = eventually(backups, "there is a backup", ignored=(AssertionError,))
             done(place, "backup", cluster.name, "--yes")
             assert backups() == before + 1
-            assert "ready to accept connections" in done(place, "logs", cluster.name, "--postgres")
+            assert "ready to accept connections" in done(place, "logs", cluster.name, "--postgres", "--tail", "5000")
             eventually(lambda: not json.loads(done(place, "slow", cluster.name, "-o", "json"))["note"], "it samples")
 
         ask()
