@@ -163,6 +163,24 @@ def test_a_comment_stays_and_one_line_changes(visitor: Visitor, shop: Cluster) -
     assert page.evaluate("window.broken") is None
 
 
+def test_a_late_check_undoes_no_change_of_a_field(visitor: Visitor, shop: Cluster) -> None:
+    page = visitor.open(path(shop, "/edit"))
+    text, members, held = page.locator("#manifest"), page.get_by_label(MEMBERS, exact=True), []
+    # The test moves the page's clock, so the first answer arrives before the second check begins.
+    page.clock.install(time=0)
+    page.clock.pause_at(3600)
+    page.route("**/check", lambda route: held.append(route), times=1)
+    text.fill(f"# checked\n{text.input_value()}")
+    eventually(lambda: page.clock.run_for(1000) or held, "the text is being checked")
+    members.fill("3")
+    members.press("Tab")
+    with page.expect_request_finished(timeout=MILLISECONDS):
+        held[0].continue_()
+    page.clock.resume()
+    expect(text).to_have_value(re.compile("numberOfInstances: 3"), timeout=MILLISECONDS)
+    expect(members).to_have_value("3")
+
+
 def test_a_mistyped_field_is_marked_and_fixed(visitor: Visitor, shop: Cluster) -> None:
     page = visitor.open(path(shop, "/edit"))
     text = page.locator("#manifest")

@@ -96,14 +96,18 @@ function changed() {
   waiting = setTimeout(check, 350);
 }
 
+const entries = () => new URLSearchParams(new FormData(form));
+
 async function check() {
   const number = ++asked;
-  const sent = text.value;
-  const answer = await fetch(form.dataset.check, { method: "POST", body: new URLSearchParams(new FormData(form)) })
+  const sent = entries();
+  const answer = await fetch(form.dataset.check, { method: "POST", body: sent })
     .then((response) => response.json()).catch(() => null);
   if (number !== asked || !answer) return;
+  // The answer would undo what the user has entered since.
+  if (String(entries()) !== String(sent)) { changed(); return; }
   if (answer.error) { consequence.textContent = answer.error; return; }
-  if (text.value === sent && answer.text !== sent) text.value = answer.text;
+  if (answer.text !== text.value) text.value = answer.text;
   for (const [path, value] of Object.entries(answer.fields)) {
     const field = form.elements[`field:${path}`];
     form.elements[`before:${path}`].value = value;
