@@ -144,7 +144,7 @@ def test_failsafe_mode_keeps_the_primary(pods: Pods, etcd: Etcd, family: str, ti
 @pytest.mark.long
 def test_a_lock_that_the_primary_takes_again_renews_its_watchdog(pods: Pods, etcd: Etcd) -> None:
     """The lock has expired in an outage, and the next outage begins before the new lock's first renewal."""
-    primary, replica = pair(pods, etcd, "retaken", failsafe_mode=True, **TIGHTEST)
+    primary, replica = pair(pods, etcd, "relapse", failsafe_mode=True, **TIGHTEST)
     wait("both are in the list", lambda: replica.name in primary.patroni("failsafe"), primary)
     has_label(pods, replica, "replica")
     with etcd.frozen():
