@@ -9,6 +9,7 @@ from typing import Any
 
 from patroni.dcs import Cluster, get_dcs
 from patroni.ha import Ha
+from patroni.watchdog import Watchdog
 
 from pgherd_instance.dcs.writes import writes_of
 from tests.pgherd_instance.patroni.fixes.setting import Setting, until
@@ -20,7 +21,8 @@ def _members(setting: Setting, api: str) -> list[Any]:
 
 
 def _acquire(dcs: Any, cluster: Cluster) -> bool:
-    return bool(Ha.acquire_lock(SimpleNamespace(dcs=dcs, cluster=cluster, set_is_leader=bool)))
+    watchdog = Watchdog({"ttl": 30, "loop_wait": 10, "watchdog": {"mode": "off"}})
+    return bool(Ha.acquire_lock(SimpleNamespace(dcs=dcs, cluster=cluster, set_is_leader=bool, watchdog=watchdog)))
 
 
 def a_late_member_misses_a_leader(setting: Setting, api: str) -> bool:
