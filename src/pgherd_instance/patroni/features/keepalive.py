@@ -16,7 +16,7 @@ from patroni.watchdog.base import WatchdogBase
 from pgherd_instance.system.patching import Original, wrap
 from pgherd_instance.system.watchdog import NEVER, VARIABLE, Deadline, now
 
-# Methods that acquire or renew leadership. After each of them Patroni calls ``open`` or ``keepalive``.
+# Methods after which Patroni calls ``open`` or ``keepalive`` itself. ``hooks`` adds ``renew_with_lock``.
 RENEWALS = ("update_lock", "check_failsafe_topology", "post_bootstrap")
 
 
@@ -93,7 +93,7 @@ def _note_time(renew: Original, *arguments: Any, **options: Any) -> Any:
 
 
 def renew_with_lock(acquire: Original, ha: Any) -> bool:
-    """Count a new lock as a renewal. Patroni does not if a running primary takes its expired lock again."""
+    """Count a new lock as a renewal. Patroni omits that when a running primary takes its expired lock again."""
     if acquired := bool(_note_time(acquire, ha)):
         ha.watchdog.keepalive()
     return acquired
