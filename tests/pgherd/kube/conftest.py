@@ -22,9 +22,9 @@ from pgherd.kube.call import Call
 from pgherd.kube.client import Kube, connect
 from pgherd.kube.resources import CUSTOM_RESOURCE_DEFINITIONS, NAMESPACES, POSTGRESQLS, Ref
 from tests.support.host.polling import until
-from tests.support.kube.kubeservers import kubernetes_server
+from tests.support.kube.kubeservers import kubernetes_server, schemaless_server
 
-__all__ = ["kubernetes_server"]
+__all__ = ["kubernetes_server", "schemaless_server"]
 
 _numbers = itertools.count()
 
@@ -52,10 +52,16 @@ async def local(tmp_path: Path) -> AsyncIterator[Server]:
         yield Server(tmp_path / "kubeconfig", cluster)
 
 
+@pytest.fixture
+def real_server() -> str:
+    """The fixture that gives ``server`` its kube-apiserver. A module that registers pgherd's CRDs overrides it."""
+    return "schemaless_server"
+
+
 @pytest.fixture(params=["localkube", "kube-apiserver"])
-async def server(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterator[Server]:
+async def server(request: pytest.FixtureRequest, tmp_path: Path, real_server: str) -> AsyncIterator[Server]:
     if request.param == "kube-apiserver":
-        yield Server(request.getfixturevalue("kubernetes_server").kubeconfig)
+        yield Server(request.getfixturevalue(real_server).kubeconfig)
         return
     async with Cluster(tmp_path / "localkube") as cluster:
         cluster.write_kubeconfig(tmp_path / "kubeconfig")
@@ -84,7 +90,7 @@ async def new_namespace(kube: Kube) -> str:
 
 
 async def serve_postgresqls(kube: Kube) -> None:
-    """Register the CRD without a schema, because these tests cover the client."""
+    """Register the CRD without a schema, because these tests cover the client. Not for ``kubernetes_server``."""
     schema = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
     manifest = {
         "apiVersion": CUSTOM_RESOURCE_DEFINITIONS.api_version,

@@ -23,8 +23,8 @@ from tests.support.kube.kubeservers import KubeServer
 PAGES = [f"entries-{number:06d}" for number in range(1, 202, 20)]
 
 
-async def test_a_record_that_outgrows_its_config_map_loses_its_older_half(kubernetes_server: KubeServer) -> None:
-    kube = await connect(kubernetes_server.kubeconfig)
+async def test_a_record_that_outgrows_its_config_map_loses_its_older_half(schemaless_server: KubeServer) -> None:
+    kube = await connect(schemaless_server.kubeconfig)
     await serve_postgresqls(kube)
     namespace = await new_namespace(kube)
     resource = await kube.create(POSTGRESQLS, postgresql("c", namespace))

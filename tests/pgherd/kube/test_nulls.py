@@ -65,6 +65,11 @@ def with_null(manifest: dict[str, Any], path: Path) -> dict[str, Any]:
     return changed
 
 
+@pytest.fixture
+def real_server() -> str:
+    return "kubernetes_server"
+
+
 async def refusal(kube: Kube, manifest: dict[str, Any]) -> str:
     try:
         await send(kube, manifest, dry_run=True)

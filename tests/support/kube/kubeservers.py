@@ -2,7 +2,7 @@
 
 The real one comes from conda-forge, unless ``KUBEBUILDER_ASSETS`` (the envtest convention) names a directory with
 ``etcd``, ``kube-apiserver`` and ``kube-controller-manager``. Each server listens on its own address in 127.0.0.0/8, so
-several runs can share a machine. The workers of one run share one real server, and the last worker stops it.
+several runs can share a machine. The workers of one run share each real server, and the last worker stops it.
 """
 
 from __future__ import annotations
@@ -152,9 +152,19 @@ def localkube_server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[KubeS
 
 @pytest.fixture(scope="session")
 def kubernetes_server(tmp_path_factory: pytest.TempPathFactory, worker_id: str) -> Iterator[KubeServer]:
-    """The real API server that all workers share."""
+    """The real API server that all workers share. Only pgherd's own CRDs may be registered under pgherd's names."""
+    yield from _shared_server("envtest", tmp_path_factory, worker_id)
+
+
+@pytest.fixture(scope="session")
+def schemaless_server(tmp_path_factory: pytest.TempPathFactory, worker_id: str) -> Iterator[KubeServer]:
+    """A second one for the CRD without a schema, which would replace the real CRD under a running test."""
+    yield from _shared_server("envtest-schemaless", tmp_path_factory, worker_id)
+
+
+def _shared_server(name: str, tmp_path_factory: pytest.TempPathFactory, worker_id: str) -> Iterator[KubeServer]:
     base = tmp_path_factory.getbasetemp()
-    shared = (base if worker_id == "master" else base.parent) / "envtest"
+    shared = (base if worker_id == "master" else base.parent) / name
     shared.mkdir(exist_ok=True)
     with locked(shared):
         state = join(shared)
