@@ -24,6 +24,8 @@ OF_ROWS = ("RowExclusiveLock", "RowShareLock")
 """Modes that block no client, but that every transaction with row locks has."""
 LOG_PRECISION = 0.001
 """The times of the log are cut to milliseconds, so several statements can seem to start together."""
+ENDED = "/0"
+"""Ends the ID of a transaction in a sample that falls between its end and the release of its locks."""
 UNKNOWN_TABLE = "the tables that it names"
 _OF_TOOLS = re.compile(rf".*\.({TOOL_TABLES})")
 """No application waits for these."""
@@ -98,7 +100,7 @@ def _spans(steps: Sequence[Step], sampled: Sequence[Span]) -> Iterator[tuple[Spa
                 new = Span(*key, previous.get(step.pid, 0), mark.entered, 0), None if mark.is_start else step
                 marked.setdefault(key, new)[0].after = mark.left
             previous[step.pid] = mark.left
-    for span in sampled:
+    for span in (span for span in sampled if not span.transaction.endswith(ENDED)):
         seen, owner = marked.pop((span.pid, span.transaction, span.relation, span.mode), (span, None))
         yield replace(span, before=max(span.before, seen.before), first=min(span.first, seen.first)), owner
     yield from marked.values()
