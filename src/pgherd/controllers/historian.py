@@ -113,6 +113,7 @@ class Historian:
             await self._write(resource, record, config)
         elif record != previous:
             self._records[observed.key] = record
+        await self.pauses.wait_for_first_write(planned)
         return failovers
 
     async def end(self, planned: PlannedPass, outcome: Outcome, config: OperatorConfiguration) -> None:

@@ -15,6 +15,7 @@ from pgherd.history.ledger import Ledger, Origin, RecordedStep
 from pgherd.kube.caches import Caches
 from pgherd.kube.resources import PODS
 from pgherd.observe.write_probe import WriteProbe
+from pgherd.plan.operations.steps import Failover
 from pgherd.planning.passes import PlannedPass
 from pgherd.postgres.connection import Address
 
@@ -58,6 +59,12 @@ class WritePauses:
             probe = WriteProbe(lambda: list(self._members(key, address)))
             self._running[key] = _Measurement(entry.number, step, probe)
         return record
+
+    async def wait_for_first_write(self, planned: PlannedPass) -> None:
+        """Let the probe reach the primary before the step stops it. A failover has no primary to wait for."""
+        measurement = self._running.get(planned.observed.key)
+        if measurement and measurement.step.kind != Failover.__name__ and (primary := planned.database):
+            await measurement.probe.tried(primary.host)
 
     def evict(self, key: Key) -> None:
         """The cluster is gone."""
