@@ -24,10 +24,10 @@ from tarfile import TarInfo
 
 from pgarchive import increment, restored_parts, sentinel, tar
 from pgarchive.archive import Archive
-from pgarchive.codec import split_name
 from pgarchive.data_directory import CONTROL, SERVER_STATE
 from pgarchive.durability import sync, sync_tree
 from pgarchive.errors import ArchiveError, Damaged, Missing
+from pgarchive.listed_parts import SHOWN, ListedParts, list_of_files
 from pgarchive.memory import CONTAINER, Budget, Memory
 from pgarchive.names import BackupName
 from pgarchive.numbers import number
@@ -41,8 +41,6 @@ from pgarchive.tar import Reader
 FEWEST_THREADS, MOST_THREADS = 2, 16
 """One thread decompresses while another waits for the store. Beyond the second number, the interpreter is the limit."""
 CONTROL_ASIDE = f"{CONTROL}.new"
-SHOWN = 5
-"""The most missing parts that an error names."""
 LAST = ("backup_label.", "pg_control.")
 """Tars that are unpacked after all others, in this order."""
 
@@ -127,38 +125,27 @@ def restore(archive: Archive, chain: Sequence[Backup], data: Path, options: Opti
     identity += "".join(f" {oid}={place}" for oid, place in sorted(options.places.items()))
     if not (finished := restored_parts.read(data, identity)):
         _prepare(data, newest, options.places, identity)
-    stored = [_parts(archive, backup) for backup in chain]
+    listed = [ListedParts(archive, backup) for backup in chain]
+    stored = [_parts(archive, backup, own) for backup, own in zip(chain, listed, strict=True)]
     left = [[part for part in parts if part.name not in finished] for parts in stored]
     title = f"restoring {newest.name}" + (f" after {len(finished)} finished parts" if finished else "")
     unpacking = _Unpacking(data, Progress(title, sum(part.size for parts in left for part in parts)), options)
-    for parts, selection in zip(left, _select(archive, chain), strict=True):
-        unpacking.parts(archive, [part for part in parts if not _is_last(part)], selection)
+    for parts, selection, own in zip(left, _select(archive, chain), listed, strict=True):
+        unpacking.parts(archive, [part for part in parts if not _is_last(part)], selection, own)
     for part in sorted(filter(_is_last, stored[-1]), key=_order):
-        unpacking.part(archive, part.name, _Selection())
+        unpacking.part(archive, part.name, _Selection(), listed[-1])
     if len(chain) == 1:
         _write_manifest(archive, newest, data)
     _finish(data, options)
 
 
-def _parts(archive: Archive, backup: Backup) -> Sequence[StoredObject]:
+def _parts(archive: Archive, backup: Backup, listed: ListedParts) -> Sequence[StoredObject]:
     stored = archive.store.listing(f"{BackupName.parse(backup.name).directory}/tar_partitions").objects
     if not stored:
         raise Damaged(f"{backup.name} has no files in the archive")
-    if missing := missing_parts(archive, backup, stored):
+    if missing := listed.missing(stored):
         raise Damaged(f"{backup.name} lacks {', '.join(missing[:SHOWN])} in the archive")
     return stored
-
-
-def missing_parts(archive: Archive, backup: Backup, stored: Iterable[StoredObject]) -> list[str]:
-    """Compare with the backup's own list, if it has one. A server starts even if all files of a table are missing."""
-    try:
-        listed = sentinel.read_parts(_list_of_files(archive, backup))
-    except Missing:
-        return []
-    except ValueError as error:
-        raise Damaged(f"the list of files of {backup.name} cannot be read: {error}") from None
-    present = {split_name(part.name.rpartition("/")[2])[0] for part in stored}
-    return sorted(name for name in listed if split_name(name)[0] not in present)
 
 
 def _write_manifest(archive: Archive, backup: Backup, data: Path) -> None:
@@ -232,12 +219,7 @@ def _select(archive: Archive, chain: Sequence[Backup]) -> Sequence[_Selection]:
 
 
 def _files(archive: Archive, backup: Backup) -> Iterator[tuple[str, Content]]:
-    return sentinel.read_files(_list_of_files(archive, backup))
-
-
-def _list_of_files(archive: Archive, backup: Backup) -> Iterator[bytes]:
-    name = BackupName.parse(backup.name)
-    return archive.store.read(name.sentinel if backup.version < 2 else f"{name.directory}/files_metadata.json")
+    return sentinel.read_files(list_of_files(archive, backup))
 
 
 class _Unpacking:
@@ -250,12 +232,14 @@ class _Unpacking:
         self._data, self._progress, self._options = data, progress, options
         self._budget = Budget(options.memory)
 
-    def parts(self, archive: Archive, parts: Iterable[StoredObject], selection: _Selection) -> None:
+    def parts(
+        self, archive: Archive, parts: Iterable[StoredObject], selection: _Selection, listed: ListedParts
+    ) -> None:
         """Unpack in parallel. This thread flushes and records each part while the others continue."""
         with ThreadPoolExecutor(self._options.threads, "restore") as threads, self._budget.failing_together():
             # The largest first, so that no thread is left with it at the end.
             ordered = sorted(parts, key=lambda part: part.size, reverse=True)
-            running = {threads.submit(self.part, archive, part.name, selection): part.name for part in ordered}
+            running = {threads.submit(self.part, archive, part.name, selection, listed): part.name for part in ordered}
             while running:
                 ended = wait(running, return_when=FIRST_COMPLETED).done
                 finished = {running.pop(one): one.result() for one in ended if not one.exception()}
@@ -264,11 +248,14 @@ class _Unpacking:
                 for one in ended:
                     one.result()
 
-    def part(self, archive: Archive, name: str, selection: _Selection) -> list[str]:
+    def part(self, archive: Archive, name: str, selection: _Selection, listed: ListedParts) -> list[str]:
         """Return the names of the files and directories that were written."""
         with self._budget.transfer():
             stored = self._progress.counted(archive.store.read(name))
-            return list(self._unpack(Reader(name, self._checked(archive.codec.decode(name, stored))), selection))
+            reader = Reader(name, self._checked(archive.codec.decode(name, stored)))
+            found = dict(self._unpack(reader, selection))
+        listed.check(name, frozenset(found))
+        return [written for written in found.values() if written is not None]
 
     def _checked(self, pieces: Iterator[bytes]) -> Iterator[bytes]:
         for piece in pieces:
@@ -276,23 +263,25 @@ class _Unpacking:
             self._options.before_write(len(piece))
             yield piece
 
-    def _unpack(self, reader: Reader, selection: _Selection) -> Iterator[str]:
+    def _unpack(self, reader: Reader, selection: _Selection) -> Iterator[tuple[str, str | None]]:
+        """Yield each entry's name, with the name under which it was written, if it was."""
         for member in tar.members(reader):
             file = member.name.strip("/").removeprefix("./")
             if ".." in file.split("/"):
                 raise Damaged(f"{reader.name} has a file outside of the data directory: {member.name}")
             content = Content.UNCHANGED if file in SERVER_STATE else selection.content(file)
+            written: str | None = file
             if member.isdir() and selection.directories:
                 self._directory(self._data / file, member.mode)
             elif file == CONTROL:
-                self._write(self._data / (file := CONTROL_ASIDE), reader, member)
+                self._write(self._data / (written := CONTROL_ASIDE), reader, member)
             elif member.isreg() and content is Content.CHANGED_BLOCKS:
                 self._patch(self._data / file, reader)
             elif member.isreg() and content is Content.WHOLE:
                 self._write(self._data / file, reader, member)
             else:
-                continue
-            yield file
+                written = None
+            yield file, written
 
     def _directory(self, directory: Path, mode: int) -> None:
         directory.mkdir(parents=True, exist_ok=True)

@@ -259,9 +259,11 @@ def read_files(chunks: Iterable[bytes]) -> Iterator[tuple[str, Content]]:
         yield name.strip("/"), content
 
 
-def read_parts(chunks: Iterable[bytes]) -> list[str]:
-    """Return the names of the tars that have files, from the same document as :func:`read_files`."""
-    return [name for name, files in json_stream.entries(chunks, "TarFileSets") if files]
+def read_parts(chunks: Iterable[bytes]) -> Iterator[tuple[str, frozenset[str]]]:
+    """Yield the tars that have files, with those files, from the same document as :func:`read_files`."""
+    for name, files in json_stream.entries(chunks, "TarFileSets"):
+        if files:
+            yield name, frozenset(file.strip("/") for file in files)
 
 
 def files_document(files: Iterable[File], parts: Iterable[tuple[str, Iterable[str]]]) -> Iterator[bytes]:

@@ -18,8 +18,8 @@ from pgarchive.archive import Archive
 from pgarchive.contents import Contents
 from pgarchive.data_directory import CONTROL, is_left_out
 from pgarchive.errors import Damaged, Missing
+from pgarchive.listed_parts import ListedParts
 from pgarchive.names import BackupName
-from pgarchive.restore import missing_parts
 from pgarchive.sentinel import Backup
 
 
@@ -50,7 +50,7 @@ def _inside(archive: Archive, backup: Backup, threads: int) -> Iterator[str]:
     objects = archive.store.listing(f"{directory}/tar_partitions").objects
     parts = [part.name for part in objects]
     if checksums is None:
-        yield from (f"{backup.name}: {part} is missing" for part in missing_parts(archive, backup, objects))
+        yield from (f"{backup.name}: {part} is missing" for part in ListedParts(archive, backup).missing(objects))
     endings = {"backup_label": incremental.reference(backup.parent, backup.major)} if backup.parent else {}
     with ThreadPoolExecutor(threads, "verify") as pool:
         results = list(pool.map(lambda part: _part(archive, part, checksums, endings), parts))

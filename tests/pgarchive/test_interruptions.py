@@ -3,9 +3,11 @@ call."""
 
 from __future__ import annotations
 
+import io
 import os
 import signal
 import socket
+import tarfile
 import threading
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
@@ -227,3 +229,37 @@ def test_a_restore_names_a_missing_part_before_it_unpacks_any(running: Source) -
         with pytest.raises(Damaged, match=f"lacks {last.rpartition('/')[2]} in the archive"):
             restore.restore(archive, [made], copy.data, restore.Options())
         assert not (copy.data / "base").exists()
+
+
+def test_a_restore_names_a_file_that_a_readable_part_lacks(running: Source) -> None:
+    archive, lost = running.archive, "/global/1260"
+    made = full.back_up(archive, running.database.data, running.database.conninfo, OPTIONS)
+    for part in archive.store.listing(f"basebackups_005/{made.name}/tar_partitions").objects:
+        before, after = (
+            io.BytesIO(b"".join(archive.codec.decode(part.name, archive.store.read(part.name)))),
+            io.BytesIO(),
+        )
+        with tarfile.open(fileobj=before) as old, tarfile.open(fileobj=after, mode="w") as new:
+            for member in (member for member in old if member.name != lost):
+                new.addfile(member, old.extractfile(member))
+        archive.store.write(part.name, archive.codec.encode([after.getvalue()]))
+    with place(17) as copy:
+        for _ in ("first", "continued"):
+            with pytest.raises(Damaged, match=r"part_\d+\.tar\S* lacks global/1260$"):
+                restore.restore(archive, [made], copy.data, restore.Options())
+            assert not (copy.data / CONTROL).exists()
+
+
+def test_files_with_unusual_names_match_the_backups_list(running: Source) -> None:
+    names = [os.fsdecode(name) for name in (b"caf\xe9", "caf\xe9".encode(), b" a\nb\\ ", b"x" * 200, b"\xff" * 200)]
+    database = running.database
+    try:
+        for name in names:
+            (database.data / name).write_text("notes")
+        made = full.back_up(running.archive, database.data, database.conninfo, OPTIONS)
+    finally:
+        for name in names:
+            (database.data / name).unlink(missing_ok=True)
+    with place(17) as copy:
+        restore.restore(running.archive, [made], copy.data, RESTORE)
+        assert [(copy.data / name).read_text() for name in names] == ["notes"] * len(names)
