@@ -8,8 +8,10 @@ import pytest
 from msgspec.structs import replace
 
 from pgdiagnosis import incidents
+from pgdiagnosis.activity import Activity, Reads
 from pgdiagnosis.causes import Change, Kind
 from pgdiagnosis.charging import charge
+from pgdiagnosis.conditions import Term
 from pgdiagnosis.diagnosis import diagnose
 from pgdiagnosis.frames import Frame, Pool, Standby, Work, merged
 from pgdiagnosis.plans import Plan, Scan
@@ -212,3 +214,15 @@ def test_another_cause_begins_another_incident() -> None:
         incident = incidents.advance(incident, quiet(10 * number, causes=causes))
         seen[incident.began] = incident.cause, incident.middle
     assert seen == {-10: (Kind.IDLE_TRANSACTION, 5), 20: (Kind.MISSING_INDEX, 35)}
+
+
+@pytest.mark.parametrize(("scanned", "kind"), [(8e6, Kind.UNUSABLE_INDEX), (0, Kind.STALE_STATISTICS)])
+def test_old_statistics_are_not_blamed_if_sessions_ignore_the_index_that_they_lead_to(scanned, kind):
+    node = replace(BY_INDEX.scans[0], rows=1, terms=(Term("customer_id", ("customer_id",)),))
+    plan = replace(BY_INDEX, scans=(node,), tables=(replace(ORDERS, changed_rows=400_000),))
+    activity = {"shop": Activity((Reads("public", "orders", blocks=160_000, rows=8e6, scanned=scanned),))}
+    frame = quiet(
+        statements={"new": lookup(busy=80, calls=200, seconds=80, rows=200, blocks=1_600_000, plan=plan)},
+        state=replace(USUAL.state, activity=activity),
+    )
+    assert diagnose(frame, USUAL)[0].cause == kind

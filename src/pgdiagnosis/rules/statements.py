@@ -135,6 +135,8 @@ def _stale_statistics(suspect: Suspect) -> Cause | None:
     is_underestimated = blocks >= max(100, MUCH * plan.cost) and any(scan.terms or scan.joined for scan in plan.scans)
     if not stale or not (plan.repeated or suspect.has_new_plan or is_underestimated):
         return None
+    if all(scan.rows <= 1 for scan in plan.scans) and reads.ignored_index(suspect):
+        return None  # these statistics already lead to the best plan, but the sessions run another one
     table = max(stale, key=lambda table: table.changed_rows / max(1.0, table.rows))
     fixes = [suspect.sql(f"ANALYZE {', '.join(one.sql for one in stale)}", "updates the planner's statistics")]
     if not table.autovacuum:
