@@ -126,14 +126,19 @@ def _changed_setting(suspect: Suspect) -> Cause | None:
     return None
 
 
-def _stale_statistics(suspect: Suspect) -> Cause | None:
-    """Blame old statistics only if the plan shows their effect. Its cost is at least the blocks that it expects."""
+def _is_underestimated(suspect: Suspect) -> bool:
+    """A plan's cost is at least the blocks that it expects."""
     plan = suspect.plan
-    stale = [table for table in suspect.tables if table.changed_rows >= max(WASTE, table.rows / 5)]
     # The cost omits large values, and without a condition or a join there is nothing to estimate.
     blocks = suspect.blocks - suspect.reads.toast_blocks if suspect.reads else 0
-    is_underestimated = blocks >= max(100, MUCH * plan.cost) and any(scan.terms or scan.joined for scan in plan.scans)
-    if not stale or not (plan.repeated or suspect.has_new_plan or is_underestimated):
+    return blocks >= max(100, MUCH * plan.cost) and any(scan.terms or scan.joined for scan in plan.scans)
+
+
+def _stale_statistics(suspect: Suspect, share: float = 0.2) -> Cause | None:
+    """Blame old statistics only if that share of a table has changed, and the plan shows their effect."""
+    plan = suspect.plan
+    stale = [table for table in suspect.tables if table.changed_rows >= max(WASTE, share * table.rows)]
+    if not stale or not (plan.repeated or suspect.has_new_plan or _is_underestimated(suspect)):
         return None
     if all(scan.rows <= 1 for scan in plan.scans) and reads.ignored_index(suspect):
         return None  # these statistics already lead to the best plan, but the sessions run another one
@@ -164,6 +169,9 @@ def _changed_plan(suspect: Suspect) -> Cause | None:
     table = max(suspect.tables, key=lambda table: table.analyzed or 0)
     title = f"the plan of a statement on {table.name} has changed"
     if not table.analyzed or table.analyzed < suspect.former_plan.at or not _has_new_estimate(suspect, table):
+        # A small batch is enough if the statement asks for its new values.
+        if _is_underestimated(suspect) and (cause := _stale_statistics(suspect, share=0)):
+            return cause
         advice = Fix("", "compare both plans with the recent changes of its tables, views and policies")
         return suspect.cause(Kind.CHANGED_PLAN, title, "it has a new plan", advice)
     columns = dict.fromkeys(column for scan in plan.scans if plan.table(scan) == table for column in scan.columns)

@@ -106,6 +106,7 @@ def statistics_miss_new_batch(shop: Shop) -> Iterator[None]:
             f"INSERT INTO {table} (batch, reference, amount) SELECT g / 1000, 'R' || g, 9"
             " FROM generate_series(0, 59999) g",
             f"CREATE INDEX ON {table} (batch)",
+            "SELECT pg_stat_force_next_flush()",  # or the rows above count as changed since the ANALYZE
             f"VACUUM ANALYZE {table}",
         )
     script = (
