@@ -201,12 +201,17 @@ def _analyze(layout: InstanceLayout, target: str, socket: str) -> None:
 
 
 def catch_up(layout: InstanceLayout, source: str, say: Say, monitor: subscriber.Monitor | None = None) -> None:
-    """Wait until the subscriber's lag is small. With a ``monitor``, also check it for errors."""
+    """Wait until the subscriber's lag is small, and no change is failing.
+
+    A subscriber that retries a change is connected for moments, and may lag little. A ``monitor`` knows of that.
+    Without one, the subscriber must confirm all changes from before this call.
+    """
+    past = 0 if monitor else publisher.position(source).lsn
     while True:
         if monitor:
             monitor.keep_running()
-        behind, connected_all = publisher.behind(source)
-        if connected_all and behind <= MAX_LAG and not (monitor and monitor.is_retrying):
+        behind, all_follow = publisher.behind(source, past)
+        if all_follow and behind <= MAX_LAG and not (monitor and monitor.is_retrying):
             return
         if not disk_space.measure(layout.root).has_space_for(0):
             raise InstanceError(f"{FULL}, and the subscriber is {behind >> 20} MiB behind")

@@ -213,12 +213,12 @@ def withdraw(conninfo: str) -> None:
             drop_objects(server)
 
 
-def behind(conninfo: str) -> tuple[int, bool]:
-    """Return (lag of the slowest subscription in bytes, True if all are connected)."""
+def behind(conninfo: str, past: int = 0) -> tuple[int, bool]:
+    """Return (lag of the slowest subscription in bytes, True if all are connected and have confirmed ``past``)."""
     with connected(conninfo, "postgres") as server:
         own = _own_slots(server)
-        senders = [slot.sender for slot in own.read() if slot.database is not None]
-        return max(own.lag().values(), default=0), bool(senders) and all(senders)
+        follow = [slot.sender and (slot.confirmed or 0) >= past for slot in own.read() if slot.database is not None]
+        return max(own.lag().values(), default=0), bool(follow) and all(follow)
 
 
 def position(conninfo: str) -> Position:

@@ -19,6 +19,7 @@ from localkube.node import limited_volumes
 from pgherd_instance.config.environment import Role
 from pgherd_instance.dcs.client import Dcs
 from pgherd_instance.generations.join import takes_copy
+from pgherd_instance.jobs.logical_upgrade import preparation
 from pgherd_instance.postgres import postmaster
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.system.lock import COPY
@@ -198,13 +199,20 @@ def check_a_change_that_cannot_be_applied(pods: Pods, pod: Pod) -> None:
     slots = "SELECT bool_and(active) FROM pg_replication_slots WHERE slot_type = 'logical'"
     wait("the previous version follows", lambda: pod.sql(slots) == "t", pod)
     (follower,) = pod.running("follow-upgrade")
-    os.kill(follower, signal.SIGSTOP)
+    # Stopped workers stay connected and lag little, as those do that retry a change.
+    workers = pod.running("worker for subscription")
+    assert workers
+    for process in (follower, *workers):
+        os.kill(process, signal.SIGSTOP)
     # No event trigger fires in this mode, so only the failing change shows that the table differs.
     pod.sql("SET session_replication_role = replica", "ALTER TABLE written ADD more int DEFAULT 1")
     pod.sql("INSERT INTO written DEFAULT VALUES")
-    wait("PostgreSQL gives up", lambda: pod.sql(slots) == "f", pod)
     back = pod.begin(f"PGVERSION={TARGET}", "python3", f"{pod.root}/scripts/inplace_upgrade.py", "2", "--back")
     wait("the rollback waits", lambda: "applying the last changes" in report(pods, pod)["message"], pod)
+    time.sleep(4 * preparation.PAUSE)  # lets it see the connected workers
+    for worker in workers:
+        os.kill(worker, signal.SIGCONT)
+    wait("PostgreSQL gives up", lambda: pod.sql(slots) == "f", pod)
     os.kill(follower, signal.SIGCONT)
     assert back.wait(PATIENCE) == 1
     assert "has just ended" in report(pods, pod)["message"]
