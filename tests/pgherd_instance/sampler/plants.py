@@ -136,7 +136,7 @@ def plan_changed_by_analyze(shop: Shop) -> Iterator[None]:
 
 @plants(Kind.TEMPORARY_FILES)
 def lower_work_mem(shop: Shop) -> Iterator[None]:
-    paced(shop, "lists", "SELECT * FROM customers ORDER BY name OFFSET 1000 LIMIT 20", 12)
+    paced(shop, "lists", "SELECT * FROM customers ORDER BY name OFFSET 1000 LIMIT 20")
     yield
     shop.configure("work_mem", "64kB")
 
