@@ -209,7 +209,8 @@ def check_a_change_that_cannot_be_applied(pods: Pods, pod: Pod) -> None:
     pod.sql("INSERT INTO written DEFAULT VALUES")
     back = pod.begin(f"PGVERSION={TARGET}", "python3", f"{pod.root}/scripts/inplace_upgrade.py", "2", "--back")
     wait("the rollback waits", lambda: "applying the last changes" in report(pods, pod)["message"], pod)
-    time.sleep(4 * preparation.PAUSE)  # lets it see the connected workers
+    # The rollback does not report its checks. If none falls into this time, the test passes without meeting the case.
+    time.sleep(4 * preparation.PAUSE)
     for worker in workers:
         os.kill(worker, signal.SIGCONT)
     wait("PostgreSQL gives up", lambda: pod.sql(slots) == "f", pod)
