@@ -21,8 +21,6 @@ from tests.pgherd_instance.sampler.shops import Shop
 
 Plant = Callable[[Shop], Iterator[None]]
 
-COUNT_WRITES = "SELECT pg_stat_force_next_flush()"
-"""A session reports its writes once a second. Those that it reports after an ANALYZE count as changes since then."""
 SCHEMA = (
     "CREATE TABLE customers (id bigint PRIMARY KEY, email text NOT NULL UNIQUE, name text, seen_at timestamptz)",
     "INSERT INTO customers SELECT g, 'user' || g || '@example.com', 'Customer ' || g FROM generate_series(1, 50000) g",
@@ -42,7 +40,6 @@ SCHEMA = (
     "ALTER TABLE order_items ADD PRIMARY KEY (order_id, product_id), ADD FOREIGN KEY (order_id) REFERENCES orders,"
     " ADD FOREIGN KEY (product_id) REFERENCES products",
     "CREATE INDEX ON order_items (product_id)",
-    COUNT_WRITES,
     "VACUUM ANALYZE customers, categories, products, orders, order_items",
 )
 STOREFRONT = """
@@ -109,7 +106,6 @@ def statistics_miss_new_batch(shop: Shop) -> Iterator[None]:
             f"INSERT INTO {table} (batch, reference, amount) SELECT g / 1000, 'R' || g, 9"
             " FROM generate_series(0, 59999) g",
             f"CREATE INDEX ON {table} (batch)",
-            COUNT_WRITES,
             f"VACUUM ANALYZE {table}",
         )
     script = (
@@ -302,13 +298,12 @@ def not_in_outgrows_memory(shop: Shop) -> Iterator[None]:
     shop.sql(
         "CREATE TABLE mailings (customer_id bigint, sent_at timestamptz DEFAULT now())",
         f"{insert} generate_series(1, 230000) g",
-        COUNT_WRITES,
         "VACUUM ANALYZE mailings",
     )
     unsent = "id NOT IN (SELECT customer_id FROM mailings)"
     serve(shop, "newsletter", f"SELECT count(*) FROM customers WHERE id BETWEEN :n AND :n + 1000 AND {unsent};", 4, 3)
     yield
-    shop.sql(f"{insert} generate_series(1, 60000) g", COUNT_WRITES, "ANALYZE mailings", application="newsletter")
+    shop.sql(f"{insert} generate_series(1, 60000) g", "ANALYZE mailings", application="newsletter")
 
 
 def cycle_in_tree(shop: Shop) -> Iterator[None]:

@@ -49,6 +49,17 @@ SETTINGS = {
 PATIENCE = 120
 
 
+def report_writes(connection: psycopg.Connection[Any]) -> None:
+    """Add the session's writes to the statistics now.
+
+    A session reports them at most once a second. Those that it reports after an ANALYZE count as changes since then.
+    """
+    if connection.info.server_version >= 150000:
+        connection.execute("SELECT pg_stat_force_next_flush()")
+    else:
+        connection.execute("SELECT pg_sleep(0.5)")  # the interval between reports before version 15
+
+
 class Shop:
     """A server with the database ``shop``, which the ordinary role ``shop`` owns. ``stack`` ends its clients."""
 
@@ -79,8 +90,11 @@ class Shop:
     def sql(self, *statements: str, application: str = "admin", **keywords: str) -> Any:
         """Run statements in a new session, and return the first value of the last one."""
         with self.connect(application, **keywords) as connection:
-            cursors = [connection.execute(statement.encode()) for statement in statements]
-            return next(iter(cursors[-1]), [None])[0] if cursors[-1].description else None
+            for statement in statements:
+                if statement.startswith(("ANALYZE", "VACUUM")):
+                    report_writes(connection)
+                cursor = connection.execute(statement.encode())
+            return next(iter(cursor), [None])[0] if cursor.description else None
 
     def configure(self, name: str, value: str) -> None:
         self.sql(f"ALTER SYSTEM SET {name} = '{value}'", "SELECT pg_reload_conf()", user="postgres")
