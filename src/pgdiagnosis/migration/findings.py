@@ -154,12 +154,16 @@ def _scans(step: Step, measured: Measurements) -> Iterator[str]:
 
 
 def _growth(totals: Sequence[tuple[float, int]], step: Step) -> int:
-    """Return how far a total rose above its value at the statement's start."""
+    """Return how far a total rose above its value at the statement's start.
+
+    The start lies between two samples, and the lower one counts: the earlier can include a copy that is gone by then.
+    """
     if step.seconds < MEASURABLE or not totals:
         return 0
     first = max(0, bisect_right(totals, step.start, key=lambda total: total[0]) - 1)
     last = bisect_right(totals, step.end + MEASURABLE, key=lambda total: total[0])
-    return max(total for _, total in totals[first : max(last, first + 1)]) - totals[first][1]
+    during = [total for _, total in totals[first + 1 : last]]
+    return max(during) - min(totals[first][1], during[0]) if during else 0
 
 
 def _sum(earlier: Finding, later: Finding) -> Finding:

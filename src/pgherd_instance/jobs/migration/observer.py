@@ -7,6 +7,7 @@ import secrets
 import sys
 import threading
 import time
+from collections import deque
 from collections.abc import Iterator
 from datetime import UTC, datetime
 from importlib import resources
@@ -102,12 +103,15 @@ class Observer:
         self._sample()
 
     def measure_sizes(self, ended: threading.Event) -> None:
-        """This takes at most a tenth of the time, however many files the database has."""
-        pause = INTERVAL
-        while not ended.wait(pause):
+        """This takes about a tenth of the time, however many files the database has.
+
+        The quickest recent measurement sets the pause, so that one delay on a busy node does not hide a statement.
+        """
+        durations: deque[float] = deque([0.0], maxlen=5)
+        while not ended.wait(max(INTERVAL, 10 * min(durations))):
             began = time.monotonic()
             self._measure_size()
-            pause = max(INTERVAL, 10 * (time.monotonic() - began))
+            durations.append(time.monotonic() - began)
 
     def finish(self) -> Measurements:
         """Remove the triggers. Both threads must have ended."""

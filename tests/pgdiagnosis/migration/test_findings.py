@@ -1,0 +1,28 @@
+"""The disk space of a statement, for samples that a real server gives only now and then."""
+
+from __future__ import annotations
+
+import pytest
+
+from pgdiagnosis.migration.findings import findings
+from pgdiagnosis.migration.measurements import Measurements, Record
+
+FROM_10_TO_11 = [
+    Record(10, 7, "3/45", is_error=False, message="statement: UPDATE orders SET n = 1"),
+    Record(11, 7, "3/0", is_error=False, message="duration: 1000.000 ms"),
+]
+
+
+@pytest.mark.parametrize(
+    ("sizes", "growth"),
+    [
+        pytest.param([(9, 100), (10.1, 110), (10.9, 190), (12, 500)], 90, id="grows"),
+        pytest.param([(9, 100), (9.9, 180), (10.1, 110), (10.9, 190)], 80, id="follows a rewrite"),
+        pytest.param([(9, 100), (10.5, 150), (11, 50)], 50, id="rewrites"),
+        pytest.param([(9, 100), (11, 10)], 0, id="shrinks"),
+        pytest.param([(9, 100), (12, 500)], 0, id="changes nothing"),
+    ],
+)
+def test_extra_disk_counts_from_the_start_of_the_statement(sizes, growth):
+    measured = Measurements(relations={}, files={}, spans=[], wal=[], disk=sizes)
+    assert [finding.disk for finding in findings(FROM_10_TO_11, measured, 1)] == [growth]
