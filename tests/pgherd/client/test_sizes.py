@@ -28,11 +28,13 @@ def users(count: int) -> str:
 
 
 def test_an_oversized_object_is_refused_before_parsing() -> None:
-    text = f"a: 1\n---\nkind: postgresql\nspec:\n  users:\n{users(200_000)}"
+    tenth, text = (f"a: 1\n---\nkind: postgresql\nspec:\n  users:\n{users(count)}" for count in (20_000, 200_000))
     start = time.process_time()
+    documents(tenth, "file")
+    parsed = time.process_time()
     with pytest.raises(ManifestError, match=r"file: line 2: is too large: \d+ KiB, and an object may have 1536 KiB"):
         documents(text, "file")
-    assert time.process_time() - start < 5, "parsing takes several times as long"
+    assert time.process_time() - parsed < 4 * (parsed - start), "parsing takes ten times as long as for a tenth"
 
 
 def test_comments_and_lists_do_not_count() -> None:

@@ -37,10 +37,9 @@ from tests.support.kube.kubeservers import run_localkube
 pytestmark = [pytest.mark.long, pytest.mark.xdist_group("fleet-console")]
 
 CLUSTERS, NAMESPACES, PER_PAGE = 1000, 40, 50
-ENOUGH = 0.3
-"""Server CPU seconds for one page."""
-SOON = 1.5
-"""Seconds until a remote user sees the first content."""
+FIRST_BYTES = 50_000
+"""The most that a browser loads before it shows the first content."""
+PLAIN_TABLE = "data:text/html,<table>" + "".join("<tr>" + f"<td>acid-{number:04}" * 8 for number in range(CLUSTERS))
 TELLING = [
     ("Ready", "PrimaryUp"),
     ("Progressing", "AsWanted"),
@@ -122,15 +121,22 @@ def clusters(fleet: tuple[Fleet, Any]) -> Fleet:
 
 
 def served_in(visitor: Visitor, page: Page, path: str) -> float:
-    """Return the console's CPU seconds for a page. Other work on this machine does not count."""
+    """Return the console's CPU seconds for a page."""
     console = psutil.Process(visitor.console.pid)
     before = sum(console.cpu_times()[:2])
     page.goto(f"{visitor.origin}{path}")
     return sum(console.cpu_times()[:2]) - before
 
 
-def test_a_thousand_clusters_are_found_at_once(visitor: Visitor) -> None:
-    """The list, a search and the next page."""
+def listed_in(clusters: Fleet) -> float:
+    """Return a client's CPU seconds for reading all clusters."""
+    before = time.thread_time()
+    assert len(clusters.api.get("/apis/acid.zalan.do/v1/postgresqls")["items"]) == CLUSTERS
+    return time.thread_time() - before
+
+
+def test_a_thousand_clusters_are_found_at_once(visitor: Visitor, clusters: Fleet) -> None:
+    """The list, a search and the next page cost about as much as reading the clusters once."""
     page = visitor.open("/")
     expect(page.get_by_role("heading", level=1)).to_have_text("1,000 of 1,000 clusters are in the desired state")
     assert page.locator("tbody tr").count() == PER_PAGE
@@ -142,17 +148,28 @@ def test_a_thousand_clusters_are_found_at_once(visitor: Visitor) -> None:
     expect(rows.first).to_contain_text("team-7")
     assert 0 < rows.count() < PER_PAGE
     for path in ("/", "/?q=team-7", "/?page=2", "/recovery"):
-        times = [served_in(visitor, page, path) for _ in range(5)]
-        assert median(times) < ENOUGH, (path, times)
+        ratios = [served_in(visitor, page, path) / listed_in(clusters) for _ in range(5)]
+        assert median(ratios) < 5, (path, ratios)
 
 
 def test_the_first_cluster_is_seen_soon(visitor: Visitor) -> None:
-    """Assets that all pages share are loaded only once."""
+    """The page is small, and assets that all pages share are loaded only once."""
     page = visitor.window()
     first = first_paint(page, f"{visitor.origin}/")
-    assert first.seconds < SOON, first
+    assert sum(first.files) < FIRST_BYTES, first
     again = first_paint(page, f"{visitor.origin}/recovery")
-    assert (len(again.files), again.seconds < SOON) == (1, True), again
+    assert len(again.files) == 1, again
+
+
+@pytest.mark.parametrize("path", ["/", "/recovery"])
+def test_a_page_costs_the_browser_about_as_much_as_a_plain_table(visitor: Visitor, path: str) -> None:
+    def cost(address: str) -> float:
+        seconds = first_paint(visitor.window(), address).processor
+        visitor.leave()
+        return seconds
+
+    ratios = [cost(f"{visitor.origin}{path}") / cost(PLAIN_TABLE) for _ in range(3)]
+    assert median(ratios) < 1.5, ratios
 
 
 def test_one_cause_is_one_line(visitor: Visitor, clusters: Fleet) -> None:

@@ -94,8 +94,6 @@ class Visitor:
             context.close()
 
 
-AWAY, BANDWIDTH, SLOWER = 0.04, 1_250_000, 4
-"""A remote user: round trip in seconds, bytes per second, and the slowdown of their CPU relative to this one."""
 PAINTED = """() => new Promise((resolve) => new PerformanceObserver(() => {
     const loaded = [...performance.getEntriesByType("navigation"), ...performance.getEntriesByType("resource")];
     resolve(loaded.filter((one) => !one.name.endsWith(".woff2")).map((one) => one.transferSize).filter(Boolean));
@@ -109,12 +107,6 @@ class Paint:
 
     processor: float
     files: Sequence[int]
-
-    @property
-    def seconds(self) -> float:
-        """Estimate the time for a remote user. It is computed, so other load on this machine does not count."""
-        round_trips = 3 if len(self.files) > 1 else 2  # connection, page and assets
-        return round_trips * AWAY + sum(self.files) / BANDWIDTH + SLOWER * self.processor
 
 
 def first_paint(page: Page, address: str) -> Paint:
