@@ -37,8 +37,8 @@ from tests.support.kube.kubeservers import run_localkube
 pytestmark = [pytest.mark.long, pytest.mark.xdist_group("fleet-console")]
 
 CLUSTERS, NAMESPACES, PER_PAGE = 1000, 40, 50
-FIRST_BYTES = 50_000
-"""The most that a browser loads before it shows the first content."""
+FIRST_BYTES, FIRST_ELEMENTS = 50_000, 2300
+"""The most that a browser loads and lays out before it shows the first content."""
 PLAIN_TABLE = "data:text/html,<table>" + "".join("<tr>" + f"<td>acid-{number:04}" * 8 for number in range(CLUSTERS))
 TELLING = [
     ("Ready", "PrimaryUp"),
@@ -157,6 +157,7 @@ def test_the_first_cluster_is_seen_soon(visitor: Visitor) -> None:
     page = visitor.window()
     first = first_paint(page, f"{visitor.origin}/")
     assert sum(first.files) < FIRST_BYTES, first
+    assert page.locator("*").count() < FIRST_ELEMENTS
     again = first_paint(page, f"{visitor.origin}/recovery")
     assert len(again.files) == 1, again
 
@@ -168,8 +169,8 @@ def test_a_page_costs_the_browser_about_as_much_as_a_plain_table(visitor: Visito
         visitor.leave()
         return seconds
 
-    ratios = [cost(f"{visitor.origin}{path}") / cost(PLAIN_TABLE) for _ in range(3)]
-    assert median(ratios) < 1.5, ratios
+    pages, tables = zip(*((cost(f"{visitor.origin}{path}"), cost(PLAIN_TABLE)) for _ in range(5)), strict=True)
+    assert sum(pages) < 1.3 * sum(tables), (pages, tables)
 
 
 def test_one_cause_is_one_line(visitor: Visitor, clusters: Fleet) -> None:
