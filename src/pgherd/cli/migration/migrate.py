@@ -76,10 +76,10 @@ async def migrate(invocation: Invocation, name: str, options: MigrateOptions, to
 async def serve(invocation: Invocation, name: str, options: MigrateOptions, folder: Path) -> None:
     """Guard each migration that a neighbour starts, until the pod stops."""
     cancel_at_sigterm()
-    with neighbour.offered(folder), contextlib.suppress(asyncio.CancelledError):
+    with neighbour.offered(folder) as neighbours, contextlib.suppress(asyncio.CancelledError):
         while True:
             output.note(f"waiting until a container runs: sh {folder / 'run'} COMMAND")
-            async with neighbour.next_neighbour(folder) as tool:
+            async with neighbours.next() as tool:
                 try:
                     outcome = await migrate(invocation, name, options, tool)
                 except PgherdError as error:

@@ -2,6 +2,8 @@
 
 Both containers mount one folder. The neighbour runs the script ``run`` there, which executes the lines that it reads
 from a named pipe. So the password is never stored, and each side notices at once when the other one dies.
+
+Scripts take turns. A turn is one byte in a pipe, so only one of them can read it, and each turn has its own pipes.
 """
 
 from __future__ import annotations
@@ -19,8 +21,11 @@ from pgherd.errors import PgherdError
 SCRIPT = """\
 # Written by pgherd migrate --serve. Usage: sh run COMMAND...
 [ $# -gt 0 ] || { echo "usage: sh $0 COMMAND..." >&2; exit 2; }
-exec 3>"$0.statuses" 4<"$0.orders"
-while IFS= read -r order <&4; do eval "$order"; done
+if read -r order <"$0.turns"; then
+    exec 3>"$0.statuses" 4<"$0.orders"
+    echo >&3
+    while IFS= read -r order <&4; do eval "$order"; done
+fi
 echo "pgherd: the guard's container has stopped" >&2
 exit 1
 """
@@ -43,8 +48,7 @@ class Neighbour:
         return await self._execute(f"sh -c {_quoted(command)}", tunnel)
 
     def end(self, status: int, message: str) -> None:
-        with contextlib.suppress(PgherdError):
-            self._send(f"printf 'pgherd: %s\\n' {_quoted(message)} >&2; exit {status}")
+        self._send(f"printf 'pgherd: %s\\n' {_quoted(message)} >&2; exit {status}")
 
     async def _execute(self, command: str, tunnel: Tunnel) -> int:
         variables = " ".join(f"{name}={_quoted(value)}" for name, value in tunnel.variables.items())
@@ -54,55 +58,72 @@ class Neighbour:
         return int(line)
 
     def _send(self, order: str) -> None:
-        try:
-            os.write(self._orders, f"{order}\n".encode())
-        except OSError:
-            raise PgherdError("the migration's container has stopped") from None
+        os.write(self._orders, f"{order}\n".encode())
+
+
+class Neighbours:
+    """The containers that wait for their turn."""
+
+    def __init__(self, folder: Path, turns: int) -> None:
+        self._folder, self._turns = folder, turns
+
+    @contextlib.asynccontextmanager
+    async def next(self) -> AsyncIterator[Neighbour]:
+        """Offer one turn with new pipes, and wait until a script has opened them."""
+        with contextlib.ExitStack() as stack:
+            with _explained(self._folder):
+                orders = _open_new_pipe(self._folder / "run.orders", os.O_RDWR)
+                stack.callback(os.close, orders)
+                pipe = os.fdopen(_open_new_pipe(self._folder / "run.statuses", os.O_RDONLY), "rb", 0)
+                stack.enter_context(pipe)
+            statuses = asyncio.StreamReader()
+            loop = asyncio.get_running_loop()
+            transport, _ = await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(statuses), pipe)
+            stack.callback(transport.close)
+            os.write(self._turns, b"\n")
+            await statuses.readline()
+            yield Neighbour(orders, statuses)
+            # A command that still runs reports its status before the script reads the last order.
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(30):
+                    await statuses.read()
 
 
 @contextlib.contextmanager
-def offered(folder: Path) -> Iterator[None]:
-    """Create the pipes, and then the script, which exists during the block. The neighbour may be any user."""
-    try:
-        for name in ("run.statuses", "run.orders"):
-            if not (folder / name).is_fifo():
-                os.mkfifo(folder / name)
-                (folder / name).chmod(0o666)
-        (folder / "run.new").write_text(SCRIPT)
-        (folder / "run.new").chmod(0o755)
-        (folder / "run.new").replace(folder / "run")
-    except OSError as error:
-        raise PgherdError(f"--serve {folder}: {error.strerror}. To fix: mount an emptyDir there") from None
+def offered(folder: Path) -> Iterator[Neighbours]:
+    """Create the pipe for turns, and then the script, which exists during the block."""
+    with contextlib.ExitStack() as stack:
+        with _explained(folder):
+            # A script may already wait at the pipe of a guard that was killed.
+            if not (folder / "run.turns").is_fifo():
+                _create_pipe(folder / "run.turns")
+            turns = os.open(folder / "run.turns", os.O_RDWR)
+            stack.callback(os.close, turns)
+            (folder / "run.new").write_text(SCRIPT)
+            (folder / "run.new").chmod(0o755)
+            (folder / "run.new").replace(folder / "run")
+        stack.callback((folder / "run").unlink, missing_ok=True)
+        yield Neighbours(folder, turns)
+
+
+@contextlib.contextmanager
+def _explained(folder: Path) -> Iterator[None]:
     try:
         yield
-    finally:
-        (folder / "run").unlink(missing_ok=True)
+    except OSError as error:
+        raise PgherdError(f"--serve {folder}: {error.strerror}. To fix: mount an emptyDir there") from None
 
 
-@contextlib.asynccontextmanager
-async def next_neighbour(folder: Path) -> AsyncIterator[Neighbour]:
-    """Wait until a container runs the script. It opens the pipe for statuses first, so both are connected then."""
-    with contextlib.ExitStack() as stack:
-        pipe = stack.enter_context(os.fdopen(os.open(folder / "run.statuses", os.O_RDONLY | os.O_NONBLOCK), "rb", 0))
-        while (orders := _open_if_read(folder / "run.orders")) is None:  # noqa: ASYNC110 - a pipe sends no event
-            await asyncio.sleep(0.2)
-        stack.callback(os.close, orders)
-        statuses = asyncio.StreamReader()
-        loop = asyncio.get_running_loop()
-        transport, _ = await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(statuses), pipe)
-        stack.callback(transport.close)
-        yield Neighbour(orders, statuses)
-        # Until the script has exited, it would be taken for the next one.
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(30):
-                await statuses.read()
+def _create_pipe(path: Path) -> None:
+    """The neighbour may be any user."""
+    path.unlink(missing_ok=True)
+    os.mkfifo(path)
+    path.chmod(0o666)
 
 
-def _open_if_read(pipe: Path) -> int | None:
-    try:
-        return os.open(pipe, os.O_WRONLY | os.O_NONBLOCK)
-    except OSError:
-        return None
+def _open_new_pipe(path: Path, mode: int) -> int:
+    _create_pipe(path)
+    return os.open(path, mode | os.O_NONBLOCK)
 
 
 def _quoted(text: str) -> str:

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import subprocess
+from pathlib import Path
 
 import pytest
 
@@ -15,14 +17,17 @@ async def test_a_cancellation_is_not_lost_when_the_neighbour_exits(tmp_path, tur
     """The kubelet stops a sidecar as soon as the main container has exited. Each turn of the loop is tried."""
 
     async def serve():
-        async with neighbour.next_neighbour(tmp_path) as tool:
+        async with neighbours.next() as tool:
             tool.end(3, "ended")
             assert script.wait() == 3
             exited.set()
         await asyncio.sleep(5)
 
     exited = asyncio.Event()
-    with neighbour.offered(tmp_path), subprocess.Popen(["sh", tmp_path / "run", "true"]) as script:  # noqa: ASYNC220
+    with (
+        neighbour.offered(tmp_path) as neighbours,
+        subprocess.Popen(["sh", tmp_path / "run", "true"]) as script,  # noqa: ASYNC220
+    ):
         serving = asyncio.create_task(serve())
         await exited.wait()
         for _ in range(turns):
@@ -30,3 +35,60 @@ async def test_a_cancellation_is_not_lost_when_the_neighbour_exits(tmp_path, tur
         serving.cancel()
         with pytest.raises(asyncio.CancelledError):
             await serving
+
+
+async def test_a_command_may_start_before_the_guard_has_seen_the_last_one_exit(tmp_path):
+    """As in ``sh run first && sh run second`` beside a slow guard."""
+    with neighbour.offered(tmp_path) as neighbours:
+        first = await started(tmp_path)
+        async with neighbours.next() as tool:
+            tool.end(3, "first")
+            assert await ended(first) == (3, "pgherd: first\n")
+            second = await started(tmp_path)
+            await asyncio.sleep(0.2)  # only gives it the chance to open the wrong pipes
+        async with asyncio.timeout(60), neighbours.next() as tool:
+            tool.end(4, "second")
+        assert await ended(second) == (4, "pgherd: second\n")
+
+
+async def test_commands_that_start_together_take_turns(tmp_path):
+    with neighbour.offered(tmp_path) as neighbours:
+        scripts = [await started(tmp_path) for _ in range(10)]
+        for turn in range(10):
+            async with asyncio.timeout(60), neighbours.next() as tool:
+                tool.end(turn, f"turn {turn}")
+        assert sorted([await ended(script) for script in scripts]) == [(n, f"pgherd: turn {n}\n") for n in range(10)]
+
+
+async def test_a_killed_command_does_not_hold_up_the_next(tmp_path):
+    with neighbour.offered(tmp_path) as neighbours:
+        first = await started(tmp_path)
+        async with neighbours.next() as tool:
+            first.kill()
+            await first.wait()
+            tool.end(3, "never read")
+        second = await started(tmp_path)
+        async with asyncio.timeout(60), neighbours.next() as tool:
+            tool.end(4, "second")
+        assert await ended(second) == (4, "pgherd: second\n")
+
+
+async def test_a_waiting_command_fails_when_the_guard_stops(tmp_path):
+    with neighbour.offered(tmp_path):
+        script = await started(tmp_path)
+        while str(tmp_path / "run.turns") not in open_files(script.pid):  # noqa: ASYNC110 - no event tells this
+            await asyncio.sleep(0.02)
+    assert await ended(script) == (1, "pgherd: the guard's container has stopped\n")
+
+
+async def started(folder):
+    return await asyncio.create_subprocess_exec("sh", folder / "run", "true", stderr=subprocess.PIPE)
+
+
+async def ended(script):
+    _, said = await asyncio.wait_for(script.communicate(), 60)
+    return script.returncode, said.decode()
+
+
+def open_files(pid):
+    return [os.path.realpath(link) for link in Path(f"/proc/{pid}/fd").iterdir()]
