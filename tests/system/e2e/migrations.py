@@ -6,6 +6,7 @@ import contextlib
 import subprocess
 import sys
 from collections.abc import Iterator
+from typing import IO
 
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.platforms import Platform, eventually
@@ -17,10 +18,12 @@ SESSIONS = "SELECT count(*) FROM pg_stat_activity WHERE usename LIKE 'pgherd\\_m
 
 
 @contextlib.contextmanager
-def migrating(place: Platform, cluster: Cluster, *words: str) -> Iterator[subprocess.Popen[str]]:
+def migrating(
+    place: Platform, cluster: Cluster, *words: str, stdin: int | IO[str] = subprocess.DEVNULL
+) -> Iterator[subprocess.Popen[str]]:
     command = [sys.executable, "-m", "pgherd.cli", "--kubeconfig", str(place.kubeconfig), "-n", place.api.namespace]
     command += ["migrate", cluster.name, "--dbname", "shop", *words]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process:
+    with subprocess.Popen(command, stdin=stdin, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process:
         try:
             yield process
         finally:

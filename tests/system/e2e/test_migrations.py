@@ -80,11 +80,26 @@ def test_bad_requests_end_with_their_reason(shared, cluster, script):
         (["--dbname", "nowhere", *script("SELECT")], 'database "nowhere" does not exist'),
         (["--dbname", "shop", "--role", "missing", *script("SELECT")], "the role missing does not exist"),
         (["--dbname", "shop", "--", "true"], "the command never connected"),
+        (["--dbname", "shop", "--", "sh", "-c", "no-such-tool"], "could not be started"),
     ):
         end = pgherd(shared, "migrate", cluster.name, *words)
-        assert (end.returncode, reason in end.stderr) == (1, True), end.stderr
+        assert (end.returncode, reason in end.stderr) == (127 if "no-such-tool" in words else 1, True), end.stderr
         assert reason in last_result(cluster)[1]
     assert cluster.ask(ROLES) == 0
+
+
+@pytest.mark.long
+def test_a_command_that_has_used_its_input_is_not_run_again_without_it(shared, cluster, tmp_path):
+    (tmp_path / "change.sql").write_text("ALTER TABLE orders ADD note text")
+    program = "import psycopg, sys; psycopg.connect(autocommit=True).execute(sys.stdin.read())"
+    with cluster.connect(**SHOP) as report, (tmp_path / "change.sql").open() as stdin:
+        report.execute("BEGIN; SELECT FROM orders")
+        with migrating(shared, cluster, "--retry", "--", sys.executable, "-c", program, stdin=stdin) as process:
+            await_session(cluster, process, "wait_event_type = 'Lock'")
+            cluster.ask("SELECT count(*) FROM orders", **SHOP)
+            report.execute("COMMIT")
+            assert "standard input cannot be read twice" in ended(process, 1)
+    assert last_result(cluster)[0] == "Failed"
 
 
 def guards(place, cluster):
@@ -149,7 +164,7 @@ def test_a_neighbour_with_only_a_shell_is_guarded(shared, cluster, tmp_path):
         eventually((tmp_path / "run").exists, "the script exists")
         for status, message in ((0, "migrated in 1 attempt"), (1, "failed by itself")):
             neighbour = ["sh", str(tmp_path / "run"), sys.executable, "-c", program]
-            end = subprocess.run(neighbour, capture_output=True, text=True, timeout=400)
+            end = subprocess.run(neighbour, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=400)
             assert (end.returncode, message in end.stderr) == (status, True), end.stderr
         guard.terminate()
         ended(guard, 0)

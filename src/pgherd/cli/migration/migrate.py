@@ -16,7 +16,7 @@ from pgherd.cli import output
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.migration import neighbour
 from pgherd.cli.migration.commits import Commits
-from pgherd.cli.migration.retries import NO_RETRY, Attempt, Outcome, gave_up_waiting, outcome_of, pause_after
+from pgherd.cli.migration.retries import Attempt, Outcome, danger_of, gave_up_waiting, outcome_of, pause_after
 from pgherd.cli.migration.tunnel import NEVER_CONNECTED, Tool, Tunnel, logged_in
 from pgherd.cli.operations import TAKEN_UP_WITHIN
 from pgherd.cli.polling import cancel_at_sigterm
@@ -37,6 +37,8 @@ PAUSE, SLOW_PAUSE = 0.25, 3.0
 """Seconds between two questions to the guard, and to the API server."""
 RECORDED_WITHIN = 20.0
 INTERRUPTED = "interrupted; the open transaction is rolled back, and earlier ones stay committed"
+SHELL_CANNOT_START = (126, 127)
+NOT_STARTED = "the command could not be started. To fix: check its name, and that it is installed and executable"
 
 
 @dataclass(frozen=True)
@@ -153,7 +155,7 @@ class _Run:
         self._deadline = self._clock() + options.terms.timeout
 
     async def attempts(self, tool: Tool) -> Outcome:
-        options, attempts = self._options, list[Attempt]()
+        options, attempts, has_input = self._options, list[Attempt](), tool.has_input()
         retry = True if options.before_retry and options.retry is None else options.retry
         while True:
             if obstacle := await self._until_clear(pause_after(len(attempts), options.terms.max_wait) * bool(attempts)):
@@ -169,8 +171,8 @@ class _Run:
             status = await self._attend(tool.run(self._tunnel))
             await self._settle()
             if not self._tunnel.connections:
-                return Outcome(status or 1, NEVER_CONNECTED)
-            danger = tool.danger(self._tunnel) if retry is None else "" if retry else NO_RETRY
+                return Outcome(status or 1, NOT_STARTED if status in SHELL_CANNOT_START else NEVER_CONNECTED)
+            danger = danger_of(tool.danger(self._tunnel), retry=retry, has_input=has_input)
             attempts.append(Attempt(status, self._standing.stalls[known:], danger))
             if outcome := outcome_of(attempts, is_late=self._clock() > self._deadline):
                 return outcome

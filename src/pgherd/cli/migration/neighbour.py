@@ -21,9 +21,14 @@ from pgherd.errors import PgherdError
 SCRIPT = """\
 # Written by pgherd migrate --serve. Usage: sh run COMMAND...
 [ $# -gt 0 ] || { echo "usage: sh $0 COMMAND..." >&2; exit 2; }
+# Process 1 ignores signals without a trap, and a trap runs only while the command is in the background.
+pgherd_child=
+trap '[ -z "$pgherd_child" ] || { kill "$pgherd_child"; wait "$pgherd_child"; }; exit 143' TERM INT
+trap : PIPE
+report() { pgherd_child=$!; wait $!; echo $? 2>/dev/null >&3; pgherd_child=; }
 if read -r order <"$0.turns"; then
-    exec 3>"$0.statuses" 4<"$0.orders"
-    echo >&3
+    exec 3>"$0.statuses" 4<"$0.orders" 5<&0
+    if [ -p /dev/stdin ] || [ -f /dev/stdin ] || [ -S /dev/stdin ]; then echo input; else echo; fi >&3
     while IFS= read -r order <&4; do eval "$order"; done
 fi
 echo "pgherd: the guard's container has stopped" >&2
@@ -35,14 +40,17 @@ _UNSET = "unset PGHOSTADDR PGSERVICE PGSSLROOTCERT PGSSLCERT PGSSLKEY PGCHANNELB
 class Neighbour:
     """A container that waits for orders."""
 
-    def __init__(self, orders: int, statuses: asyncio.StreamReader) -> None:
-        self._orders, self._statuses = orders, statuses
+    def __init__(self, orders: int, statuses: asyncio.StreamReader, greeting: bytes) -> None:
+        self._orders, self._statuses, self._greeting = orders, statuses, greeting
 
     async def run(self, tunnel: Tunnel) -> int:
         return await self._execute('"$@"', tunnel)
 
     def danger(self, tunnel: Tunnel) -> str:
         return tunnel.commits.danger
+
+    def has_input(self) -> bool:
+        return self._greeting == b"input\n"
 
     async def run_shell(self, command: str, tunnel: Tunnel) -> int:
         return await self._execute(f"sh -c {_quoted(command)}", tunnel)
@@ -52,7 +60,7 @@ class Neighbour:
 
     async def _execute(self, command: str, tunnel: Tunnel) -> int:
         variables = " ".join(f"{name}={_quoted(value)}" for name, value in tunnel.variables.items())
-        self._send(f"({_UNSET}; export {variables}; exec {command}) 3>&- 4<&-; echo $? >&3")
+        self._send(f"({_UNSET}; export {variables}; exec {command}) <&5 3>&- 4<&- 5<&- & report")
         if not (line := await self._statuses.readline()).strip().isdigit():
             raise PgherdError("the migration's container has stopped")
         return int(line)
@@ -81,9 +89,8 @@ class Neighbours:
             transport, _ = await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(statuses), pipe)
             stack.callback(transport.close)
             os.write(self._turns, b"\n")
-            await statuses.readline()
-            yield Neighbour(orders, statuses)
-            # A command that still runs reports its status before the script reads the last order.
+            yield Neighbour(orders, statuses, greeting=await statuses.readline())
+            # If the guard has failed, the command may still run. It gets time to exit before the next turn.
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(30):
                     await statuses.read()

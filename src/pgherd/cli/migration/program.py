@@ -4,11 +4,15 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import fcntl
 import os
 import re
+import select
 import shutil
 import socket
+import stat
 import sys
+import termios
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from importlib import resources
@@ -78,6 +82,16 @@ class Program:
 
     def danger(self, tunnel: Tunnel) -> str:
         return tunnel.commits.danger
+
+    def has_input(self) -> bool:
+        """A terminal can ask again. CI systems often pass a pipe that is empty and closed."""
+        try:
+            if stat.S_ISCHR(os.fstat(0).st_mode):
+                return False
+            would_wait = not select.select([0], [], [], 0)[0]
+            return would_wait or any(fcntl.ioctl(0, termios.FIONREAD, bytes(4)))
+        except OSError:
+            return False
 
     async def run_shell(self, command: str, tunnel: Tunnel) -> int:
         return await Program(["sh", "-c", command]).run(tunnel)

@@ -9,6 +9,12 @@ from pgdiagnosis.migration.advice import COMMIT_SOONER, gentler
 from pgjobs.migration import Stall
 
 NO_RETRY = "of --no-retry"
+HAS_INPUT = "the command's standard input cannot be read twice"
+_FIXES = {
+    NO_RETRY: "",
+    HAS_INPUT: ". To fix: pass the SQL with --file, or add < /dev/null if the command reads no input",
+}
+"""For the reasons against a retry that say nothing about the data."""
 MOST_HOLDS = 2
 """A statement that holds its lock for too long gets a second attempt, because the first may have met a cold cache."""
 
@@ -30,6 +36,16 @@ class Attempt:
     danger: str = ""
 
 
+def danger_of(committed: str, *, retry: bool | None, has_input: bool) -> str:
+    """Return why the tool must not run again, or ''.
+
+    ``--retry`` does not override ``has_input``. The tool would get only the rest of its input, and report success.
+    """
+    if retry is False:
+        return NO_RETRY
+    return ("" if retry else committed) or (HAS_INPUT if has_input else "")
+
+
 def outcome_of(attempts: Sequence[Attempt], *, is_late: bool) -> Outcome | None:
     """Return None if the tool should run again."""
     last = attempts[-1]
@@ -47,12 +63,12 @@ def outcome_of(attempts: Sequence[Attempt], *, is_late: bool) -> Outcome | None:
     holds = sum(1 for attempt in attempts if attempt.stalls and not attempt.stalls[0].blocker)
     if not stall.blocker and (holds >= MOST_HOLDS or is_late or last.danger):
         advice = COMMIT_SOONER if stall.is_idle else gentler(stall.statement) or COMMIT_SOONER
-        also = f". Also check the data: {last.danger}" if last.danger not in ("", NO_RETRY) else ""
+        also = f". Also check the data: {last.danger}" if last.danger not in ("", *_FIXES) else ""
         return Outcome(1, f"gave up, because this keeps clients waiting: {stall.statement}. To fix: {advice}{also}")
     if last.danger:
         problem = f"a statement waited for {stall.blocker}, and was cancelled. It is not retried, because {last.danger}"
         fix = ". To fix: check the schema and the data. --retry is only for a command that is safe to repeat"
-        return Outcome(1, problem + fix * (last.danger != NO_RETRY))
+        return Outcome(1, problem + _FIXES.get(last.danger, fix))
     if is_late:
         return gave_up_waiting(stall.blocker)
     return None

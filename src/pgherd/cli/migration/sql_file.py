@@ -57,6 +57,9 @@ class SqlFile:
     def danger(self, tunnel: Tunnel) -> str:
         return self._danger
 
+    def has_input(self) -> bool:
+        return False
+
     async def run_shell(self, command: str, tunnel: Tunnel) -> int:
         return await Program(["sh", "-c", command]).run(tunnel)
 

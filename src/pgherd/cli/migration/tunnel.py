@@ -100,6 +100,9 @@ class Tool(Protocol):
     def danger(self, tunnel: Tunnel) -> str:
         """Return why another run after the last failure could change something twice, or ''."""
 
+    def has_input(self) -> bool:
+        """Before the first run, tell whether there is standard input that a run could use up."""
+
 
 @asynccontextmanager
 async def logged_in(

@@ -6,10 +6,15 @@ import asyncio
 import os
 import subprocess
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from pgherd.cli.migration import neighbour
+from pgherd.errors import PgherdError
+from tests.support.host.polling import until
+
+TUNNEL = SimpleNamespace(variables={"PGPORT": "1"})
 
 
 @pytest.mark.parametrize("turns", range(8))
@@ -76,13 +81,55 @@ async def test_a_killed_command_does_not_hold_up_the_next(tmp_path):
 async def test_a_waiting_command_fails_when_the_guard_stops(tmp_path):
     with neighbour.offered(tmp_path):
         script = await started(tmp_path)
-        while str(tmp_path / "run.turns") not in open_files(script.pid):  # noqa: ASYNC110 - no event tells this
-            await asyncio.sleep(0.02)
+        await until(lambda: str(tmp_path / "run.turns") in open_files(script.pid))
     assert await ended(script) == (1, "pgherd: the guard's container has stopped\n")
 
 
-async def started(folder):
-    return await asyncio.create_subprocess_exec("sh", folder / "run", "true", stderr=subprocess.PIPE)
+async def test_a_command_that_outlives_the_guard_says_so(tmp_path):
+    with neighbour.offered(tmp_path) as neighbours:
+        script = await started(tmp_path, "touch began; until [ -e gate ]; do sleep 0.02; done")
+
+        async def serve():
+            async with neighbours.next() as tool:
+                await tool.run(TUNNEL)
+
+        serving = asyncio.create_task(serve())
+        await until((tmp_path / "began").exists)
+        serving.cancel()
+        await asyncio.wait([serving])
+        await asyncio.sleep(0)  # the loop closes the pipe
+    (tmp_path / "gate").touch()
+    assert await ended(script) == (1, "pgherd: the guard's container has stopped\n")
+
+
+async def test_a_stopped_container_lets_the_tool_clean_up(tmp_path):
+    with neighbour.offered(tmp_path) as neighbours:
+        script = await started(
+            tmp_path, "trap 'echo unlocked >&2; exit' TERM; touch began; while sleep 0.02; do :; done"
+        )
+        async with neighbours.next() as tool:
+            running = asyncio.create_task(tool.run(TUNNEL))
+            await until((tmp_path / "began").exists)
+            script.terminate()
+            with pytest.raises(PgherdError, match="container has stopped"):
+                await running
+        assert await ended(script) == (143, "unlocked\n")
+
+
+@pytest.mark.parametrize(("text", "has_input"), [("", False), ("SELECT", True)])
+async def test_the_tool_gets_the_input_and_the_guard_knows_of_it(tmp_path, text, has_input):
+    (tmp_path / "change.sql").write_text(text)
+    with neighbour.offered(tmp_path) as neighbours, open(tmp_path / "change.sql" if text else os.devnull) as stdin:  # noqa: ASYNC230
+        script = await started(tmp_path, "cat >&2; exit 7", stdin)
+        async with neighbours.next() as tool:
+            assert (tool.has_input(), await tool.run(TUNNEL)) == (has_input, 7)
+            tool.end(7, "ended")
+        assert await ended(script) == (7, f"{text}pgherd: ended\n")
+
+
+async def started(folder, command="true", stdin=subprocess.DEVNULL):
+    argv = ["sh", folder / "run", "sh", "-c", command]
+    return await asyncio.create_subprocess_exec(*argv, cwd=folder, stdin=stdin, stderr=subprocess.PIPE)
 
 
 async def ended(script):

@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import os
 import socket
+import subprocess
 import sys
 from types import SimpleNamespace
 
@@ -14,7 +15,7 @@ import pytest
 
 from pgherd.cli.migration.commits import ENCRYPTED, Commits, Transcript
 from pgherd.cli.migration.program import Program, require_no_address
-from pgherd.cli.migration.retries import Attempt, outcome_of
+from pgherd.cli.migration.retries import HAS_INPUT, NO_RETRY, Attempt, danger_of, outcome_of
 from pgherd.cli.migration.sql_file import SqlFile
 from pgherd.cli.migration.tunnel import Tunnel
 from pgherd.errors import PgherdError
@@ -38,6 +39,7 @@ CANCEL = "SELECT pg_cancel_backend(pg_backend_pid()), pg_sleep(9) FROM generate_
         ([Attempt(1, [HELD]), Attempt(1, [WAITED]), Attempt(1, [HELD])], False, (1, "CONCURRENTLY")),
         ([Attempt(1, [WAITED], "it has committed")], False, (1, "not retried, because it has committed")),
         ([Attempt(1, [HELD], "it has committed")], False, (1, "check the data: it has committed")),
+        ([Attempt(1, [WAITED], HAS_INPUT)], False, (1, "pass the SQL with --file")),
         ([Attempt(1, [WAITED]), Attempt(3, [])], False, (3, "--before-retry")),
         ([Attempt(0, [WAITED])], False, (1, "reported success although")),
     ],
@@ -61,6 +63,42 @@ def test_a_command_that_names_a_server_is_refused_without_repeating_it(command):
     with pytest.raises(PgherdError, match="would bypass pgherd") as refusal:
         require_no_address(command.split())
     assert "secret" not in str(refusal.value)
+
+
+@pytest.mark.parametrize(
+    ("committed", "retry", "has_input", "expected"),
+    [
+        ("", None, False, ""),
+        ("", None, True, HAS_INPUT),
+        ("a change", None, True, "a change"),
+        ("a change", True, False, ""),
+        ("a change", True, True, HAS_INPUT),
+        ("", False, True, NO_RETRY),
+    ],
+)
+def test_retry_overrides_what_was_committed_but_not_used_input(committed, retry, has_input, expected):
+    assert danger_of(committed, retry=retry, has_input=has_input) == expected
+
+
+def test_input_is_whatever_has_not_ended(tmp_path):
+    """The descriptors are tried in a process of their own, because they replace its standard input."""
+    (tmp_path / "change.sql").write_text("SELECT")
+    code = """
+import os
+from pgherd.cli.migration.program import Program
+
+def ask():
+    print(Program(["psql"]).has_input(), end=" ")
+
+for name in ("/dev/null", "change.sql"):
+    os.dup2(os.open(name, os.O_RDONLY), 0), ask()
+pipe, writer = os.pipe()
+os.dup2(pipe, 0), ask()
+os.write(writer, b"SELECT"), os.close(writer), ask()
+os.read(0, 99), ask()
+os.close(0), ask()"""
+    said = subprocess.check_output([sys.executable, "-c", code], cwd=tmp_path, text=True)
+    assert said == "False True True True False False "
 
 
 async def test_a_rehearsed_command_reaches_only_the_tunnel(monkeypatch):
