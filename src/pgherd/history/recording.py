@@ -19,10 +19,11 @@ from datetime import datetime, timedelta
 
 import msgspec
 
+from pgherd.api.operation import KIND
 from pgherd.history.ledger import Cause, Entry, Ledger, Origin, RecordedStep
 from pgherd.plan.operations.steps import ForOperation, is_bookkeeping
 from pgherd.plan.plan import Plan
-from pgherd.plan.steps import PatchDynamicConfiguration, RestartMember, Step
+from pgherd.plan.steps import Delete, PatchDynamicConfiguration, RestartMember, Step
 
 EACH = 12
 """Number of quiet steps of one kind that are listed individually per pass. Further ones are only counted."""
@@ -160,7 +161,7 @@ def recorded(steps: Iterable[Step], now: datetime) -> tuple[RecordedStep, ...]:
     written: list[RecordedStep] = []
     places: dict[str, list[int]] = {}
     for step in steps:
-        if is_bookkeeping(step):
+        if is_bookkeeping(step) or _deletes_operation(step):
             continue
         line = _line(step, now)
         alike = places.setdefault(line.kind, [])
@@ -177,6 +178,11 @@ def identity(step: Step) -> tuple[str, str]:
     """The identity that the step has in the record."""
     inner = step.step if isinstance(step, ForOperation) else step
     return step.describe(), getattr(inner, "uid", "") or getattr(inner, "started_at", "")
+
+
+def _deletes_operation(step: Step) -> bool:
+    """Each new operation pushes out an old one. That step would hide the new one's result in the summary."""
+    return isinstance(step, Delete) and step.kind == KIND
 
 
 def _line(step: Step, now: datetime) -> RecordedStep:

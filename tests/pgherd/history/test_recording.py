@@ -8,9 +8,9 @@ from pgherd.facts.key import Key
 from pgherd.history.durations import measured
 from pgherd.history.ledger import Cause, Ledger, Origin
 from pgherd.history.recording import LONGEST, Times, add_forecast, begin, fail, identity, rest, rested
-from pgherd.history.sentences import deviations, outcome
+from pgherd.history.sentences import deviations, outcome, summary
 from pgherd.plan.plan import Plan, Section
-from pgherd.plan.steps import PatchDynamicConfiguration, RecreatePod, RestartMember, Step, Switchover, Wait
+from pgherd.plan.steps import Delete, PatchDynamicConfiguration, RecreatePod, RestartMember, Step, Switchover, Wait
 
 START = datetime(2026, 12, 17, 12, tzinfo=UTC)
 EDIT = (Cause(Origin.MANIFEST, note="the spec was edited"),)
@@ -57,6 +57,14 @@ def test_a_step_that_is_planned_again_is_unfinished_and_recorded_once() -> None:
     assert after == before
     after = rest(after, (), at(70, leading_since=START + timedelta(seconds=50)))
     assert told(after) == ["1 recreate Pod/demo-1: ended None"]
+
+
+def test_deleting_an_old_operation_is_not_recorded() -> None:
+    delete = Delete(reason="the newest are kept", kind="PostgresOperation", namespace="default", name="old", uid="old")
+    patch = PatchDynamicConfiguration(reason="", cluster="demo", patch={}, addresses=())
+    assert begin(Ledger(), plan(delete), (), at(0)) == Ledger()
+    (entry,) = begin(begin(Ledger(), plan(patch), EDIT, at(0)), plan(delete), (), at(1)).entries
+    assert summary(entry) == patch.describe()
 
 
 def test_the_same_text_about_another_pod_is_another_step() -> None:
