@@ -50,7 +50,7 @@ async def test_a_command_may_start_before_the_guard_has_seen_the_last_one_exit(t
             tool.end(3, "first")
             assert await ended(first) == (3, "pgherd: first\n")
             second = await started(tmp_path)
-            await asyncio.sleep(0.2)  # only gives it the chance to open the wrong pipes
+            await until(lambda: open_pipes(second.pid, tmp_path))
         async with asyncio.timeout(60), neighbours.next() as tool:
             tool.end(4, "second")
         assert await ended(second) == (4, "pgherd: second\n")
@@ -81,7 +81,7 @@ async def test_a_killed_command_does_not_hold_up_the_next(tmp_path):
 async def test_a_waiting_command_fails_when_the_guard_stops(tmp_path):
     with neighbour.offered(tmp_path):
         script = await started(tmp_path)
-        await until(lambda: str(tmp_path / "run.turns") in open_files(script.pid))
+        await until(lambda: open_pipes(script.pid, tmp_path))
     assert await ended(script) == (1, "pgherd: the guard's container has stopped\n")
 
 
@@ -97,7 +97,7 @@ async def test_a_command_that_outlives_the_guard_says_so(tmp_path):
         await until((tmp_path / "began").exists)
         serving.cancel()
         await asyncio.wait([serving])
-        await asyncio.sleep(0)  # the loop closes the pipe
+        await until(lambda: open_pipes(os.getpid(), tmp_path) == {"run.turns"})
     (tmp_path / "gate").touch()
     assert await ended(script) == (1, "pgherd: the guard's container has stopped\n")
 
@@ -137,5 +137,6 @@ async def ended(script):
     return script.returncode, said.decode()
 
 
-def open_files(pid):
-    return [os.path.realpath(link) for link in Path(f"/proc/{pid}/fd").iterdir()]
+def open_pipes(pid, folder):
+    files = (link.resolve() for link in Path(f"/proc/{pid}/fd").iterdir())
+    return {file.name for file in files if file.parent == folder and file.is_fifo()}
