@@ -24,8 +24,9 @@ SCRIPT = """\
 # Process 1 ignores signals without a trap, and a trap runs only while the command is in the background.
 pgherd_child=
 trap '[ -z "$pgherd_child" ] || { kill "$pgherd_child"; wait "$pgherd_child"; }; exit 143' TERM INT
+# Writing to a guard that has stopped must not end the script before its message.
 trap : PIPE
-report() { pgherd_child=$!; wait $!; echo $? 2>/dev/null >&3; pgherd_child=; }
+report_status() { pgherd_child=$!; wait $!; echo $? 2>/dev/null >&3; pgherd_child=; }
 if read -r order <"$0.turns"; then
     exec 3>"$0.statuses" 4<"$0.orders" 5<&0
     if [ -p /dev/stdin ] || [ -f /dev/stdin ] || [ -S /dev/stdin ]; then echo input; else echo; fi >&3
@@ -40,8 +41,8 @@ _UNSET = "unset PGHOSTADDR PGSERVICE PGSSLROOTCERT PGSSLCERT PGSSLKEY PGCHANNELB
 class Neighbour:
     """A container that waits for orders."""
 
-    def __init__(self, orders: int, statuses: asyncio.StreamReader, greeting: bytes) -> None:
-        self._orders, self._statuses, self._greeting = orders, statuses, greeting
+    def __init__(self, orders: int, statuses: asyncio.StreamReader, *, has_input: bool) -> None:
+        self._orders, self._statuses, self._has_input = orders, statuses, has_input
 
     async def run(self, tunnel: Tunnel) -> int:
         return await self._execute('"$@"', tunnel)
@@ -50,7 +51,7 @@ class Neighbour:
         return tunnel.commits.danger
 
     def has_input(self) -> bool:
-        return self._greeting == b"input\n"
+        return self._has_input
 
     async def run_shell(self, command: str, tunnel: Tunnel) -> int:
         return await self._execute(f"sh -c {_quoted(command)}", tunnel)
@@ -60,7 +61,7 @@ class Neighbour:
 
     async def _execute(self, command: str, tunnel: Tunnel) -> int:
         variables = " ".join(f"{name}={_quoted(value)}" for name, value in tunnel.variables.items())
-        self._send(f"({_UNSET}; export {variables}; exec {command}) <&5 3>&- 4<&- 5<&- & report")
+        self._send(f"({_UNSET}; export {variables}; exec {command}) <&5 3>&- 4<&- 5<&- & report_status")
         if not (line := await self._statuses.readline()).strip().isdigit():
             raise PgherdError("the migration's container has stopped")
         return int(line)
@@ -89,7 +90,7 @@ class Neighbours:
             transport, _ = await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(statuses), pipe)
             stack.callback(transport.close)
             os.write(self._turns, b"\n")
-            yield Neighbour(orders, statuses, greeting=await statuses.readline())
+            yield Neighbour(orders, statuses, has_input=await statuses.readline() == b"input\n")
             # If the guard has failed, the command may still run. It gets time to exit before the next turn.
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(30):

@@ -84,7 +84,7 @@ class Program:
         return tunnel.commits.danger
 
     def has_input(self) -> bool:
-        """A terminal can ask again. CI systems often pass a pipe that is empty and closed."""
+        """A terminal does not count, and neither does the empty, closed pipe that CI systems often pass."""
         try:
             if stat.S_ISCHR(os.fstat(0).st_mode):
                 return False
