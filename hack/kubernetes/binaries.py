@@ -6,10 +6,9 @@ import os
 import subprocess
 from pathlib import Path
 
-from layout import HERE, Unable
+from layout import CHECKOUT, Unable
 
 NAMES = ("kubelet", "kube-proxy", "kube-scheduler", "kube-controller-manager", "kube-apiserver", "etcd", "coredns")
-ROOT = HERE.parents[1]
 
 
 def find() -> Path:
@@ -31,8 +30,10 @@ def download(name: str, alternative: str) -> Path:
     """Fetch a program unless it is cached, and return its directory. Unlike the rest, this needs ``.venv``."""
     print(f"kubernetes: fetching {name}, unless it is cached", flush=True)
     try:
-        subprocess.run(["hack/environment.sh", "runtime"], cwd=ROOT, check=True)
-        path = subprocess.check_output([".venv/bin/python", "hack/installers/programs.py", name], cwd=ROOT, text=True)
+        subprocess.run(["hack/environment.sh", "runtime"], cwd=CHECKOUT, check=True)
+        path = subprocess.check_output(
+            [".venv/bin/python", "hack/installers/programs.py", name], cwd=CHECKOUT, text=True
+        )
     except subprocess.CalledProcessError:
         raise Unable(f"The download of {name} failed. {alternative}") from None
     return Path(path.strip()).parent

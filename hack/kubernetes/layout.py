@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
+CHECKOUT = HERE.parents[1]
 _STATE = Path(os.environ.get("XDG_STATE_HOME") or Path.home() / ".local/state")
 HOME = Path(os.environ.get("PGHERD_KUBERNETES_HOME") or _STATE / "pgherd/kubernetes").resolve()
 """The cluster's folder."""

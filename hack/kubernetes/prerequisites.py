@@ -8,7 +8,7 @@ import shutil
 import subprocess
 
 import groups
-from layout import HERE, HOME, Unable
+from layout import CHECKOUT, HOME, Unable
 
 PACKAGES = {
     "containerd": "containerd",
@@ -63,6 +63,7 @@ def install_programs() -> None:
     if not shutil.which("apt-get"):
         raise elsewhere(f"Missing here: {', '.join(packages)} (the names of Debian's packages). Install them by hand.")
     print(f"kubernetes: installing {', '.join(packages)} with apt-get", flush=True)
-    done = subprocess.run([HERE.with_name("apt_install.sh"), *packages], stderr=subprocess.PIPE, text=True, check=False)
+    installer = CHECKOUT / "hack/installers/apt_install.sh"
+    done = subprocess.run([installer, *packages], stderr=subprocess.PIPE, text=True, check=False)
     if done.returncode or missing_packages():
         raise elsewhere(f"apt-get could not install {', '.join(packages)}:\n{done.stderr.strip()[-600:]}")

@@ -147,3 +147,26 @@ def test_obstacles_to_control_groups_of_version_2(
         (tmp_path / name).write_text(text)
     obstacle = groups.obstacle()
     assert said in obstacle if said else not obstacle
+
+
+@pytest.fixture
+def prerequisites(scripts: None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> ModuleType:
+    """The module on a machine that lacks ``nft``. The path has only an ``apt-get``, which the test writes."""
+    module = importlib.import_module("prerequisites")
+    monkeypatch.setattr(module, "PACKAGES", {"nft": "nftables", "apt-get": "apt"})
+    monkeypatch.setenv("PATH", str(tmp_path))
+    (tmp_path / "apt-get").touch(mode=0o755)
+    return module
+
+
+def test_only_missing_packages_are_installed(prerequisites: ModuleType, tmp_path: Path) -> None:
+    (tmp_path / "apt-get").write_text(f'#!/bin/sh\ncd "{tmp_path}"\necho "$@" >> calls\n/bin/cp apt-get nft\n')
+    prerequisites.install_programs()
+    prerequisites.install_programs()
+    assert (tmp_path / "calls").read_text() == "--yes --quiet --no-install-recommends install nftables\n"
+
+
+def test_a_failed_installation_shows_the_error_of_apt(prerequisites: ModuleType, tmp_path: Path) -> None:
+    (tmp_path / "apt-get").write_text("#!/bin/sh\necho 'E: Unable to locate package' >&2\nexit 100\n")
+    with pytest.raises(prerequisites.Unable, match="could not install nftables:\nE: Unable to locate package"):
+        prerequisites.install_programs()
