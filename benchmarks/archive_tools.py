@@ -20,14 +20,13 @@ from pathlib import Path
 from types import MappingProxyType
 from urllib.parse import urlsplit
 
-ROOT = Path(__file__).parents[1]
-sys.path.insert(0, str(ROOT))
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from pgarchive.archive import open_archive  # noqa: E402
-from pgarchive.archiver.sender import THREADS  # noqa: E402
-from pgarchive.archiver.settings import archive_command  # noqa: E402
-from pgarchive.full import Options  # noqa: E402
-from tests.pgarchive.databases import Database  # noqa: E402
+from pgarchive.archive import open_archive
+from pgarchive.archiver.sender import THREADS
+from pgarchive.archiver.settings import archive_command
+from pgarchive.full import Options
+from tests.pgarchive.databases import Database
 
 PROCESSES = Options().threads
 """Processes for backups and restores. WAL is sent ``THREADS`` files at a time."""

@@ -1,6 +1,6 @@
 """Backups, restores and WAL archiving, compared with pgBackRest and barman-cloud.
 
-    python benchmarks/archiving.py [--store folder|s3] [--megabytes 450] [--segments 32] [--rounds 3]
+    .venv/bin/python benchmarks/archiving.py [--store folder|s3] [--megabytes 450] [--segments 32] [--rounds 3]
 
 It needs pgbackrest and barman-cloud-backup on the PATH. All tools use lz4 and two processes, or four for WAL. S3 is a
 local SeaweedFS.
@@ -22,6 +22,7 @@ import resource
 import shutil
 import statistics
 import subprocess
+import sys
 import time
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
@@ -31,6 +32,8 @@ from pathlib import Path
 
 from archive_tools import OURS, PROCESSES, Place, Start, Tool, run, tools
 from psycopg import sql
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from pgarchive.archive import open_archive
 from pgarchive.archiver.service import patient

@@ -4,7 +4,7 @@ Three cases are measured: everything is new; nothing changed and the catalogs ar
 are cached. The output has the wall time and the CPU time of the operator's process. That process also proxies its own
 connections to count round trips.
 
-    python benchmarks/databases.py [--databases 50]
+    .venv/bin/python benchmarks/databases.py [--databases 50]
 """
 
 from __future__ import annotations
@@ -18,21 +18,21 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
+from pgherd.act.sql import run_sql_steps
+from pgherd.desired.databases.secrets import role_secrets
+from pgherd.facts.catalogs import Catalogs
+from pgherd.observe.databases import Databases
+from pgherd.plan.cluster import Cluster
+from pgherd.plan.databases.sql_steps import SqlStep
+from pgherd.plan.planner import plan_cluster
+from pgherd.postgres.connection import connect
+from tests.pgherd.plan.worlds import LEADER, make_cluster
+from tests.support.servers.postgresql_server import Server, running_server
+
 TRIPS_OF_A_LOGIN = 5
 """TLS request, startup message, two SCRAM messages and termination."""
-ROOT = Path(__file__).parent.parent
-sys.path.insert(0, str(ROOT))
-
-from pgherd.act.sql import run_sql_steps  # noqa: E402
-from pgherd.desired.databases.secrets import role_secrets  # noqa: E402
-from pgherd.facts.catalogs import Catalogs  # noqa: E402
-from pgherd.observe.databases import Databases  # noqa: E402
-from pgherd.plan.cluster import Cluster  # noqa: E402
-from pgherd.plan.databases.sql_steps import SqlStep  # noqa: E402
-from pgherd.plan.planner import plan_cluster  # noqa: E402
-from pgherd.postgres.connection import connect  # noqa: E402
-from tests.pgherd.plan.worlds import LEADER, make_cluster  # noqa: E402
-from tests.support.servers.postgresql_server import Server, running_server  # noqa: E402
 
 
 @dataclass

@@ -1,6 +1,6 @@
 """Write outage after all processes of the primary's pod die at once and are not restarted.
 
-    PYTHONPATH=. python benchmarks/failover.py [TIMES]
+    .venv/bin/python benchmarks/failover.py [TIMES]
 
 Two clusters of two members run on localkube with the same ``ttl``. In the synchronous cluster, the operator releases
 the dead primary's lock. The asynchronous cluster waits until the lock expires.
@@ -12,8 +12,11 @@ import os
 import statistics
 import sys
 import time
+from pathlib import Path
 
 import psycopg
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from tests.support.platform.clusters import SYNCHRONOUS, Cluster
 from tests.support.platform.platforms import Platform, eventually, platform

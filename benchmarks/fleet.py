@@ -4,7 +4,7 @@ localkube (API only) and the operator run as separate processes. The pods have n
 and only the operator's own work is measured. Figures are printed as measured and relative to a calibration loop,
 because machines differ.
 
-    python benchmarks/fleet.py [--clusters 1000] [--workers 8]
+    .venv/bin/python benchmarks/fleet.py [--clusters 1000] [--workers 8]
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The Lease and the failover of one cluster, while other clusters keep an operator with 100m of CPU busy.
 
-    sudo PYTHONPATH=. python benchmarks/isolation.py [--seconds 1800] [--source OTHER_CHECKOUT/src]
+    sudo .venv/bin/python benchmarks/isolation.py [--seconds 1800] [--source OTHER_CHECKOUT/src]
 
 The other clusters: one gains 5,000 roles and 500 databases at once, one has 600,000 SCRAM iterations and gains a user
 in each round, and ten have pods that accept connections and never answer. In each round, the primary of a synchronous
@@ -28,6 +28,8 @@ from itertools import pairwise
 from pathlib import Path
 
 from psycopg import sql
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from tests.support.platform.clusters import SYNCHRONOUS, Cluster
 from tests.support.platform.platforms import Platform, eventually, platform

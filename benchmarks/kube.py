@@ -3,7 +3,7 @@
 The operator's real code runs on prepared responses, without a server. The output has lines of ``name: value unit``. The
 first is a calibration loop of five million additions, because machines differ.
 
-    python benchmarks/kube.py [clusters]
+    .venv/bin/python benchmarks/kube.py [clusters]
 """
 
 from __future__ import annotations
@@ -25,6 +25,8 @@ from typing import Any
 from aiohttp import DummyCookieJar
 from kubernetes.aio.client import ApiClient, Configuration
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
 from pgherd import main as operator
 from pgherd.facts import decoding, fingerprint
 from pgherd.facts.key import Key
@@ -37,8 +39,6 @@ from pgherd.kube.credentials import Credentials
 from pgherd.kube.informer import Informer
 from pgherd.kube.queue import Queue
 from pgherd.kube.resources import CHILDREN, CONFIG_MAPS, PODS, POSTGRESQLS, Resource, resource_of
-
-sys.path.insert(0, str(Path(__file__).parents[1]))
 from tests.pgherd.kube import manifests
 
 PAGE = 500

@@ -1,7 +1,7 @@
 # ruff: noqa: S608 - only numbers are interpolated
 """How long clients wait for a schema migration: plain, with ``lock_timeout``, and under ``pgherd migrate``.
 
-    PYTHONPATH=. python benchmarks/migrations.py [--clients 200] [--rows 2000000] [--only waits|cost|estimates]
+    .venv/bin/python benchmarks/migrations.py [--clients 200] [--rows 2000000] [--only waits|cost|estimates]
 
 One member runs on localkube. For the waits, each pgbench client reads and updates a random row about once a second, and
 the result is the longest of these transactions. For the cost, the clients run at full speed.
@@ -16,6 +16,7 @@ import os
 import signal
 import statistics
 import subprocess
+import sys
 import tempfile
 import threading
 import time
@@ -23,6 +24,8 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import psycopg
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.platforms import Platform, platform

@@ -1,6 +1,6 @@
 """What clients of the pooler see when the primary goes away, on pgherd and on plain Patroni with plain PgBouncer.
 
-    PYTHONPATH=. python benchmarks/outages.py [--deaths 50] [--clients 200] [--only pgherd] [--events NAME ...]
+    .venv/bin/python benchmarks/outages.py [--deaths 50] [--clients 200] [--only pgherd] [--events NAME ...]
 
 Both clusters have three members in synchronous mode, two pooler pods and Patroni's default timings, on localkube. They
 run one after the other. The plain one has no patches and no operator, and PgBouncer has the Zalando operator's
@@ -17,13 +17,17 @@ import os
 import random
 import signal
 import statistics
+import sys
 import time
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from pathlib import Path
 
 import psycopg
 import urllib3
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from pgherd.cli.local import home
 from pgherd.facts.secret import Secret

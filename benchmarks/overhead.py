@@ -1,6 +1,6 @@
 """CPU overhead of pgherd on a busy cluster, relative to PostgreSQL's CPU.
 
-    PYTHONPATH=. python benchmarks/overhead.py [SECONDS]
+    .venv/bin/python benchmarks/overhead.py [SECONDS]
 
 pgbench writes to a cluster of two members on localkube, which archives to a folder. The operator and all processes in
 the members' pods are counted, including exited children. The ratios also hold on a busy machine.
@@ -14,6 +14,8 @@ import subprocess
 import sys
 from collections import Counter
 from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.platforms import Platform, eventually, platform

@@ -7,7 +7,7 @@
 
 Figures are printed as measured and relative to a calibration loop, because machines differ.
 
-    python benchmarks/plan.py [--clusters 1000] [--starts 10]
+    .venv/bin/python benchmarks/plan.py [--clusters 1000] [--starts 10]
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Throughput through PgBouncer with pgherd's settings, relative to direct connections.
 
-    PYTHONPATH=. python benchmarks/pooler.py [ROUNDS]
+    .venv/bin/python benchmarks/pooler.py [ROUNDS]
 
 32 pgbench clients read single rows (``-S``). PostgreSQL has little to do, so this is the worst case for a pooler.
 Clients of a pooler's Service always use TLS. The case without TLS shows the cost of PgBouncer itself. Each round runs
@@ -22,6 +22,8 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import psycopg
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from pgherd_pooler.configuration import Files, configuration
 from tests.support.servers.pgbouncer_server import program

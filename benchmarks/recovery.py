@@ -1,7 +1,7 @@
 """Point-in-time recovery and the repair of a copy, compared with pgBackRest and with local files.
 
-    python benchmarks/recovery.py [--megabytes 5000] [--segments 300] [--latency 30]
-    python benchmarks/recovery.py --estimates 1x2000 1x20000 200x10
+    .venv/bin/python benchmarks/recovery.py [--megabytes 5000] [--segments 300] [--latency 30]
+    .venv/bin/python benchmarks/recovery.py --estimates 1x2000 1x20000 200x10
 
 Needs pgBackRest 2.55 or newer, on the PATH or in ``PGBACKREST``. It gets eight processes; two were slower.
 
@@ -25,6 +25,7 @@ import shlex
 import shutil
 import socket
 import subprocess
+import sys
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
@@ -34,6 +35,8 @@ from urllib.parse import urlsplit
 import psycopg
 from archive_tools import OURS, Place, Tool, ours, pgbackrest, run
 from archiving import MAJOR, Bench, Results, wait_for_bucket
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from pgarchive import changed_pages, recovery, restore, target_search
 from pgarchive.archive import open_archive, read_contents

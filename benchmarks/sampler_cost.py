@@ -1,7 +1,7 @@
 # ruff: noqa: S608 - only constants are interpolated
 """Cost of the sampler: CPU, memory and stored bytes, and PostgreSQL's CPU in pairs of runs with and without it.
 
-    python benchmarks/sampler_cost.py [--pairs 3] [--seconds 30] [--connections 100] [--statements 1000]
+    .venv/bin/python benchmarks/sampler_cost.py [--pairs 3] [--seconds 30] [--connections 100] [--statements 1000]
 
 The load is pgbench at a fixed rate, with ``--statements`` different statements. The sampler's CPU includes that of its
 session in PostgreSQL. Stored bytes are extrapolated from the recorded minutes to 30 days.

@@ -1,8 +1,8 @@
 """The cost of an import: by tables, by databases, and against ``pg_dump`` with ``pg_restore``.
 
-    PYTHONPATH=. python benchmarks/transfer.py tables 2000 20000
-    PYTHONPATH=. python benchmarks/transfer.py databases 200 [--method dump]
-    PYTHONPATH=. python benchmarks/transfer.py copy 5000
+    .venv/bin/python benchmarks/transfer.py tables 2000 20000
+    .venv/bin/python benchmarks/transfer.py databases 200 [--method dump]
+    .venv/bin/python benchmarks/transfer.py copy 5000
 
 The pod's worker runs in this process, between two servers of the tests. The source's user is no superuser. CPU is that
 of both servers, the worker and its programs. Connections are counted in the servers' logs, so none is missed.
@@ -15,9 +15,12 @@ import contextlib
 import os
 import shutil
 import subprocess
+import sys
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from pgherd_instance.jobs.transfer.follow import Report
 from pgherd_instance.jobs.transfer.worker import Worker

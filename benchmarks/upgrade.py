@@ -3,7 +3,7 @@
 This is the part of the write pause that depends on the data. Shutdown, Patroni's start and promotion do not. PostgreSQL
 refuses to run as root, so run this as another user:
 
-    python benchmarks/upgrade.py FOLDER_WITH_PROGRAMS 17 18 [DATABASESxTABLES ...]
+    .venv/bin/python benchmarks/upgrade.py FOLDER_WITH_PROGRAMS 17 18 [DATABASESxTABLES ...]
 
 ``FOLDER_WITH_PROGRAMS`` has one folder for each major version. Each table has a primary key and a TOAST table.
 """
