@@ -27,7 +27,7 @@ from pgherd.desired.unhandled import unhandled_fields
 from tests.pgherd.api.manifests import full, minimal
 
 SOURCES = Path(api.__file__).parents[1]
-DECLARATIONS = {"configuration", "reference", "inherited.py", "faults.py", "warnings.py"}
+DECLARATIONS = {"configuration", "reference", "inherited.py", "faults.py"}
 WORDS = re.compile(r"^\| `([^`]+)` \| \[?(supported|differs|no effect|not yet)\b", re.MULTILINE)
 ROWS = WORDS.findall(compatibility_page())
 

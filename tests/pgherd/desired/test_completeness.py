@@ -112,7 +112,7 @@ OPTIONS_WITHOUT_OBJECT = {
     "cluster_history_entries",
 }
 
-#: Options for the objects that clusters share; see test_service_account.py.
+#: Options for the objects that clusters share; see test_shared_objects.py.
 OPTIONS_OF_SHARED_OBJECTS = {"pod_service_account_definition", "pod_service_account_role_binding_definition"}
 
 

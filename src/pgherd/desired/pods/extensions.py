@@ -1,8 +1,8 @@
 """The parts of a pod that deliver ``spec.extensions``.
 
 Each image appears below :data:`IMAGES`: as an image volume, or copied there by an init container. The pod's main
-program combines them with PostgreSQL in :data:`COMBINED` (``pgherd_instance.extensions``). A cluster without extensions
-gets none of these parts.
+program combines them with PostgreSQL in :data:`COMBINED` (``pgherd_instance.postgres.extended_installation``). A
+cluster without extensions gets none of these parts.
 """
 
 from __future__ import annotations
