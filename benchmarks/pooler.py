@@ -26,15 +26,9 @@ import psycopg
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from pgherd_pooler.configuration import Files, configuration
+from tests.support.host.addresses import free_port
 from tests.support.servers.pgbouncer_server import program
-from tests.support.servers.postgresql_server import (
-    SUPERUSER_PASSWORD,
-    Server,
-    binaries,
-    free_port,
-    running_server,
-    unprivileged,
-)
+from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, Server, binaries, running_server, unprivileged
 
 SECONDS = 4
 TWO = {"CONNECTION_POOLER_PROCESSES": "2"}

@@ -5,20 +5,21 @@ from __future__ import annotations
 import asyncio
 import contextlib
 
+from tests.support.host.addresses import free_port
+
 HOST = "127.0.0.1"
 
 
 class Gate:
-    """Belongs to one event loop. ``port`` is assigned when it first opens and never changes."""
+    """Belongs to one event loop. ``port`` stays reserved while the gate is closed."""
 
     def __init__(self, server: int) -> None:
-        self.port = 0
+        self.port = free_port(HOST)
         self._to = server
         self._ends: set[asyncio.StreamWriter] = set()
 
     async def open(self) -> None:
         self._server = await asyncio.start_server(self._join, HOST, self.port)
-        self.port = self._server.sockets[0].getsockname()[1]
 
     async def close(self) -> None:
         self._server.close()

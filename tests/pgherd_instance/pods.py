@@ -11,7 +11,6 @@ import re
 import secrets
 import shutil
 import signal
-import socket
 import subprocess
 import time
 import urllib.request
@@ -25,6 +24,7 @@ from localkube.node.sandbox import Sandbox, probe
 from pgherd_instance.config.configuration import rest_api_login
 from pgherd_instance.config.wal_environment import BUCKETS_DIRECTORY, ON_THIS_MACHINE
 from tests.pgherd_instance.api_server import ApiServer
+from tests.support.host.addresses import free_address
 from tests.support.host.polling import PATIENCE, eventually
 from tests.support.host.scratch import scratch_folder
 from tests.support.host.system_processes import command_lines
@@ -51,17 +51,6 @@ def wait(what: str, ready: Callable[[], object], *concerned: Pod, lives: bool = 
         return "\n".join([f"{', '.join(ended()) or 'nothing'} ended", *tails])
 
     return eventually(ready, what, ignored=(OSError, subprocess.CalledProcessError), details=logs, is_hopeless=ended)
-
-
-def free_address() -> str:
-    """Return an address in 127.0.0.0/8 whose ports 5432 and 8008 are free."""
-    while True:
-        address = "127." + ".".join(str(1 + secrets.randbelow(253)) for _ in range(3))
-        with contextlib.suppress(OSError):
-            for port in (5432, 8008):
-                with socket.socket() as probing:
-                    probing.bind((address, port))
-            return address
 
 
 @dataclass

@@ -23,9 +23,9 @@ from pgherd_pooler import console
 from pgherd_pooler.configuration import whole_cpus
 from pgherd_pooler.gate import PORT
 from pgherd_pooler.listener import Listener
-from tests.pgherd_instance.pods import free_address
+from tests.support.host.addresses import free_address, free_port
 from tests.support.servers.pooler_pod import PASSWORD, SETUP, ask_gate, pooler_pod
-from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, Server, free_port, running_server
+from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, Server, running_server
 
 pytestmark = pytest.mark.xdist_group("instance-pooler-gate")
 

@@ -9,10 +9,10 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from tests.pgherd_instance.pods import free_address
+from tests.support.host.addresses import free_address, free_port
 from tests.support.platform.platforms import eventually
 from tests.support.servers.pooler_pod import SETUP, pooler_pod
-from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, Server, free_port, running_server
+from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, Server, running_server
 
 DROPPED = ("search_path=tenant_b", "statement_timeout=5s", "default_transaction_read_only=on", "app.token=hunter2")
 KEPT = "-c TimeZone=Asia/Tokyo -c IntervalStyle=iso_8601 -c extra_float_digits=3"

@@ -15,7 +15,7 @@ import pytest
 
 from pgherd_pooler.gate import PORT
 from pgherd_pooler.resolver import is_supported
-from tests.pgherd_instance.pods import free_address
+from tests.support.host.addresses import free_address
 from tests.support.kube.api_client import eventually
 from tests.support.servers.pooler_pod import PASSWORD, SETUP, ask_gate, pooler_pod
 from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, Server, binaries, running_server, unprivileged

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import secrets
 import shutil
 import signal
 import subprocess
@@ -20,10 +19,10 @@ import yaml
 from localkube.node import processes
 from localkube.supervisor import Service, start, status, stop
 from tests.pgherd.api.scripts import program
+from tests.support.host.addresses import free_network, free_port
 from tests.support.host.polling import eventually
 from tests.support.host.scratch import disk_folder
 from tests.support.kube.local_machine import IMAGES
-from tests.support.servers.postgresql_server import free_port
 
 STARTING = (OSError, KeyError, ValueError)
 """Errors while the server or the pod is not up yet."""
@@ -76,7 +75,7 @@ def running() -> Iterator[Running]:
     home = disk_folder("lk-")
     home.chmod(0o755)
     (home / "programs.yaml").write_text(yaml.safe_dump({"images": IMAGES}))
-    network = f"127.{2 + secrets.randbelow(250)}.{secrets.randbelow(256)}.0/24"
+    network = free_network()
     command = [sys.executable, "-m", "localkube", "serve", "--home", str(home), "--config", str(home / "programs.yaml")]
     command += ["--port", str(free_port("127.0.0.1")), "--network", network]
     machine = Running(home, [Service("localkube", command, stop="SIGUSR1")])

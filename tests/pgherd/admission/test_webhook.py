@@ -11,9 +11,10 @@ from typing import Any
 
 import pytest
 
+from tests.support.host.addresses import free_port, own_address
 from tests.support.host.polling import eventually
 from tests.support.host.system_processes import Process
-from tests.support.kube.kubeservers import KubeServer, free_port, own_address
+from tests.support.kube.kubeservers import KubeServer
 
 CONFIGURATIONS = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations"
 FAULT = "spec.users.app: has the flags LOGIN and NOLOGIN; keep one of them"

@@ -18,9 +18,9 @@ import pytest
 
 from tests.pgherd.api.scripts import program
 from tests.pgherd.cli.servers import ROOT, Server, run
+from tests.support.host.addresses import free_port
 from tests.support.host.fetched import from_go
 from tests.support.kube.api_client import PATIENCE
-from tests.support.servers.postgresql_server import free_port
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
 

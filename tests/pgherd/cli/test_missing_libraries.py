@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import os
-import secrets
 import shutil
 from pathlib import Path
 
 from localkube.node.wheels import DEBIAN_PACKAGES
 from tests.pgherd.cli.servers import pgherd
+from tests.support.host.addresses import free_network
 from tests.support.host.scratch import scratch_folder
 
 
@@ -23,7 +23,7 @@ async def test_up_names_the_package(tmp_path: Path) -> None:
         "PATH": f"{tmp_path}:{os.environ['PATH']}",
         "PGHERD_HOME": str(home),
         "PGHERD_CACHE": str(tmp_path / "ldconfig"),
-        "PGHERD_ADDRESS_RANGE": f"127.{2 + secrets.randbelow(60)}.{secrets.randbelow(256)}.0/24",
+        "PGHERD_ADDRESS_RANGE": free_network(),
     }
     ended = await pgherd("up", environment={**os.environ, **variables})
     shutil.rmtree(home)

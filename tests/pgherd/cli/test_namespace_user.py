@@ -25,9 +25,10 @@ import yaml
 from pgherd.api.crd import crds
 from pgherd.cli.commands.clusters import WOULD_ACT
 from tests.pgherd.api.scripts import ROOT
+from tests.support.host.addresses import free_port
 from tests.support.host.system_processes import Kept
 from tests.support.kube.api_client import Api, eventually
-from tests.support.kube.kubeservers import KubeServer, free_port
+from tests.support.kube.kubeservers import KubeServer
 from tests.support.permissions.namespace_user import (
     OTHER_NAMES,
     People,

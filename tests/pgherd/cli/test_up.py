@@ -7,7 +7,6 @@ import ipaddress
 import json
 import os
 import re
-import secrets
 import shutil
 import signal
 import sys
@@ -24,6 +23,7 @@ import yaml
 from localkube.supervisor import status as services
 from pgherd.cli.local.processes import build_of
 from tests.pgherd.cli.servers import Ended, pgherd
+from tests.support.host.addresses import free_network
 from tests.support.host.polling import until
 from tests.support.host.scratch import scratch_folder
 from tests.support.kube.api_client import Api
@@ -88,7 +88,7 @@ async def machine() -> AsyncIterator[Machine]:
     # Not under pytest's folder: pytest closes it to other users, and under root the pods run as another user.
     home = scratch_folder("up-")
     home.chmod(0o755)
-    machine = Machine(home, f"127.{2 + secrets.randbelow(60)}.{secrets.randbelow(256)}.0/24")
+    machine = Machine(home, free_network())
     try:
         yield machine
     finally:

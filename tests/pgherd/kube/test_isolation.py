@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import os
 import sys
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager, contextmanager
@@ -18,9 +17,10 @@ from pgherd.main import Options, run
 from pgherd.observe.manifest import read_status
 from tests.pgherd.kube.conftest import Server, new_namespace
 from tests.pgherd.kube.resources import cluster
+from tests.support.host.addresses import free_address
 from tests.support.host.polling import until
 
-SILENT = f"127.213.{os.getpid() >> 8 & 255}.{os.getpid() & 255 or 1}"
+SILENT = free_address()
 LABELS = {"application": "spilo", "cluster-name": "acid-a"}
 
 

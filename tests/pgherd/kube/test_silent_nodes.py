@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import ctypes
-import os
 import socket
 import struct
 import sys
@@ -23,6 +22,7 @@ from pgherd.kube.heartbeats import NAMESPACE
 from pgherd.kube.resources import EVENTS, LEASES, NAMESPACES, NODES, PODS, POSTGRESQLS, Resource
 from pgherd.observe.reachability import PORT
 from tests.pgherd.kube.conftest import new_namespace, serve_postgresqls
+from tests.support.host.addresses import free_address
 from tests.support.host.polling import until
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="needs socket filters")
@@ -30,7 +30,8 @@ pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="needs socket fi
 SO_ATTACH_FILTER = 26
 DROP_EVERY_PACKET = struct.pack("HBBI", 0x06, 0, 0, 0)
 """The BPF program ``return 0``."""
-SILENT, REFUSING = (f"127.{first}.{os.getpid() >> 8 & 255}.{os.getpid() & 255}" for first in (251, 252))
+SILENT = free_address()
+REFUSING = free_address()
 
 
 @pytest.fixture(autouse=True)

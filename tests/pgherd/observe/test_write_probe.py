@@ -8,8 +8,9 @@ from dataclasses import replace
 from pgherd.observe import write_probe
 from pgherd.observe.write_probe import SLOW, WriteProbe
 from pgherd.postgres.connection import connect, fetch
+from tests.support.host.addresses import free_port
 from tests.support.host.polling import PATIENCE, until
-from tests.support.servers.postgresql_server import free_port, running_server
+from tests.support.servers.postgresql_server import running_server
 
 LONG = 2 * SLOW
 

@@ -19,10 +19,10 @@ from pgherd.patroni.client import Members, PatroniClient
 from pgherd.plan.leadership.candidates import Candidate, choose_candidate
 from pgherd.plan.members.restart_order import restart_order
 from pgherd.plan.operations.steps import Failover
+from tests.support.host.addresses import free_port
 from tests.support.host.polling import until
 from tests.support.servers import patroni_cluster
 from tests.support.servers.patroni_cluster import PatroniMember
-from tests.support.servers.postgresql_server import free_port
 
 pytestmark = pytest.mark.xdist_group("patroni-client")
 

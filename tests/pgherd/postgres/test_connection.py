@@ -19,7 +19,8 @@ from pgherd.facts.certificates import ServerIdentity
 from pgherd.facts.secret import Secret
 from pgherd.postgres.catalogs import read_catalogs
 from pgherd.postgres.connection import Connection, connect, execute_together, fetch
-from tests.support.servers.postgresql_server import Server, free_port, running_server
+from tests.support.host.addresses import free_port
+from tests.support.servers.postgresql_server import Server, running_server
 
 
 async def test_a_closed_port() -> None:

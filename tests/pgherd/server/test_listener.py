@@ -15,8 +15,8 @@ from aiohttp.web_response import Response
 from pgherd.errors import PgherdError
 from pgherd.server.listener import Binding, listen, parse_binding, reachable, usual_binding
 from tests.pgherd.server.conftest import World
+from tests.support.host.addresses import free_port
 from tests.support.host.polling import until
-from tests.support.kube.kubeservers import free_port
 
 
 @pytest.mark.parametrize(

@@ -17,11 +17,10 @@ import pytest
 
 from pgdiagnosis.causes import Kind
 from pgherd_instance.postgres.postmaster import children
-from tests.pgherd_instance.pods import free_address
 from tests.pgherd_instance.sampler.shops import Shop
+from tests.support.host.addresses import free_address, free_port
 from tests.support.host.polling import eventually
 from tests.support.servers.pooler_pod import SETUP, pooler_pod
-from tests.support.servers.postgresql_server import free_port
 
 Plant = Callable[[Shop], Iterator[None]]
 PLANTS: dict[str, tuple[Kind, Plant]] = {}

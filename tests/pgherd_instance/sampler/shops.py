@@ -25,9 +25,10 @@ from pgherd_instance.sampler.log_file import LogFile
 from pgherd_instance.sampler.log_forwarder import LogForwarder
 from pgherd_instance.sampler.recorder import Recorder
 from pgherd_instance.sampler.store import Store
+from tests.support.host.addresses import free_port
 from tests.support.host.polling import eventually
 from tests.support.host.scratch import disk_folder
-from tests.support.servers.postgresql_server import UNPRIVILEGED_ID, binaries, free_port, unprivileged
+from tests.support.servers.postgresql_server import UNPRIVILEGED_ID, binaries, unprivileged
 
 SETTINGS = {
     "listen_addresses": "127.0.0.1",

@@ -10,8 +10,8 @@ import pytest
 import urllib3
 
 from pgherd_instance.sampler.listener import serve
+from tests.support.host.addresses import own_address
 from tests.support.host.polling import eventually
-from tests.support.kube.kubeservers import own_address
 
 
 def test_metrics_are_served_once_the_port_is_free(caplog):

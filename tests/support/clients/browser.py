@@ -19,9 +19,9 @@ from typing import Any
 import pytest
 from playwright.sync_api import Browser, ConsoleMessage, Page, sync_playwright
 
+from tests.support.host.addresses import free_port
 from tests.support.host.fetched import from_npm
 from tests.support.kube.api_client import PATIENCE, eventually
-from tests.support.servers.postgresql_server import free_port
 
 MILLISECONDS = 1000 * PATIENCE
 """Timeout for any action on a page."""

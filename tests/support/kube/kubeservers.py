@@ -13,7 +13,6 @@ import json
 import os
 import shutil
 import signal
-import socket
 import ssl
 import subprocess
 import sys
@@ -27,6 +26,7 @@ import urllib3
 import yaml
 
 from tests.pgherd.api.scripts import program
+from tests.support.host.addresses import free_port, own_address
 from tests.support.host.polling import eventually
 from tests.support.host.system_processes import signal_all
 
@@ -94,17 +94,6 @@ def kubeconfig(path: Path, url: str, token: str) -> Path:
     path.write_text(yaml.safe_dump(document))
     path.chmod(0o600)
     return path
-
-
-def free_port(address: str) -> int:
-    with socket.socket() as probe:
-        probe.bind((address, 0))
-        return int(probe.getsockname()[1])
-
-
-def own_address() -> str:
-    """Return a loopback address that no other running test process uses."""
-    return f"127.{100 + os.getpid() // 250 % 100}.{os.getpid() % 250}.1"
 
 
 @contextlib.contextmanager

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import os
-import secrets
 import shutil
 import tempfile
 from collections.abc import AsyncIterator, Callable
@@ -22,6 +21,7 @@ from localkube.node.images import Images
 from localkube.node.processes import end_pods
 from localkube.runners import equip
 from localkube.verbs import Verbs
+from tests.support.host.addresses import free_network
 from tests.support.host.polling import PATIENCE, until
 from tests.support.host.scratch import disk_folder
 
@@ -103,7 +103,7 @@ async def local_machine(home: Path | None = None, **settings: Any) -> AsyncItera
     """Run a localkube. If ``home`` is given, it is kept with its pods. Otherwise everything is stopped and removed."""
     place = home or disk_folder("lk-")
     place.chmod(0o755)
-    network = settings.pop("network", f"127.{2 + secrets.randbelow(250)}.{secrets.randbelow(256)}.0/24")
+    network = settings.pop("network", "") or free_network()
     chosen = NodeSettings(
         home=place,
         cache=Path(tempfile.gettempdir()) / f"pgherd-tests-{os.getuid()}",  # that of postgresql_server.binaries

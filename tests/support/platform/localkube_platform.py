@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import contextlib
 import os
-import secrets
 import shutil
 import signal
-import socket
 import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -20,13 +18,14 @@ from localkube.node import limited_volumes, processes
 from localkube.node.volumes import claim_directory
 from pgherd.cli.local import home as local_home
 from tests.support.host import orphans
+from tests.support.host.addresses import free_port, reserved_network
 from tests.support.host.scratch import scratch_folder
 from tests.support.host.system_processes import Kept, Process, command_lines
 from tests.support.kube.api_client import Api, eventually
 from tests.support.permissions.operator_account import OPERATOR, Account, Granted, helm, render
 from tests.support.permissions.reference_role import refused
 from tests.support.platform.platforms import CONFIGURATION, Platform, install_definitions, merged, operator_environment
-from tests.support.servers.postgresql_server import binaries, free_port
+from tests.support.servers.postgresql_server import binaries
 
 IMAGE = f"{local_home.IMAGE}:test"
 USUAL = {
@@ -113,7 +112,8 @@ def platform(
     port = free_port(address)
     images = home / "images.yaml"
     images.write_text(yaml.safe_dump({"images": _images()}))
-    network, reservation = _reserve_network()
+    reservation = contextlib.ExitStack()
+    network = reservation.enter_context(reserved_network())
     serve = [sys.executable, "-m", "localkube", "serve", "--home", str(home), "--cache", str(binaries(18).parents[1])]
     serve += ["--address", address, "--port", str(port)]
     serve += ["--config", str(images), "--network", network, "--audit-log", str(home / "audit.log")]
@@ -145,16 +145,6 @@ def platform(
             limited_volumes.remove(claim)
         if not os.environ.get("PGHERD_KEEP"):
             shutil.rmtree(home, ignore_errors=True)
-
-
-def _reserve_network() -> tuple[str, socket.socket]:
-    """Return addresses for some hundred clusters, and a socket that keeps other platforms from choosing them."""
-    reservation = socket.socket(socket.AF_UNIX)
-    while True:
-        network = f"127.{2 + secrets.randbelow(250)}.{16 * secrets.randbelow(16)}.0/20"
-        with contextlib.suppress(OSError):
-            reservation.bind(f"\0pgherd-tests {network}")
-            return network, reservation
 
 
 def _account(

@@ -17,10 +17,11 @@ from typing import Any
 import urllib3
 
 from localkube.node import etcd
+from tests.support.host.addresses import free_port, own_address
 from tests.support.host.polling import eventually
 from tests.support.host.scratch import scratch_folder
 from tests.support.host.system_processes import Process, signal_all
-from tests.support.kube.kubeservers import GO, free_port, own_address
+from tests.support.kube.kubeservers import GO
 from tests.support.servers.postgresql_server import package_cache
 
 USER = "patroni"

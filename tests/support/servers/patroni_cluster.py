@@ -19,9 +19,10 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
+from tests.support.host.addresses import free_port
 from tests.support.host.scratch import disk_folder
 from tests.support.kube.kubeservers import KubeServer, own_kubernetes
-from tests.support.servers.postgresql_server import binaries, free_port
+from tests.support.servers.postgresql_server import binaries
 
 START_SECONDS = 240
 MAJOR = 17

@@ -15,9 +15,10 @@ import pytest
 
 from localkube.node.installation import PackageError
 from localkube.node.pgbouncer import ensure_pgbouncer
+from tests.support.host.addresses import free_port
 from tests.support.host.polling import eventually
 from tests.support.host.scratch import disk_folder
-from tests.support.servers.postgresql_server import UNPRIVILEGED_ID, free_port, unprivileged
+from tests.support.servers.postgresql_server import UNPRIVILEGED_ID, unprivileged
 
 START_SECONDS = 60
 

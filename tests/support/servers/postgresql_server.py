@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import shutil
-import socket
 import subprocess
 import tempfile
 import time
@@ -19,6 +18,7 @@ from localkube.node.installation import PackageError
 from localkube.node.packages import PREVIEWS, ensure_postgresql
 from pgherd.facts.secret import Secret
 from pgherd.postgres.connection import Address
+from tests.support.host.addresses import free_port
 from tests.support.host.scratch import scratch_folder
 
 SUPERUSER_PASSWORD = Secret("a superuser's password, with 'quotes' and \\")
@@ -44,13 +44,6 @@ def package_cache() -> Path:
     cache = Path(tempfile.gettempdir()) / f"pgherd-tests-{os.getuid()}"
     cache.mkdir(mode=0o755, exist_ok=True)
     return cache
-
-
-def free_port(host: str) -> int:
-    """Return an unused port."""
-    with socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET) as listener:
-        listener.bind((host, 0))
-        return int(listener.getsockname()[1])
 
 
 def unprivileged() -> dict[str, object]:

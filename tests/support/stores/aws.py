@@ -12,9 +12,9 @@ from typing import Any
 import boto3
 from botocore.exceptions import EndpointConnectionError
 
+from tests.support.host.addresses import free_port
 from tests.support.host.system_processes import Process
 from tests.support.kube.api_client import eventually
-from tests.support.servers.postgresql_server import free_port
 
 REGION = "eu-central-1"
 

@@ -19,8 +19,9 @@ from typing import Any
 import httpx2
 import yaml
 
+from tests.support.host.addresses import free_port, own_address
 from tests.support.host.polling import eventually
-from tests.support.kube.kubeservers import DEADLINE, end, free_port, own_address
+from tests.support.kube.kubeservers import DEADLINE, end
 from tests.support.servers.issuer import IssuerServer
 from tests.system.chart.conftest import CHART, Helm
 from tests.system.chart.servers import Audited

@@ -8,7 +8,6 @@ from __future__ import annotations
 import contextlib
 import functools
 import json
-import socket
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -21,6 +20,7 @@ from pgherd.api.configuration.crd_form import parse_operator_configuration
 from pgherd.api.configuration.options import all_options, value_of
 from pgherd.api.crd import operator_configuration_crd, postgresql_crd
 from tests.pgherd.api.scripts import ROOT
+from tests.support.host.addresses import free_port
 from tests.support.host.polling import eventually
 from tests.support.permissions.rights import Right, granted
 from tests.system.chart.conftest import CHART, Helm
@@ -61,12 +61,6 @@ def helm(at: Audited, helm_path: Path, tmp_path: Path) -> Iterator[Helm]:
 def install(helm: Helm, values: dict[str, Any], *words: str, release: str = "demo") -> None:
     given = helm.given({"configuration.logging_rest_api.api_port": free_port()} | values)
     helm("upgrade", "--install", release, str(CHART), "-n", NAMESPACE, "--create-namespace", *given, *words)
-
-
-def free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind(("", 0))
-        return int(probe.getsockname()[1])
 
 
 def names(at: Audited, path: str) -> set[str]:

@@ -7,17 +7,13 @@ cluster's ConfigMaps, as Patroni would.
 from __future__ import annotations
 
 import contextlib
-import itertools
-import os
 from collections.abc import Mapping
 from typing import Any
 
 from localkube.api import Api, Object, Status
+from tests.support.host.addresses import free_address
 from tests.system.crash.database import Gate
 from tests.system.crash.patroni import Group, PatroniStub, dynamic_of, version_of
-
-_numbers = itertools.count(1)
-_NET = 128 + os.getpid() % 120
 
 
 class Kubelet:
@@ -60,12 +56,12 @@ class Kubelet:
         api.patch("pods", *where, {"spec": {"nodeName": "stub"}})
         if "connection-pooler" in metadata["labels"]:
             self._addresses[metadata["uid"]] = ""
-            api.patch("pods", *where, {"status": _running(pod, _address())}, subresource="status")
+            api.patch("pods", *where, {"status": _running(pod, free_address())}, subresource="status")
             return
         group = self.groups.get((metadata["namespace"], cluster))
         if group is None:
             group = self.groups[metadata["namespace"], cluster] = Group(dynamic_of(pod), version=version_of(pod))
-        address = self._addresses[metadata["uid"]] = _address()
+        address = self._addresses[metadata["uid"]] = free_address()
         await self.patroni.open(group, metadata["name"], address)
         if self.database is not None:
             await self.database.open(address)
@@ -126,8 +122,3 @@ def _running(pod: Mapping[str, Any], address: str) -> dict[str, Any]:
             for one in pod["spec"]["containers"]
         ],
     }
-
-
-def _address() -> str:
-    number = next(_numbers)
-    return f"127.{_NET}.{number // 250}.{number % 250 + 1}"

@@ -7,14 +7,13 @@ does. ``tests/pgherd_instance`` covers the real programs.
 from __future__ import annotations
 
 import asyncio
-import itertools
-import os
 from collections.abc import AsyncIterator, Callable, Sequence
 
 import msgspec
 
 from localkube.api import Exec, LogOptions, Object
 from pgjobs import Answer, Phase, Report, Request, annotation_of
+from tests.support.host.addresses import free_address
 from tests.system.crash.kubelet import Kubelet
 
 
@@ -54,7 +53,6 @@ class Programs:
 
     def __init__(self, kubelet: Kubelet) -> None:
         self._kubelet = kubelet
-        self._numbers = itertools.count(1)
 
     async def exec(
         self, namespace: str, pod: str, container: str, command: Sequence[str], *, tty: bool, stdin: bool
@@ -73,7 +71,6 @@ class Programs:
         return Done().stdout()
 
     def cluster_ip(self, service: Object) -> str:
-        number = next(self._numbers)
-        return f"127.{1 + os.getpid() % 100}.{number // 250}.{number % 250 + 1}"
+        return free_address()
 
     def release_ip(self, address: str) -> None: ...

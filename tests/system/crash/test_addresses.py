@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 from collections.abc import AsyncIterator
 
 import aiohttp
@@ -18,9 +17,10 @@ from pgherd.facts.unknown import Unknown
 from pgherd.observe.members import ask_members
 from pgherd.patroni.client import Members
 from pgherd.plan.steps import PatchDynamicConfiguration, RestartMember
+from tests.support.host.addresses import free_address
 from tests.system.crash.patroni import Group, PatroniStub
 
-HERE = f"127.{os.getpid() % 200 + 20}.{os.getpid() // 200 % 250}.77"
+HERE = free_address()
 
 
 @pytest.fixture

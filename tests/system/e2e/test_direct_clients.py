@@ -19,9 +19,9 @@ import pytest
 from psycopg.conninfo import conninfo_to_dict
 
 from tests.support.clients.example_clients import SQL, build
+from tests.support.host.addresses import free_port
 from tests.support.platform.clusters import SYNCHRONOUS, Cluster, example
 from tests.support.platform.platforms import Platform, eventually
-from tests.support.servers.postgresql_server import free_port
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.xdist_group("e2e-direct-clients")]
 

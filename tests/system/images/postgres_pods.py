@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from tests.pgherd_instance.api_server import ApiServer
-from tests.pgherd_instance.pods import free_address
+from tests.support.host.addresses import free_address
 from tests.system.images.containers import USUAL_CAPABILITIES, Container, Security
 
 ENTRYPOINT = ("/usr/bin/tini", "--", "/bin/sh", "/launch.sh", "init")

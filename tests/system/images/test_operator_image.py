@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from tests.pgherd_instance.api_server import ApiServer
-from tests.support.servers.postgresql_server import free_port
+from tests.support.host.addresses import free_port
 from tests.system.images.containers import Container, Security
 
 RESTRICTED = Security(user=54321, group=54321, read_only=True, may_gain=False)

@@ -12,7 +12,8 @@ import psycopg
 import pytest
 
 from pgherd_pooler import resolver
-from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, Server, free_port, running_server
+from tests.support.host.addresses import free_port
+from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, Server, running_server
 from tests.system.images.containers import Container, Security, run
 
 pytestmark = pytest.mark.xdist_group("images-pooler-image")

@@ -13,15 +13,9 @@ from typing import Any
 import psycopg
 
 from tests.support.clients.example_clients import SQL
+from tests.support.host.addresses import free_port
 from tests.support.kube.api_client import eventually
-from tests.support.servers.postgresql_server import (
-    UNPRIVILEGED_ID,
-    Server,
-    binaries,
-    free_port,
-    running_server,
-    unprivileged,
-)
+from tests.support.servers.postgresql_server import UNPRIVILEGED_ID, Server, binaries, running_server, unprivileged
 
 
 def connect(port: int, user: str = "clerk", database: str = "shop") -> psycopg.Connection[Any]:

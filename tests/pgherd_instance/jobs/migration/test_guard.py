@@ -12,8 +12,8 @@ from pgherd_instance.jobs.migration.conversations import Guarding
 from pgherd_instance.system.errors import InstanceError
 from pgjobs.migration import Terms, role_of
 from tests.pgherd_instance.jobs.migration.databases import in_background, server_of
+from tests.support.host.addresses import free_port
 from tests.support.host.polling import eventually
-from tests.support.servers.postgresql_server import free_port
 
 pytestmark = pytest.mark.xdist_group("migration-guard")
 USER, PATIENCE = role_of("test"), 120

@@ -17,15 +17,9 @@ from pathlib import Path
 import pytest
 
 from tests.pgherd_instance.jobs.transfer.servers import LOGICAL, Move, Shop, cluster, new_shop, run, traces
+from tests.support.host.addresses import free_port
 from tests.support.platform.platforms import eventually
-from tests.support.servers.postgresql_server import (
-    SUPERUSER_PASSWORD,
-    Server,
-    _postmaster,
-    binaries,
-    free_port,
-    unprivileged,
-)
+from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, Server, _postmaster, binaries, unprivileged
 
 pytestmark = pytest.mark.long
 

@@ -26,8 +26,9 @@ from tests.pgherd_instance.jobs.transfer.servers import (
     run,
     traces,
 )
+from tests.support.host.addresses import free_port
 from tests.support.platform.platforms import eventually
-from tests.support.servers.postgresql_server import Server, free_port
+from tests.support.servers.postgresql_server import Server
 
 METHODS = ["logical", pytest.param("dump", marks=pytest.mark.long)]
 TOLERATED = """

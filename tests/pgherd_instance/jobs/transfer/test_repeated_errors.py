@@ -12,7 +12,8 @@ from pgherd_instance.jobs.transfer import failures, follow
 from pgherd_instance.jobs.transfer.worker import Worker
 from tests.pgherd_instance.jobs.transfer.outcomes import accept_differences
 from tests.pgherd_instance.jobs.transfer.servers import Move, cluster, new_shop, run
-from tests.support.servers.postgresql_server import Server, free_port
+from tests.support.host.addresses import free_port
+from tests.support.servers.postgresql_server import Server
 
 pytestmark = pytest.mark.long
 

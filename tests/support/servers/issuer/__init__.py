@@ -10,9 +10,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from tests.support.host.addresses import free_port, own_address
 from tests.support.host.fetched import from_npm
 from tests.support.host.polling import eventually
-from tests.support.kube.kubeservers import free_port, own_address
 
 PACKAGE = "oidc-provider@9.16.1"
 SCRIPT = Path(__file__).with_name("issuer.mjs")

@@ -13,7 +13,6 @@ import argparse
 import contextlib
 import os
 import re
-import secrets
 import shutil
 import signal
 import subprocess
@@ -27,6 +26,7 @@ import yaml
 sys.path.insert(0, str(Path(__file__).parents[4]))
 
 from localkube.node import processes
+from tests.support.host.addresses import free_network
 from tests.support.host.scratch import disk_folder
 from tests.support.host.system_processes import command_lines
 from tests.support.platform.clusters import SYNCHRONOUS, Cluster, manifest
@@ -49,7 +49,7 @@ def local_cluster() -> Iterator[Cluster]:
         **os.environ,
         "PGHERD_HOME": str(home),
         "PGHERD_CACHE": str(binaries(18).parents[1]),
-        "PGHERD_ADDRESS_RANGE": f"127.{2 + secrets.randbelow(250)}.{secrets.randbelow(256)}.0/24",
+        "PGHERD_ADDRESS_RANGE": free_network(),
     }
     pgherd = [sys.executable, "-m", "pgherd.cli"]
     try:
