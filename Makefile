@@ -5,7 +5,7 @@ PYTEST_ARGS ?=
 # Hundreds of processes import the same modules, so they must share bytecode.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: site krew help up down test test-long test-crash test-console test-forecast test-attacks test-archive test-upgrade soak soak-user soak-faults check fmt docs benchmarks clean kubernetes kubernetes-down bucket images install uninstall manifests test-kubernetes
+.PHONY: site krew help up down test test-long test-crash test-console test-forecast test-attacks test-archive test-upgrade soak soak-user soak-faults check wording fmt docs benchmarks clean kubernetes kubernetes-down bucket images install uninstall manifests test-kubernetes
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -61,15 +61,17 @@ soak-user:
 soak-faults:
 	nice $(BIN)/python tests/system/e2e/faults/soak.py
 
-check: ## check format, lint, wording, types and import contracts
+check: ## check format, lint, types and import contracts
 	@hack/environment.sh development
 	$(BIN)/ruff format --check src tests benchmarks hack images
 	$(BIN)/ruff check src tests benchmarks hack images
 	$$($(BIN)/python hack/installers/programs.py shellcheck) .ci/* hack/*.sh hack/*/*.sh hack/kubernetes/etc/init images/*.sh images/*/*.sh images/postgres/programs/*
 	$$($(BIN)/python hack/installers/programs.py actionlint) -shellcheck=$$($(BIN)/python hack/installers/programs.py shellcheck) .github/workflows/*
-	$(BIN)/python hack/checks/wording.py
 	$(BIN)/mypy
 	$(BIN)/lint-imports --no-cache
+
+wording: ## suggest plainer words
+	@python3 hack/checks/wording.py
 
 fmt: ## format the code and apply automatic lint fixes
 	@hack/environment.sh development

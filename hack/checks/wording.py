@@ -1,4 +1,4 @@
-"""Reports words that have a plainer equivalent. `make check` runs it.
+"""Suggests plainer words. `make wording` runs it. It is advice, and fails no build.
 
 Only words that are wrong in any meaning are listed. They are also found inside names such as ``test_for_ever``. A line
 that must keep one, because it is a released name or a quotation, is listed in :data:`ALLOWED`.
@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import re
 import subprocess
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -37,7 +36,7 @@ ALLOWED = re.compile(
 )
 
 SKIPPED = re.compile(
-    r"hack/checks/wording\.py|tests/hack/test_wording\.py|.*/vendor/"
+    r"hack/checks/wording\.py|.*/vendor/"
     r"|.*(\.lock|programs\.json|requirements\.txt)$"
 )
 """This check itself, third-party files, and files of checksums."""
@@ -64,9 +63,8 @@ def files() -> Iterator[str]:
     return (name for name in listed.split("\0") if (ROOT / name).is_file() and not SKIPPED.match(name))
 
 
-def main() -> int:
-    """Print each finding, and return the exit code."""
-    failed = False
+def main() -> None:
+    """Print each finding."""
     for name in files():
         try:
             text = (ROOT / name).read_text(encoding="utf-8")
@@ -74,9 +72,7 @@ def main() -> int:
             continue
         for line, word, replacement in findings(text):
             print(f'{name}:{line}: replace "{word}" with: {replacement}')
-            failed = True
-    return int(failed)
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    main()

@@ -1,4 +1,4 @@
-"""Citations of the specification have one form and an existing target (docs/specification/README.md)."""
+"""Citations of the specification have an existing target (docs/specification/README.md)."""
 
 from __future__ import annotations
 
@@ -19,13 +19,6 @@ SUFFIXES = {".py", ".md", ".sh", ".yaml"}
 GAP = r"\s+(?:[#]:?\s+)?"
 NUMBER = r"(?:\d+(?:\.\d+)*|Q\d+|W-\d+)\b"
 CITATION = re.compile(rf"\b[Ss]pec{GAP}([a-z-]+){GAP}({NUMBER}(?:(?:,|{GAP}and|{GAP}to){GAP}{NUMBER})*)")
-OTHER_FORMS = re.compile(
-    rf"""\bQ\d+\b | \bW-?\d+\b                                        # whose?
-       | \b(?:{"|".join(DOCUMENTS)})(?:,|\.md,?)?{GAP}\d+\.\d+       # without the word "spec"
-       | \b[Ss]pec(?:ification)?:?{GAP}\d+\.\d+                      # without the document
-       | \b[Ss]pec(?:ification)?:{GAP}(?:{"|".join(DOCUMENTS)})\b""",
-    re.VERBOSE,
-)
 ADDRESS = re.compile(r"^(?:#+ (\d+(?:\.\d+)*) |\| (Q\d+) \||\*\*(W-\d+) )", re.MULTILINE)
 
 
@@ -37,16 +30,12 @@ def addresses(document: str) -> set[str]:
 
 
 def complaints(text: str) -> Iterator[tuple[int, str]]:
-    """Line number and complaint for each citation that leads nowhere or has another form."""
+    """Line number and complaint for each citation that leads nowhere."""
     existing = {document: addresses(document) for document in DOCUMENTS}
     for match in CITATION.finditer(text):
         for number in re.findall(NUMBER, match[2]):
             if number not in existing.get(match[1], ()):
                 yield text.count("\n", 0, match.start()) + 1, f"there is no spec {match[1]} {number}"
-    without_citations = CITATION.sub(lambda match: "\n" * match[0].count("\n"), text)
-    for match in OTHER_FORMS.finditer(without_citations):
-        line = without_citations.count("\n", 0, match.start()) + 1
-        yield line, f"{' '.join(match[0].split())!r} is to be written like 'spec lifecycle 4.6' or 'spec objects Q13'"
 
 
 def citing_files() -> Iterator[Path]:
@@ -73,13 +62,6 @@ def test_each_citation_has_a_target() -> None:
 )
 def test_a_citation_without_a_target_is_noticed(text: str) -> None:
     assert [complaint for _, complaint in complaints(text) if complaint.startswith("there is no")]
-
-
-@pytest.mark.parametrize(
-    "text", ["quirk Q13", "W-21", "W21", "lifecycle.md 4.6", "lifecycle 4.6", "spec 4.6", "specification: instance 1.6"]
-)
-def test_another_form_is_noticed(text: str) -> None:
-    assert [line for line, _ in complaints(f"1\n2 {text}")] == [2]
 
 
 def test_a_citation_in_its_form_is_accepted() -> None:

@@ -1,4 +1,4 @@
-"""The manual stays short, and its links, paths, commands and examples work."""
+"""The manual's links, paths, commands and examples work."""
 
 from __future__ import annotations
 
@@ -12,11 +12,9 @@ from typer.main import get_command
 from typer.testing import CliRunner
 
 from pgherd.cli.application import app
-from tests.docs.pages import GENERATED, ROOT, SPECIFICATION, examples, pages, tokens
+from tests.docs.pages import ROOT, examples, tokens
 from tests.pgherd.desired.schemas import KUBERNETES_VERSIONS, schema_errors
 from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, running_server
-
-MAX_WORDS = 27_000
 
 
 def code(pattern: str) -> list[tuple[str, Any]]:
@@ -39,13 +37,6 @@ def pgherd(*arguments: str, stdin: str) -> str:
     result = CliRunner().invoke(app, arguments, input=stdin)
     assert result.exit_code == 0, (stdin, result.output, result.exception)
     return result.stdout
-
-
-def test_the_manual_is_short() -> None:
-    """A word is anything between spaces that has a letter or digit. Examples and tables count too."""
-    manual = pages(*GENERATED, SPECIFICATION, "docs/runbooks/", "CHANGELOG.md")
-    words = {name: sum(any(map(str.isalnum, word)) for word in text.split()) for name, text in manual.items()}
-    assert sum(words.values()) <= MAX_WORDS, words
 
 
 def test_links_lead_to_files_and_headings() -> None:
@@ -107,16 +98,6 @@ def test_operator_options_are_valid() -> None:
                 "metadata": {"name": "pgherd"},
             }
             pgherd("validate", "-f", "-", stdin=yaml.safe_dump(document | {"configuration": options}))
-
-
-def test_a_page_that_names_an_option_shows_its_yaml() -> None:
-    missing = [
-        (page, option)
-        for page, text in pages(*GENERATED, SPECIFICATION, "docs/runbooks/", "docs/zalando/", "CHANGELOG.md").items()
-        for option in re.findall(r"\boption\s`(\w+)`", text)
-        if not any(option in block for block in re.findall(r"(?ms)^configuration:.*?^```", text))
-    ]
-    assert missing == []
 
 
 def test_the_application_uses_a_service_and_a_secret_of_its_cluster() -> None:

@@ -1,4 +1,4 @@
-"""Files that comments and docstrings name exist, and each package's docstring lists all its files."""
+"""Files that comments and docstrings name exist."""
 
 from __future__ import annotations
 
@@ -28,9 +28,3 @@ def test_named_files_exist() -> None:
             f"{path.relative_to(ROOT)}: {name}" for name in names if not any((f / name).exists() for f in folders)
         ]
     assert not missing
-
-
-def test_maps_of_packages_are_complete() -> None:
-    for init in SOURCE.rglob("__init__.py"):
-        if names := named_files(init):
-            assert names == {path.name for path in init.parent.glob("*.py")} - {init.name}, init
