@@ -88,7 +88,9 @@ def _sources(directory: Path) -> dict[str, str | Path]:
     if system.get("ID") != "debian" or "VERSION_ID" not in system:
         return {}
     release, too_old = system["VERSION_CODENAME"], int(system["VERSION_ID"]) < 13
-    question = ["apt-get", "indextargets", "--format", "$(REPO_URI)", "Created-By: Packages", f"Release: {release}"]
+    # With release information, apt omits sources whose lists it has not downloaded, as on a new machine.
+    question = ["apt-get", "indextargets", "--no-release-info", "--format", "$(REPO_URI)"]
+    question += ["Created-By: Packages", f"Release: {release}"]
     mirrors = subprocess.run(question, capture_output=True, text=True, check=False).stdout.split()
     if not mirrors and not too_old:
         return {}
