@@ -141,8 +141,11 @@ for name in "$@"; do
         *) "$tool" save -o "$unfinished" "$tag" ;;
     esac
     mv "$unfinished" "$archive"
-    printf 'images: %s, %s MB unpacked, %s MB compressed\n' "$tag" $(($(stat -c %s "$archive") / 1000000)) \
-        $(($(zstd -q -3 -c "$archive" | wc -c) / 1000000))
+    sizes="$(($(stat -c %s "$archive") / 1000000)) MB unpacked"
+    if command -v zstd >/dev/null; then
+        sizes="$sizes, $(($(zstd -q -3 -c "$archive" | wc -c) / 1000000)) MB compressed"
+    fi
+    echo "images: $tag, $sizes"
     if [ -z "$foreign" ] && [ "$(id -u)" = 0 ] && python3 hack/kubernetes status | grep '^node-1.* process' >/dev/null; then
         python3 hack/kubernetes load "$archive"
     fi
