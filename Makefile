@@ -118,6 +118,10 @@ test-kubernetes: ## run the end-to-end tests on KUBECONFIG, else on `make kubern
 	$$enter $(BIN)/pytest tests/system/e2e/test_rights.py || failed=1; \
 	rm -r $$PGHERD_RECORD_RIGHTS; exit $$failed
 
+.PHONY: test-fresh
+test-fresh: ## follow the README in a new, minimal Debian (root); options: DEBIAN="12 13", STEPS, ROOTS
+	@python3 hack/fresh $(if $(DEBIAN),--debian $(DEBIAN)) $(if $(STEPS),--steps $(STEPS)) $(if $(ROOTS),--roots $(ROOTS))
+
 krew: ## build the kubectl plugin for this platform and its krew manifest in build/krew
 	@hack/environment.sh development
 	$(BIN)/python hack/krew
