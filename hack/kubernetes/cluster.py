@@ -16,7 +16,7 @@ import images
 import machines
 import prerequisites
 from client import UNREACHABLE, call
-from layout import ADMIN, CONTROL_PLANE, HOME, KEYS, KUBECTL, MACHINES, NODES, PROGRAMS, Unable
+from layout import ADMIN, CHECKOUT, CONTROL_PLANE, HOME, KEYS, KUBECTL, MACHINES, NODES, PROGRAMS, Unable
 from waiting import wait
 
 
@@ -161,7 +161,7 @@ def component(machine: str, name: str, state: str) -> None:
 
 def enter(machine: str, whole: bool, words: list[str]) -> int:
     """Run a command in a machine's network, or with ``whole`` in all its namespaces. Return the exit code."""
-    path = f"{os.environ.get('PATH', os.defpath)}:{KUBECTL}:{binaries.ROOT / '.venv/bin'}"
+    path = f"{os.environ.get('PATH', os.defpath)}:{KUBECTL}:{CHECKOUT / '.venv/bin'}"
     environment = {**os.environ, "KUBECONFIG": str(ADMIN), "PGHERD_KUBERNETES_HOME": str(HOME), "PATH": path}
     command = machines.inside(MACHINES[machine], *(words or ["sh"]), whole=whole)
     return subprocess.run(command, env=environment, check=False).returncode
