@@ -15,7 +15,7 @@ DESIRED: Mapping[str, Mapping[str, tuple[str, ...]]] = {
     "operator": {"pgherd": ("aws", "shared-console")},
     "sbom": {"cyclonedx-python-lib": ()},
     "postgres": {
-        "patroni": ("etcd3", "psycopg3"),
+        "patroni": ("consul", "etcd3", "psycopg3"),
         "psycopg": ("binary",),
         "pyyaml": (),
         "cronsim": (),

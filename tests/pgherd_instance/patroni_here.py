@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 
 from patroni.file_perm import pg_perm
+from patroni.postgresql.postmaster import PostmasterProcess, pg_ctl_start
 from patroni.watchdog import Watchdog
 from patroni.watchdog.base import WatchdogConfig
 
@@ -13,4 +14,4 @@ from pgherd_instance.patroni.fixes import wal_summaries
 
 os.umask(pg_perm.orig_umask)
 
-__all__ = ["Supervisor", "Watchdog", "WatchdogConfig", "wal_summaries"]
+__all__ = ["PostmasterProcess", "Supervisor", "Watchdog", "WatchdogConfig", "pg_ctl_start", "wal_summaries"]

@@ -91,7 +91,7 @@ WRAPPERS: Wrappers = {
         interrupted_rewind.check_data_first,
     ),
     "patroni.ha.Ha._handle_dcs_error": (bootstrap.wait_for_dcs,),
-    "patroni.ha.Ha.acquire_lock": (keepalive.renew_with_lock,),
+    "patroni.ha.Ha.acquire_lock": (keepalive.note_time,),
     "patroni.ha.Ha.cancel_initialization": (failed_start.report_bootstrap, bootstrap.delete_marker),
     "patroni.ha.Ha.shutdown": (leader_key.note_shutdown,),
     "patroni.postgresql.Postgresql.initdb": (failed_start.report_initdb, bootstrap.initdb_in_staging),

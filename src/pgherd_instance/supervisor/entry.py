@@ -24,7 +24,7 @@ from pgherd_instance.postgres import extended_installation, postmaster
 from pgherd_instance.postgres.data_directory import delete_new_data
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.supervisor import certificates, contract_files, pause
-from pgherd_instance.system import imports, reexec, user, volume_lock
+from pgherd_instance.system import imports, patroni_version, reexec, user, volume_lock
 from pgherd_instance.system.volume import VolumeLayout
 
 logger = logging.getLogger(__name__)
@@ -73,6 +73,7 @@ def main(_: Sequence[str]) -> NoReturn:
 
     In a container, root first switches to the user ``postgres``.
     """
+    patroni_version.require()
     paths = parse(os.environ).paths
     user.drop_root(paths)
     # PostgreSQL's tools need a user name, including those that resume an upgrade.

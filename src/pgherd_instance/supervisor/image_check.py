@@ -30,7 +30,7 @@ from pgherd_instance.postgres import image_trials, sessions
 from pgherd_instance.postgres.extended_installation import add_extensions
 from pgherd_instance.postgres.sessions import Session
 from pgherd_instance.supervisor import contract_files, entry
-from pgherd_instance.system import termination_log, user
+from pgherd_instance.system import patroni_version, termination_log, user
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.paths import Paths
 from pgherd_instance.system.volume import VolumeLayout
@@ -46,6 +46,7 @@ TIMEOUT = 600
 
 def main(majors: Sequence[str]) -> int:
     """Return 0 if members would work. Raises InstanceError with the problems."""
+    patroni_version.require()
     environment = parse(os.environ)
     user.drop_root(environment.paths, COMMAND, *majors)
     user.ensure()

@@ -21,6 +21,7 @@ from localkube.node.wheels import DEBIAN_PACKAGES
 from pgherd.cli.local.home import Home, LocalSettings
 from pgherd.client.views.checks import Check, CheckState
 from pgherd.errors import LocalError
+from pgherd_instance.system import patroni_version
 
 MACHINES = ("x86_64", "aarch64")
 NEEDED_DISK = 600 * 2**20
@@ -35,6 +36,8 @@ def checks(home: Home, settings: LocalSettings, *, running: bool) -> Iterator[Ch
     yield _python()
     yield _platform()
     yield _python_packages()
+    if _is_installed("patroni"):
+        yield _patroni()
     yield _libraries()
     yield _disk(home)
     yield _addresses(settings)
@@ -91,6 +94,12 @@ def _is_installed(package: str) -> bool:
         return bool(metadata.version(package))
     except metadata.PackageNotFoundError:
         return False
+
+
+def _patroni() -> Check:
+    if problem := patroni_version.problem():
+        return Check("Patroni", CheckState.MISSING, problem, patroni_version.fix())
+    return Check("Patroni", CheckState.OK, patroni_version.REVIEWED)
 
 
 def _libraries() -> Check:

@@ -99,13 +99,13 @@ def _begin_start(start: Original, server: Any, *arguments: Any, **options: Any) 
     return started
 
 
-def read_errors(launch: Original, command: str, data: str, configuration: str, options: list[str]) -> Any:
+def read_errors(launch: Original, command: str, data: str, configuration: str, *rest: Any) -> Any:
     if not has_collector(Path(configuration), Path(data)):
-        return launch(command, data, configuration, options)
+        return launch(command, data, configuration, *rest)
     reader, writer = Pipe(duplex=False)
     LAUNCH.keywords["complaints"] = writer
     try:
-        return launch(command, data, configuration, options)
+        return launch(command, data, configuration, *rest)
     finally:
         LAUNCH.keywords.clear()
         writer.close()

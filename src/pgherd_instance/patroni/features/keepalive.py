@@ -16,7 +16,7 @@ from patroni.watchdog.base import WatchdogBase
 from pgherd_instance.system.patching import Original, wrap
 from pgherd_instance.system.watchdog import NEVER, VARIABLE, Deadline, now
 
-# Methods after which Patroni calls ``open`` or ``keepalive`` itself. ``hooks`` adds ``renew_with_lock``.
+# Methods after which Patroni calls ``open`` or ``keepalive`` itself. ``hooks`` adds ``acquire_lock``.
 RENEWALS = ("update_lock", "check_failsafe_topology", "post_bootstrap")
 
 
@@ -68,7 +68,7 @@ def install() -> None:
     _supervisor()  # before Patroni starts a process that would inherit the file
     wrap("patroni.watchdog.base.WatchdogConfig.get_impl", _choose_device)
     for name in RENEWALS:
-        wrap(f"patroni.ha.Ha.{name}", _note_time)
+        wrap(f"patroni.ha.Ha.{name}", note_time)
 
 
 @functools.cache
@@ -86,14 +86,7 @@ def _choose_device(device: Original, config: Any) -> Any:
     return device(config) if is_named or _supervisor() is None else _supervisor()
 
 
-def _note_time(renew: Original, *arguments: Any, **options: Any) -> Any:
+def note_time(renew: Original, *arguments: Any, **options: Any) -> Any:
     if supervisor := _supervisor():
         supervisor.sent = now()
     return renew(*arguments, **options)
-
-
-def renew_with_lock(acquire: Original, ha: Any) -> bool:
-    """Count a new lock as a renewal. Patroni omits that when a running primary takes its expired lock again."""
-    if acquired := bool(_note_time(acquire, ha)):
-        ha.watchdog.keepalive()
-    return acquired

@@ -44,8 +44,9 @@ def remove_schedulers(parameters: dict[str, Any], section: Mapping[str, Any]) ->
         parameters[PRELOADED] = ",".join(name for name in libraries if name != "pg_cron")
 
 
-def add_options(start: Original, program: str, data: str, configuration: str, options: list[str]) -> Any:
-    return start(program, data, configuration, [*options, *(f"--{name}={value}" for name, value in _forced.items())])
+def add_options(start: Original, program: str, data: str, configuration: str, options: list[str], *rest: Any) -> Any:
+    forced = [f"--{name}={value}" for name, value in _forced.items()]
+    return start(program, data, configuration, [*options, *forced], *rest)
 
 
 @cache

@@ -1,21 +1,23 @@
 """A member takes the leader lock only in the state in which it found the lock free.
 
-``Kubernetes.attempt_to_acquire_leader`` makes that write conditional on the last version of the lock that *any* of
-Patroni's threads has read. A request to ``GET /cluster`` reads the lock, too. If it arrives after another member has
-won the race, the condition then names the winner's lock, and this member overwrites it. Both are promoted, and the
-commits of the winner are lost.
+``Kubernetes.attempt_to_acquire_leader`` reads the lock again, and takes it if it is free *now*. A member that was slow
+or frozen during the race does not notice that another one has led in between. Its promotion discards that leader's
+commits. Before 4.1.6, Patroni even overwrote a lock that was held, if a request to ``GET /cluster`` had just read it.
 
-So each thread keeps the lock as it has read it, and the write depends on that.
+So each thread keeps the lock as it has read it, and takes it only if it is still the same.
 """
 
 from __future__ import annotations
 
 import copy
+import logging
 import threading
 from collections.abc import Mapping
 from typing import Any
 
 from pgherd_instance.system.patching import Original, wrap
+
+logger = logging.getLogger(__name__)
 
 RECORD = ("leader", "acquireTime", "ttl", "renewTime", "transitions")
 """The annotations that make up the lock."""
@@ -33,14 +35,20 @@ def _read_and_keep(read: Original, dcs: Any, group: str, nodes: Mapping[str, Any
     # One at a time: a thread that saw a new record with the old record's age would find the lock expired.
     with _reading:
         cluster = read(dcs, group, nodes, pods)
-    _this_thread.lock = nodes.get(dcs.leader_path)
+    lock = nodes.get(dcs.leader_path)
+    annotations = (lock and lock.metadata.annotations) or {}
+    _this_thread.record = {name: annotations[name] for name in RECORD if name in annotations}
     return cluster
 
 
 def _acquire_as_read(acquire: Original, dcs: Any) -> bool:
-    lock = getattr(_this_thread, "lock", None)
-    annotations = (lock and lock.metadata.annotations) or {}
+    judged = getattr(_this_thread, "record", {})
+    cluster = dcs.get_cluster()
+    if _this_thread.record != judged:
+        logger.info("not taking the leader lock, because it has changed during the race")
+        return False
+    # The write depends on the version that was just compared, whatever other threads read meanwhile.
     as_read = copy.copy(dcs)
-    as_read._leader_resource_version = lock and lock.metadata.resource_version
-    as_read._leader_observed_record = {name: annotations[name] for name in RECORD if name in annotations}
+    as_read.get_cluster = lambda: cluster
+    as_read._leader_observed_record = judged
     return bool(acquire(as_read))

@@ -42,7 +42,7 @@ def _report_replay(own_status: Original, handler: Any, retry: bool = False) -> A
 
 def _ignore_early_vote(fetch: Original, ha: Any, member: Any) -> Any:
     status = fetch(ha, member)
-    abstains = status.data.get(REPLAYING) and ha.quorum_commit_mode_is_active()
+    abstains = status.data.get(REPLAYING) and ha._sync_quorum_is_active()
     return status._replace(wal_position=0) if abstains else status  # Patroni counts no vote for position 0
 
 

@@ -6,20 +6,12 @@ import os
 import signal
 import subprocess
 import sys
-import time
-from queue import Queue
-from threading import Thread, current_thread
+from threading import current_thread
 from types import SimpleNamespace
 
 from pgherd_instance.patroni.fixes import termination
 
 PATIENCE = int(os.environ.get("PGHERD_PATIENCE", "240"))
-TRIES = 100
-"""With Patroni's own handler, about one signal in eight leaves the lock held."""
-
-
-def test_no_lock_stays_taken() -> None:
-    assert in_new_process("while_logging") == (0, "0 locks stay taken\n", "")
 
 
 def test_a_signal_during_the_start_leaves_no_waiting_threads() -> None:
@@ -27,7 +19,7 @@ def test_a_signal_during_the_start_leaves_no_waiting_threads() -> None:
 
 
 def test_a_signal_during_a_cycle_without_data_is_not_a_request_for_other_data() -> None:
-    assert in_new_process("while_without_data") == (0, "", "")
+    assert in_new_process("while_without_data") == (0, "the guard is notified", "")
 
 
 def in_new_process(scenario: str) -> tuple[int, str, str]:
@@ -69,41 +61,11 @@ def while_without_data() -> None:
 
     ha = Ha.__new__(Ha)
     ha.cluster, ha.state_handler = SimpleNamespace(initialize="7723835269219377190"), SimpleNamespace(sysid="")
-    Daemon({}, current_thread())
-    upgrades.exit_for_other_data(lambda _: signal.raise_signal(signal.SIGTERM), ha)
+    daemon = Daemon({}, current_thread())
+    daemon._on_sigterm = lambda: sys.stdout.write("the guard is notified")  # as in Patroni.run
+    signal.raise_signal(signal.SIGTERM)
+    upgrades.exit_for_other_data(lambda _: daemon.check_shutdown(), ha)
     sys.exit("the signal was ignored")
-
-
-def while_logging() -> None:
-    from patroni.daemon import AbstractPatroniDaemon
-
-    class Daemon(AbstractPatroniDaemon):
-        def _run_cycle(self) -> None:
-            """Logging does this for each line."""
-            lines.put_nowait("")
-            lines.get_nowait()
-
-        def _shutdown(self) -> None:
-            pass
-
-    taken = 0
-    for number in range(TRIES):
-        lines: Queue[str] = Queue()
-        daemon = Daemon({}, current_thread())  # a logger that has started
-        thread = Thread(target=end_after, args=(number % 10 / 10_000,))
-        try:
-            thread.start()
-            while True:
-                daemon._run_cycle()
-        except SystemExit:
-            taken += not lines.mutex.acquire(timeout=1)
-        thread.join()
-    sys.stdout.write(f"{taken} locks stay taken\n")
-
-
-def end_after(seconds: float) -> None:
-    time.sleep(seconds)
-    os.kill(os.getpid(), signal.SIGTERM)
 
 
 if __name__ == "__main__":

@@ -22,7 +22,9 @@ def _members(setting: Setting, api: str) -> list[Any]:
 
 def _acquire(dcs: Any, cluster: Cluster) -> bool:
     watchdog = Watchdog({"ttl": 30, "loop_wait": 10, "watchdog": {"mode": "off"}})
-    return bool(Ha.acquire_lock(SimpleNamespace(dcs=dcs, cluster=cluster, set_is_leader=bool, watchdog=watchdog)))
+    daemon = SimpleNamespace(check_shutdown=lambda: None)
+    ha = SimpleNamespace(patroni=daemon, dcs=dcs, cluster=cluster, set_is_leader=bool, watchdog=watchdog)
+    return bool(Ha.acquire_lock(ha))
 
 
 def a_late_member_misses_a_leader(setting: Setting, api: str) -> bool:

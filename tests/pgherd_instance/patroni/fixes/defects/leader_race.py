@@ -1,4 +1,4 @@
-"""The loser of a race for the leader lock overwrites the winner, if a client asks it about the cluster."""
+"""A member that was slow in the race takes the leader lock, although another one has led in between."""
 
 from __future__ import annotations
 
@@ -28,10 +28,13 @@ def _race(setting: Setting, *, use_endpoints: bool, was_released: bool) -> bool:
     with ThreadPoolExecutor(1) as other_thread:
         if was_released:
             assert other_thread.submit(wins).result()
+            await_leader("winner")
             assert winner.delete_leader(None)
         await_leader("" if was_released else None)
         assert other_thread.submit(wins).result()
         other_thread.submit(await_leader, "winner").result()  # what GET /cluster does
+        assert winner.delete_leader(None)
+        other_thread.submit(await_leader, "").result()
     return bool(loser.attempt_to_acquire_leader())
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import json
 
 from patroni import global_config
@@ -9,7 +10,8 @@ from patroni import global_config
 from tests.pgherd_instance.patroni.fixes.setting import Setting, until
 
 
-def a_vote_counts_before_the_replay_ends(setting: Setting) -> bool:
+def a_vote_counts_before_the_replay_ends(setting: Setting, *, mode: str) -> bool:
+    """After a change of ``mode`` to ``on``, the quorum applies until the primary has processed the change."""
     primary = setting.data("primary").initdb()
     data = primary.copy_as_standby("voter")
     primary.start()
@@ -17,7 +19,7 @@ def a_vote_counts_before_the_replay_ends(setting: Setting) -> bool:
     primary.stop()
     data.receive_wal(primary)
     delay = {"recovery_conf": {"recovery_min_apply_delay": "1h"}}
-    member = setting.member(data, synchronous_mode="quorum", postgresql=delay)
+    member = setting.member(data, synchronous_mode=mode, postgresql=delay)
     assert member.postgresql.follow(None)
     assert member.dcs.set_config_value(json.dumps(member.config.dynamic_configuration))
     assert member.dcs.write_sync_state("primary", ["voter", "candidate"], 1)
@@ -30,4 +32,4 @@ def a_vote_counts_before_the_replay_ends(setting: Setting) -> bool:
     return bool(0 < status.wal_position < end)
 
 
-CASES = (a_vote_counts_before_the_replay_ends,)
+CASES = tuple(functools.partial(a_vote_counts_before_the_replay_ends, mode=mode) for mode in ("quorum", "on"))

@@ -4,38 +4,17 @@ from __future__ import annotations
 
 import os
 import signal
-import sys
 import threading
-from queue import Queue
-from types import FrameType
 
 from patroni.daemon import AbstractPatroniDaemon
 from patroni.log import PatroniLogger
 from patroni.thread_pool import PatroniThreadPoolExecutor
 
-from tests.pgherd_instance.patroni.fixes.setting import Setting, until
+from tests.pgherd_instance.patroni.fixes.setting import Setting
 
 
 class Daemon(AbstractPatroniDaemon):
     _run_cycle = _shutdown = None
-
-
-def a_lock_stays_taken(_: Setting) -> bool:
-    """Python may run the handler right after any call of a built-in function. Logging fills such a queue."""
-    daemon, lines = Daemon({}, threading.current_thread()), Queue[str]()
-
-    def signal_once_locked(frame: FrameType, event: str, _: object) -> None:
-        if event == "c_return" and lines.mutex.locked():
-            sys.setprofile(None)
-            daemon.sigterm_handler(signal.SIGTERM, frame)
-
-    try:
-        sys.setprofile(signal_once_locked)
-        lines.put_nowait("")
-        until(lambda: False)
-    except SystemExit:
-        pass
-    return lines.mutex.locked()
 
 
 def the_first_threads_wait_for_the_others(_: Setting) -> bool:
@@ -59,4 +38,4 @@ def the_first_threads_wait_for_the_others(_: Setting) -> bool:
     return status == 1
 
 
-CASES = (a_lock_stays_taken, the_first_threads_wait_for_the_others)
+CASES = (the_first_threads_wait_for_the_others,)
