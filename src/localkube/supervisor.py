@@ -19,12 +19,16 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
+from typing import Any
 
 from localkube.node import processes
 
 FIRST_PAUSE, LONGEST_PAUSE, GROWN_UP = 0.5, 30.0, 60.0
 STOP_SECONDS = 60.0
 LOG_LIMIT = 10 * 2**20
+CRASH_LOOP = 3
+"""Early exits in a row after which a service is not expected to recover. It is still restarted."""
+KEPT_OUTPUT = 16 * 2**10
 
 
 class SupervisorError(Exception):
@@ -46,15 +50,23 @@ class Service:
 
 @dataclass(frozen=True)
 class ServiceStatus:
+    """While a service waits for its restart, ``first_output`` is what it logged before the first of its ``crashes``."""
+
     name: str
     pid: int
     running: bool
+    crashes: int = 0
+    first_output: str = field(default="", repr=False)
+
+    @property
+    def is_looping(self) -> bool:
+        return self.crashes >= CRASH_LOOP
 
 
 def start(home: Path, services: Sequence[Service], seconds: float = 30.0) -> bool:
     """Start these services in order and wait until all have started. Return False if they were already running.
 
-    They replace any other running services.
+    They replace any other running services. One that keeps crashing counts as started, and :func:`status` reports it.
 
     :raises SupervisorError: the supervisor ended, or took longer.
     """
@@ -66,8 +78,10 @@ def start(home: Path, services: Sequence[Service], seconds: float = 30.0) -> boo
             return False
         _stop_supervisor(home, signal.SIGUSR1)
     names = {service.name for service in services}
-    for obsolete in [service for service in _services(home) if service.name not in names]:
-        asyncio.run(_Keeper(home, obsolete).end())
+    for keeper in [_Keeper(home, service) for service in _services(home)]:
+        # Ending a service that is down deletes the record of its crashes.
+        if keeper.service.name not in names or not keeper.found():
+            asyncio.run(keeper.end())
     draft = run / "services.new"
     draft.write_text(spec)
     draft.chmod(0o600)
@@ -82,7 +96,7 @@ def start(home: Path, services: Sequence[Service], seconds: float = 30.0) -> boo
             start_new_session=True,
         )
     end = time.monotonic() + seconds
-    while not (_supervisor(home) == process.pid and all(service.running for service in status(home))):
+    while not (_supervisor(home) == process.pid and all(one.running or one.is_looping for one in status(home))):
         if process.poll() is not None or time.monotonic() > end:
             raise SupervisorError(f"the services of {home} do not start: see {run}/*.log")
         time.sleep(0.02)
@@ -101,8 +115,7 @@ def stop(home: Path) -> None:
 
 
 def status(home: Path) -> list[ServiceStatus]:
-    keepers = [_Keeper(home, service) for service in _services(home)]
-    return [ServiceStatus(keeper.service.name, pid := keeper.found(), pid != 0) for keeper in keepers]
+    return [_Keeper(home, service).status() for service in _services(home)]
 
 
 class _Keeper:
@@ -112,15 +125,18 @@ class _Keeper:
         self.service = service
         self._run = _directory(home)
         self._record = self._run / f"{service.name}.json"
+        self._log = self._run / f"{service.name}.log"
+        self._crashes, self._first_output = 0, ""
 
     def found(self) -> int:
         """Return the pid of the running service, even if another supervisor started it, or 0."""
-        try:
-            record = json.loads(self._record.read_text())
-        except (OSError, ValueError):
-            return 0
-        pid = int(record["pid"])
-        return pid if processes.is_running(pid) and _start_time(pid) == record["started"] else 0
+        return self.status().pid
+
+    def status(self) -> ServiceStatus:
+        record = self._read()
+        if record and processes.is_running(record["pid"]) and _start_time(record["pid"]) == record["started"]:
+            return ServiceStatus(self.service.name, record["pid"], True)
+        return ServiceStatus(self.service.name, 0, False, record.get("crashes", 0), record.get("first_output", ""))
 
     async def keep(self, stopping: asyncio.Event) -> None:
         pause = 0.0
@@ -133,9 +149,11 @@ class _Keeper:
             await asyncio.wait({ended, asked}, return_when=asyncio.FIRST_COMPLETED)
             if ended.done():
                 code = child.wait() if child else "unknown"
-                pause = (
-                    FIRST_PAUSE if time.monotonic() - begun > GROWN_UP else min(LONGEST_PAUSE, pause * 2 or FIRST_PAUSE)
-                )
+                is_first = not self._crashes or time.monotonic() - begun > GROWN_UP
+                pause = FIRST_PAUSE if is_first else min(LONGEST_PAUSE, pause * 2)
+                # A full disk must not end the supervisor.
+                with contextlib.suppress(OSError):
+                    self._note_crash(is_first=is_first)
                 sys.stderr.write(f"{time.strftime('%FT%T')} {self.service.name} ended ({code}), again in {pause:g} s\n")
                 sys.stderr.flush()
                 with contextlib.suppress(TimeoutError):
@@ -157,18 +175,22 @@ class _Keeper:
         self._record.unlink(missing_ok=True)
         return 0
 
+    def _note_crash(self, *, is_first: bool) -> None:
+        self._crashes = 1 if is_first else self._crashes + 1
+        if record := self._read():
+            if is_first:
+                self._first_output = _end_of(self._log, record.get("log_offset", 0))
+            self._write({**record, "crashes": self._crashes, "first_output": self._first_output})
+
     def _same(self) -> bool:
-        try:
-            record = json.loads(self._record.read_text())
-        except (OSError, ValueError):
-            return False
-        return bool(record.items() >= self._desired().items())
+        return self._read().items() >= self._desired().items()
 
     def _desired(self) -> dict[str, object]:
         return {"command": list(self.service.command), "environment": dict(self.service.environment)}
 
     def _start(self) -> subprocess.Popen[bytes]:
         with _log(self._run, self.service.name).open("ab") as log:
+            offset = log.tell()
             child = subprocess.Popen(
                 self.service.command,
                 stdin=subprocess.DEVNULL,
@@ -178,11 +200,26 @@ class _Keeper:
                 cwd="/",
                 start_new_session=True,
             )
-        record = {"pid": child.pid, "started": _start_time(child.pid), **self._desired()}
+        self._write({"pid": child.pid, "started": _start_time(child.pid), "log_offset": offset, **self._desired()})
+        return child
+
+    def _read(self) -> dict[str, Any]:
+        try:
+            return dict(json.loads(self._record.read_text()))
+        except (OSError, ValueError):
+            return {}
+
+    def _write(self, record: Mapping[str, object]) -> None:
         draft = self._record.with_suffix(".new")
         draft.write_text(json.dumps(record))
         draft.replace(self._record)
-        return child
+
+
+def _end_of(log: Path, offset: int) -> str:
+    """Return the text after ``offset``, but at most the last :data:`KEPT_OUTPUT` bytes."""
+    with log.open("rb") as file:
+        file.seek(max(offset, log.stat().st_size - KEPT_OUTPUT))
+        return file.read().decode(errors="replace")
 
 
 def _directory(home: Path) -> Path:

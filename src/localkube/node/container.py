@@ -127,6 +127,11 @@ class Container:
     async def stop(self, grace: float) -> None:
         """SIGTERM, and SIGKILL to all that is left when the grace period (seconds) is over."""
         self._stopping.set()
+        if self._record.failures:
+            # Like a restarted kubelet, the next localkube begins without a back-off.
+            self._record.failures = 0
+            with contextlib.suppress(OSError):
+                self._save()
         await self._end(grace)
 
     async def kill(self) -> None:

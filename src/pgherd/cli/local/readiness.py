@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from pgherd.cli.local.crash_loops import MemberWatch
 from pgherd.cli.local.home import Home
 from pgherd.cli.local.progress import ProgressStep, Steps
 from pgherd.cli.local.session import local_session
@@ -105,10 +106,11 @@ def _follows(row: MemberRow) -> bool:
 async def await_ready(home: Home, steps: Steps) -> list[LocalCluster]:
     """Wait until every cluster has settled, and return them.
 
-    Raises LocalError with their last state after :data:`READY_WITHIN` seconds.
+    Raises LocalError if a member keeps crashing, or with their last state after :data:`READY_WITHIN` seconds.
     """
     loop = asyncio.get_running_loop()
     async with local_session(home) as session:
+        crashes = MemberWatch(session.kube)
         with steps.step("Members") as step:
             end = loop.time() + READY_WITHIN
             clusters: list[LocalCluster] = []
@@ -120,6 +122,8 @@ async def await_ready(home: Home, steps: Steps) -> list[LocalCluster]:
                     step.tell(str(error))
                 else:
                     _tell(step, clusters)
+                    for late in (cluster for cluster in clusters if not cluster.serving):
+                        await crashes.check(late.name, late.members)
                     serving = all(cluster.serving for cluster in clusters)
                     served = (served or loop.time()) if serving else None
                     if all(cluster.settled for cluster in clusters) or (

@@ -59,12 +59,13 @@ def up(directory: Path, options: UpOptions) -> None:
     except OSError as error:
         raise LocalError(f"{error.filename or directory}: {error.strerror}. To fix: {_fix(error)}") from None
     # Imported late: the Kubernetes client takes a second to load, while localkube and the operator start.
+    from pgherd.cli.local.crash_loops import unless_a_service_loops
     from pgherd.cli.local.install import install
     from pgherd.cli.local.readiness import await_ready
     from pgherd.cli.local.screen import show
 
-    invocation.run(install(home, settings, None if options.empty else manifest, steps))
-    ready = invocation.run(await_ready(home, steps))
+    invocation.run(unless_a_service_loops(home, install(home, settings, None if options.empty else manifest, steps)))
+    ready = invocation.run(unless_a_service_loops(home, await_ready(home, steps)))
     show(home, ready, manifest, time.monotonic() - begun)
 
 
