@@ -19,7 +19,7 @@ from typing import IO
 from debian_root import CHECKOUT, RELEASES, DebianRoot
 
 STEPS = ("up", "wheel", "test", "git", "trial")
-"""The last two install packages, which would hide from the others that one is missing."""
+"""Steps that install packages come last, so that they cannot hide a missing prerequisite of the others."""
 LOGS = CHECKOUT / "build/fresh"
 SHOWN_LINES = 30
 

@@ -16,7 +16,9 @@ step_wheel() {
     as_user serve_from_wheel
 }
 
+# The tests also run PostgreSQL 14 to 17, whose libraries the README names.
 step_test() {
+    $checkout/hack/installers/apt_install.sh libgssapi-krb5-2 libossp-uuid16 libxml2 libxslt1.1
     as_user make -C $checkout test
 }
 
@@ -79,7 +81,8 @@ serve_from_git() {
     git -C repository init --quiet
     git -C repository add --all --force
     git -C repository -c user.name=user -c user.email=user@localhost commit --quiet --message 'Add the sources'
-    pip install "pgherd[local] @ git+file://$PWD/repository"
+    # The pip of Debian 12 rejects a URL without a host.
+    pip install "pgherd[local] @ git+file://localhost$PWD/repository"
     serve
 }
 
