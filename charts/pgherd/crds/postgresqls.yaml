@@ -2886,6 +2886,11 @@ spec:
               runningVersion:
                 type: string
                 description: Major version that runs; empty if no server answers.
+              dataVolumes:
+                type: array
+                items:
+                  type: string
+                description: PersistentVolumes that were last known to hold the data.
               observedGeneration:
                 type: integer
                 format: int64

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 import aiohttp
 
 from pgherd.facts.key import Key
+from pgherd.facts.observed import Observed
 from pgherd.facts.poolers import Gate
 from pgherd.facts.secret import Secret
 from pgherd.kube.client import Kube
@@ -37,8 +38,12 @@ class PoolerPods:
 
 @dataclass(frozen=True)
 class Target:
-    """The cluster to act on: its writable PostgreSQL if known, its poolers and its Patroni API passwords."""
+    """The cluster to act on: its writable PostgreSQL if known, its poolers and its Patroni API passwords.
+
+    ``observed`` is the basis of the plan. It is None for a teardown, which may release the last copy of the data.
+    """
 
     database: Address | None = None
     poolers: PoolerPods | None = None
     patroni: tuple[Secret, ...] = ()
+    observed: Observed | None = field(default=None, repr=False)

@@ -31,6 +31,7 @@ from pgherd.act.databases import SqlRun
 from pgherd.act.ebs import Ebs
 from pgherd.act.outcome import Failure, LeftOut, Outcome
 from pgherd.act.patroni_state import release_lock
+from pgherd.act.releases import confirm_release
 from pgherd.errors import Fenced, PgherdError
 from pgherd.patroni.client import Members
 from pgherd.plan.check_steps import CheckTemplate
@@ -117,6 +118,8 @@ async def _run_section(
             continue
         starting(step)
         try:
+            if target.observed is not None:
+                await confirm_release(clients.kube, target.observed, step)
             await _run(step, clients, target)
         except Fenced:
             raise

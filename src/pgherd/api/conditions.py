@@ -44,7 +44,7 @@ class ConditionType(StrEnum):
     PROGRESSING = "Progressing"
     """A change is in progress or pending."""
     DEGRADED = "Degraded"
-    """The cluster runs with reduced capacity, or part of the last pass failed."""
+    """The cluster runs with reduced capacity, its data is in danger, or part of the last pass failed."""
     CONFIGURATION_VALID = "ConfigurationValid"
     """The manifest can be read and acted upon as a whole."""
     PAUSED = "Paused"
@@ -106,6 +106,8 @@ class Reason(StrEnum):
     MEMBERS_UNHEALTHY = "MembersUnhealthy"
     POOLERS_UNHEALTHY = "PoolersUnhealthy"
     STORE_UNREACHABLE = "StoreUnreachable"
+    CLAIM_DELETED = "ClaimDeleted"
+    DATA_LOST = "DataLost"
     AUTOMATIC = "Automatic"
     MAINTENANCE_MODE = "MaintenanceMode"
     REPLICAS_SERVE = "ReplicasServe"
@@ -150,6 +152,8 @@ NEEDS_ACTION = frozenset(
         Reason.READ_ONLY,
         Reason.INVALID,
         Reason.STEP_FAILED,
+        Reason.CLAIM_DELETED,
+        Reason.DATA_LOST,
         Reason.NO_PRIMARY,
         Reason.NO_ADDRESS,
         Reason.OBJECT_MISSING,
@@ -182,6 +186,8 @@ REASONS: Mapping[ConditionType, Mapping[Reason, str]] = {
     },
     ConditionType.DEGRADED: {
         Reason.STEP_FAILED: "a step of the last pass failed and will be retried",
+        Reason.CLAIM_DELETED: "a member's volume is lost when its pod ends; the message says how to save the data",
+        Reason.DATA_LOST: "the claims of all volumes that held the data were deleted",
         Reason.MEMBERS_UNHEALTHY: "members are missing or do not follow the primary",
         Reason.POOLERS_UNHEALTHY: "pods of a connection pooler do not run",
         Reason.STORE_UNREACHABLE: "members cannot use etcd; the message says why",

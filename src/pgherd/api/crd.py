@@ -133,6 +133,11 @@ def postgresql_crd(categories: Sequence[str] = CATEGORIES) -> dict[str, Any]:
         selector={"type": "string", "description": "Label selector of the database pods, for autoscalers."},
         primary={"type": "string", "description": "Pod of the primary or standby leader; empty if there is none."},
         runningVersion={"type": "string", "description": "Major version that runs; empty if no server answers."},
+        dataVolumes={
+            "type": "array",
+            "items": {"type": "string"},
+            "description": "PersistentVolumes that were last known to hold the data.",
+        },
     )
     # The summary is not required, because the default must lack it: Argo CD takes an unknown word for a failure.
     status["default"] = dict(UNPROCESSED)

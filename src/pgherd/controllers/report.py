@@ -162,6 +162,8 @@ def _faults(status: Status) -> list[str]:
 
 def _is_alarm(status: Status, kind: str) -> bool:
     condition = _condition(status, kind)
+    if condition.get("reason") in (Reason.CLAIM_DELETED, Reason.DATA_LOST):
+        return True
     if kind not in _ALARMS or condition.get("status") != "False" or condition.get("reason") == Reason.SINGLE_MEMBER:
         return False
     if kind != "ReplicaService":

@@ -69,6 +69,7 @@ class Observed:
     ``refused_parameters``: manifest parameter → why the server would not start with it.
     ``used_extensions``: entry that was removed from ``spec.extensions`` → why the databases may still need it.
     ``needs``: what the data needs from the image; read only when a new image is about to be checked.
+    ``uncached_claims``: name → claim of a member's pod that is no child, usually because it lacks our labels.
     ``learned``: ownership returned by this process's applies, where the server's field sets are not the published
     ones; without it such an object would be applied in every pass, without end.
     """
@@ -101,6 +102,7 @@ class Observed:
     used_extensions: Mapping[str, str] = field(default_factory=dict)
     needs: Needs | Unknown = NOT_ASKED
     gates: tuple[Gate, ...] = ()
+    uncached_claims: Mapping[str, PersistentVolumeClaim] = field(default_factory=dict)
 
     def child(self, kind: str, name: str, namespace: str = "") -> View | None:
         """The child of that kind and name; ``namespace`` empty is that of the cluster."""
@@ -235,6 +237,10 @@ class Observed:
     def volumes(self) -> MemberVolumes:
         """The members' data volumes."""
         return MemberVolumes(self.key.name, self.claims)
+
+    def claim_used_by(self, member: str) -> PersistentVolumeClaim | None:
+        """Return the claim of a member's pod, whatever its labels."""
+        return self.volumes.claim_of(member) or self.uncached_claims.get(MemberVolumes.claim_name(member))
 
     @property
     def is_temporary_clone(self) -> bool:

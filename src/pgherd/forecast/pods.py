@@ -64,10 +64,13 @@ def pods_start(world: World) -> None:
 
 
 def pods_end(world: World) -> None:
-    """Remove terminating pods."""
+    """Remove terminating pods, and the deleted claims that they kept."""
     ending = [instance for instance in world.observed.instances if instance.terminating]
     for instance in ending:
         world.remove("Pod", "", instance.name)
+        claim = world.observed.volumes.claim_of(instance.name)
+        if claim is not None and claim.metadata.deleting:
+            world.remove("PersistentVolumeClaim", "", claim.metadata.name)
         if instance.is_leader:
             world.last_decreases = unapplied_decreases(world)
     if ending:

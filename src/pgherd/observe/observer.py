@@ -38,7 +38,8 @@ from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import View
 from pgherd.facts.zones import member_zones
 from pgherd.kube.caches import Caches
-from pgherd.kube.resources import SECRETS
+from pgherd.kube.claims import read_claims
+from pgherd.kube.resources import CLAIMS, SECRETS
 from pgherd.lanes import computed
 from pgherd.observe.children import read_children
 from pgherd.observe.instances import instances
@@ -135,7 +136,19 @@ class Observer:
                 for kind in ("ServiceAccount", "RoleBinding")
             },
         )
+        observed = await self._with_uncached_claims(observed)
         return await self._with_store_secrets(observed, config)
+
+    async def _with_uncached_claims(self, observed: Observed) -> Observed:
+        """Look for the claims that pods use and the caches lack. A user may have created them without our labels."""
+        members = [one.name for one in observed.instances if one.node and observed.volumes.claim_of(one.name) is None]
+        if not members or CLAIMS.kind in observed.unread:
+            return observed
+        try:
+            claims = await read_claims(self.surroundings.kube, observed.key.namespace, members)
+        except Forbidden as refusal:
+            return replace(observed, unread={**observed.unread, CLAIMS.kind: str(refusal)})
+        return replace(observed, uncached_claims=claims)
 
     async def _with_store_secrets(self, observed: Observed, config: OperatorConfiguration) -> Observed:
         """Look for the Secrets of the store that the pods get. A cluster that keeps its store needs no others."""

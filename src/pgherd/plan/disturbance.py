@@ -13,6 +13,9 @@
 An action comes after those that make it unnecessary or safer. A blocked action does not hold back later ones: a restart
 that waits for an unhealthy member does not prevent the repair of that member's pod.
 
+The planner refuses every step that endangers the last copy of the data. Actions 1 and 3 ask that rule early, so that
+they do not count as running and hold back the cure.
+
 Actions 6 and 7 also wait for resizes in place, which disturb no client but may turn into a rolling update.
 
 The planners of these actions do not call each other. Each checks its own safety conditions, maintenance window
@@ -22,7 +25,7 @@ The planners of these actions do not call each other. Each checks its own safety
 from __future__ import annotations
 
 from collections.abc import Mapping
-from functools import cached_property
+from functools import cached_property, partial
 
 from pgherd.api.operation import Phase
 from pgherd.facts.members import PatroniCluster
@@ -40,7 +43,9 @@ from pgherd.plan.members.statefulset import plan_pods
 from pgherd.plan.members.template_check import NEW_TEMPLATE
 from pgherd.plan.operations.operations import Queue, plan_operations
 from pgherd.plan.plan import Blocked
+from pgherd.plan.releases import objection, released_by_scaling
 from pgherd.plan.steps import Apply, ChangeClusterRole, Delete, Impact, RestartMember, Step, Switchover, Wait
+from pgherd.plan.volumes.last_copy import why_not_release
 
 Items = tuple[Step | Blocked, ...]
 
@@ -81,7 +86,12 @@ class Pass(Cluster):
                 return Scale(current, _wait("the primary leaves its node before members are removed"))
             if wait := self._wait_for_operation(now=True):
                 return Scale(current, wait)
-        return plan_scale(self)
+        scale = plan_scale(self)
+        if scale.replicas < current:
+            release = released_by_scaling(self.observed, self.statefulset, scale.replicas)
+            if reason := why_not_release(self.observed, release):
+                return Scale(current, (Blocked(f"scale from {current} to {scale.replicas}", reason, alarm=True),))
+        return scale
 
     @cached_property
     def pods(self) -> Items:
@@ -158,7 +168,7 @@ class Pass(Cluster):
 
     @cached_property
     def _queue(self) -> Queue:
-        return Queue()
+        return Queue(partial(objection, self.observed))
 
     @cached_property
     def _role_change(self) -> RoleChange | None:

@@ -9,11 +9,12 @@ comment explains each dependency. Dependencies between SQL statements are declar
 (:mod:`pgherd.plan.databases.sql_steps`).
 
 The concerns that can disturb clients take their steps from :mod:`pgherd.plan.disturbance`, which sets their precedence.
+No concern's step enters the plan if it endangers the last copy of the data (:mod:`pgherd.plan.releases`).
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
 
 from pgherd.errors import ManifestError
@@ -57,6 +58,7 @@ from pgherd.plan.members.template_check import plan_template_check
 from pgherd.plan.operations.transfer import plan_transfers
 from pgherd.plan.operations.version import plan_version
 from pgherd.plan.plan import Blocked, Plan, Section
+from pgherd.plan.releases import objection
 from pgherd.plan.replica_reads import plan_replica_reads
 from pgherd.plan.slots import naming_lost_slots
 from pgherd.plan.steps import Step
@@ -201,9 +203,20 @@ def plan_cluster(cluster: Cluster) -> Plan:
     return Plan(cluster.observed.key, tuple(sections))
 
 
+def _guarded(concern: Concern, this: Pass) -> Iterator[Step | Blocked]:
+    """Plan the concern, and hold back a step that endangers the last copy. Like a failure, that ends the section."""
+    for item in concern.plan(this):
+        if isinstance(item, Step) and (reason := objection(this.observed, item)):
+            yield Blocked(item.describe(), reason, alarm=True)
+            if not concern.independent:
+                return
+        else:
+            yield item
+
+
 def _section(concern: Concern, this: Pass) -> Section:
     try:
-        items = tuple(concern.plan(this))
+        items = tuple(_guarded(concern, this))
     except ManifestError as fault:
         return Section(concern.name, fault=fault)
     return Section(

@@ -39,6 +39,7 @@ from pgherd.plan.status_facts import NOT_CREATED, StatusFacts
 from pgherd.plan.steps import Impact
 from pgherd.plan.store_status import store_outage, why_no_address
 from pgherd.plan.volumes.disk_space import disk_space_conditions, why_read_only
+from pgherd.plan.volumes.loss import DATA_VOLUMES, GONE, data_volumes, describe_loss, describe_risk
 from pgherd.plan.zones import zone_conditions
 
 __all__ = ["LISTED_STEPS", "Status", "StatusFacts", "derive_status", "same"]
@@ -86,6 +87,7 @@ def derive_status(facts: StatusFacts, now: str) -> Status:
         **dict(zip(_COLUMNS, _columns(facts.observed), strict=True)),
         "members": len(facts.observed.instances),
         "selector": _selector(facts.observed),
+        DATA_VOLUMES: data_volumes(facts),
         "conditions": [_condition(verdict, facts, now) for verdict in (*verdicts, work, problem) if verdict],
     }
 
@@ -109,7 +111,9 @@ def _selector(observed: Observed) -> str:
 
 def same(status: Mapping[str, Any], previous: Mapping[str, Any]) -> bool:
     """True if two statuses are equal in the fields that pgherd manages."""
-    return all(status.get(key) == previous.get(key) for key in _MANAGED)
+    # An older CRD drops the volumes, which must not cause a write in every pass.
+    keys = (*_MANAGED, DATA_VOLUMES) if DATA_VOLUMES in status and DATA_VOLUMES in previous else _MANAGED
+    return all(status.get(key) == previous.get(key) for key in keys)
 
 
 def _condition(verdict: DerivedCondition, facts: StatusFacts, now: str) -> dict[str, Any]:
@@ -173,7 +177,9 @@ def _ready(facts: StatusFacts) -> DerivedCondition:
             return DerivedCondition(kind, False, Reason.NO_PRIMARY, f"{lacking} yet: {copying}")
         if switching := _switching(observed):
             return DerivedCondition(kind, False, Reason.NO_PRIMARY, f"{lacking} {switching}")
-        if causes := store_outage(observed) or causes_of_all(observed):
+        if describe_loss(facts):
+            lacking += f"; {GONE}"
+        elif causes := store_outage(observed) or causes_of_all(observed):
             lacking += f"; {causes}"
         elif facts.created and observed.leader is None and isinstance(observed.patroni, PatroniCluster):
             lacking += (
@@ -258,6 +264,18 @@ def _progressing(facts: StatusFacts) -> DerivedCondition:
 
 
 def _degraded(facts: StatusFacts) -> DerivedCondition:
+    """Report lost or endangered data before all other problems. A failed step keeps its reason."""
+    others, loss = _malfunctions(facts), describe_loss(facts)
+    message = loss or describe_risk(facts)
+    if not message:
+        return others
+    reason = Reason.DATA_LOST if loss else Reason.CLAIM_DELETED
+    if others.status:
+        message += f"; {others.message}"
+    return DerivedCondition(others.type, True, others.reason if facts.failures else reason, message)
+
+
+def _malfunctions(facts: StatusFacts) -> DerivedCondition:
     kind = ConditionType.DEGRADED
     if facts.failures:
         return DerivedCondition(kind, True, Reason.STEP_FAILED, "; ".join(dict.fromkeys(facts.failures)))

@@ -119,7 +119,7 @@ class PlannedPass:
     @property
     def target(self) -> Target:
         """Connection details for running the steps."""
-        return Target(self.database, self._poolers, self._patroni)
+        return Target(self.database, self._poolers, self._patroni, self.observed if self.context else None)
 
     @property
     def _patroni(self) -> tuple[Secret, ...]:

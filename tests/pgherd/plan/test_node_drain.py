@@ -14,6 +14,7 @@ from pgherd.facts.shared_objects import Node
 from pgherd.observe.instances import seen_on
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.status import StatusFacts, derive_status
+from tests.pgherd.plan.claims import bound_claim
 from tests.pgherd.plan.worlds import LEADER, MEMBERS, PREVIOUS, REPLICA, One, lines, make_cluster
 
 GO_ON = "wait (the primary leaves its node)"
@@ -21,7 +22,8 @@ GO_ON = "wait (the primary leaves its node)"
 
 def departure(members: list[One], nodes: list[str], going: list[str], **around: Any) -> list[str]:
     """Plan the drain. ``nodes`` gives each member's node."""
-    made = make_cluster(members, **around)
+    extra = [*map(bound_claim, range(len(members))), *around.pop("extra", ())]
+    made = make_cluster(members, extra=extra, **around)
     placed = tuple(replace(one, node=node) for one, node in zip(made.observed.instances, nodes, strict=True))
     seen = replace(made.observed, instances=placed, leaving=dict.fromkeys(going, "cordoned"))
     return lines(plan_cluster(replace(made, observed=seen)), *MEMBERS)
@@ -131,7 +133,7 @@ def test_a_node_without_heartbeats_is_lost() -> None:
 @pytest.mark.parametrize(("unhealthy", "healthy"), [(1, [True, False]), (0, [True, True])])
 def test_a_replica_on_a_lost_node_is_distrusted_but_a_leader_is_trusted(unhealthy: int, healthy: list[bool]) -> None:
     """Patroni still lists the replica, and the leader renews its lock. The status names either one."""
-    made = make_cluster([LEADER, REPLICA])
+    made = make_cluster([LEADER, REPLICA], extra=[bound_claim(0), bound_claim(1)])
     placed = tuple(replace(one, node="ab"[one.ordinal]) for one in made.observed.instances)
     gone = {"ab"[unhealthy]: f"node {'ab'[unhealthy]} is not ready: gone"}
     seen = replace(made.observed, instances=tuple(seen_on(gone, one) for one in placed))

@@ -9,6 +9,7 @@ import pytest
 
 from pgherd.api.windows import OPEN_UNTIL
 from pgherd.plan.planner import plan_cluster
+from tests.pgherd.plan.claims import bound_claim
 from tests.pgherd.plan.worlds import LEADER, PREVIOUS, REPLICA, One, lines, make_cluster
 
 SUNDAY = {"maintenanceWindows": ["Sun:02:00-04:00"]}
@@ -69,7 +70,7 @@ def test_a_single_member_that_is_being_promoted_waits_for_its_window() -> None:
 
 def alone(*, staying: bool = True, **around: Any) -> list[str]:
     """A single member on a node that is cordoned."""
-    cluster = make_cluster([LEADER], **around)
+    cluster = make_cluster([LEADER], extra=[bound_claim(0)], **around)
     [leader] = cluster.observed.instances
     observed = replace(
         cluster.observed, instances=(replace(leader, node="a"),), leaving={"a": "cordoned"}, staying=staying

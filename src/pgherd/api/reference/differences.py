@@ -78,7 +78,7 @@ SCHEMA_DIFFERENCES: tuple[Difference, ...] = (
         {"required": None},
     ),
     Difference(
-        r"status\.(observedGeneration|rolledOutGeneration|readyMembers|members|selector|primary|runningVersion|conditions.*)",
+        r"status\.(observedGeneration|rolledOutGeneration|readyMembers|members|selector|primary|runningVersion|dataVolumes.*|conditions.*)",
         "not available",
         "available",
         "see status",

@@ -17,7 +17,7 @@ single-member cluster is recreated without a switchover.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Container, Iterator, Mapping
 
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import PatroniCluster
@@ -32,6 +32,7 @@ from pgherd.plan.members.scaling import live_replicas
 from pgherd.plan.plan import Blocked
 from pgherd.plan.rollout_slots import held_back
 from pgherd.plan.steps import RecreatePod, Step, Switchover, Wait
+from pgherd.plan.volumes.last_copy import volumes_at_risk
 
 RECHECK = 10.0
 GO_ON = Wait(reason="the rolling update continues when all members are healthy", seconds=RECHECK)
@@ -46,7 +47,8 @@ def plan_rolling_update(
         yield Wait(reason="pods are recreated once the StatefulSet has the new template", seconds=RECHECK)
         return
     stale = [instance for instance in cluster.observed.instances if instance.name in outdated_pods]
-    chosen = min(stale, key=_order)
+    at_risk = volumes_at_risk(cluster.observed)
+    chosen = min(stale, key=lambda instance: _order(instance, at_risk))
     subject = f"recreate Pod/{chosen.name} ({outdated_pods[chosen.name]})"
     if objection := _objection(cluster, chosen, outdated_pods, statefulset["spec"]["replicas"]):
         yield Blocked(subject, objection)
@@ -68,12 +70,13 @@ def plan_rolling_update(
     yield GO_ON
 
 
-def _order(instance: Instance) -> tuple[bool, bool, bool, bool, bool, int]:
+def _order(instance: Instance, at_risk: Container[str]) -> tuple[bool, bool, bool, bool, bool, bool, int]:
     """Sort key for the order in which outdated pods are recreated.
 
     Unhealthy pods go first: deleting them costs nothing, and waiting for them could take forever. Among stopped pods,
     the last primary goes first, because the others need it. A synchronous standby goes after the other replicas, so
-    that commits wait for a new synchronous standby only once.
+    that commits wait for a new synchronous standby only once. Among equals, a pod whose volume is at risk goes last,
+    because it may have to wait for a leader.
     """
     return (
         instance.is_leader,
@@ -81,6 +84,7 @@ def _order(instance: Instance) -> tuple[bool, bool, bool, bool, bool, int]:
         instance.running,
         instance.role != "master" and not instance.running,
         instance.member is not None and instance.member.is_synchronous,
+        instance.name in at_risk,
         instance.ordinal,
     )
 

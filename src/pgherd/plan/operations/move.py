@@ -3,11 +3,13 @@
 Invariant: a volume is deleted only while all other members are healthy and caught up, so at most one copy is missing.
 Replicas move first. The leader switches over and moves last. No state is needed: a member has moved when its claim
 matches the manifest.
+
+A member whose claim was deleted moves too, and before the others, because their volumes are the safe ones.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 
 import msgspec
 
@@ -24,13 +26,14 @@ from pgherd.plan.leadership.only_standby import is_only_standby
 from pgherd.plan.operations.previous_data import kept_already
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
 from pgherd.plan.steps import Delete, RecreatePod, Step
+from pgherd.plan.volumes.last_copy import volumes_at_risk
 
 
 def move(cluster: Cluster, operation: PostgresOperation) -> Progress:
     """Move the next member whose claim differs from the manifest."""
-    instances = cluster.observed.instances
+    instances, at_risk = cluster.observed.instances, volumes_at_risk(cluster.observed)
     wait = running if operation.status.steps else pending
-    left = [instance for instance in instances if _differs(cluster, _claim(cluster, instance))]
+    left = [one for one in instances if one.name in at_risk or _differs(cluster, _claim(cluster, one))]
     if not left:
         waits = _unready(cluster, None)
         return running(waits) if waits and operation.status.steps else succeeded("all volumes match the manifest")
@@ -38,7 +41,7 @@ def move(cluster: Cluster, operation: PostgresOperation) -> Progress:
         return failed("the only member has no replica to copy from. To fix: set spec.numberOfInstances to 2 first")
     if kept := kept_already(cluster, "upgrade"):
         return failed(kept)
-    chosen = min(left, key=lambda instance: _order(operation, instance))
+    chosen = min(left, key=lambda instance: _order(operation, instance, at_risk))
     if waits := _unready(cluster, chosen) or _outdated_template(cluster):
         return wait(waits)
     reason = f"requested by PostgresOperation {operation.metadata.name}"
@@ -48,10 +51,10 @@ def move(cluster: Cluster, operation: PostgresOperation) -> Progress:
     return running(f"{chosen.name} gets a new volume and copies the data", step, *_renew(cluster, chosen, reason))
 
 
-def _order(operation: PostgresOperation, instance: Instance) -> tuple[bool, bool, int]:
+def _order(operation: PostgresOperation, instance: Instance, at_risk: Container[str]) -> tuple[bool, bool, bool, int]:
     """Sort key. A member whose earlier move is incomplete goes first, because the others wait for it."""
     is_copying = operation.step(_move_of(instance)) is not None and not instance.is_healthy
-    return instance.is_leader, not is_copying, instance.ordinal
+    return not is_copying, instance.name not in at_risk, instance.is_leader, instance.ordinal
 
 
 def _move_of(instance: Instance) -> str:

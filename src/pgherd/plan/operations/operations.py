@@ -29,7 +29,7 @@ from pgherd.plan.operations.members import rebuild, reload, restart
 from pgherd.plan.operations.migrate import migrate
 from pgherd.plan.operations.move import move
 from pgherd.plan.operations.pod_job import only_checks
-from pgherd.plan.operations.progress import RECHECK, Progress, failed, pending
+from pgherd.plan.operations.progress import RECHECK, Progress, failed, pending, running
 from pgherd.plan.operations.restore import confirm, restore, roll_back
 from pgherd.plan.operations.rotate import rotate
 from pgherd.plan.operations.steps import ForOperation, NoteProgress
@@ -65,16 +65,20 @@ PLANNERS: Mapping[str, Callable[[Cluster, PostgresOperation], Progress]] = {
 
 
 class Queue:
-    """The unfinished operations in the order in which they run. The progress of each is computed once, on demand."""
+    """The unfinished operations in the order in which they run. The progress of each is computed once, on demand.
 
-    def __init__(self) -> None:
+    ``objection`` returns why a step must not run, or an empty string. The operation then waits with that message.
+    """
+
+    def __init__(self, objection: Callable[[Step], str]) -> None:
+        self._objection = objection
         self._progress: dict[str, Progress] = {}
 
     def of(self, cluster: Cluster) -> Iterator[tuple[PostgresOperation, Progress]]:
         for operation in _unfinished(cluster):
             name = operation.metadata.name
             if name not in self._progress:
-                self._progress[name] = _next(cluster, operation)
+                self._progress[name] = _next(cluster, operation, self._objection)
             yield operation, self._progress[name]
 
 
@@ -117,11 +121,13 @@ def _exchanges_data(cluster: Cluster, operation: PostgresOperation) -> bool:
     return operation.spec.action == "Revert" or (is_paused and operation.kind.replaces_data)
 
 
-def _next(cluster: Cluster, operation: PostgresOperation) -> Progress:
+def _next(cluster: Cluster, operation: PostgresOperation, objection: Callable[[Step], str]) -> Progress:
     spec, planner = operation.spec, PLANNERS.get(operation.spec.action)
     if planner is None:
         return failed(f"this release of pgherd knows no action {spec.action}; it knows {', '.join(PLANNERS)}")
     progress = (None if operation.is_running else _not_startable(cluster, operation)) or planner(cluster, operation)
+    if reason := next(filter(None, map(objection, progress.act)), ""):
+        progress = running(reason) if operation.is_running else pending(reason)
     if ignored := sorted(spec.arguments.keys() - operation.kind.arguments.keys()):
         progress = replace(progress, message=f"{progress.message}; unknown arguments are ignored: {', '.join(ignored)}")
     if progress.phase not in (Phase.PENDING, Phase.RUNNING) or not _is_late(cluster, operation):

@@ -27,6 +27,7 @@ from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.candidates import objection
 from pgherd.plan.leadership.handover import hand_over, unfit
 from pgherd.plan.steps import PatchObject, Step, Switchover, Wait
+from pgherd.plan.volumes.last_copy import volumes_at_risk
 from pgherd.plan.volumes.start_order import starts_alone
 
 WAS_LEADER = "was the leader when the cluster was deleted, and the volumes stay"
@@ -109,7 +110,12 @@ def _leader(observed: Observed) -> Instance | None:
 
 
 def _is_due(observed: Observed, leader: Instance) -> bool:
-    """True if the switchover has not been tried: the leader's claim lacks its mark, or the mark says so."""
+    """True if the switchover has not been tried: the leader's claim lacks its mark, or the mark says so.
+
+    It is never due if the volume of member 0 ends with its pod, because the last commits would go there.
+    """
+    if f"{observed.key.name}-0" in volumes_at_risk(observed):
+        return False
     volumes = observed.volumes
     return leader.ordinal in volumes.retained and volumes.marks.get(leader.ordinal) != _mark_of(observed, leader)
 

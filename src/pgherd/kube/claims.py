@@ -1,0 +1,19 @@
+"""Reads members' claims from the API server. The caches may be late, and lack claims without the cluster's labels."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from pgherd.facts.config_and_storage import PersistentVolumeClaim
+from pgherd.facts.member_volumes import MemberVolumes
+from pgherd.kube.client import Kube, Selection
+from pgherd.kube.resources import CLAIMS
+
+
+async def read_claims(kube: Kube, namespace: str, members: Iterable[str]) -> dict[str, PersistentVolumeClaim]:
+    """Return the existing claims of these members by name. The operator may list claims, but not get them."""
+    claims: list[PersistentVolumeClaim] = []
+    for member in members:
+        by_name = Selection(namespace, fields=f"metadata.name={MemberVolumes.claim_name(member)}")
+        claims += await kube.list(CLAIMS, by_name)
+    return {claim.metadata.name: claim for claim in claims}

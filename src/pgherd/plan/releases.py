@@ -1,0 +1,162 @@
+"""Derives which pods and volumes a step releases, and asks :mod:`pgherd.plan.volumes.last_copy` whether it may.
+
+Invariant: every step passes :func:`objection` twice: in the planner, and in the executor with claims that were just
+read. A step is judged by what it writes, whichever concern planned it. A kind of step that this module does not know
+releases everything, so it cannot run on a cluster with data until it is listed here.
+
+Only the teardown of a deleted cluster is exempt (:mod:`pgherd.plan.deletion.tear_down`).
+"""
+
+from __future__ import annotations
+
+from pgherd.facts.member_volumes import MemberVolumes
+from pgherd.facts.observed import Observed
+from pgherd.facts.workloads import PodDisruptionBudget
+from pgherd.plan import steps
+from pgherd.plan.check_steps import CheckTemplate
+from pgherd.plan.children.pooler_settings import ConfigurePooler
+from pgherd.plan.children.server_certificate import MakeCertificate
+from pgherd.plan.databases.initialization import InitializeDatabase, InstallHelpers
+from pgherd.plan.databases.rotation_steps import DrawLogin
+from pgherd.plan.databases.sql_steps import SqlStep
+from pgherd.plan.members.resize import ResizePod
+from pgherd.plan.operations import steps as operation_steps
+from pgherd.plan.operations.steps import ForOperation, RebuildMember, StartRestore, StartUpgrade
+from pgherd.plan.steps import Adopt, Apply, Delete, Manifest, PatchObject, Step
+from pgherd.plan.store_steps import ReleaseLock
+from pgherd.plan.volumes.last_copy import NOTHING, Release, why_not_release
+from pgherd.plan.volumes.provider import AdjustVolume
+
+RELEASE_NOTHING = (
+    SqlStep,
+    AdjustVolume,
+    CheckTemplate,
+    ConfigurePooler,
+    DrawLogin,
+    InitializeDatabase,
+    InstallHelpers,
+    MakeCertificate,
+    ReleaseLock,
+    ResizePod,
+    steps.CreateSecret,
+    steps.ForgetState,
+    steps.PatchDynamicConfiguration,
+    steps.RestartMember,
+    steps.SetSuperuserPassword,
+    steps.Switchover,
+    steps.Wait,
+    operation_steps.AbandonTransfer,
+    operation_steps.CopyBeside,
+    operation_steps.CreateOperation,
+    operation_steps.DeletePreviousData,
+    operation_steps.EndMigration,
+    operation_steps.Failover,
+    operation_steps.GiveUp,
+    operation_steps.ReadUpgrade,
+    operation_steps.RedirectSecrets,
+    operation_steps.ReloadMember,
+    operation_steps.RequestBackup,
+    operation_steps.RunTransfer,
+    # An upgrade or restore is judged when it starts. Holding it back halfway would block the cure too.
+    operation_steps.ExchangeData,
+    operation_steps.TakeOver,
+)
+
+
+def objection(observed: Observed, step: Step) -> str:
+    """Return why the step would endanger the last copy of the data; empty if it may run."""
+    return why_not_release(observed, released_by(observed, step))
+
+
+def released_by(observed: Observed, step: Step) -> Release:
+    """Return the pods and volumes that the step lets go, directly or through Kubernetes."""
+    match step:
+        case ForOperation():
+            return released_by(observed, step.step)
+        case Apply():
+            return _by_apply(observed, step.manifest)
+        case Adopt():
+            parts = [_by_apply(observed, one.manifest) for one in step.adoptions if not one.as_it_is]
+            removed = frozenset(member for part in parts for member in part.removed)
+            return Release(removed=removed, erased=frozenset(member for part in parts for member in part.erased))
+        case Delete():
+            return _by_deletion(observed, step)
+        case PatchObject():
+            return NOTHING if _is_harmless(observed, step) else _everything(observed)
+        case RebuildMember():
+            return Release(erased=frozenset({step.member}))
+        case StartUpgrade() | StartRestore():
+            others_keep_data = step.only_check or step.request.arguments.get("no_server")
+            return NOTHING if others_keep_data else Release(only_copy=step.member)
+    return NOTHING if isinstance(step, RELEASE_NOTHING) else _everything(observed)
+
+
+def released_by_scaling(observed: Observed, statefulset: Manifest, replicas: int) -> Release:
+    """Return the members that this StatefulSet removes if it is written with ``replicas``."""
+    live = observed.statefulset
+    removed = frozenset(
+        instance.name
+        for instance in observed.instances
+        if instance.ordinal >= replicas and (live is None or instance.ordinal < live.spec.replicas)
+    )
+    policy = statefulset["spec"].get("persistentVolumeClaimRetentionPolicy", {})
+    return Release(removed=removed, erased=removed if policy.get("whenScaled") == "Delete" else frozenset())
+
+
+def _by_apply(observed: Observed, manifest: Manifest) -> Release:
+    match manifest["kind"]:
+        case "StatefulSet":
+            return released_by_scaling(observed, manifest, manifest["spec"]["replicas"])
+        case "PodDisruptionBudget":
+            spec = manifest["spec"]
+            if not _protects(spec.get("minAvailable"), spec.get("maxUnavailable")):
+                return _without_budget(observed, manifest["metadata"]["name"])
+    return NOTHING
+
+
+def _by_deletion(observed: Observed, step: Delete) -> Release:
+    match step.kind:
+        case "Pod":
+            return Release(recreated=_pods(observed) & {step.name})
+        case "PersistentVolumeClaim":
+            owners = (member for member in _members(observed) if MemberVolumes.claim_name(member) == step.name)
+            return Release(erased=frozenset(owners))
+        case "StatefulSet" if step.propagation != "Orphan":
+            return _everything(observed)
+        case "PodDisruptionBudget":
+            return _without_budget(observed, step.name)
+    return NOTHING
+
+
+def _is_harmless(observed: Observed, step: PatchObject) -> bool:
+    """True unless the patch could end a member's pod or claim, as a new owner, phase or replica count can."""
+    is_member = step.kind == "Pod" and step.name in _pods(observed)
+    if not is_member and step.kind not in ("StatefulSet", "PersistentVolumeClaim", "PodDisruptionBudget"):
+        return True
+    harmless = ("metadata.annotations", "metadata.labels", "spec.resources")
+    return all(path.startswith(harmless) for path in steps.leaves(step.patch))
+
+
+def _without_budget(observed: Observed, name: str) -> Release:
+    """A drain may evict any member once a budget that protects it is relaxed."""
+    budget = observed.child("PodDisruptionBudget", name)
+    if isinstance(budget, PodDisruptionBudget) and _protects(budget.spec.min_available, budget.spec.max_unavailable):
+        return Release(removed=_pods(observed))
+    return NOTHING
+
+
+def _protects(min_available: int | str | None, max_unavailable: int | str | None) -> bool:
+    return bool(min_available) or max_unavailable == 0
+
+
+def _everything(observed: Observed) -> Release:
+    return Release(removed=_pods(observed), erased=_members(observed))
+
+
+def _pods(observed: Observed) -> frozenset[str]:
+    return frozenset(instance.name for instance in observed.instances)
+
+
+def _members(observed: Observed) -> frozenset[str]:
+    """Return the members that have a pod or a claim."""
+    return _pods(observed) | {f"{observed.key.name}-{ordinal}" for ordinal in observed.volumes.retained}
