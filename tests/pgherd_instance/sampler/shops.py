@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Any
 
 import psycopg
+from msgspec.structs import replace
 
 from pgdiagnosis.frames import Frame
 from pgherd_instance.sampler.history import History
@@ -61,6 +62,14 @@ def report_writes(connection: psycopg.Connection[Any]) -> None:
         connection.execute("SELECT pg_sleep(0.5)")  # the interval between reports before version 15
 
 
+class WatchedHistory(History):
+    """Keeps the arguments of the last diagnosis in ``diagnosed``."""
+
+    def add(self, frame: Frame) -> None:
+        self.diagnosed = (replace(frame, causes=()), self.usual(frame), self.changes(frame))
+        super().add(frame)
+
+
 class Shop:
     """A server with the database ``shop``, which the ordinary role ``shop`` owns. ``stack`` ends its clients."""
 
@@ -71,7 +80,8 @@ class Shop:
         self.store, self.output = Store(folder / "insight", folder / "recent"), io.BytesIO()
         self.forwarder = LogForwarder(LogFile(folder / "pg_log", folder / "position"), self.output)
         self.group = ControlGroup(folder / "cgroup")
-        self.recorder = Recorder(self.data, self.login, self.group, History(self.store, time.time()))
+        self.history = WatchedHistory(self.store, time.time())
+        self.recorder = Recorder(self.data, self.login, self.group, self.history)
 
     @property
     def postmaster(self) -> int:

@@ -11,12 +11,12 @@ from pgdiagnosis.causes import Kind
 from tests.pgherd_instance.sampler import everyday_plants  # noqa: F401 - registers its plants
 from tests.pgherd_instance.sampler.plants import LOOKUP, PLANTS, RENAME, SCHEMA, paced
 from tests.pgherd_instance.sampler.shops import running_shop
-from tests.pgherd_instance.sampler.trials import assert_named_and_fixed, learn_the_usual
+from tests.pgherd_instance.sampler.trials import assert_named_and_fixed, learn_the_usual, spread
 
 pytestmark = pytest.mark.long
 
 
-@pytest.mark.parametrize("name", PLANTS)
+@pytest.mark.parametrize("name", spread(PLANTS))
 def test_a_planted_cause_is_named_first_and_ends_with_its_fix(name: str) -> None:
     kind, plant = PLANTS[name]
     with running_shop() as shop:
@@ -26,7 +26,7 @@ def test_a_planted_cause_is_named_first_and_ends_with_its_fix(name: str) -> None
         paced(shop, "webshop", LOOKUP)
         learn_the_usual(shop)
         next(steps, None)
-        assert_named_and_fixed(shop, kind)
+        assert_named_and_fixed(shop, name, kind)
 
 
 def test_a_healthy_heavy_load_has_no_cause() -> None:

@@ -8,7 +8,7 @@ from pgdiagnosis.causes import Kind
 from tests.pgherd_instance.sampler import reported_plants as first
 from tests.pgherd_instance.sampler import second_plants as second
 from tests.pgherd_instance.sampler.shops import running_shop
-from tests.pgherd_instance.sampler.trials import assert_named_and_fixed, learn_the_usual
+from tests.pgherd_instance.sampler.trials import assert_named_and_fixed, learn_the_usual, spread
 
 pytestmark = pytest.mark.long
 ANSWERS = {
@@ -45,7 +45,7 @@ ANSWERS = {
 }
 
 
-@pytest.mark.parametrize("plant", ANSWERS, ids=lambda plant: plant.__name__)
+@pytest.mark.parametrize("plant", spread(ANSWERS), ids=lambda plant: plant.__name__)
 def test_a_reported_cause_is_named_first_and_ends_with_its_fix(plant):
     with running_shop(max_locks_per_transaction="256") as shop:
         shop.sql(*first.SCHEMA)
@@ -54,4 +54,4 @@ def test_a_reported_cause_is_named_first_and_ends_with_its_fix(plant):
         first.serve(shop, "storefront", first.STOREFRONT, 5, 50)
         learn_the_usual(shop)
         next(steps, None)
-        assert_named_and_fixed(shop, *ANSWERS[plant])
+        assert_named_and_fixed(shop, plant.__name__, *ANSWERS[plant])

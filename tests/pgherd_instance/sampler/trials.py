@@ -2,13 +2,21 @@
 
 from __future__ import annotations
 
+import os
 import re
 import time
 
-from pgdiagnosis.causes import Kind
+import pytest
+
+from tests.pgdiagnosis.recordings import Recording, leading_cause
 from tests.pgherd_instance.sampler.shops import Shop
 
 PREVENTIVE = ("idle_in_transaction_session_timeout", "idle_session_timeout", "max_wal_size", "pg_prepared_xacts")
+
+
+def spread(plants):
+    """Return the plants as parameters for four workers. One would take an hour, and more would disturb each other."""
+    return [pytest.param(plant, marks=pytest.mark.xdist_group(f"plants-{n % 4}")) for n, plant in enumerate(plants)]
 
 
 def learn_the_usual(shop: Shop, frames: int = 3) -> None:
@@ -38,17 +46,18 @@ def first_cause(shop, wanted, seconds, words=""):
     while True:
         causes = shop.frame(10, 1.0).causes
         print(causes[:2])  # noqa: T201 - pytest shows it after a failure
-        # Other tests may really take the machine's CPUs.
-        first = next((one for one in causes if one.cause != Kind.BUSY_NODE or wanted == Kind.BUSY_NODE), None)
+        first = leading_cause(causes, wanted)
         is_wanted = first.cause == wanted and words in first.title if first else wanted is None
         if is_wanted or time.monotonic() > deadline:
             return first
 
 
-def assert_named_and_fixed(shop, kind, words=""):
+def assert_named_and_fixed(shop, name, kind, words=""):
     cause = first_cause(shop, kind, 50, words)
     assert cause
     assert cause.cause == kind
     assert words in cause.title
+    if os.environ.get("PGHERD_RECORD_FRAMES"):
+        Recording(kind, words, *shop.history.diagnosed).save(name)
     if any([carry_out(shop, fix) for fix in cause.fixes]):  # noqa: C419 - all must run
         assert first_cause(shop, None, 50) is None
