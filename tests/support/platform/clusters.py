@@ -116,8 +116,10 @@ class Cluster:
         )
 
     def wait_settled(self, members: int | None = None) -> None:
+        """Wait for a settled status, and for the facts that can follow it: replication and the Service's routes."""
+
         def done() -> bool:
-            return self.settled() and (members is None or len(self.pods()) == members)
+            return self.settled() and (members is None or len(self.pods()) == members) and self.replicates()
 
         try:
             eventually(done, f"{self.name} is as wanted, of {members or 'as many'} members")
@@ -125,6 +127,19 @@ class Cluster:
             states = {name: pod["status"].get("containerStatuses") for name, pod in self.pods().items()}
             patroni = {name: self.patroni(name) for name in states}
             raise AssertionError(f"{error}\n{self.resource.get('status')}\n{states}\n{patroni}") from None
+        if self.pods():
+            self.wait_routed()
+
+    def replicates(self) -> bool:
+        """True if each member says that it holds the leader lock or streams. The status and the store can be older."""
+        answers = [self.patroni(pod, "patroni") or {} for pod in self.pods()]
+        if any(answer.get("role") == "standby_leader" for answer in answers):
+            return True  # Its replicas may follow the archive instead.
+        return all(
+            not answer.get("cluster_unlocked")
+            and (answer.get("role") in ("primary", "master") or answer.get("replication_state") == "streaming")
+            for answer in answers
+        )
 
     def pods(self) -> dict[str, Any]:
         """Return the members' pods, without those of poolers and jobs."""
@@ -162,7 +177,7 @@ class Cluster:
 
     def healthy(self) -> bool:
         """True for two up-to-date members with a synchronous replica, so that losing either loses no row."""
-        return len(self.pods()) == 2 and self.settled() and self.synchronous()
+        return len(self.pods()) == 2 and self.settled() and self.synchronous() and self.replicates()
 
     def children(self, plural: str, group: str = "v1") -> dict[str, Any]:
         found = self.api.get(f"{self.api.root(group)}/{plural}?labelSelector=cluster-name%3D{self.name}")["items"]
@@ -193,6 +208,14 @@ class Cluster:
             return True
 
         eventually(lambda: all(accepts() for _ in range(ROUTE_SAMPLES)), f"{self.name}{suffix} accepts connections")
+
+    def wait_healthy(self) -> None:
+        """Wait until :meth:`healthy`, and until no node still routes the Service to a previous primary."""
+        eventually(self.healthy, f"{self.name} is healthy")
+        eventually(
+            lambda: not any(self.ask("SELECT pg_is_in_recovery()") for _ in range(ROUTE_SAMPLES)),
+            f"every node routes {self.name} to its primary",
+        )
 
     def connect(self, host: str = "", *, database: str = "postgres", user: str = "postgres") -> psycopg.Connection[Any]:
         """Connect through the master Service, or to one address.

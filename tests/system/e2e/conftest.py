@@ -86,8 +86,7 @@ def pair(machine: Platform) -> Cluster:
     cluster = Cluster(machine.api, "acid-calm")
     if machine.api.find(cluster.path) is None:
         cluster.create(patroni=SYNCHRONOUS)
-    cluster.wait_settled(members=2)
-    eventually(cluster.synchronous, "the replica is synchronous")
+    cluster.wait_healthy()
     return cluster
 
 
@@ -120,8 +119,7 @@ def lasting(shared: Platform) -> Iterator[Callable[..., list[Cluster]]]:
             if name not in made:
                 made[name] = Cluster(shared.api, name).create(patroni=SYNCHRONOUS)
         for name in names:
-            eventually(made[name].healthy, f"{name} is healthy")
-            eventually(lambda one=made[name]: one.ask("SELECT 1") == 1, f"the way to {name} is known on every node")
+            made[name].wait_healthy()
         return [made[name] for name in names]
 
     yield take

@@ -45,7 +45,6 @@ def test_a_certificate_of_a_known_authority(
     try:
         cluster.create(numberOfInstances=1, tls={"secretName": f"{cluster.name}-tls", "caFile": "ca.crt"})
         cluster.wait_settled(members=1)
-        cluster.wait_routed()
         (tmp_path / "ca.crt").write_text(files["ca.crt"])
         login = {"user": "foo_user", "password": cluster.password("foo_user"), "dbname": "foo"}
         with psycopg.connect(
@@ -71,7 +70,6 @@ def test_a_certificate_that_pgherd_creates_and_renews(
     cluster = new_cluster()
     cluster.create(numberOfInstances=1, enableServerCertificate=True, enableConnectionPooler=True)
     cluster.wait_settled(members=1)
-    cluster.wait_routed()
     path = f"{cluster.core}/secrets/{cluster.name}-certificate"
     authority, pods = tmp_path / "ca.crt", cluster.uids()
     authority.write_bytes(base64.b64decode(shared.api.get(path)["data"]["ca.crt"]))

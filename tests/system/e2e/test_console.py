@@ -143,7 +143,7 @@ def test_a_failover_is_seen_without_a_reload(shared: Platform, visitor: Visitor,
         shared.kill_pod(lost)
         expect(primary).to_contain_text(heir, timeout=MILLISECONDS)
     assert page.evaluate("window.sameDocument"), "the page was not reloaded"
-    eventually(two.healthy, "both members are healthy again")
+    two.wait_healthy()
     page.get_by_role("link", name="History", exact=True).click()
     entry = page.locator("summary", has_text=f"automatic failover: {heir} took over").first
     expect(entry).to_contain_text("another member took over", timeout=MILLISECONDS)
@@ -166,7 +166,7 @@ def test_history_names_the_node_that_is_drained(shared: Platform, visitor: Visit
         eventually(lambda: two.primary() not in ("", left), "another one leads")
     finally:
         shared.api.merge(node, {"spec": {"unschedulable": None}})
-    eventually(two.healthy, "both members are healthy")
+    two.wait_healthy()
 
 
 @pytest.mark.long

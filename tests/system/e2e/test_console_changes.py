@@ -85,7 +85,7 @@ def made(place: Platform) -> Cluster:
 @pytest.fixture
 def shop(made: Cluster) -> Cluster:
     """Two members, as its manifest says."""
-    eventually(made.healthy, "it is healthy")
+    made.wait_healthy()
     return made
 
 
@@ -262,7 +262,7 @@ def test_plan_and_apply_without_scripts(visitor: Visitor, made: Cluster) -> None
     page.get_by_role("button", name="Review the plan").click()
     page.get_by_role("button", name="Apply 1 change").click()
     page.wait_for_url("**/history")
-    eventually(made.healthy, "there are two again")
+    made.wait_healthy()
 
 
 @pytest.mark.parametrize("scheme", ["light", "dark"])

@@ -38,7 +38,7 @@ def source(place: Platform) -> Cluster:
     eventually(lambda: "wal_level to logical" in cluster.condition("ReplicationSlots").get("message", ""), "the fix")
     cluster.change(postgresql={"parameters": {"wal_level": "logical"}})
     eventually(lambda: cluster.condition("ReplicationSlots").get("status") == "True", "the slot exists")
-    eventually(cluster.healthy, "both members are healthy")
+    cluster.wait_healthy()
     return cluster
 
 

@@ -117,7 +117,7 @@ def test_the_newest_volume_is_that_of_member_0(machine: Platform) -> None:
     cluster = Cluster(machine.api, "acid-heir").create(numberOfInstances=2, patroni={"synchronous_mode": True})
     cluster.wait_settled(members=2)
     assert ask(cluster, "Switchover", "to-1", to=f"{cluster.name}-1")["phase"] == "Succeeded"
-    eventually(cluster.healthy, "both members are healthy")
+    cluster.wait_healthy()
     with cluster.connect() as session:
         session.execute("CREATE TABLE kept AS SELECT 42 AS answer")
     delete(machine, cluster)

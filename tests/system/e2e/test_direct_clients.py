@@ -93,7 +93,7 @@ def test_clients_follow_the_primary_and_never_reach_a_replica(shared: Platform, 
             eventually(lambda: all((after, False) in one for one in (first, second, reader)), "all are on the heir")
             eventually(lambda: two.condition("ReplicaService")["reason"] == "NoEndpoints", "the status reports it")
     assert set(first) == set(second) == {(before, False), (after, False)}
-    eventually(two.healthy, "the previous primary is back")
+    two.wait_healthy()
 
 
 @pytest.mark.timeout(300)

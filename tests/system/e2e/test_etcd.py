@@ -73,7 +73,7 @@ def create_secret(place: Platform, name: str, data: dict[str, bytes]) -> None:
 def test_life_with_etcd_host_alone(place: Platform, etcd: Etcd) -> None:
     cluster = Cluster(place.api, "acid-etcd").create(patroni={**SYNCHRONOUS, **NEVER}, enableConnectionPooler=True)
     with deleted_afterwards(cluster):
-        eventually(cluster.healthy, "both members are healthy")
+        cluster.wait_healthy()
         dead, (heir,) = cluster.primary(), cluster.replicas()
         assert leaders(etcd, cluster) == [dead]
         for service, is_replica in (("", False), ("-pooler", False), ("-repl", True)):
@@ -89,7 +89,7 @@ def test_life_with_etcd_host_alone(place: Platform, etcd: Etcd) -> None:
                 place.kill_pod(dead)
                 eventually(lambda: cluster.primary() == heir, "the standby alone has the primary's label")
                 writer.progress()
-            eventually(cluster.healthy, "the former primary follows")
+            cluster.wait_healthy()
             assert writer.lost() == set()
         assert sampler.two_primaries() == []
         assert leaders(etcd, cluster) == [heir]
@@ -101,7 +101,7 @@ def test_life_with_etcd_host_alone(place: Platform, etcd: Etcd) -> None:
 @pytest.mark.long
 def test_the_primary_stays_while_etcd_is_down(place: Platform, etcd: Etcd) -> None:
     with deleted_afterwards(Cluster(place.api, "acid-outage").create(patroni=SYNCHRONOUS)) as cluster:
-        eventually(cluster.healthy, "both members are healthy")
+        cluster.wait_healthy()
         primary, pods = cluster.primary(), cluster.uids()
         started = cluster.ask("SELECT pg_postmaster_start_time()")
         with Writer(cluster) as writer:
@@ -112,7 +112,7 @@ def test_the_primary_stays_while_etcd_is_down(place: Platform, etcd: Etcd) -> No
                 eventually(lambda: cluster.ask(f"SELECT now() > '{expiry}'"), "the lock would have expired")
                 writer.progress()
                 assert cluster.condition("Ready")["status"] == "True"
-            eventually(cluster.healthy, "the cluster is healthy again")
+            cluster.wait_healthy()
             assert writer.lost() == set()
         assert (cluster.primary(), cluster.uids()) == (primary, pods)
         assert cluster.ask("SELECT pg_postmaster_start_time()") == started

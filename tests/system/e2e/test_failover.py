@@ -35,7 +35,7 @@ def test_pod_dies_and_may_restart(shared: Platform, two: Cluster) -> None:
         eventually(lambda: restarts(two, dead) == before + 1, f"{dead} runs again")
         sampler.wait_for_primary(set(two.pods()))
         writer.progress()
-        eventually(two.healthy, "both members are healthy again")
+        two.wait_healthy()
         writer.progress()
         assert writer.lost() == set()
     assert sampler.two_primaries() == []
@@ -62,7 +62,7 @@ def test_primary_is_lost_for_long(shared: Platform, lasting: Callable[..., list[
                 assert not shared.pids(first.lost), "the restart was held all the time"
                 eventually(lambda: first.lost in killed.condition("Degraded")["message"], "the status names the dead")
         for loss in (first, second):
-            eventually(loss.cluster.healthy, f"{loss.lost} is back and follows {loss.heir}")
+            loss.cluster.wait_healthy()
             loss.writer.progress()
             assert loss.writer.lost() == set()
             assert loss.cluster.primary() == loss.heir
@@ -127,6 +127,6 @@ def test_patroni_alone_dies(shared: Platform, two: Cluster, victims: tuple[str, 
         eventually(lambda: restarts(two, dead) == before + 1, f"{dead} runs again")
         assert not old & set(shared.pids(dead)), "no process of the previous run is left"
         writer.progress()
-        eventually(two.healthy, "both members are healthy again")
+        two.wait_healthy()
         assert writer.lost() == set()
     assert sampler.two_primaries() == []

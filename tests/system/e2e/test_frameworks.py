@@ -137,7 +137,7 @@ def test_debezium_misses_no_row_in_a_switchover_and_a_failover(shared, new_clust
         insert()
         command(shared, "switchover", cluster.name)
         insert()
-        eventually(cluster.healthy, "both members are back")
+        cluster.wait_healthy()
         primary = cluster.primary()
         shared.kill_pod(primary)
         eventually(lambda: cluster.primary() not in ("", primary), "the other member is promoted")

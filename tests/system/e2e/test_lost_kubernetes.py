@@ -30,7 +30,7 @@ def test_the_rows_of_an_incomplete_wal_file_survive(fails_over):
             windows = json.loads(done(place, "backups", cluster.name, "-o", "json"))["restorable"]
             return datetime.fromisoformat(windows[-1]["end"]) if windows else datetime.fromisoformat("2000-01-01T00Z")
 
-        eventually(cluster.healthy, "it has a synchronous replica")
+        cluster.wait_healthy()
         eventually(lambda: cluster.condition("BackedUp").get("status") == "True", "it has a backup")
         with cluster.connect() as session:
             session.execute(TABLE)

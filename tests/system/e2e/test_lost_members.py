@@ -29,7 +29,7 @@ def test_all_members_die_and_the_replica_is_back_first(shared: Platform, two: Cl
                 shared.kill_pod(pod)
             writer.progress()
             assert two.writable(heir)
-        eventually(two.healthy, f"{lost} is back and follows {heir}")
+        two.wait_healthy()
         assert writer.lost() == set()
 
 

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from tests.support.kube.kubectl import Kubectl, kubectl_path
-from tests.support.platform.clusters import ROUTE_SAMPLES, SYNCHRONOUS, Cluster, Writer
+from tests.support.platform.clusters import SYNCHRONOUS, Cluster, Writer
 from tests.support.platform.kubernetes_platform import KubernetesPlatform, hack, platform
 from tests.support.platform.operator_deployment import Killer, OperatorDeployment
 from tests.support.platform.platforms import eventually
@@ -56,7 +56,7 @@ def spread(place: KubernetesPlatform) -> Iterator[Cluster]:
 
 @pytest.fixture
 def cluster(place: KubernetesPlatform, spread: Cluster) -> Cluster:
-    eventually(spread.healthy, "both members are healthy")
+    spread.wait_healthy()
     nodes = {place.node_of(pod) for pod in spread.pods()}
     assert len(nodes) == 2, "anti-affinity keeps the members apart"
     return spread
@@ -73,15 +73,6 @@ def same(place: KubernetesPlatform, cluster: Cluster) -> Mapping[str, Any]:
             for name, pod in cluster.pods().items()
         },
     }
-
-
-def wait_for_return(cluster: Cluster) -> None:
-    """A node that was away routes the Service to the previous primary until its kube-proxy has reconnected."""
-    eventually(cluster.healthy, "the previous primary is back as a replica")
-    eventually(
-        lambda: not any(cluster.ask("SELECT pg_is_in_recovery()") for _ in range(ROUTE_SAMPLES)),
-        "the Service leads to the primary on every node",
-    )
 
 
 def test_drain_moves_the_primary_first(
@@ -104,7 +95,7 @@ def test_drain_moves_the_primary_first(
             eventually(lambda: primary in cluster.condition("Degraded").get("message", ""), "the status says who waits")
         finally:
             kubectl("uncordon", node)
-        eventually(cluster.healthy, "the previous primary is back as a replica")
+        cluster.wait_healthy()
         assert cluster.primary() == heir
         assert writer.lost() == set()
 
@@ -124,7 +115,7 @@ def test_node_loses_power(place: KubernetesPlatform, cluster: Cluster) -> None:
             )
         finally:
             hack("node", node, "on")
-        wait_for_return(cluster)
+        cluster.wait_healthy()
         writer.progress()
         assert writer.lost() == set()
     assert cluster.primary() == heir
@@ -146,7 +137,7 @@ def test_container_engine_hangs(place: KubernetesPlatform, cluster: Cluster) -> 
             assert same(place, cluster) == before
         finally:
             hack("component", node, "containerd", "on")
-        eventually(cluster.healthy, "all is said to be well again")
+        cluster.wait_healthy()
         writer.progress()
         assert same(place, cluster) == before, "the cluster is unchanged"
         assert not writer.errors, "a session did not notice"
@@ -182,7 +173,7 @@ def test_network_of_a_node_is_cut(place: KubernetesPlatform, cluster: Cluster) -
             assert neighbour.acknowledged == acknowledged, "nothing more is acknowledged there"
         finally:
             hack("node", node, "on")
-        wait_for_return(cluster)
+        cluster.wait_healthy()
         writer.progress()
         assert writer.lost() | neighbour.lost() == set()
     assert sampler.two_primaries() == []

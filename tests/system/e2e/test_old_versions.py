@@ -54,7 +54,7 @@ def test_an_old_version_fails_over_and_is_upgraded(place: Platform, major: int, 
         lost, heir = cluster.primary(), cluster.replicas()[0]
         place.api.call("DELETE", f"{cluster.core}/pods/{lost}")
         eventually(lambda: cluster.writable(heir), "the replica takes over")
-        eventually(cluster.healthy, "the previous primary follows")
+        cluster.wait_healthy()
         writer.progress()
         cluster.change(postgresql={"version": str(target)})
         mark = "last-major-upgrade-success"

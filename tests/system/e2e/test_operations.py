@@ -29,7 +29,7 @@ def test_restart_and_rebuild(two: Cluster) -> None:
     assert all(timestamp != before[name] for name, timestamp in started(two).items())
     rebuilt = ask(two, "Rebuild", "rebuild", member=replica)
     assert rebuilt["message"] == f"{replica} has a new copy and follows the leader"
-    eventually(two.healthy, "both members are healthy again")
+    two.wait_healthy()
 
 
 @pytest.mark.disruptive
@@ -48,7 +48,7 @@ def test_a_failover_gives_a_leaderless_cluster_a_leader(shared: Platform, two: C
             assert failed_over["message"] == f"{heir} is the leader"
             writer.progress()
         assert ask(two, "Resume", "resume")["phase"] == "Succeeded"
-        eventually(two.healthy, f"{lost} is back and follows {heir}")
+        two.wait_healthy()
         assert two.primary() == heir
         assert writer.lost() == set()
 
@@ -64,7 +64,7 @@ def test_move_to_smaller_volumes(two: Cluster) -> None:
         assert moved["phase"] == "Succeeded", moved
         writer.progress()
         assert writer.lost() == set()
-    eventually(two.healthy, "both members are healthy")
+    two.wait_healthy()
     after = claims(two)
     assert {size for _, size in after.values()} == {"900Mi"}
     assert not {uid for uid, _ in before.values()} & {uid for uid, _ in after.values()}

@@ -115,7 +115,7 @@ def test_an_archive_is_read_beside_a_sidecar(admitted: Platform, meshed: Cluster
 def test_a_cluster_with_only_ipv6_addresses(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
     spec = {**example("pooler"), "patroni": SYNCHRONOUS, "connectionPooler": {"numberOfInstances": 1}}
     cluster = new_cluster().create(**spec)
-    eventually(cluster.healthy, "both members are healthy")
+    cluster.wait_healthy()
     eventually(lambda: answer(cluster, "-pooler") == ("app_user", False), "the primary's pooler serves")
     eventually(lambda: answer(cluster, "-pooler-repl") == ("app_user", True), "the replicas' pooler serves")
     for name, pod in cluster.children("pods").items():
@@ -129,7 +129,7 @@ def test_a_cluster_with_only_ipv6_addresses(shared: Platform, new_cluster: Calla
     with psycopg.connect(uri, user="postgres", password=cluster.password("postgres")) as session:
         assert session.execute("SELECT family(inet_client_addr())").fetchone() == (6,)
 
-    eventually(cluster.healthy, "both members are healthy after the switchover")
+    cluster.wait_healthy()
     with Writer(cluster) as writer:
         writer.progress()
         primary = cluster.primary()
@@ -137,5 +137,5 @@ def test_a_cluster_with_only_ipv6_addresses(shared: Platform, new_cluster: Calla
             shared.kill_pod(primary)
             eventually(lambda: cluster.writable(next(pod for pod in cluster.pods() if pod != primary)), "it fails over")
         writer.progress()
-        eventually(cluster.healthy, "the previous primary follows")
+        cluster.wait_healthy()
         assert writer.lost() == set()

@@ -37,7 +37,7 @@ def restricted() -> Iterator[Platform]:
 def created(where: Platform, name: str, **spec: object) -> Iterator[Cluster]:
     cluster = Cluster(where.api, name).create(**spec)
     try:
-        eventually(cluster.healthy, "both members are healthy")
+        cluster.wait_healthy()
         yield cluster
     finally:
         where.api.call("DELETE", cluster.path)
@@ -79,7 +79,7 @@ def test_a_namespace_that_enforces_the_standard(restricted: Platform, kubectl_pa
         uid = cluster.pods()[primary]["metadata"]["uid"]
         restricted.api.call("DELETE", f"{restricted.core}/pods/{primary}")
         eventually(lambda: cluster.uids().get(primary, uid) != uid, "it is recreated")
-        eventually(cluster.healthy, "both members are healthy again")
+        cluster.wait_healthy()
         writer.progress()
         assert writer.lost() == set()
 

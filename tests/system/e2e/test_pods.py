@@ -39,7 +39,7 @@ def test_eviction_takes_replicas_only(shared: Platform, two: Cluster) -> None:
         uids = two.uids()
         evict(shared, replica)
         eventually(lambda: two.uids().get(replica, uids[replica]) != uids[replica], "the replica's pod is recreated")
-        eventually(two.healthy, "it follows again")
+        two.wait_healthy()
         assert (two.primary(), two.uids()[primary]) == (primary, uids[primary])
         writer.progress()
         assert writer.lost() == set()
@@ -64,7 +64,7 @@ def test_image_that_cannot_be_pulled(two: Cluster) -> None:
         writer.progress()
         two.change(dockerImage=None)
         two.annotate(OVERRIDE, None)
-        eventually(two.healthy, "corrected, it is as before")
+        two.wait_healthy()
         assert (two.primary(), two.uids()[primary]) == (primary, uid)
         assert writer.lost() == set()
 

@@ -61,7 +61,7 @@ def test_settings_reach_patroni_without_new_pods(
     for pod in pods:
         where = pair.pods()[pod]["status"]["podIP"]
         eventually(lambda where=where: pair.ask("SHOW max_connections", where) == "60", f"{pod} has the parameter")
-    eventually(pair.healthy, "both are healthy")
+    pair.wait_healthy()
     assert pair.uids() == pods
 
 
@@ -72,7 +72,7 @@ def test_a_flag_on_the_primary_pod(pair: Cluster) -> None:
     marks = {"metadata": {"annotations": {FLAG: "true"}}}
     pair.api.merge(f"{pair.core}/pods/{primary}", marks)
     eventually(lambda: pair.uids().get(primary, before[primary]) != before[primary], "its pod is another one")
-    eventually(pair.healthy, "both are healthy")
+    pair.wait_healthy()
     assert pair.primary() != primary
     assert {name: uid for name, uid in pair.uids().items() if name != primary}.items() <= before.items()
 
@@ -91,7 +91,7 @@ def test_lazy_image(bare: Platform, pair: Cluster) -> None:
     )
     unchecked = "the last check of the pod template: its pod was refused"  # this role may not create pods
     eventually(lambda: unchecked in pair.condition("ConfigurationValid")["message"], "the status says so")
-    eventually(pair.healthy, "both are healthy")
+    pair.wait_healthy()
     assert pair.uids() == before
     (replica,) = pair.replicas()
     bare.api.call("DELETE", f"{bare.core}/pods/{replica}")
@@ -100,11 +100,11 @@ def test_lazy_image(bare: Platform, pair: Cluster) -> None:
         return {name: pod["spec"]["containers"][0]["image"] for name, pod in pair.pods().items()}
 
     eventually(lambda: images().get(replica) == image, "the deleted pod comes back with it")
-    eventually(pair.healthy, "both are healthy")
+    pair.wait_healthy()
     assert sorted(images().values()) == sorted([previous, image])
     bare.settings(enable_lazy_spilo_upgrade=False)
     eventually(lambda: set(images().values()) == {image}, "the other follows")
-    eventually(pair.healthy, "both are healthy")
+    pair.wait_healthy()
 
 
 @pytest.mark.long  # test_life.py scales, test_claims.py has the claims
@@ -127,7 +127,7 @@ def test_scaling_and_claims(bare: Platform, pair: Cluster) -> None:
     pair.wait_settled(members=1)
     assert claims() == {"0", "1"}
     pair.change(numberOfInstances=2)
-    eventually(pair.healthy, "both are healthy")
+    pair.wait_healthy()
 
 
 @pytest.mark.long  # test_standbys.py has a standby
@@ -165,7 +165,7 @@ def test_nodes(bare: Platform, pair: Cluster) -> None:
         }
     )
     eventually(lambda: not before & set(pair.uids().values()), "both pods are new")
-    eventually(pair.healthy, "both are healthy")
+    pair.wait_healthy()
     for pod in pair.pods().values():
         assert tolerated in pod["spec"]["tolerations"]
         assert {"nodeAffinity", "podAntiAffinity"} <= pod["spec"]["affinity"].keys()
