@@ -5,7 +5,7 @@ PYTEST_ARGS ?=
 # Hundreds of processes import the same modules, so they must share bytecode.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: site krew help up down test test-long test-crash test-console test-forecast test-attacks test-archive test-upgrade soak soak-user soak-faults check wording fmt docs benchmarks clean kubernetes kubernetes-down bucket images install uninstall manifests test-kubernetes
+.PHONY: site krew help up down test test-system test-long test-crash test-console test-forecast test-attacks test-archive test-upgrade soak soak-user soak-faults check wording fmt docs benchmarks clean kubernetes kubernetes-down bucket images install uninstall manifests test-kubernetes
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -17,16 +17,21 @@ up: ## start a highly available PostgreSQL on this machine
 down: ## stop everything that `make up` started; the data stays
 	@if [ -x $(BIN)/pgherd ]; then $(BIN)/pgherd down; fi
 
-test: ## run all checks and all tests except the long ones; needs no root
+test: ## run the checks and the quick tests (5 minutes); needs no root
 	@hack/environment.sh development
-	@# The checks run beside the tests and report last. In a fresh clone, the tests are compiled once for all workers.
-	@log=$$(mktemp); $(MAKE) --no-print-directory check >$$log 2>&1 & checks=$$!; failed=0; \
+	@# The checks run beside the tests, and report when they end. In a fresh clone, the tests are compiled once for all workers.
+	@$(MAKE) --no-print-directory --silent check & checks=$$!; failed=0; \
 	[ -d tests/__pycache__ ] || $(BIN)/pytest --collect-only -q >/dev/null; \
-	$(BIN)/pytest -n auto --dist loadgroup -m "not long" --durations 20 $(PYTEST_ARGS) || failed=1; \
-	wait $$checks || failed=1; cat $$log; rm $$log; exit $$failed
+	$(BIN)/pytest --tier quick -n auto --dist loadgroup $(PYTEST_ARGS) || failed=1; \
+	wait $$checks || { echo "The checks failed. To see why: make check"; failed=1; }; exit $$failed
 
-test-long: check ## run the slow variants that `make test` omits
-	$(BIN)/pytest -n auto --dist loadgroup -m long $(PYTEST_ARGS)
+test-system: ## run the tests with clusters, browsers, other toolchains and released versions
+	@hack/environment.sh development
+	$(BIN)/pytest --tier system -n auto --dist loadgroup --durations 20 $(PYTEST_ARGS)
+
+test-long: ## run the slow variants area by area; AREA=backups selects one
+	@hack/environment.sh development
+	@hack/run_suite.sh long $(PYTEST_ARGS)
 
 test-crash: check ## interrupt the operator at every call (8 minutes; `make test` runs a sample)
 	PGHERD_CRASH=all $(BIN)/pytest -n 2 tests/system/crash $(PYTEST_ARGS)
@@ -68,7 +73,7 @@ check: ## check format, lint, types and import contracts
 	$$($(BIN)/python hack/installers/programs.py shellcheck) .ci/* hack/*.sh hack/*/*.sh hack/kubernetes/etc/init images/*.sh images/*/*.sh images/postgres/programs/*
 	$$($(BIN)/python hack/installers/programs.py actionlint) -shellcheck=$$($(BIN)/python hack/installers/programs.py shellcheck) .github/workflows/*
 	$(BIN)/mypy
-	$(BIN)/lint-imports --no-cache
+	$(BIN)/lint-imports --no-cache --no-logo
 
 wording: ## suggest plainer words
 	@python3 hack/checks/wording.py
@@ -102,21 +107,13 @@ manifests: ## regenerate the CRDs, the chart's schema and dashboards, and manife
 	@hack/environment.sh development
 	$(BIN)/python hack/generators/manifests.py
 
-test-kubernetes: ## run the end-to-end tests on KUBECONFIG, else on `make kubernetes images`
+test-kubernetes: ## run the end-to-end tests on KUBECONFIG, else on `make kubernetes images`; AREA selects areas
 	@hack/environment.sh development
 	@if [ -z "$$KUBECONFIG" ]; then python3 hack/kubernetes up && images/build.sh; fi
 	@$(BIN)/python -m tests.support.stores.object_stores azure
 	@$(BIN)/python -m tests.support.clients.driver_clients
 	@$(BIN)/python -m tests.support.clients.migration_tools
-	@# Disruptive tests run in sequence, then harmless ones in parallel. After a whole run, the used permissions are
-	@# checked. Exit code 5 means that PYTEST_ARGS selected no test.
-	@[ -n "$$KUBECONFIG" ] || enter="python3 hack/kubernetes enter"; export PGHERD_TEST_KUBERNETES=1; failed=0; \
-	PGHERD_RECORD_RIGHTS=$$(mktemp -d); export PGHERD_RECORD_RIGHTS; \
-	$$enter $(BIN)/pytest tests/hack tests/system/e2e -m disruptive $(PYTEST_ARGS) || [ $$? = 5 ] || failed=1; \
-	$$enter $(BIN)/pytest tests/hack tests/system/e2e -m "not disruptive" -n 3 --dist loadgroup $(PYTEST_ARGS) || [ $$? = 5 ] || failed=1; \
-	[ -n "$(PYTEST_ARGS)" ] || PGHERD_RECORDED_RIGHTS=$$PGHERD_RECORD_RIGHTS \
-	$$enter $(BIN)/pytest tests/system/e2e/test_rights.py || failed=1; \
-	rm -r $$PGHERD_RECORD_RIGHTS; exit $$failed
+	@hack/run_suite.sh kubernetes $(PYTEST_ARGS)
 
 .PHONY: test-fresh
 test-fresh: ## follow the README in a new, minimal Debian (root); options: DEBIAN="12 13", STEPS, ROOTS

@@ -16,11 +16,14 @@ from hypothesis import HealthCheck, settings
 TESTS = Path(__file__).parent
 SYSTEM = TESTS / "system"
 END_TO_END = SYSTEM / "e2e"
+PURE = {TESTS / "pgherd" / package for package in ("api", "desired", "plan", "forecast", "history")}
 
 # A failed assertion in a helper module shows its values, as it does in a test file.
 pytest.register_assert_rewrite(*(f"tests.{folder.name}" for folder in TESTS.iterdir() if folder.is_dir()))
 
 from tests.support.host import janitor  # noqa: E402
+
+pytest_plugins = ["tests.support.suite.tiers", "tests.support.suite.areas", "tests.support.suite.failure_logs"]
 
 # The machine may be slow or shared, so examples have no deadline. The examples are the same in every run.
 # `PGHERD_RANDOM=1 make test` draws new ones, and twice as many.
@@ -62,17 +65,13 @@ def pytest_configure(config: pytest.Config) -> None:
     # pytest-xdist would order the groups by their number of tests, which says little about their duration.
     config.option.loadscopereorder = False
     gc.set_threshold(20_000)
-    config.addinivalue_line(
-        "markers", "needs(*capabilities): runs only on platforms that offer these (tests/support/platform/platforms.py)"
-    )
-    config.addinivalue_line("markers", "long: is slow and not essential; `make test-long` runs it")
-    config.addinivalue_line("markers", "disruptive: on a real cluster it stops shared nodes or the API server")
 
 
 @pytest.hookimpl(optionalhook=True)
-def pytest_xdist_auto_num_workers() -> int:
-    """Use three workers per CPU for ``-n auto``, because cluster tests mostly wait."""
-    return min(12, 3 * (os.cpu_count() or 1))
+def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:
+    """Choose the workers for ``-n auto``. Quick tests mostly compute, and cluster tests mostly wait."""
+    cpus = len(os.sched_getaffinity(0))
+    return min(12, cpus + 1 if config.getoption("tier") == "quick" else 3 * cpus)
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:
@@ -83,10 +82,14 @@ def pytest_itemcollected(item: pytest.Item) -> None:
 
 
 @pytest.hookimpl(trylast=True)
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Keep groups on one worker, and run the longest tests first."""
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    """Keep groups on one worker, and order the tests: the quick tier for early results, the others for an early end."""
     for item in items:
         _keep_group(item)
+    if config.getoption("tier") == "quick":
+        # One worker runs the smoke test, while the others begin with the code that does no I/O.
+        items.sort(key=lambda item: (item.get_closest_marker("smoke") is None, item.path.parent not in PURE))
+        return
     # Short tests fill the end. The platforms of tests/system/e2e stop when a worker leaves that package.
     items.sort(key=lambda item: (item.get_closest_marker("cluster") is None, SYSTEM not in item.path.parents))
     items.sort(key=lambda item: END_TO_END not in item.path.parents)

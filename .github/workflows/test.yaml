@@ -1,4 +1,4 @@
-# Runs the tests for pull requests, and with the long ones for a release.
+# Runs the tests for pull requests, and with the long ones each night and for a release.
 name: Test
 
 on:
@@ -8,14 +8,37 @@ on:
   workflow_call:
     inputs:
       long: {type: boolean, default: false}
+      area: {type: string, default: ""}
 
 permissions:
   contents: read
 
 jobs:
-  test:
+  # Each area of the long tests is a job of its own, so that a failed one can be repeated alone.
+  parts:
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    outputs:
+      names: ${{ steps.list.outputs.names }}
+    steps:
+      - uses: actions/checkout@v4
+        with: {persist-credentials: false}
+      - id: list
+        env:
+          LONG: ${{ inputs.long }}
+          AREA: ${{ inputs.area }}
+        run: |
+          names=ci
+          [ "$LONG" != true ] || names=${AREA:-ci $(python3 tests/support/suite/areas.py)}
+          echo "names=$(jq -cn --arg names "$names" '$names | split(" ")')" >> "$GITHUB_OUTPUT"
+
+  test:
+    needs: parts
+    strategy:
+      fail-fast: false
+      matrix:
+        part: ${{ fromJSON(needs.parts.outputs.names) }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
     # Several tests take programs from Debian's archive. Local pods need namespaces and mounts, and keep their files in
     # /dev/shm.
     container:
@@ -34,6 +57,17 @@ jobs:
       - uses: actions/setup-node@v4
         with: {node-version: 20}
       - run: .ci/packages
-      - run: .ci/run
-      - if: inputs.long
+      - if: matrix.part == 'ci'
+        run: .ci/run
+      - if: matrix.part != 'ci'
         run: make test-long
+        env:
+          AREA: ${{ matrix.part }}
+          PGHERD_REQUIRE_TOOLS: "1"
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: failures-${{ matrix.part }}
+          path: build/failures
+          include-hidden-files: true
+          retention-days: 14

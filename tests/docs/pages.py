@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import cache
 from pathlib import Path
 
 from markdown_it import MarkdownIt
@@ -20,11 +21,16 @@ def pages(*excluded: str) -> dict[str, str]:
     return {name: (ROOT / name).read_text() for name in names if not name.startswith(excluded)}
 
 
+@cache
+def _parsed_pages() -> dict[str, list[Token]]:
+    parser = MarkdownIt("commonmark").enable("table")
+    return {name: parser.parse(text) for name, text in pages(*GENERATED, SPECIFICATION).items()}
+
+
 def tokens(*kinds: str) -> Iterator[tuple[str, Token]]:
     """Yield the page and the token for each Markdown element of these kinds, in the manual and the runbooks."""
-    parser = MarkdownIt("commonmark").enable("table")
-    for name, text in pages(*GENERATED, SPECIFICATION).items():
-        for block in parser.parse(text):
+    for name, blocks in _parsed_pages().items():
+        for block in blocks:
             yield from ((name, token) for token in (block, *(block.children or ())) if token.type in kinds)
 
 

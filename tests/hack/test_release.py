@@ -119,6 +119,7 @@ def test_the_rehearsal_runs_every_publishing_step_of_the_workflow() -> None:
     assert [one for one in steps if f"\nrelease {one}" not in (ROOT / "hack/release/rehearse.sh").read_text()] == []
 
 
+@pytest.mark.system
 def test_nothing_is_pushed_unless_all_builds_are_current_and_can_be_signed(
     step: Step, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:

@@ -12,6 +12,8 @@ import yaml
 from tests.localkube.kube_scenarios import POD_SPEC
 from tests.support.kube.kubeservers import KubeServer
 
+pytestmark = pytest.mark.system
+
 Kubectl = Callable[..., str]
 STATEFUL_SET: dict[str, Any] = {
     "apiVersion": "apps/v1",

@@ -93,6 +93,7 @@ def member(tmp_path: Path, s3: ScriptedStore) -> Member:
     return member_in(tmp_path, s3.address)
 
 
+@pytest.mark.system
 def test_a_finished_day_is_shipped_once(member: Member, s3: ScriptedStore) -> None:
     monday = member.log(MONDAY, "one\n2099-01-01 00:00:00.000 UTC,") + member.log(MONDAY, "two")
     assert (member.ship(MONDAY), s3.calls) == ([], [])
@@ -104,6 +105,7 @@ def test_a_finished_day_is_shipped_once(member: Member, s3: ScriptedStore) -> No
     assert not list(member.spool().directory.glob("*.gz"))
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("rotated", [True, False], ids=["emptied", "appended to after a restart"])
 def test_a_file_is_used_again_after_a_week(member: Member, rotated: bool) -> None:
     first = member.log(MONDAY, "first")
@@ -114,6 +116,7 @@ def test_a_file_is_used_again_after_a_week(member: Member, rotated: bool) -> Non
     assert member.spool().ledger.loss == ""
 
 
+@pytest.mark.system
 def test_logs_survive_an_outage_of_more_than_a_week(member: Member, s3: ScriptedStore) -> None:
     expected = {}
     with s3.meeting(SLOW_DOWN):
@@ -125,6 +128,7 @@ def test_logs_survive_an_outage_of_more_than_a_week(member: Member, s3: Scripted
     assert member.stored() == expected
 
 
+@pytest.mark.system
 def test_an_upload_whose_answer_was_lost_is_not_repeated(member: Member, s3: ScriptedStore) -> None:
     text = member.log(MONDAY, "text")
     with s3.meeting(LOST_ANSWER, when=method("PUT")):
@@ -135,6 +139,7 @@ def test_an_upload_whose_answer_was_lost_is_not_repeated(member: Member, s3: Scr
     assert member.stored() == {"acid-demo-0/2026-03-02.csv.gz": text}
 
 
+@pytest.mark.system
 def test_a_crash_before_the_ledger_is_written_loses_nothing(member: Member) -> None:
     text, spool = member.log(MONDAY, "text"), member.spool()
     (due,) = spool.due(Path(member.variables["PGLOG"]), MONDAY + DAY, hourly=False)
@@ -146,6 +151,7 @@ def test_a_crash_before_the_ledger_is_written_loses_nothing(member: Member) -> N
     assert not list(spool.directory.glob("*.gz"))
 
 
+@pytest.mark.system
 def test_earlier_objects_are_neither_repeated_nor_replaced(member: Member) -> None:
     """Spilo has shipped Monday. Tuesday's object is from the member's previous volume."""
     monday, tuesday = member.log(MONDAY, "same"), member.log(MONDAY + DAY, "afternoon")
@@ -156,6 +162,7 @@ def test_earlier_objects_are_neither_repeated_nor_replaced(member: Member) -> No
     assert member.stored() == {**earlier, "acid-demo-0/2026-03-03.2.csv.gz": tuesday}
 
 
+@pytest.mark.system
 def test_hours_dates_and_tags(tmp_path: Path, s3: ScriptedStore) -> None:
     more = {"LOG_SHIP_HOURLY": "True", "LOG_GROUP_BY_DATE": "yes", "LOG_S3_TAGS": "{'cluster': 'SCOPE'}"}
     member = member_in(tmp_path, s3.address, "", **more)
@@ -172,6 +179,7 @@ def test_a_rare_schedule_cannot_outlast_the_files() -> None:
     assert next_run("0 0 1 1 *", MONDAY) == (MONDAY + DAY, "")
 
 
+@pytest.mark.system
 def test_the_program_reports_losses_and_invalid_variables(tmp_path: Path, s3: ScriptedStore) -> None:
     member = member_in(tmp_path, s3.address, LOG_SHIP_SCHEDULE="nightly", LOG_S3_TAGS="[")
     now = datetime.now(UTC)
@@ -189,6 +197,7 @@ def test_the_program_reports_losses_and_invalid_variables(tmp_path: Path, s3: Sc
     assert now.timestamp() < int(supervision.next_run_file(member.directory).read_text())
 
 
+@pytest.mark.system
 def test_a_pod_without_a_bucket_loads_nothing_of_this() -> None:
     modules = "sys, patroni.postgresql, pgherd_instance.supervise, pgherd_instance.patroni.features.archive"
     loaded = subprocess.check_output([sys.executable, "-c", f"import {modules}; print(*sys.modules)"], text=True)

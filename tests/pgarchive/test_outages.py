@@ -35,7 +35,7 @@ from tests.support.stores.scripted_store import (
     method,
 )
 
-pytestmark = pytest.mark.xdist_group("scripted-store")
+pytestmark = [pytest.mark.system, pytest.mark.xdist_group("scripted-store")]
 
 MEBIBYTE = 1 << 20
 LARGE = os.urandom(9 * MEBIBYTE)

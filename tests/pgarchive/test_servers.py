@@ -16,6 +16,8 @@ from tests.pgarchive.databases import Database, place
 from tests.pgarchive.servers import MAJOR, Pod, initialise
 from tests.support.host.polling import eventually
 
+pytestmark = pytest.mark.system
+
 STORES = os.environ.get("PGHERD_TEST_STORES", "").split()
 
 

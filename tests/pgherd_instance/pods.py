@@ -29,6 +29,7 @@ from tests.support.host.polling import PATIENCE, eventually
 from tests.support.host.scratch import scratch_folder
 from tests.support.host.system_processes import command_lines
 from tests.support.servers.postgresql_server import binaries
+from tests.support.suite.tiers import refuse_in_quick_tier
 
 ELSEWHERE = "192.0.2.7"
 INITDB = [{"auth-host": "scram-sha-256"}, {"auth-local": "trust"}]
@@ -92,6 +93,7 @@ class Pod:
         }
 
     def start(self) -> None:
+        refuse_in_quick_tier("a database pod")
         with self.log_file.open("ab") as log:
             self.process = subprocess.Popen(
                 [*self.sandbox.become, self.sandbox.python, "-m", "pgherd_instance"],
@@ -170,6 +172,11 @@ class Pod:
             return connection.getresponse().status
 
     def is_primary(self) -> bool:
+        """True if the member is promoted and holds the leader lock. In a bootstrap, the lock comes later."""
+        return self.is_promoted() and bool(self.patroni("leader"))
+
+    def is_promoted(self) -> bool:
+        """True if PostgreSQL runs as a primary, even without the lock. Use it to assert that a member does not."""
         status = self.patroni()
         return status.get("state") == "running" and status.get("role") == "primary"
 
@@ -301,6 +308,7 @@ class Pods:
 
 @contextlib.contextmanager
 def running(api: ApiServer) -> Iterator[Pods]:
+    """Afterwards, end the pods and delete their clusters' objects, so that another test can use the same names."""
     folder = scratch_folder("pgi-")
     made: list[Pod] = []
     try:
@@ -310,3 +318,6 @@ def running(api: ApiServer) -> Iterator[Pods]:
         for pod in made:
             pod.end()
         shutil.rmtree(folder)
+        for scope in {pod.variables["SCOPE"] for pod in made}:
+            for plural in ("pods", "configmaps", "endpoints", "services"):
+                api.call("DELETE", f"{plural}?labelSelector=cluster-name%3D{scope}")

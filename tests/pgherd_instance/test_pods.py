@@ -320,7 +320,7 @@ def test_a_pod_dies_during_the_bootstrap(pods: Pods, moment: str) -> None:
     pod.end()
     other.start()
     waits = "waiting for leader to bootstrap"
-    wait("the other one waits, or leads", lambda: waits in other.log() or other.is_primary(), other)
+    wait("the other one waits, or leads", lambda: waits in other.log() or other.is_promoted(), other)
     pod.start()
 
     def leads() -> bool:

@@ -92,6 +92,7 @@ def waiting(port: int) -> tuple[threading.Thread, list[object]]:
     return thread, answers
 
 
+@pytest.mark.system
 def test_clients_wait_while_it_is_closed_and_none_is_refused(pooler: int) -> None:
     with connect(pooler) as before:
         before.execute("SELECT 1")
@@ -106,6 +107,7 @@ def test_clients_wait_while_it_is_closed_and_none_is_refused(pooler: int) -> Non
         assert before.execute("SELECT 3").fetchone() == (3,), "a session outlives it"
 
 
+@pytest.mark.system
 def test_metrics_add_up_all_processes(pooler: int) -> None:
     with contextlib.ExitStack() as clients:
         for _ in range(6):
@@ -127,6 +129,7 @@ def test_its_ports_open_without_a_name_lookup(monkeypatch: pytest.MonkeyPatch) -
         socket.create_connection(listener.server_address, 60).close()
 
 
+@pytest.mark.system
 def test_it_opens_by_itself(pooler: int) -> None:
     """The caller that closed the gate has died."""
     assert ask("/pause?seconds=1") == "paused"
@@ -135,6 +138,7 @@ def test_it_opens_by_itself(pooler: int) -> None:
     assert answers == [(2,)]
 
 
+@pytest.mark.system
 def test_a_pause_that_is_late_does_not_stay(pooler: int) -> None:
     """Its deadline passes before PgBouncer receives it."""
     for _ in range(5):
@@ -154,6 +158,7 @@ def children(pid: int, word: str) -> set[int]:
     return set()
 
 
+@pytest.mark.system
 def test_a_pooler_that_does_not_answer_is_resumed_again(pod: tuple[int, int]) -> None:
     port, main = pod
     assert ask("/pause?seconds=60") == "paused"
@@ -176,6 +181,7 @@ def test_a_pooler_that_does_not_answer_is_resumed_again(pod: tuple[int, int]) ->
         assert ("server_lifetime", "3600") in [row[:2] for row in admin.execute("SHOW CONFIG")]
 
 
+@pytest.mark.system
 def test_a_running_transaction_is_reported_and_not_cut(pooler: int) -> None:
     with connect(pooler) as busy:
         with busy.transaction():
@@ -186,6 +192,7 @@ def test_a_running_transaction_is_reported_and_not_cut(pooler: int) -> None:
         assert busy.execute("SELECT 5").fetchone() == (5,)
 
 
+@pytest.mark.system
 def test_unauthorized_requests_do_not_close_it(pooler: int) -> None:
     assert ask("/pause?seconds=60", password="guessed") == "401"
     nonce = urllib.request.urlopen(f"http://{HOST}:{PORT}", timeout=60).read().decode().strip()
@@ -200,6 +207,7 @@ def _use_until_closed(client: psycopg.Connection) -> None:
         time.sleep(0.05)
 
 
+@pytest.mark.system
 def test_a_pod_that_leaves_lets_transactions_end_and_then_closes(pod: tuple[int, int]) -> None:
     """The last test of this file: it ends the pod. A client that stays connected does not hold it."""
     port, main = pod
@@ -216,6 +224,7 @@ def test_a_pod_that_leaves_lets_transactions_end_and_then_closes(pod: tuple[int,
             _use_until_closed(idle)
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     ("files", "number"),
     [

@@ -14,6 +14,8 @@ from tests.support.platform.platforms import eventually
 from tests.support.servers.pooler_pod import SETUP, pooler_pod
 from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, Server, running_server
 
+pytestmark = pytest.mark.system
+
 DROPPED = ("search_path=tenant_b", "statement_timeout=5s", "default_transaction_read_only=on", "app.token=hunter2")
 KEPT = "-c TimeZone=Asia/Tokyo -c IntervalStyle=iso_8601 -c extra_float_digits=3"
 SHOW_KEPT = "SELECT current_setting('TimeZone'), current_setting('IntervalStyle')"

@@ -20,7 +20,7 @@ from tests.support.kube.api_client import eventually
 from tests.support.servers.pooler_pod import PASSWORD, SETUP, ask_gate, pooler_pod
 from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, Server, binaries, running_server, unprivileged
 
-pytestmark = pytest.mark.xdist_group("instance-pooler-outages")
+pytestmark = [pytest.mark.system, pytest.mark.xdist_group("instance-pooler-outages")]
 
 PASSWORDS = {"postgres": SUPERUSER_PASSWORD.reveal(), "pooler": PASSWORD, "watcher": "of the watcher"}
 

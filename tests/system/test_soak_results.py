@@ -5,6 +5,8 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
+import pytest
+
 from tests.system.e2e.faults import soak as faults
 from tests.system.e2e.faults.schedule import KILL, PRIMARY, Fault, Schedule
 from tests.system.e2e.faults.trial import Result
@@ -39,6 +41,7 @@ def test_lost_commits_fail_only_a_synchronous_schedule(tmp_path: Path) -> None:
     ]
 
 
+@pytest.mark.system
 def test_results_are_named_after_the_sources_and_ignored_by_git() -> None:
     path = Results.of_current_sources().path
     assert source_tree() in path.name

@@ -4,8 +4,12 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
+
 from localkube.api import Object
 from tests.support.kube.local_machine import LocalMachine, local_machine
+
+pytestmark = pytest.mark.system
 
 SETS = "statefulsets.apps"
 CLAIM = {

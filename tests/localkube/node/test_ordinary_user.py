@@ -11,6 +11,8 @@ import pytest
 
 from localkube.node.sandbox import SandboxError, probe
 
+pytestmark = pytest.mark.system
+
 SELECTION = "test_environment or test_the_end_of_a_pod or test_exec or takes_over or test_volumes"
 UNPRIVILEGED_UID = 65534
 

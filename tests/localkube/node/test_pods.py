@@ -13,6 +13,8 @@ from localkube.node import processes
 from tests.support.host import orphans
 from tests.support.kube.local_machine import EVERY_WAY, LocalMachine, all_of, local_machine
 
+pytestmark = pytest.mark.system
+
 
 def state(machine: LocalMachine, pod: str) -> str:
     """running, terminated, or the reason for waiting."""

@@ -24,6 +24,8 @@ from tests.support.host.polling import eventually
 from tests.support.host.scratch import disk_folder
 from tests.support.kube.local_machine import IMAGES
 
+pytestmark = pytest.mark.system
+
 STARTING = (OSError, KeyError, ValueError)
 """Errors while the server or the pod is not up yet."""
 POD = {

@@ -11,6 +11,8 @@ import pytest
 from localkube.node import processes
 from tests.support.kube.local_machine import EVERY_WAY, all_of, local_machine
 
+pytestmark = pytest.mark.system
+
 
 @EVERY_WAY
 async def test_a_new_localkube_takes_over_what_it_finds(namespaces: bool) -> None:

@@ -16,6 +16,8 @@ from tests.support.host.polling import eventually
 from tests.support.host.system_processes import Process
 from tests.support.kube.kubeservers import KubeServer
 
+pytestmark = pytest.mark.system
+
 CONFIGURATIONS = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations"
 FAULT = "spec.users.app: has the flags LOGIN and NOLOGIN; keep one of them"
 FAULTY = {"users": {"app": ["login", "nologin"]}}

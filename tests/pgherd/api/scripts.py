@@ -6,7 +6,7 @@ import importlib.util
 from pathlib import Path
 from types import ModuleType
 
-import pytest
+from tests.support.host.tools import unavailable
 
 ROOT = Path(__file__).parents[3]
 FOLDERS = ("generators", "checks", "installers")
@@ -29,5 +29,5 @@ def program(name: str) -> Path:
     try:
         there: Path = module.find(name)
     except module.Missing as reason:
-        pytest.skip(str(reason))
+        unavailable(str(reason))
     return there

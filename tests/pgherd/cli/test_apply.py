@@ -69,6 +69,7 @@ def test_a_section_that_is_emptied_is_left_out() -> None:
     }
 
 
+@pytest.mark.system
 async def test_created_then_unchanged_then_configured(
     server: Server, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -86,6 +87,7 @@ async def test_created_then_unchanged_then_configured(
     assert {entry["manager"] for entry in live["metadata"]["managedFields"]} == {"pgherd-cli"}
 
 
+@pytest.mark.system
 async def test_a_saved_cluster_can_be_applied_after_its_deletion(server: Server, tmp_path: Path) -> None:
     """``kubectl get -o yaml`` and ``pgherd get -o yaml`` print one object or a List."""
     file = tmp_path / "a.yaml"
@@ -105,6 +107,7 @@ async def test_a_saved_cluster_can_be_applied_after_its_deletion(server: Server,
     assert await preview(server.invocation, "acid-b", [str(file)], PlanOptions())
 
 
+@pytest.mark.system
 async def test_an_object_without_a_name_cannot_be_sent_anyway(server: Server, tmp_path: Path) -> None:
     file = tmp_path / "a.yaml"
     file.write_text("apiVersion: acid.zalan.do/v1\nkind: postgresql\nspec: {}\n")
@@ -112,6 +115,7 @@ async def test_an_object_without_a_name_cannot_be_sent_anyway(server: Server, tm
         await apply(server.invocation, [str(file)], ApplyOptions(anyway=True))
 
 
+@pytest.mark.system
 async def test_a_namespace_mismatch_between_file_and_command_changes_nothing(server: Server, tmp_path: Path) -> None:
     file = tmp_path / "a.yaml"
     elsewhere = EXAMPLE.replace("name: acid-minimal-cluster", "name: acid-b\n  namespace: production")
@@ -125,6 +129,7 @@ async def test_a_namespace_mismatch_between_file_and_command_changes_nothing(ser
     assert await server.kube.list(POSTGRESQLS) == []
 
 
+@pytest.mark.system
 async def test_nothing_is_sent_from_a_file_with_a_fault(
     server: Server, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -136,6 +141,7 @@ async def test_nothing_is_sent_from_a_file_with_a_fault(
     assert await server.kube.list(POSTGRESQLS) == []
 
 
+@pytest.mark.system
 async def test_a_refusal_shows_the_servers_message(server: Server, tmp_path: Path) -> None:
     file = tmp_path / "a.yaml"
     file.write_text(EXAMPLE.replace('"18"', '"9"'))
@@ -143,6 +149,7 @@ async def test_a_refusal_shows_the_servers_message(server: Server, tmp_path: Pat
         await apply(server.invocation, [str(file)], ApplyOptions(anyway=True))
 
 
+@pytest.mark.system
 async def test_fields_of_other_managers_are_not_taken_silently(server: Server, tmp_path: Path) -> None:
     file = tmp_path / "a.yaml"
     file.write_text(EXAMPLE)
@@ -155,6 +162,7 @@ async def test_fields_of_other_managers_are_not_taken_silently(server: Server, t
     assert live["spec"]["numberOfInstances"] == 2
 
 
+@pytest.mark.system
 async def test_a_dry_run_changes_nothing(server: Server, tmp_path: Path) -> None:
     file = tmp_path / "a.yaml"
     file.write_text(EXAMPLE)
@@ -162,6 +170,7 @@ async def test_a_dry_run_changes_nothing(server: Server, tmp_path: Path) -> None
     assert await server.kube.list(POSTGRESQLS) == []
 
 
+@pytest.mark.system
 async def test_empty_and_missing_files(server: Server, tmp_path: Path) -> None:
     empty = tmp_path / "empty.yaml"
     empty.write_text("# nothing\n")
@@ -175,6 +184,7 @@ async def test_empty_and_missing_files(server: Server, tmp_path: Path) -> None:
         await apply(server.invocation, [str(broken)], ApplyOptions())
 
 
+@pytest.mark.system
 async def test_a_change_without_a_preview_needs_confirmation_on_a_terminal(server: Server, tmp_path: Path) -> None:
     """With several operators no forecast is possible, and each change would be sent without confirmation."""
     file = tmp_path / "a.yaml"
@@ -201,6 +211,7 @@ async def test_a_change_without_a_preview_needs_confirmation_on_a_terminal(serve
     assert live["spec"]["numberOfInstances"] == 2
 
 
+@pytest.mark.system
 async def test_an_existing_cluster_keeps_settings_that_are_invalid_for_a_new_one(
     server: Server, tmp_path: Path
 ) -> None:

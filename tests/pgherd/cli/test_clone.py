@@ -32,6 +32,7 @@ def test_help_lists_only_the_new_names() -> None:
     assert re.findall(r"--for\b", CliRunner().invoke(app, ["clone", "--help"]).output) == []
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(("words", "hours"), [("clone --ttl 8h", 8), ("clone", 2), ("look --for 4h --no-wait -y", 4)])
 async def test_the_ttl_sets_the_expiry_of_an_existing_clone(server: Server, words: str, hours: int) -> None:
     await create_cluster(server)
@@ -43,6 +44,7 @@ async def test_the_ttl_sets_the_expiry_of_an_existing_clone(server: Server, word
     assert round(int(annotations[LIFETIME]) / 3600) == hours, "the clone is not ready yet"
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("command", ["recover", "bring-back"])
 async def test_recover_copies_only_from_a_temporary_clone(server: Server, command: str) -> None:
     await create_cluster(server)

@@ -10,6 +10,8 @@ import yaml
 from pgherd.kube.resources import CRON_JOBS, POSTGRES_OPERATIONS, POSTGRESQLS
 from tests.pgherd.cli.servers import ROOT, Server
 
+pytestmark = pytest.mark.system
+
 NAME = "acid-minimal-cluster"
 BACKUPS = {
     "metadata": {

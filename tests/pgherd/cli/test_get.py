@@ -31,6 +31,7 @@ def test_a_missing_path_gives_none() -> None:
     assert at_path({"a": "text"}, ".a.b.c") is None
 
 
+@pytest.mark.system
 async def test_the_columns_are_those_of_the_definition(server: Server) -> None:
     manifest = yaml.safe_load((ROOT / "examples/minimal.yaml").read_text())
     manifest["metadata"]["namespace"] = "default"
@@ -64,6 +65,7 @@ async def test_the_columns_are_those_of_the_definition(server: Server) -> None:
     assert with_namespace.out.startswith("postgresql default/acid-minimal-cluster\n")
 
 
+@pytest.mark.system
 async def test_delete_without_a_terminal_needs_yes(server: Server) -> None:
     manifest = yaml.safe_load((ROOT / "examples/minimal.yaml").read_text())
     manifest["metadata"]["namespace"] = "default"
@@ -80,6 +82,7 @@ async def test_delete_without_a_terminal_needs_yes(server: Server) -> None:
     assert await server.kube.list(POSTGRESQLS) == []
 
 
+@pytest.mark.system
 async def test_an_unreachable_server_exits_with_code_3_and_a_fix(server: Server) -> None:
     server.home.mkdir()
     config = yaml.safe_load(server.kubeconfig.read_text())

@@ -13,6 +13,8 @@ import yaml
 from pgherd.kube.resources import POSTGRESQLS
 from tests.pgherd.cli.servers import ROOT, Server
 
+pytestmark = pytest.mark.system
+
 MANIFEST = yaml.safe_load((ROOT / "examples/minimal.yaml").read_text())
 
 

@@ -162,6 +162,7 @@ def test_every_command_is_tested_as_this_user() -> None:
     assert all_commands() - WITHOUT_KUBECONFIG == covered_commands()
 
 
+@pytest.mark.system
 @covers("plan")
 def test_the_forecast_is_the_administrators(here: Installation, tmp_path: Path) -> None:
     unchanged = here.people.same_plan("-f", written(tmp_path, here.cluster.resource), code=WOULD_ACT)
@@ -175,6 +176,7 @@ def test_the_forecast_is_the_administrators(here: Installation, tmp_path: Path) 
     assert all(any(role in step for step in steps) for role in ("colleague", "from_the_api")), steps
 
 
+@pytest.mark.system
 def test_a_team_in_an_unwatched_namespace_is_in_no_forecast(here: Installation) -> None:
     path = f"/apis/acid.zalan.do/v1/namespaces/default/postgresteams/{here.system.namespace}"
     team = {"apiVersion": "acid.zalan.do/v1", "kind": "PostgresTeam", "spec": {"additionalMembers": {"acid": ["eve"]}}}
@@ -185,6 +187,7 @@ def test_a_team_in_an_unwatched_namespace_is_in_no_forecast(here: Installation) 
         here.system.call("DELETE", path)
 
 
+@pytest.mark.system
 def test_no_credential_and_no_other_team_is_published(here: Installation) -> None:
     stored = json.dumps(here.cluster.api.get(f"{here.cluster.core}/configmaps"))
     assert [what for what, value in SECRETS.items() if value in stored] == []
@@ -192,6 +195,7 @@ def test_no_credential_and_no_other_team_is_published(here: Installation) -> Non
     assert json.loads(here.published())["options"].get("kubernetes.watched_namespace") == "<withheld>"
 
 
+@pytest.mark.system
 def test_the_settings_follow_the_configuration(here: Installation) -> None:
     """The operator keeps its settings when it rejects a change, and so does the forecast."""
 
@@ -209,6 +213,7 @@ def test_the_settings_follow_the_configuration(here: Installation) -> None:
     eventually(lambda: '"max_instances":5' in here.published(), "the change is published")
 
 
+@pytest.mark.system
 @covers("get", "status", "history", "why", "password", "version", "now", "pg check", "pg list")
 def test_reading(here: Installation) -> None:
     same, user = here.people.same, here.people.user
@@ -223,6 +228,7 @@ def test_reading(here: Installation) -> None:
         assert "forbidden" not in same(*words).text
 
 
+@pytest.mark.system
 @covers("apply", "set", "scale", "hibernate", "wake", "delete")
 def test_changing(here: Installation, tmp_path: Path) -> None:
     same, user, cluster = here.people.same, here.people.user, Cluster(here.cluster.api, "acid-changed")
@@ -239,6 +245,7 @@ def test_changing(here: Installation, tmp_path: Path) -> None:
     assert cluster.api.find(cluster.path) is None
 
 
+@pytest.mark.system
 @covers("pg create", "pg update", "pg scale", "pg add-user", "pg add-db", "pg ext-volume", "pg delete")
 def test_the_verbs_of_the_zalando_plugin(here: Installation, tmp_path: Path) -> None:
     user, cluster = here.people.user, Cluster(here.cluster.api, "acid-plugin")
@@ -252,6 +259,7 @@ def test_the_verbs_of_the_zalando_plugin(here: Installation, tmp_path: Path) -> 
     user.run("pg", "delete", cluster.name, "--yes")
 
 
+@pytest.mark.system
 @covers("config show", "config convert", "login", "run", "report", "doctor")
 def test_what_needs_more_permissions_says_so(here: Installation, tmp_path: Path) -> None:
     user = here.people.user
@@ -274,6 +282,7 @@ def test_what_needs_more_permissions_says_so(here: Installation, tmp_path: Path)
     assert max(len(check["result"] + check["cure"]) for check in checks) < 240
 
 
+@pytest.mark.system
 @covers("render", "validate", "explain", "schema", "helm-values", "crd")
 def test_offline_commands_need_no_permission(here: Installation, tmp_path: Path) -> None:
     minimal, values = str(ROOT / "examples/minimal.yaml"), written(tmp_path, {"configGeneral": {"workers": 2}})
@@ -282,6 +291,7 @@ def test_offline_commands_need_no_permission(here: Installation, tmp_path: Path)
         assert here.people.user.run(*words).text
 
 
+@pytest.mark.system
 @covers("console")
 def test_the_console_uses_the_published_settings(here: Installation) -> None:
     with here.people.user.running("console", "--no-browser", "--port", str(free_port("127.0.0.1"))) as console:
@@ -294,6 +304,7 @@ def test_the_console_uses_the_published_settings(here: Installation) -> None:
     assert "not seen" not in text
 
 
+@pytest.mark.system
 def test_a_viewer_is_told_what_is_missing(here: Installation) -> None:
     viewer = here.people.account("viewer", aggregated(here.people.roles, "view"), "list acid.zalan.do postgresqls")
     planned = viewer.run("plan", NAME, "-o", "json").data
@@ -301,12 +312,14 @@ def test_a_viewer_is_told_what_is_missing(here: Installation) -> None:
     assert any("may not read Secret" in sentence for sentence in planned["notSeen"])
 
 
+@pytest.mark.system
 def test_without_the_charts_roles_the_error_names_the_value(here: Installation) -> None:
     user = here.people.account("plain", aggregated([], "edit"), "create apps statefulsets")
     assert "rbac.createAggregateClusterRoles=true" in user.run("get", code=1).err
     assert "rbac.createAggregateClusterRoles=true" in user.run("doctor", "--cluster", "-o", "json").out
 
 
+@pytest.mark.system
 def test_without_published_settings_there_is_no_false_forecast(here: Installation, tmp_path: Path) -> None:
     """The cluster belongs to an operator that publishes nothing, such as an earlier release."""
     user, cluster = here.people.user, Cluster(here.cluster.api, "acid-earlier")

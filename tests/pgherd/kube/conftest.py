@@ -58,7 +58,7 @@ def real_server() -> str:
     return "schemaless_server"
 
 
-@pytest.fixture(params=["localkube", "kube-apiserver"])
+@pytest.fixture(params=["localkube", pytest.param("kube-apiserver", marks=pytest.mark.system)])
 async def server(request: pytest.FixtureRequest, tmp_path: Path, real_server: str) -> AsyncIterator[Server]:
     if request.param == "kube-apiserver":
         yield Server(request.getfixturevalue(real_server).kubeconfig)

@@ -81,6 +81,7 @@ async def renewal(kube: Kube, namespace: str) -> str:
     return (await kube.get(LEASES.at(namespace, "pgherd"))).metadata.resource_version
 
 
+@pytest.mark.system
 async def test_one_of_two_leads_and_releases_the_lease_when_it_stops(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     one = candidate(kube, namespace, "one", **PATIENT)
@@ -106,6 +107,7 @@ async def test_one_of_two_leads_and_releases_the_lease_when_it_stops(kube: Kube)
     assert await holder(kube, namespace) in ("", None)
 
 
+@pytest.mark.system
 async def test_a_killed_leader_is_replaced_only_after_its_lease_expires(server: Server, kube: Kube) -> None:
     namespace = await new_namespace(kube)
     program = (sys.executable, "-c", PROCESS, str(server.kubeconfig), namespace)
@@ -124,6 +126,7 @@ async def test_a_killed_leader_is_replaced_only_after_its_lease_expires(server: 
     await two.stop()
 
 
+@pytest.mark.system
 async def test_a_leader_whose_event_loop_hangs_loses_its_lease(local: Server, local_kube: Kube) -> None:
     namespace = await new_namespace(local_kube)
     hanging = PROCESS.replace("await asyncio.Event().wait()", "sys.stdin.read()")
@@ -139,6 +142,7 @@ async def test_a_leader_whose_event_loop_hangs_loses_its_lease(local: Server, lo
     await two.stop()
 
 
+@pytest.mark.system
 async def test_a_leader_whose_computation_hangs_gives_up_its_lease(local_kube: Kube) -> None:
     namespace, lane, end = await new_namespace(local_kube), Lane("a test", patience=0.2), threading.Event()
     election = Election(local_kube, LeaseSettings(namespace, identity="one", **PATIENT))
@@ -151,6 +155,7 @@ async def test_a_leader_whose_computation_hangs_gives_up_its_lease(local_kube: K
     await job
 
 
+@pytest.mark.system
 async def test_only_one_of_many_takes_a_free_lease(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     many = [candidate(kube, namespace, f"c{number}") for number in range(5)]
@@ -161,6 +166,7 @@ async def test_only_one_of_many_takes_a_free_lease(kube: Kube) -> None:
         await one.stop()
 
 
+@pytest.mark.system
 async def test_a_candidate_that_is_stopped_before_it_knows_that_it_leads(local: Server, local_kube: Kube) -> None:
     """The Lease was created, the response was lost, and then the candidate was stopped."""
     namespace = await new_namespace(local_kube)
@@ -173,6 +179,7 @@ async def test_a_candidate_that_is_stopped_before_it_knows_that_it_leads(local: 
     assert await holder(local_kube, namespace) == ""
 
 
+@pytest.mark.system
 async def test_without_permission_for_leases_the_record_is_stored_elsewhere(local: Server, local_kube: Kube) -> None:
     """The Zalando operator's role is such a case. Two such operators still see each other."""
     namespace = await new_namespace(local_kube)
@@ -189,6 +196,7 @@ async def test_without_permission_for_leases_the_record_is_stored_elsewhere(loca
     await two.stop()
 
 
+@pytest.mark.system
 async def test_a_starting_server_does_not_move_candidates_to_another_record(local: Server, local_kube: Kube) -> None:
     namespace = await new_namespace(local_kube)
     local.faults.add("status", resource="leases.*", code=403, times=MAX_REFUSALS - 1)
@@ -198,6 +206,7 @@ async def test_a_starting_server_does_not_move_candidates_to_another_record(loca
     await one.stop()
 
 
+@pytest.mark.system
 async def test_a_server_that_refuses_everything_for_a_while_makes_no_second_leader(
     local: Server, local_kube: Kube
 ) -> None:
@@ -218,6 +227,7 @@ async def test_a_server_that_refuses_everything_for_a_while_makes_no_second_lead
     await two.stop()
 
 
+@pytest.mark.system
 async def test_work_that_ends_or_fails_releases_the_lease(kube: Kube) -> None:
     namespace = await new_namespace(kube)
 
@@ -235,6 +245,7 @@ async def test_work_that_ends_or_fails_releases_the_lease(kube: Kube) -> None:
     assert not await holder(kube, namespace)
 
 
+@pytest.mark.system
 async def test_a_lease_that_another_client_takes_ends_the_work(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     one = candidate(kube, namespace, "one")
@@ -248,6 +259,7 @@ async def test_a_lease_that_another_client_takes_ends_the_work(kube: Kube) -> No
     assert await holder(kube, namespace) == "thief", "what is not ours is not given back"
 
 
+@pytest.mark.system
 async def test_a_lease_that_another_client_touches_or_deletes(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     one = candidate(kube, namespace, "one")
@@ -261,6 +273,7 @@ async def test_a_lease_that_another_client_touches_or_deletes(kube: Kube) -> Non
         one.task.result()
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     ("action", "more"), [("hang", {"seconds": 600}), ("status", {"code": 500}), ("cut-before", {})]
 )
@@ -280,6 +293,7 @@ async def test_renewals_that_fail_until_the_deadline_end_the_work_in_time(
     assert one.election._deadline - start <= SHORT["renew"], "its fence held after another one could have started"
 
 
+@pytest.mark.system
 async def test_a_renewal_whose_response_is_lost_keeps_the_lease(local: Server, local_kube: Kube) -> None:
     namespace = await new_namespace(local_kube)
     one = candidate(local_kube, namespace, "one")
@@ -295,6 +309,7 @@ async def test_a_renewal_whose_response_is_lost_keeps_the_lease(local: Server, l
     await one.stop()
 
 
+@pytest.mark.system
 async def test_a_standby_survives_a_server_that_is_unreachable(local: Server, local_kube: Kube) -> None:
     namespace = await new_namespace(local_kube)
     local.faults.add("status", resource="leases.coordination.k8s.io", code=500, times=3)
@@ -304,6 +319,7 @@ async def test_a_standby_survives_a_server_that_is_unreachable(local: Server, lo
     await one.stop()
 
 
+@pytest.mark.system
 async def test_renewals_do_not_wait_for_the_request_budget(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     one = candidate(kube, namespace, "one")
@@ -316,6 +332,7 @@ async def test_renewals_do_not_wait_for_the_request_budget(kube: Kube) -> None:
     await one.stop()
 
 
+@pytest.mark.system
 async def test_the_effects_of_a_leader_stop_with_its_leadership(local: Server, local_kube: Kube) -> None:
     namespace = await new_namespace(local_kube)
     election = Election(local_kube, LeaseSettings(namespace, **SHORT))  # type: ignore[arg-type]

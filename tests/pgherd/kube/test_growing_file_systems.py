@@ -10,7 +10,7 @@ import pytest
 
 from pgherd.act.volumes import GROW
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root mounts")
+pytestmark = [pytest.mark.system, pytest.mark.skipif(os.geteuid() != 0, reason="only root mounts")]
 
 ON_A_DISK = """
 set -e

@@ -16,6 +16,8 @@ from tests.pgherd.kube.following import BRISK, Following, following, names, show
 from tests.pgherd.kube.manifests import config_map
 from tests.support.host.polling import until
 
+pytestmark = pytest.mark.system
+
 RESOURCE = "configmaps"
 
 

@@ -10,6 +10,8 @@ from pathlib import Path
 from types import FrameType
 from typing import Any
 
+import pytest
+
 import pgherd
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import CONFIG_MAPS, LEASES, PODS, POSTGRESQLS
@@ -19,6 +21,8 @@ from tests.pgherd.kube.conftest import Server, new_namespace
 from tests.pgherd.kube.resources import cluster
 from tests.support.host.addresses import free_address
 from tests.support.host.polling import until
+
+pytestmark = pytest.mark.system
 
 SILENT = free_address()
 LABELS = {"application": "spilo", "cluster-name": "acid-a"}

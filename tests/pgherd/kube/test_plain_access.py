@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import base64
-import shutil
 import ssl
 import subprocess
 from collections.abc import AsyncIterator, Callable
@@ -128,7 +127,6 @@ CHUNKED = b'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n16\r\n{"gitVers
 
 
 @pytest.mark.parametrize("whole", [True, False])
-@pytest.mark.skipif(shutil.which("openssl") is None, reason="no openssl: apt-get install openssl")
 async def test_certificates_are_verified_and_a_truncated_response_is_an_error(
     local: Server, tmp_path: Path, whole: bool
 ) -> None:

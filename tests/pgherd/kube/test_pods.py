@@ -17,6 +17,8 @@ from pgherd.kube.execute import Command, attended, execute
 from pgherd.kube.resources import PODS, Ref
 from tests.support.kube.local_machine import LocalMachine, local_machine
 
+pytestmark = pytest.mark.system
+
 SCRIPT = "echo one; echo 'zwei ä'; exec sleep 600"
 
 

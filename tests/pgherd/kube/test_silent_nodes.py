@@ -25,7 +25,7 @@ from tests.pgherd.kube.conftest import new_namespace, serve_postgresqls
 from tests.support.host.addresses import free_address
 from tests.support.host.polling import until
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="needs socket filters")
+pytestmark = [pytest.mark.system, pytest.mark.skipif(sys.platform != "linux", reason="needs socket filters")]
 
 SO_ATTACH_FILTER = 26
 DROP_EVERY_PACKET = struct.pack("HBBI", 0x06, 0, 0, 0)

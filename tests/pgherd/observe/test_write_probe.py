@@ -5,12 +5,16 @@ from __future__ import annotations
 import asyncio
 from dataclasses import replace
 
+import pytest
+
 from pgherd.observe import write_probe
 from pgherd.observe.write_probe import SLOW, WriteProbe
 from pgherd.postgres.connection import connect, fetch
 from tests.support.host.addresses import free_port
 from tests.support.host.polling import PATIENCE, until
 from tests.support.servers.postgresql_server import running_server
+
+pytestmark = pytest.mark.system
 
 LONG = 2 * SLOW
 

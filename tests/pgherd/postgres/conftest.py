@@ -10,9 +10,9 @@ from localkube.node import packages
 from pgherd.postgres.connection import Connection, connect
 from tests.support.servers.postgresql_server import Server, running_server
 
-ALL_MAJORS = {12: [], 14: [pytest.mark.long], 16: [pytest.mark.long], 18: [], 19: [pytest.mark.long]}
+ALL_MAJORS = {12: [pytest.mark.system], 14: [pytest.mark.long], 16: [pytest.mark.long], 18: [], 19: [pytest.mark.long]}
 MAJORS = {major: marks for major, marks in ALL_MAJORS.items() if major in packages.MAJORS + packages.PREVIEWS}
-"""Versions with their marks. `make test` uses the oldest and the newest final one."""
+"""Versions with their marks. `make test` uses the newest final one, and `make test-system` the oldest."""
 
 
 @pytest.fixture(

@@ -330,6 +330,7 @@ def _spec(names: Names) -> dict[str, Any]:
     }
 
 
+@pytest.mark.system
 @pytest.mark.xdist_group("attacks")
 @pytest.mark.parametrize("name", list(ATTACKS)[:: 1 if EVERYTHING else 3])
 async def test_an_attack_succeeds_elsewhere_and_not_here(trouble: Server, name: str) -> None:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-import shutil
 import signal
 import traceback
 from dataclasses import replace
@@ -118,14 +117,12 @@ async def test_settings_of_the_session(conn: Connection) -> None:
     }
 
 
-@pytest.mark.skipif(shutil.which("openssl") is None, reason="no openssl: apt-get install openssl")
 async def test_self_signed_certificate_is_encryption_enough() -> None:
     with running_server(17, tls=True) as server:
         async with connect(replace(server.address(), sslmode="require")) as conn:
             assert await fetch(conn, "SELECT ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()") == [(True,)]
 
 
-@pytest.mark.skipif(shutil.which("openssl") is None, reason="no openssl: apt-get install openssl")
 async def test_an_unverified_server_receives_no_credentials() -> None:
     with running_server(17, tls=True) as server:
         identity = ServerIdentity("self-signed", (server.log.parent / "data" / "server.crt").read_text())

@@ -38,7 +38,7 @@ from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, Server, 
 
 PASSWORD = Secret('an "odd" password\\')
 
-pytestmark = pytest.mark.xdist_group("pgbouncer")
+pytestmark = [pytest.mark.system, pytest.mark.xdist_group("pgbouncer")]
 
 
 @pytest.fixture(scope="module", params=[14, 18], ids=lambda major: f"pg{major}")

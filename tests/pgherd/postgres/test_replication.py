@@ -18,7 +18,7 @@ from pgherd_instance.replication import subscriptions
 from tests.pgherd.plan.worlds import LEADER, REPLICA, make_cluster
 from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, Server, running_server
 
-pytestmark = pytest.mark.xdist_group("replication")
+pytestmark = [pytest.mark.system, pytest.mark.xdist_group("replication")]
 
 FEED = {"type": "logical", "database": "postgres", "plugin": "pgoutput"}
 LOGICAL = {"postgresql": {"parameters": {"wal_level": "logical"}}}

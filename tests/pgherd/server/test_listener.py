@@ -107,6 +107,7 @@ async def test_an_idle_connection_does_not_block_the_shutdown() -> None:
         writer.close()
 
 
+@pytest.mark.system
 async def test_a_taken_port_is_named_and_the_operator_works(world: World) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         place = f"127.0.0.1:{taken.getsockname()[1]}"
@@ -120,6 +121,7 @@ async def test_a_taken_port_is_named_and_the_operator_works(world: World) -> Non
             assert not operator.url
 
 
+@pytest.mark.system
 async def test_off_disables_the_listener_and_an_invalid_value_stops_the_start(world: World) -> None:
     async with world.operator("--listen", "off") as operator:
         await until(lambda: world.holder(), "it leads")

@@ -8,9 +8,13 @@ import time
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from pgherd import __version__
 from tests.pgherd.server.conftest import NAMESPACE, RESOURCES, Operator, Scrape, World
 from tests.support.host.polling import until
+
+pytestmark = pytest.mark.system
 
 DOCUMENTATION = Path(__file__).resolve().parents[3] / "docs/monitoring.md"
 SERIES_PER_CLUSTER = 23

@@ -11,6 +11,8 @@ from tests.pgherd.server.conftest import NAMESPACE, RESOURCES, World
 from tests.support.host.polling import until
 from tests.support.kube.event_streams import EVENT_STREAMS
 
+pytestmark = pytest.mark.system
+
 
 async def test_the_operator_is_live_before_it_is_ready_and_ready_when_all_is_listed(world: World) -> None:
     # Refused, not hanging: the operator asks again after a second or so, when the rule is gone.

@@ -55,6 +55,7 @@ def prepare(world: World) -> None:
     )
 
 
+@pytest.mark.system
 async def test_every_page_has_its_shape_and_shows_no_secret_whichever_operator_is_asked(world: World) -> None:
     prepare(world)
     async with world.serving() as leader, world.serving() as standby:

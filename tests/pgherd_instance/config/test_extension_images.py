@@ -24,6 +24,8 @@ from pgherd_instance.postgres.extended_installation import provide
 from tests.support.servers.extension_images import NAME, write_image
 from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, binaries, running_server
 
+pytestmark = pytest.mark.system
+
 
 @pytest.fixture
 def root() -> Iterator[Path]:

@@ -138,7 +138,7 @@ def test_failsafe_mode_keeps_the_primary(pods: Pods, etcd: Etcd, family: str, ti
     started = primary.sql("SELECT pg_postmaster_start_time()")
     survives(pods, etcd.frozen(), primary, replica)
     survives(pods, etcd.down(), primary, replica)
-    assert (primary.sql("SELECT pg_postmaster_start_time()"), replica.is_primary()) == (started, False)
+    assert (primary.sql("SELECT pg_postmaster_start_time()"), replica.is_promoted()) == (started, False)
 
 
 @pytest.mark.long
@@ -183,8 +183,8 @@ def test_a_member_with_another_etcd_waits(pods: Pods, etcd: Etcd) -> None:
         replica.variables = {**replica.variables, "ETCD3_HOSTS": other.host}
         replica.start()
         reason = f"but {primary.name} runs as its primary"
-        wait("it waits or leads", lambda: replica.log().count(reason) > 1 or replica.is_primary(), replica)
-        assert (replica.is_primary(), other.keys(), role_label(pods, replica)) == (False, {}, "None")
+        wait("it waits or leads", lambda: replica.log().count(reason) > 1 or replica.is_promoted(), replica)
+        assert (replica.is_promoted(), other.keys(), role_label(pods, replica)) == (False, {}, "None")
         wait("it says why", lambda: reason in annotations(pods, f"pods/{replica.name}").get(PROBLEM, ""), replica)
 
 
@@ -204,8 +204,8 @@ def test_only_the_last_primary_leads_in_another_etcd(pods: Pods, etcd: Etcd, has
             pod.variables = {**pod.variables, "ETCD3_HOSTS": other.host}
         replica.start()
         reason = f"{primary.name} was the last primary"
-        wait("it waits or leads", lambda: replica.log().count(reason) > 1 or replica.is_primary(), replica)
-        assert not replica.is_primary()
+        wait("it waits or leads", lambda: replica.log().count(reason) > 1 or replica.is_promoted(), replica)
+        assert not replica.is_promoted()
         primary.start()
         wait("the replica follows", replica.is_streaming, replica, primary)
         assert primary.sql("SELECT to_regclass('written')") == "written"

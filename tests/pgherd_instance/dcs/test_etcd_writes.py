@@ -5,7 +5,11 @@ from __future__ import annotations
 import subprocess
 import sys
 
+import pytest
+
 from tests.support.servers.etcd_server import etcd_server
+
+pytestmark = pytest.mark.system
 
 # Patroni's watches never end, so the members run in a process of their own.
 END_OF_THE_PAUSE = """

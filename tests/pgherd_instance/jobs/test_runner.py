@@ -45,7 +45,7 @@ def replace_pod(pods: Pods, pod: Pod) -> None:
 def test_a_job_runs_once_and_its_report_outlives_the_pod(pods: Pods) -> None:
     pod = pods.make("once-0", 18, KUBERNETES_USE_CONFIGMAPS="true")
     pod.start()
-    wait("it has the leader lock", lambda: pod.patroni("leader"), pod)
+    wait("it has the leader lock", pod.is_primary, pod)
     assert submit(pod, kind="brew") == {"error": "the image does not know the request brew", "is_unknown": True}
     assert "one line of JSON" in submit(pod, kind=7)["error"]
     assert submit(pod, kind="upgrade", goal="cancel") == {"result": False}
@@ -70,7 +70,7 @@ def test_a_job_waits_for_its_goal_and_starts_again_in_a_new_pod(pods: Pods) -> N
     pod = pods.make("goals-0", 17, KUBERNETES_USE_CONFIGMAPS="true")
     (pod.root / "usr/lib/postgresql/18").symlink_to(binaries(18))
     pod.start()
-    wait("it has the leader lock", lambda: pod.patroni("leader"), pod)
+    wait("it has the leader lock", pod.is_primary, pod)
     job = {"kind": "upgrade", "id": "a/1"}
     prepare = {**job, "goal": "prepare", "arguments": {"version": "18", "members": 1}}
     assert submit(pod, **prepare) == {"result": True}
@@ -86,7 +86,7 @@ def test_a_job_waits_for_its_goal_and_starts_again_in_a_new_pod(pods: Pods) -> N
     assert report(pods, pod)["message"] == "the preparation was interrupted"
     replace_pod(pods, pod)
     wait("it is published again", lambda: report(pods, pod).get("phase") == "check", pod)
-    wait("it leads again", lambda: pod.is_primary() and pod.patroni("leader"), pod)
+    wait("it leads again", pod.is_primary, pod)
     assert submit(pod, **prepare) == {"result": True}
     await_preparation(pods, pod)
     assert submit(pod, **job, goal="pause") == {"result": True}

@@ -26,6 +26,7 @@ def conninfo(server: Server, user: str, password: str) -> str:
     return make_conninfo(host=address.host, port=address.port, user=user, password=password, dbname="postgres")
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("method", ["scram-sha-256", "md5"])
 def test_passwords_are_kept(server: Server, method: str) -> None:
     admin = conninfo(server, "postgres", server.address().password.reveal())
@@ -54,6 +55,7 @@ def test_passwords_are_kept(server: Server, method: str) -> None:
             psycopg.connect(conninfo(server, "standby", previous)).close()
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("method", ["scram-sha-256", "md5"])
 def test_verifiers_from_the_server_match(server: Server, method: str) -> None:
     admin = conninfo(server, "postgres", server.address().password.reveal())

@@ -44,6 +44,7 @@ def test_the_log_of_a_failed_tool_is_quoted(tmp_path: Path, is_absolute: bool) -
     assert "out of shared memory" in error_message(CompletedProcess([], 1, output, ""), tmp_path)
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("major", [17, pytest.param(18, marks=pytest.mark.long)])
 def test_the_old_server_can_lock_all_tables_without_a_change_that_replicas_see(tmp_path: Path, major: int) -> None:
     locks = "SELECT count(pg_advisory_lock(n)) FROM generate_series(1, 30000) n"

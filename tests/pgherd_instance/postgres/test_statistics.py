@@ -5,11 +5,14 @@ from __future__ import annotations
 import os
 
 import psycopg
+import pytest
 
 from pgarchive.progress import Progress
 from pgherd_instance.jobs.upgrade.finish import TABLES
 from pgherd_instance.postgres.statistics import analyze_databases
 from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, binaries, running_server
+
+pytestmark = pytest.mark.system
 
 # Like the table postgres_log, when a log file has the lines of an older version.
 UNREADABLE = """

@@ -16,6 +16,7 @@ from psycopg.conninfo import make_conninfo
 from tests.pgherd_instance.api_server import ApiServer
 from tests.pgherd_instance.jobs.upgrade.upgrades import report, upgrade
 from tests.pgherd_instance.pods import DCS, INITDB, Pod, Pods, running, wait
+from tests.support.host.tools import unavailable
 from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, Server, binaries, running_server
 
 pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("subscriptions")]
@@ -143,7 +144,7 @@ def with_pg_cron(pods: Pods) -> Path:
     folder, package = pods.folder / "pg_cron", f"postgresql-{MAJOR}-cron"
     folder.mkdir()
     if not shutil.which("apt-get") or subprocess.call(["apt-get", "download", "-qq", package], cwd=folder):
-        pytest.skip(f"needs Debian's package {package}")
+        unavailable(f"needs Debian's package {package}")
     subprocess.run(["dpkg-deb", "-x", *folder.glob("*.deb"), folder], check=True)
     installation = shutil.copytree(binaries(MAJOR), pods.folder / "installation", symlinks=True)
     command = [installation / "bin/pg_config", "--pkglibdir", "--sharedir"]

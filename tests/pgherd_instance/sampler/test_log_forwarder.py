@@ -36,6 +36,7 @@ def append(file: Path, text: str) -> None:
         stream.write(text)
 
 
+@pytest.mark.system
 def test_records_equal_the_servers_own_jsonlog_except_for_passwords() -> None:
     with running_shop(log_destination="csvlog,jsonlog") as shop:
         for statement in ('SELECT\n"a,""b" FROM nothing', "ALTER ROLE absent PASSWORD 'hunter2'", "SELECT 1 / 0"):
@@ -99,6 +100,7 @@ SECRET_STATEMENTS = (
 )
 
 
+@pytest.mark.system
 def test_no_secret_is_forwarded_and_no_constant_is_stored() -> None:
     with running_shop(log_statement="all", log_min_duration_statement="0") as shop:
         for statement in (*SECRET_STATEMENTS, "SELECT 'the end'"):

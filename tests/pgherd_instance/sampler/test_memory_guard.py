@@ -25,6 +25,7 @@ LIMIT = 200 * 2**20
 LARGE = "SELECT pg_sleep(600), length(text) FROM (SELECT repeat(note, 8000000) AS text FROM orders OFFSET 0) AS t"
 
 
+@pytest.mark.system
 def test_only_the_largest_session_ends_and_only_at_the_limit(shop: Shop) -> None:
     def check(fraction: float) -> None:
         (shop.group.root / "memory.stat").write_text(f"anon {int(fraction * LIMIT)}\nfile {LIMIT}\nshmem 0\n")
@@ -49,6 +50,7 @@ def test_only_the_largest_session_ends_and_only_at_the_limit(shop: Shop) -> None
     assert (cause.cause, cause.title) == (Kind.OUT_OF_MEMORY, "a statement of reports exceeded the memory limit")
 
 
+@pytest.mark.system
 def test_a_backup_ends_before_any_session_does(shop: Shop) -> None:
     shop.group.root.mkdir()
     (shop.group.root / "memory.max").write_text(f"{LIMIT}\n")

@@ -14,6 +14,8 @@ from pgherd_instance.sampler.planner import TIMED_OUT, Subject, examine
 from tests.pgherd_instance.sampler.shops import Shop
 from tests.support.host.polling import eventually
 
+pytestmark = pytest.mark.system
+
 # Planning calls an immutable function, and the planned table then tells who the caller was.
 WHO = """CREATE FUNCTION is_superuser() RETURNS boolean IMMUTABLE LANGUAGE plpgsql
     AS $$ BEGIN RETURN (SELECT rolsuper FROM pg_roles WHERE rolname = session_user); END $$"""

@@ -19,6 +19,8 @@ from tests.pgherd_instance.sampler.plants import exhaust_connections
 from tests.pgherd_instance.sampler.shops import Shop, running_shop
 from tests.support.host.polling import eventually
 
+pytestmark = pytest.mark.system
+
 WAITING = "wait_event_type = 'Lock'"
 SAMPLERS = f"SELECT count(*) FROM pg_stat_activity WHERE application_name = '{APPLICATION}'"
 

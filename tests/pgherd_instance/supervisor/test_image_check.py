@@ -22,6 +22,8 @@ from tests.pgherd_instance.queries import rows
 from tests.support.servers.extension_images import NAME, write_image
 from tests.support.servers.postgresql_server import Server, binaries, running_server
 
+pytestmark = pytest.mark.system
+
 
 @pytest.fixture(scope="module")
 def extended() -> Iterator[Path]:

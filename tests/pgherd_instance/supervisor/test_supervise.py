@@ -12,6 +12,8 @@ import pytest
 from pgherd_instance.system import reexec
 from tests.pgherd_instance.supervisor.supervised import PATIENCE, supervised, wait_for
 
+pytestmark = pytest.mark.system
+
 # Like Patroni's postmaster, the orphans have another session and parent. They ignore SIGTERM.
 ORPHAN = (
     "setsid sh -c 'trap \"\" TERM; echo $$ > orphan; exec sleep 1000' & while ! test -s orphan; do sleep 0.01; done;"

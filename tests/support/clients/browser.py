@@ -21,7 +21,9 @@ from playwright.sync_api import Browser, ConsoleMessage, Page, sync_playwright
 
 from tests.support.host.addresses import free_port
 from tests.support.host.fetched import from_npm
+from tests.support.host.tools import unavailable
 from tests.support.kube.api_client import PATIENCE, eventually
+from tests.support.suite.tiers import refuse_in_quick_tier
 
 MILLISECONDS = 1000 * PATIENCE
 """Timeout for any action on a page."""
@@ -38,10 +40,11 @@ def chromium() -> Iterator[Browser]:
 
     No other event loop may run in this thread meanwhile.
     """
+    refuse_in_quick_tier("a browser")
     program = shutil.which("chromium") or shutil.which("google-chrome")
     if program is None:
         assert not os.environ.get("PGHERD_BROWSER"), "PGHERD_BROWSER is set, and there is no chromium"
-        pytest.skip("no chromium on the PATH")
+        unavailable("no chromium on the PATH")
     with sync_playwright() as playwright:
         yield playwright.chromium.launch(executable_path=program, args=["--disable-background-networking"])
 

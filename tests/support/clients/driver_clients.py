@@ -21,6 +21,7 @@ import pytest
 
 from tests.support.clients.example_clients import EXAMPLES
 from tests.support.host.fetched import fetched, from_npm
+from tests.support.host.tools import require
 from tests.support.kube.api_client import eventually
 
 PROGRAMS = Path(__file__).parent / "drivers"
@@ -32,8 +33,7 @@ POOLED_SESSIONS = 6
 
 def jdbc() -> Path:
     """Return a folder with the driver that the Java example uses. Skips without Maven."""
-    if not shutil.which("mvn"):
-        pytest.skip("no JDBC driver: install Maven")
+    require("mvn")
 
     def install(folder: Path) -> None:
         shutil.copy(EXAMPLES / "java/pom.xml", folder)

@@ -7,7 +7,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-import pytest
+from tests.support.host.tools import require
 
 EXAMPLES = Path(__file__).resolve().parents[3] / "examples/lost-commit"
 SQL = (EXAMPLES / "lost_commit.sql").read_bytes()
@@ -18,8 +18,7 @@ def build(language: str, folder: Path) -> list[str]:
     if language == "python":
         return [sys.executable, str(EXAMPLES / "python/lost_commit.py")]
     tool = {"java": "mvn", "go": "go"}[language]
-    if shutil.which(tool) is None:
-        pytest.skip(f"needs {tool}")
+    require(tool)
     copy = shutil.copytree(EXAMPLES / language, folder / language)
     if language == "go":
         subprocess.run(["go", "build", "-o", "example", "."], cwd=copy, check=True)

@@ -8,11 +8,10 @@ import subprocess
 from collections.abc import Callable
 from pathlib import Path
 
-import pytest
-
 from tests.support.clients.driver_clients import NODE_PG
 from tests.support.clients.example_clients import EXAMPLES
 from tests.support.host.fetched import fetched, from_pypi
+from tests.support.host.tools import require
 
 PROGRAMS = Path(__file__).parent / "frameworks"
 PYTHON = ("django==5.2.*", "dj-database-url==3.1.*", "psycopg[binary]", "sqlalchemy[asyncio]==2.1.*", "asyncpg==0.32.*")
@@ -67,8 +66,7 @@ def with_java(program: str) -> list[str]:
 
 
 def _built(tool: str, name: str, install: Callable[[Path], None]) -> Path:
-    if not shutil.which(tool):
-        pytest.skip(f"no {name}: install {tool}")
+    require(tool)
     return fetched(name, install)
 
 

@@ -13,6 +13,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.host.tools import require, unavailable
+
 PROMETHEUS = "prometheus"
 """Debian's package has the server and promtool, and needs no library but the C library."""
 
@@ -34,8 +36,7 @@ def fetched(name: str, install: Callable[[Path], None]) -> Path:
 
 def from_npm(package: str) -> Path:
     """A folder with ``node_modules`` for a package with its version. Skips without Node.js and npm."""
-    if not shutil.which("node") or not shutil.which("npm"):
-        pytest.skip(f"no {package}: install Node.js with npm")
+    require("npm")
 
     def install(folder: Path) -> None:
         _run(folder, "npm", "install", "--silent", "--no-audit", "--no-fund", "--prefix", str(folder), package)
@@ -43,7 +44,7 @@ def from_npm(package: str) -> Path:
     try:
         return fetched(package, install)
     except subprocess.CalledProcessError as error:
-        pytest.skip(f"npm does not give {package}: {str(error.stderr).strip()[-200:]}")
+        unavailable(f"npm does not give {package}: {str(error.stderr).strip()[-200:]}")
 
 
 def from_pypi(package: str, *others: str) -> Path:
@@ -62,8 +63,7 @@ def from_pypi(package: str, *others: str) -> Path:
 
 def from_maven(artifact: str) -> Path:
     """A folder with the content of the archive ``GROUP:NAME:VERSION:TYPE``. Skips without Maven."""
-    if not shutil.which("mvn"):
-        pytest.skip(f"no {artifact}: install Maven")
+    require("mvn")
 
     def install(folder: Path) -> None:
         _run(folder, "mvn", "-B", "-q", "dependency:copy", f"-Dartifact={artifact}", f"-DoutputDirectory={folder}")
@@ -79,8 +79,7 @@ def from_maven(artifact: str) -> Path:
 
 def from_go(package: str) -> Path:
     """A folder with the program that a Go package with its version is built to. Skips without Go."""
-    if not shutil.which("go"):
-        pytest.skip(f"no {package}: install Go")
+    require("go")
 
     def install(folder: Path) -> None:
         _run(folder, "go", "install", package, GOBIN=str(folder))
@@ -99,7 +98,7 @@ def prometheus(program: str) -> Path:
         return fetched(PROMETHEUS, _unpack_prometheus) / "usr/bin" / program
     except (OSError, subprocess.CalledProcessError) as error:
         reason = getattr(error, "stderr", "") or error
-        pytest.skip(f"no {program}, and apt-get does not give the package {PROMETHEUS}: {str(reason).strip()[-200:]}")
+        unavailable(f"no {program}, and apt-get does not give the package {PROMETHEUS}: {str(reason).strip()[-200:]}")
 
 
 def _unpack_prometheus(folder: Path) -> None:

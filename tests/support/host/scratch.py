@@ -14,6 +14,8 @@ IN_MEMORY = "PGHERD_TEST_IN_MEMORY"
 """A program other than pytest sets this variable to use the memory too."""
 NEEDED = 8 << 30
 """Free bytes below which the disk is used."""
+CREATED: list[Path] = []
+"""The folders that this process has created. Many no longer exist."""
 
 
 def scratch_folder(prefix: str, disk: str | None = None) -> Path:
@@ -30,6 +32,7 @@ def disk_folder(prefix: str, parent: str | None = None) -> Path:
     """Create a folder that does not outlast the run, by default in the temporary directory."""
     folder = Path(tempfile.mkdtemp(prefix=prefix, dir=parent))
     janitor.adopt(folder)
+    CREATED.append(folder)
     return folder
 
 

@@ -11,7 +11,6 @@ import contextlib
 import fcntl
 import json
 import os
-import shutil
 import signal
 import ssl
 import subprocess
@@ -29,6 +28,7 @@ from tests.pgherd.api.scripts import program
 from tests.support.host.addresses import free_port, own_address
 from tests.support.host.polling import eventually
 from tests.support.host.system_processes import signal_all
+from tests.support.host.tools import require, unavailable
 
 DEADLINE = 120.0
 """Deadline in seconds. It is generous because the machine may be slow."""
@@ -211,14 +211,13 @@ def binary(name: str) -> str:
     """Return the path of a control plane program. Skips the test if it is not available."""
     path = Path(os.environ.get("KUBEBUILDER_ASSETS") or program("kube-apiserver").parent) / name
     if not path.exists():
-        pytest.skip(f"{path} does not exist")
+        unavailable(f"{path} does not exist")
     return str(path)
 
 
 def start_kubernetes(folder: Path, *flags: str) -> dict[str, Any]:
     """Start etcd and kube-apiserver with further ``flags``. This takes about 5 s on an idle machine."""
-    if not shutil.which("openssl"):
-        pytest.skip("a real API server needs a key: install openssl")
+    require("openssl")
     address = own_address()
     client, peer, port = (free_port(address) for _ in range(3))
     etcd_url, peer_url = f"http://{address}:{client}", f"http://{address}:{peer}"
@@ -281,7 +280,7 @@ def start_kubernetes(folder: Path, *flags: str) -> dict[str, Any]:
     return {"pids": pids, "url": url}
 
 
-@pytest.fixture(scope="session", params=["localkube", "kubernetes"])
+@pytest.fixture(scope="session", params=["localkube", pytest.param("kubernetes", marks=pytest.mark.system)])
 def kube(request: pytest.FixtureRequest) -> KubeServer:
     """Run the test on localkube and on a real API server."""
     server: KubeServer = request.getfixturevalue(f"{request.param}_server")

@@ -31,6 +31,7 @@ from tests.support.host.system_processes import Process, kill_at_once, signal_al
 from tests.support.kube.api_client import Api, ApiRefusal, eventually
 from tests.support.permissions.operator_account import Granted, render
 from tests.support.safety.invariants import Invariants
+from tests.support.suite.tiers import refuse_in_quick_tier
 
 __all__ = [
     "Api",
@@ -249,6 +250,7 @@ def platform(
     :func:`tests.support.permissions.operator_account.render`. ``limited`` enforces the sizes of claims, for tests that
     need "full-volumes".
     """
+    refuse_in_quick_tier("a platform for clusters")
     if ON_KUBERNETES:
         from tests.support.platform import kubernetes_platform
 

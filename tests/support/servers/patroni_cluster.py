@@ -23,6 +23,7 @@ from tests.support.host.addresses import free_port
 from tests.support.host.scratch import disk_folder
 from tests.support.kube.kubeservers import KubeServer, own_kubernetes
 from tests.support.servers.postgresql_server import binaries
+from tests.support.suite.tiers import refuse_in_quick_tier
 
 START_SECONDS = 240
 MAJOR = 17
@@ -49,6 +50,7 @@ class PatroniMember:
 @contextmanager
 def patroni_cluster() -> Iterator[tuple[PatroniMember, PatroniMember]]:
     """Two members, the first leads, the second streams; Patroni answers on both."""
+    refuse_in_quick_tier("a Patroni cluster")
     folder = disk_folder("pgherd-patroni-")
     with ExitStack() as stack:
         stack.callback(shutil.rmtree, folder, ignore_errors=True)

@@ -11,13 +11,12 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 
-import pytest
-
 from localkube.node.installation import PackageError
 from localkube.node.pgbouncer import ensure_pgbouncer
 from tests.support.host.addresses import free_port
 from tests.support.host.polling import eventually
 from tests.support.host.scratch import disk_folder
+from tests.support.host.tools import unavailable
 from tests.support.servers.postgresql_server import UNPRIVILEGED_ID, unprivileged
 
 START_SECONDS = 60
@@ -30,7 +29,7 @@ def program() -> Path:
     try:
         return ensure_pgbouncer(cache)
     except PackageError as error:
-        pytest.skip(str(error))
+        unavailable(str(error))
 
 
 @contextmanager

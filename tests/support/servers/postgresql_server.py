@@ -20,6 +20,7 @@ from pgherd.facts.secret import Secret
 from pgherd.postgres.connection import Address
 from tests.support.host.addresses import free_port
 from tests.support.host.scratch import scratch_folder
+from tests.support.host.tools import require
 
 SUPERUSER_PASSWORD = Secret("a superuser's password, with 'quotes' and \\")
 START_SECONDS = 120
@@ -124,6 +125,7 @@ def running_server(
 
 
 def _certificate(data: Path) -> None:
+    require("openssl")
     command = ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=self-signed", "-days", "9"]
     key, certificate = data / "server.key", data / "server.crt"
     subprocess.run([*command, "-keyout", key, "-out", certificate], check=True, capture_output=True)

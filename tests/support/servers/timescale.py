@@ -10,11 +10,10 @@ import re
 import shutil
 from pathlib import Path
 
-import pytest
-
 from localkube.node import previews
 from localkube.node.installation import install_once
 from localkube.node.packages import patchelf
+from tests.support.host.tools import unavailable
 from tests.support.servers.postgresql_server import binaries
 
 MAJOR, RELEASE = 17, "trixie"
@@ -46,7 +45,7 @@ def without_timescale() -> Path:
 def _package() -> Path:
     """Return the root of TimescaleDB's files, which are moved out of the server's installation."""
     if not previews.is_debian():
-        pytest.skip("no TimescaleDB: it comes from Debian's archive")
+        unavailable("no TimescaleDB: it comes from Debian's archive")
     cache = binaries(MAJOR).parents[1]
     root, origin = cache / f"timescaledb-{CURRENT}", (f"postgresql-{MAJOR}-timescaledb", RELEASE)
     previews.unpack(root, MAJOR, origin, patchelf(cache), lambda *_: None)

@@ -50,7 +50,7 @@ from tests.system.chart.shared_console import (
 
 __all__ = ["ann", "at", "console", "container", "eve", "people", "place", "places", "trusts"]
 
-pytestmark = pytest.mark.xdist_group("chart-console")
+pytestmark = [pytest.mark.system, pytest.mark.xdist_group("chart-console")]
 BELOW = ("", "/history", "/recovery", "/logs", "/edit", "/access", "/configuration", "/delete", "/switchover")
 
 

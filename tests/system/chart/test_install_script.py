@@ -16,7 +16,7 @@ import yaml
 from tests.pgherd.api.scripts import ROOT
 from tests.system.chart.servers import Audited, audited
 
-pytestmark = pytest.mark.xdist_group("install-script")
+pytestmark = [pytest.mark.system, pytest.mark.xdist_group("install-script")]
 
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
 DEPLOYMENT = "/apis/apps/v1/namespaces/pgherd/deployments/pgherd"

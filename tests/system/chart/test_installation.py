@@ -27,7 +27,7 @@ from tests.system.chart.conftest import CHART, Helm
 from tests.system.chart.servers import Audited, audited, operator
 from tests.system.chart.unexercised_rights import NOT_SEEN_HERE, WITHOUT_CLUSTER_WIDE_RIGHTS
 
-pytestmark = pytest.mark.xdist_group("chart-server")
+pytestmark = [pytest.mark.system, pytest.mark.xdist_group("chart-server")]
 
 NAMESPACE = "operators"
 NAME = "demo-pgherd"

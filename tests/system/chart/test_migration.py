@@ -28,7 +28,7 @@ from tests.support.kube.kubectl import Kubectl
 from tests.system.chart.conftest import CHART, Helm
 from tests.system.chart.servers import Audited, audited, operator
 
-pytestmark = pytest.mark.xdist_group("migration")
+pytestmark = [pytest.mark.system, pytest.mark.xdist_group("migration")]
 
 RELEASE = "postgres-operator"
 OPERATORS, CLUSTERS, NAME = "db", "pg-demo", "acid-demo"

@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from tests.support.host.tools import unavailable
 from tests.support.permissions.operator_account import OPERATOR, PODS, Account, Granted, helm, recorded, render
 from tests.support.permissions.rights import Right, granted, used
 
@@ -106,7 +107,7 @@ def test_only_rbac_refusals_count(tmp_path: Path) -> None:
 @pytest.fixture
 def account(tmp_path: Path) -> Account:
     if helm() is None:
-        pytest.skip("no helm. To fix: python hack/installers/programs.py helm")
+        unavailable("no helm. To fix: python hack/installers/programs.py helm")
     from tests.support.kube.api_client import Api
 
     made: Granted = render("pgherd", "pgherd", {"enable_crd_registration": False}, "operator")

@@ -24,7 +24,7 @@ FEW = {"dies before": 1, "dies after": 1}
 HARMLESS = {"annotations", "certificate", "new user", "scale with a pooler", "grow"}
 """Scenarios that remove and restart no member."""
 
-pytestmark = pytest.mark.timeout(3600)
+pytestmark = [pytest.mark.system, pytest.mark.timeout(3600)]
 
 
 @pytest.fixture

@@ -19,6 +19,8 @@ from pgherd.observe.observer import Observer
 from tests.support.host.polling import until
 from tests.system.crash.stage import NAME, OPERATIONS, RESOURCES, Run, stage
 
+pytestmark = pytest.mark.system
+
 
 @pytest.fixture
 async def run(tmp_path: Path) -> AsyncIterator[Run]:

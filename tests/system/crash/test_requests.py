@@ -12,6 +12,8 @@ import pytest
 from pgherd.kube.connection import Connection
 from tests.system.crash.stage import Stage, stage
 
+pytestmark = pytest.mark.system
+
 REQUESTS = {
     "GET ServiceAccount": 2,
     "GET RoleBinding": 2,

@@ -21,7 +21,7 @@ from tests.system.crash.database import KEEPER, Gate
 from tests.system.crash.deaths import EVERYTHING
 from tests.system.crash.stage import NAME, Run, Stage, stage
 
-pytestmark = pytest.mark.xdist_group("crash-rotation")
+pytestmark = [pytest.mark.system, pytest.mark.xdist_group("crash-rotation")]
 
 SECRET = "{}.acid-demo.credentials.postgresql.acid.zalan.do"
 

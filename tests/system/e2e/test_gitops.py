@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 
+from tests.support.host.tools import unavailable
 from tests.support.kube.argo_cd import assess
 from tests.support.kube.operation_objects import ask
 from tests.support.permissions.operator_account import helm
@@ -65,7 +66,7 @@ class Release:
 def apart() -> Iterator[Platform]:
     """An operator that keeps the pods of a cluster on separate nodes, if there are several."""
     if helm() is None:
-        pytest.skip("needs Helm")
+        unavailable("needs Helm")
     with platform({"kubernetes": {"enable_finalizers": True, "enable_pod_antiaffinity": ON_KUBERNETES}}) as made:
         made.operator.start()
         yield made

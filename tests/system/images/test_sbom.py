@@ -14,6 +14,8 @@ from cyclonedx.validation.json import JsonStrictValidator
 
 from tests.system.images.containers import ROOT, image_name, run
 
+pytestmark = pytest.mark.system
+
 
 @pytest.fixture(scope="module")
 def sbom() -> ModuleType:

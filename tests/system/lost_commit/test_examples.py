@@ -15,7 +15,7 @@ from tests.support.servers.pgbouncer_server import running_pgbouncer
 from tests.system.lost_commit.relay import SECONDS, Commit, Relay
 from tests.system.lost_commit.shop import ask, running_shop, running_standby
 
-pytestmark = pytest.mark.xdist_group("lost-commit")
+pytestmark = [pytest.mark.system, pytest.mark.xdist_group("lost-commit")]
 
 POOLER = {"pool_mode": "transaction", "auth_type": "trust", "server_login_retry": "1", "max_prepared_statements": "20"}
 

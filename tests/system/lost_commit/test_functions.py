@@ -14,7 +14,7 @@ from tests.support.clients.example_clients import SQL
 from tests.support.kube.api_client import eventually
 from tests.system.lost_commit.shop import ask, connect, running_shop, running_standby
 
-pytestmark = pytest.mark.xdist_group("lost-commit")
+pytestmark = [pytest.mark.system, pytest.mark.xdist_group("lost-commit")]
 
 
 @pytest.fixture(

@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+import pytest
 import yaml
 from typer.main import get_command
 
@@ -312,6 +313,7 @@ def test_runbooks_name_commands_that_exist() -> None:
             assert set(re.findall(r"(?<= )--?[a-z][a-z-]*", words)) <= options, f"{page.name}: pgherd {verb}{words}"
 
 
+@pytest.mark.system
 def test_alerts(tmp_path: Path) -> None:
     """All cases share one run of promtool."""
     promtool = prometheus("promtool")

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+import pytest
 import yaml
 from grafana_foundation_sdk.cog.encoder import JSONEncoder
 from grafana_foundation_sdk.cog.plugins import register_default_plugins
@@ -40,6 +41,7 @@ def _lost(given: Any, read: Any, place: str = "") -> Iterator[str]:
         yield place
 
 
+@pytest.mark.system
 def test_prometheus_reads_every_expression(tmp_path: Path) -> None:
     rules = [{"record": f"expression:{number}", "expr": expr} for number, (expr, _) in enumerate(expressions())]
     file = tmp_path / "rules.yaml"

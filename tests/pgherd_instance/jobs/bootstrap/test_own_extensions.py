@@ -4,10 +4,14 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from pgherd_instance.jobs.bootstrap import own_extensions, post_init
 from pgherd_instance.postgres import obstacles
 from tests.pgherd_instance.queries import PEOPLE, conninfo, rows
 from tests.support.servers.postgresql_server import running_server
+
+pytestmark = pytest.mark.system
 
 INSTALLED = "SELECT extname FROM pg_extension WHERE extname IN ('pg_stat_statements', 'file_fdw', 'amcheck') ORDER BY 1"
 

@@ -13,7 +13,7 @@ from pgherd_instance.system.errors import InstanceError
 from tests.pgherd_instance.queries import PEOPLE, conninfo, rows
 from tests.support.servers.postgresql_server import Server, running_server
 
-pytestmark = pytest.mark.xdist_group("instance-post-init")
+pytestmark = [pytest.mark.system, pytest.mark.xdist_group("instance-post-init")]
 
 STATE = """
 SELECT oid::text || proname || proacl::text || prosrc FROM pg_proc

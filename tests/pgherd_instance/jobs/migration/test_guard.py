@@ -15,7 +15,7 @@ from tests.pgherd_instance.jobs.migration.databases import in_background, server
 from tests.support.host.addresses import free_port
 from tests.support.host.polling import eventually
 
-pytestmark = pytest.mark.xdist_group("migration-guard")
+pytestmark = [pytest.mark.system, pytest.mark.xdist_group("migration-guard")]
 USER, PATIENCE = role_of("test"), 120
 ALTER, READ, FOREVER = "ALTER TABLE orders ADD x int", "SELECT count(*) FROM orders", "SELECT pg_sleep(600)"
 IGNORES_CANCELS = "BEGIN PERFORM pg_sleep(9); EXCEPTION WHEN query_canceled THEN END"

@@ -16,7 +16,7 @@ from pgjobs import Request
 from pgjobs.migration import READ, STOP, Terms, role_of
 from tests.pgherd_instance.jobs.migration.databases import server_of
 
-pytestmark = pytest.mark.xdist_group("migration-observer")
+pytestmark = [pytest.mark.system, pytest.mark.xdist_group("migration-observer")]
 USER = role_of("rehearsal")
 NEVER = 10_000
 """A limit that no statement reaches, however busy the machine is."""

@@ -24,6 +24,8 @@ from tests.pgherd_instance.jobs.transfer.servers import PASSWORD, Move, cluster,
 from tests.support.platform.platforms import eventually
 from tests.support.servers.postgresql_server import Server
 
+pytestmark = pytest.mark.system
+
 GERMAN = {"timezone": "Europe/Berlin", "datestyle": "iso, dmy", "default_text_search_config": "pg_catalog.german"}
 TOTAL = "CREATE FUNCTION total() RETURNS numeric LANGUAGE sql SECURITY DEFINER AS 'SELECT sum(balance) FROM accounts'"
 ROLES = "SELECT rolname FROM pg_roles WHERE rolname !~ '^pg_' ORDER BY 1"

@@ -28,6 +28,8 @@ from tests.pgherd_instance.jobs.transfer.servers import (
 from tests.support.platform.platforms import eventually
 from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, Server, binaries
 
+pytestmark = pytest.mark.system
+
 READER = "CREATE ROLE reader LOGIN CONNECTION LIMIT 3 PASSWORD 'x'"
 EVERYTHING = """
 CREATE SCHEMA "Odd %s {x}"; CREATE TABLE "Odd %s {x}"."100% {odd}" ("a%s" int PRIMARY KEY, "b{}" text);

@@ -17,6 +17,8 @@ from tests.pgherd_instance.jobs.transfer.servers import Move, Shop, cluster, con
 from tests.support.platform.platforms import eventually
 from tests.support.servers.postgresql_server import Server
 
+pytestmark = pytest.mark.system
+
 DATABASES = 8
 ROUNDS = 10
 WAITING = """

@@ -20,6 +20,8 @@ from pgherd_instance.system.errors import InstanceError
 from tests.pgherd_instance.jobs.transfer.servers import Move, cluster, connect, managed, new_shop, run, traces
 from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, Server
 
+pytestmark = pytest.mark.system
+
 GENERATED = "g int GENERATED ALWAYS AS (n + 1) STORED"
 FULL = "ALTER TABLE {t} REPLICA IDENTITY FULL"
 BY_INDEX = "CREATE UNIQUE INDEX {t}_i ON {t} (n); ALTER TABLE {t} REPLICA IDENTITY USING INDEX {t}_i"

@@ -30,6 +30,8 @@ from tests.support.host.addresses import free_port
 from tests.support.platform.platforms import eventually
 from tests.support.servers.postgresql_server import Server
 
+pytestmark = pytest.mark.system
+
 METHODS = ["logical", pytest.param("dump", marks=pytest.mark.long)]
 TOLERATED = """
 CREATE TABLE readings (value int); CREATE TABLE keyed (id int PRIMARY KEY, value int);

@@ -10,7 +10,7 @@ from pgherd_instance.system.errors import InstanceError
 from tests.pgherd_instance.jobs.transfer.servers import Move, connect, managed, new_shop, run
 from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD
 
-pytestmark = pytest.mark.xdist_group("transfer-subscribers")
+pytestmark = [pytest.mark.system, pytest.mark.xdist_group("transfer-subscribers")]
 
 TABLES = """
 CREATE TABLE price (amount numeric); ALTER TABLE price REPLICA IDENTITY FULL;

@@ -11,6 +11,8 @@ from pgherd_instance.jobs.transfer import check
 from tests.pgherd_instance.jobs.transfer.servers import LOGICAL, Move, Shop, cluster, managed, new_shop, run, traces
 from tests.support.servers.postgresql_server import Server, binaries, running_server
 
+pytestmark = pytest.mark.system
+
 
 def test_an_extension_whose_library_cannot_be_loaded_is_an_obstacle(directory: Path) -> None:
     """The target lists the extension as available."""

@@ -12,6 +12,8 @@ from tests.pgherd_instance.jobs.transfer.servers import Move, cluster, managed, 
 from tests.support.platform.platforms import eventually
 from tests.support.servers.postgresql_server import Server
 
+pytestmark = pytest.mark.system
+
 ITEMS = "CREATE TABLE items (id int PRIMARY KEY); INSERT INTO items VALUES (1);"
 LOG = """
 CREATE TABLE ddl_log (id bigserial PRIMARY KEY, tag text); ALTER TABLE ddl_log OWNER TO app;

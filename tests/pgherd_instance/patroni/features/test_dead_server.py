@@ -89,4 +89,4 @@ def test_without_a_synchronous_standby_a_dead_server_is_restarted(pods: Pods) ->
     pid = postmaster(primary)
     os.kill(pid, signal.SIGKILL)
     wait("it is restarted", lambda: "starting primary after failure" in primary.log() and primary.is_primary(), primary)
-    assert not replica.is_primary()
+    assert not replica.is_promoted()

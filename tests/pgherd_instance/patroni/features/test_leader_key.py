@@ -30,7 +30,7 @@ def test_a_primary_that_is_stopped_while_no_replica_streams(pods: Pods) -> None:
     primary.start()
     wait("it leads again", primary.is_primary, primary, replica)
     assert primary.sql("SELECT to_regclass('written')") == "written"
-    assert not replica.is_primary()
+    assert not replica.is_promoted()
     primary.sql("ALTER ROLE standby LOGIN")
     # The restart began a new timeline. The replica reconnects for it after it has received the previous one.
     primary.sql("CREATE TABLE later ()")

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import shutil
-import socket
 import subprocess
 import time
 from collections.abc import Callable
@@ -16,6 +15,8 @@ import psycopg
 from patroni.__main__ import Patroni
 from patroni.config import Config
 from patroni.log import PatroniLogger
+
+from tests.support.host.addresses import free_port
 
 SMALL = {"unix_socket_directories": "", "fsync": "off", "shared_buffers": "16MB"}
 INITDB = ("--no-sync", "--auth=trust", "--locale=C", "--encoding=UTF8", "--wal-segsize=1")
@@ -35,18 +36,13 @@ def cycle(member: Patroni) -> str:
     return str(message)
 
 
-def _free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        return int(listener.getsockname()[1])
-
-
 @dataclass(frozen=True)
 class Data:
     """A data directory, and its server while no Patroni runs it."""
 
     path: Path
     programs: Path
-    port: int = field(default_factory=_free_port)
+    port: int = field(default_factory=free_port)
 
     def initdb(self) -> Data:
         """Copy a new data directory, which all cases share."""
@@ -101,7 +97,7 @@ class Setting:
 
     def member(self, data: Data, dcs: str = "etcd3", **dynamic: Any) -> Patroni:
         """Return a Patroni that has run no cycle yet. ``dynamic`` is its dynamic configuration."""
-        api, server, volume = f"127.0.0.1:{_free_port()}", f"127.0.0.1:{data.port}", data.path.parent
+        api, server, volume = f"127.0.0.1:{free_port()}", f"127.0.0.1:{data.port}", data.path.parent
         options = (option.removeprefix("--").partition("=") for option in INITDB)
         initdb = [{name: value} if value else name for name, _, value in options]
         configuration = {

@@ -59,6 +59,7 @@ def test_each_fix_has_its_cases() -> None:
     assert modules(Path(fixes.__file__).parent) == modules(Path(__file__).with_name("defects")) == set(SERVERS)
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("fix", [pytest.param(fix, marks=() if fix in QUICK else pytest.mark.long) for fix in SERVERS])
 def test_only_the_original_has_the_defect(fix: str, folder: Path, request: pytest.FixtureRequest) -> None:
     command = [sys.executable, "-m", "tests.pgherd_instance.patroni.fixes.reproduce", fix]

@@ -9,7 +9,11 @@ import sys
 from threading import current_thread
 from types import SimpleNamespace
 
+import pytest
+
 from pgherd_instance.patroni.fixes import termination
+
+pytestmark = pytest.mark.system
 
 PATIENCE = int(os.environ.get("PGHERD_PATIENCE", "240"))
 
