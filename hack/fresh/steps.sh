@@ -35,6 +35,8 @@ step_trial() {
     PGHERD_KUBERNETES_HOME=$(mktemp -d /var/tmp/kubernetes.XXXXXX)
     export PGHERD_KUBERNETES_HOME
     trap 'python3 hack/kubernetes wipe' EXIT
+    # The kubelet opens the kernel's log, which a Debian root lacks.
+    ln -sf null /dev/kmsg
     make kubernetes
     images/build.sh pooler
     image=$(buildah images --format '{{.Name}}:{{.Tag}}' | grep -v ^docker.io | grep /pgherd/pooler:)
