@@ -28,6 +28,8 @@ for candidate in docker podman buildah; do
 done
 if [ -z "$tool" ]; then
     install buildah mmdebstrap
+    # The buildah of Debian 13 needs netavark, which apt omits if the CNI plugins of `make kubernetes` are installed.
+    if apt-cache show netavark >/dev/null 2>&1; then install netavark; fi
     tool=buildah
 fi
 version=$(sed -n 's/^version = "\(.*\)"/\1/p' pyproject.toml | head -1)
