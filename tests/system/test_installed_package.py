@@ -67,7 +67,8 @@ def from_a_git_url(python: Path) -> None:
     git = ("git", f"--git-dir={repository}", f"--work-tree={CHECKOUT}", "-c", "user.name=test", "-c", "user.email=")
     run(*git, "add", "--all")
     run(*git, "commit", "--no-gpg-sign", "--no-verify", "--message=test")
-    run(python, "-m", "pip", "install", f"pgherd[local] @ git+{repository.as_uri()}")
+    # pip 23, which Debian 12 has, refuses a URL without a host.
+    run(python, "-m", "pip", "install", f"pgherd[local] @ git+file://localhost{repository}")
 
 
 def with_the_oldest_dependencies(python: Path) -> None:
