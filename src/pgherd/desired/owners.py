@@ -37,3 +37,11 @@ def child_metadata(
             "ownerReferences": owner_references(ctx),
         }
     )
+
+
+def secret_metadata(ctx: Context, name: str, *, labels: dict[str, str], annotations: dict[str, str]) -> Manifest:
+    """Return the metadata of a Secret. One that outlives the cluster has no owner, or Kubernetes would delete it."""
+    metadata = child_metadata(ctx, name, labels=labels, annotations=annotations)
+    if not (ctx.config.kubernetes.enable_secrets_deletion or ctx.is_temporary_clone):
+        metadata.pop("ownerReferences", None)
+    return metadata

@@ -22,7 +22,7 @@ from pgherd.desired.names import (
     pooler_name,
     service_name,
 )
-from pgherd.desired.owners import child_metadata
+from pgherd.desired.owners import secret_metadata
 from pgherd.desired.poolers.settings import poolers
 from pgherd.facts.certificates import AUTHORITIES
 
@@ -67,5 +67,5 @@ def desired_authority_secret(ctx: Context) -> Manifest:
 
 def tls_secret(ctx: Context, name: str, labels: Labels | None = None) -> Manifest:
     labels = {**full_labels(ctx), **(labels or {})}
-    metadata = child_metadata(ctx, name, labels=labels, annotations=inherited_annotations(ctx))
+    metadata = secret_metadata(ctx, name, labels=labels, annotations=inherited_annotations(ctx))
     return {"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "type": "kubernetes.io/tls"}

@@ -15,6 +15,7 @@ from pgherd.facts.instances import ROLLING_UPDATE_FLAG, TEMPLATE_DIGEST, Instanc
 from pgherd.facts.jobs import SCRIPT
 from pgherd.facts.members import PatroniCluster, PendingChange
 from pgherd.facts.merge_patch import merged
+from pgherd.facts.metadata import OwnerReference
 from pgherd.facts.operations import OperationStatus, PostgresOperation
 from pgherd.facts.pods import Pod
 from pgherd.facts.reads import READS
@@ -318,6 +319,8 @@ def _patch(world: World, step: PatchObject) -> None:
         annotations = merged(dict(resource.metadata.annotations), step.patch["metadata"].get("annotations", {}))
         changed = msgspec.structs.replace(resource.metadata, finalizers=finalizers, annotations=annotations)
         world.observed = replace(world.observed, resource=msgspec.structs.replace(resource, metadata=changed))
+    elif "ownerReferences" in step.patch.get("metadata", {}):
+        _patch_owners(world, step)
     elif step.kind == "PersistentVolumeClaim":
         claim = world.observed.claims[step.name]
         changed_annotations = (step.patch.get("metadata") or {}).get("annotations") or {}
@@ -334,6 +337,13 @@ def _patch(world: World, step: PatchObject) -> None:
         _patch_operation(world, step)
     elif step.kind not in VIEWS:
         raise NotImplementedError(f"a patch of {step.kind}")
+
+
+def _patch_owners(world: World, step: PatchObject) -> None:
+    if (view := world.observed.child(step.kind, step.name, step.namespace)) is not None:
+        owners = msgspec.convert(step.patch["metadata"]["ownerReferences"], tuple[OwnerReference, ...])
+        metadata = msgspec.structs.replace(view.metadata, owner_references=owners)
+        world.put(step.kind, msgspec.structs.replace(view, metadata=metadata))
 
 
 def _patch_operation(world: World, step: PatchObject) -> None:

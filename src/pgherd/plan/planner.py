@@ -46,6 +46,7 @@ from pgherd.plan.databases.rotation import plan_expired_logins, plan_rotation
 from pgherd.plan.databases.schemas import plan_schemas
 from pgherd.plan.databases.secrets import plan_pod_secrets, plan_pooler_secret, plan_role_secrets, plan_sidecar_users
 from pgherd.plan.deletion.finalizer import plan_finalizer
+from pgherd.plan.deletion.kept_objects import plan_kept_objects
 from pgherd.plan.deletion.temporary_clone import plan_clone_expiry
 from pgherd.plan.disturbance import Pass
 from pgherd.plan.leadership.replay_stop import plan_replay_stop
@@ -95,6 +96,8 @@ CONCERNS = (
     Concern("stale primaries", plan_stale_primaries, independent=True),
     # Not independent: if a member cannot join the replica Service, no other member leaves it.
     Concern("replica reads", plan_replica_reads),
+    # Before all other writes to Secrets and claims, which would outdate the version that its patches require.
+    Concern("kept objects", lambda this: plan_kept_objects(this.observed, this.context.config), independent=True),
     discovery := Concern("discovery", plan_discovery, gate=True),
     # Records the template on each pod, which would be wrong if that template cannot be written.
     marks := Concern("marks", plan_marks, needs=(discovery,)),

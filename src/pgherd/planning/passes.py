@@ -46,15 +46,17 @@ from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.held_extensions import removed_extensions
 from pgherd.plan.context import build_context
 from pgherd.plan.databases.creation_notices import creation_notices
+from pgherd.plan.deletion.kept_objects import plan_kept_objects
 from pgherd.plan.deletion.tear_down import FINALIZER, plan_deletion
 from pgherd.plan.image_notices import ignored_settings, image_notices
 from pgherd.plan.leadership.cluster_role import role_change
 from pgherd.plan.load_balancer_notices import load_balancer_notices
 from pgherd.plan.members.template_check import asks_for_needs
 from pgherd.plan.permissions import without_rights
-from pgherd.plan.plan import Plan
+from pgherd.plan.plan import Plan, Section
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.status import StatusFacts
+from pgherd.plan.steps import Wait
 from pgherd.postgres.connection import Address
 from pgherd.postgres.passwords import draw_password
 
@@ -224,8 +226,19 @@ def plan_tear_down(
     resource = observed.resource
     if not gone and resource is not None and FINALIZER not in resource.metadata.finalizers:
         return PlannedPass(observed, Plan(observed.key))
-    plan = without_rights(observed) or plan_deletion(observed, config, now, gone=gone)
+    plan = (
+        without_rights(observed) or _keep_objects(observed, config) or plan_deletion(observed, config, now, gone=gone)
+    )
     return PlannedPass(observed, plan, superuser=_superuser(observed, config))
+
+
+def _keep_objects(observed: Observed, config: OperatorConfiguration) -> Plan | None:
+    """Return the plan that must succeed before the finalizer goes, if kept objects still have an owner."""
+    steps = tuple(plan_kept_objects(observed, config))
+    if not steps:
+        return None
+    then = Wait(reason="the deletion continues once the kept objects have no owner", seconds=1.0)
+    return Plan(observed.key, (Section("deletion", (*steps, then)),))
 
 
 def _superuser(observed: Observed, config: OperatorConfiguration) -> Credential | None:

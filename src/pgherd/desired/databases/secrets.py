@@ -17,7 +17,7 @@ from pgherd.desired.databases.prepared import default_users
 from pgherd.desired.labels import Labels, full_labels, pooler_selector
 from pgherd.desired.manifest import Manifest, present
 from pgherd.desired.names import ServiceRole, secret_name
-from pgherd.desired.owners import child_metadata
+from pgherd.desired.owners import secret_metadata
 from pgherd.desired.poolers.settings import STREAM_ROLE, pooler_user, poolers, reserved
 from pgherd.facts.key import Key
 from pgherd.facts.secret import Secret
@@ -64,7 +64,7 @@ def desired_role_secret(ctx: Context, secret: RoleSecret) -> Manifest:
     """Return the Secret with the credential that the context holds for the role."""
     credential = _credential(ctx, secret)
     owner = owner_record(Key(ctx.namespace, ctx.name), Key(secret.namespace, secret.name))
-    metadata = child_metadata(
+    metadata = secret_metadata(
         ctx, secret.name, labels=_labels(ctx, secret.role), annotations={**inherited_annotations(ctx), **owner}
     )
     if secret.namespace != ctx.namespace:

@@ -11,7 +11,7 @@ from pgherd.desired.context import Context
 from pgherd.desired.labels import base_labels, full_labels, overwritten_selector_labels
 from pgherd.desired.manifest import Manifest, present, without_nulls
 from pgherd.desired.names import ServiceRole, service_name
-from pgherd.desired.owners import child_metadata
+from pgherd.desired.owners import child_metadata, owner_references
 from pgherd.desired.pods.affinity import member_placement, tolerations
 from pgherd.desired.pods.containers import PORTS, container_ports, grace_period
 from pgherd.desired.pods.extensions import extension_containers
@@ -152,10 +152,13 @@ def _claim_retention(ctx: Context) -> Manifest:
     """Return Kubernetes' claim retention policy, which is separate from the operator's own deletion (spec objects 12).
 
     A cluster scaled to zero retains its claims, because ``whenScaled`` would delete the last copy of the data.
+    Kubernetes deletes a StatefulSet with its owners, so ``whenDeleted`` must not take claims that outlive the cluster.
     """
-    policy = ctx.config.kubernetes.persistent_volume_claim_retention_policy or {}
+    options = ctx.config.kubernetes
+    policy = options.persistent_volume_claim_retention_policy or {}
+    may_delete = options.enable_persistent_volume_claim_deletion or ctx.is_temporary_clone or not owner_references(ctx)
     return {
-        "whenDeleted": "Delete" if policy.get("when_deleted") == "delete" else "Retain",
+        "whenDeleted": "Delete" if policy.get("when_deleted") == "delete" and may_delete else "Retain",
         "whenScaled": "Delete" if policy.get("when_scaled") == "delete" and replica_count(ctx) else "Retain",
     }
 

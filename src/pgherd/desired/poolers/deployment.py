@@ -17,7 +17,7 @@ from pgherd.desired.manifest import Manifest, present, without_nulls
 from pgherd.desired.names import ServiceRole, pooler_auth_secret, pooler_name
 from pgherd.desired.network.disruption_budgets import desired_pooler_budget
 from pgherd.desired.network.services import exposure, service_annotations, service_spec
-from pgherd.desired.owners import child_metadata
+from pgherd.desired.owners import child_metadata, secret_metadata
 from pgherd.desired.pods.affinity import pod_affinity, tolerations
 from pgherd.desired.pods.containers import grace_period
 from pgherd.desired.pods.security import pooler_security
@@ -67,7 +67,7 @@ def desired_pooler_auth_secret(ctx: Context, role: ServiceRole) -> Manifest:
     return {
         "apiVersion": "v1",
         "kind": "Secret",
-        "metadata": child_metadata(
+        "metadata": secret_metadata(
             ctx, pooler_auth_secret(ctx, role), labels=pooler_labels(ctx, role), annotations=inherited_annotations(ctx)
         ),
         "type": "Opaque",

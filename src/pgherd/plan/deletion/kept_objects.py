@@ -1,0 +1,49 @@
+"""Keeps the garbage collector from the Secrets that the configuration keeps after a deletion.
+
+An apply cannot remove their owner references. Those belong to the request that created the object, to the Zalando
+operator or to Kubernetes, and the Secret of a removed user is no longer applied at all.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import msgspec
+
+from pgherd.api.configuration.operator_configuration import OperatorConfiguration
+from pgherd.desired.manifest import without_nulls
+from pgherd.facts.metadata import OwnerReference
+from pgherd.facts.observed import Observed
+from pgherd.plan.deletion.tear_down import Group, groups, members_of
+from pgherd.plan.steps import PatchObject
+
+KINDS = ("Secret",)
+"""The kinds that are patched. Kubernetes updates claims from the StatefulSet's retention policy."""
+
+
+def plan_kept_objects(observed: Observed, config: OperatorConfiguration) -> Iterator[PatchObject]:
+    """Remove the references to owners that are deleted together with the cluster."""
+    deleted = {kind for group in groups(observed, config) for kind in group.kinds}
+    kept = Group(tuple(kind for kind in KINDS if kind not in deleted))
+    for kind, view in members_of(kept, observed, config):
+        metadata = view.metadata
+        remaining = [owner for owner in metadata.owner_references if not _must_go(owner, observed)]
+        if len(remaining) == len(metadata.owner_references) or metadata.deleting:
+            continue
+        yield PatchObject(
+            reason="the configuration keeps it when the cluster is deleted",
+            kind=kind,
+            namespace=metadata.namespace,
+            name=metadata.name,
+            patch={"metadata": {"ownerReferences": [without_nulls(msgspec.to_builtins(one)) for one in remaining]}},
+            what="remove the owner reference",
+            resource_version=metadata.resource_version,
+        )
+
+
+def _must_go(owner: OwnerReference, observed: Observed) -> bool:
+    """True for the cluster and its own owners."""
+    if (owner.kind, owner.name) == ("postgresql", observed.key.name):
+        return True
+    parents = observed.resource.metadata.owner_references if observed.resource is not None else ()
+    return any(parent.uid == owner.uid for parent in parents)
