@@ -23,6 +23,8 @@ NOT_TESTED = "not-tested.txt"
 _WRONGLY_BLAMED = re.compile(
     r"the volume has \d+ MB free, too little|\S+ is stored, but cannot be restored before the WAL file"
     r"|pg_(?:amcheck|verifybackup): status -"
+    r'|(?:pg_verifybackup: )+error: "tablespace_map" is present in the manifest but not on disk$'
+    r"|tablespace_map is missing, or"
     r"|(?:a table cannot be read|pg_amcheck): (?!.*, block \d).*(?:has not been populated|could not access file"
     r"|could not load library|No space left on device|out of (?:shared )?memory"
     r"|invalid database|is not currently accepting)",

@@ -13,9 +13,10 @@ import os
 import re
 import signal
 import subprocess
+import sys
 import tempfile
 import threading
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from pathlib import Path
 
 from pgarchive.choose import Choice
@@ -24,7 +25,7 @@ from pgarchive.durability import has_syncfs
 from pgarchive.names import Segment
 from pgarchive.progress import Progress
 from pgherd_instance.postgres import postmaster
-from pgherd_instance.system import threads
+from pgherd_instance.system import tablespaces, threads
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.signals import bound_to_this
 from pgherd_instance.system.volume import major_of
@@ -32,6 +33,7 @@ from pgherd_instance.system.volume import major_of
 logger = logging.getLogger(__name__)
 
 PAUSE = 0.05
+DRAIN_TIMEOUT = 10.0
 PORT = "5432"
 """Part of the socket's name, regardless of ``PGPORT``."""
 LOCKS = "64"
@@ -61,12 +63,14 @@ _ISOLATED = {
 }
 
 
-def replay(data: Path, programs: Path, settings: Mapping[str, str], environment: Mapping[str, str]) -> None:
+def replay(
+    data: Path, programs: Path, settings: Mapping[str, str], environment: Mapping[str, str], log: int | None = None
+) -> None:
     """Start PostgreSQL on ``data``, wait until recovery has finished, and stop it cleanly.
 
     The arguments and errors are those of :func:`recovered`.
     """
-    with recovered(data, programs, settings, environment):
+    with recovered(data, programs, settings, environment, log):
         logger.info("recovery is complete")
 
 
@@ -82,6 +86,53 @@ def recovered(
         (data / "recovery.signal").touch(mode=0o600)
     with private_server(data, programs, settings, environment, log) as directory:
         yield directory
+
+
+@contextlib.contextmanager
+def beside_original(
+    copy: Path, own_tablespaces: Collection[Path] = (), listen: Callable[[str], None] = lambda _: None
+) -> Iterator[int]:
+    """Guard a recovery that can reach the files of the server whose WAL it replays. Yield the ``log`` for its server.
+
+    ``listen`` receives each line of that log.
+
+    :raises SharedTablespace: the recovery needs a location that is not among ``own_tablespaces``.
+    """
+    refused = threading.Event()
+
+    def read(line: str) -> None:
+        listen(line)
+        if tablespaces.is_refusal(line):
+            refused.set()
+
+    try:
+        with tablespaces.confined(copy, own_tablespaces), _piped_log(read) as log:
+            yield log
+    except InstanceError:
+        if refused.is_set():
+            raise tablespaces.SharedTablespace from None
+        raise
+
+
+@contextlib.contextmanager
+def _piped_log(listen: Callable[[str], None]) -> Iterator[int]:
+    """Yield a file descriptor whose lines go to ``listen`` and to our standard error."""
+    reading, writing = os.pipe()
+
+    def read() -> None:
+        with open(reading, errors="replace") as lines:
+            for line in lines:
+                listen(line)
+                sys.stderr.write(line)
+
+    reader = threading.Thread(target=read, name="server log", daemon=True)
+    reader.start()
+    try:
+        yield writing
+    finally:
+        os.close(writing)
+        # An orphaned restore command may keep the pipe open.
+        reader.join(DRAIN_TIMEOUT)
 
 
 @contextlib.contextmanager

@@ -15,3 +15,17 @@ def test_the_data_behind_a_link_stays_complete(tmp_path):
     with pytest.raises(InstanceError, match="is a link"):
         delete_data(link)
     assert control.exists()
+
+
+def test_a_shared_tablespace_is_deleted_with_its_last_user(tmp_path):
+    """A copy has the original's link if the tablespace was created while it was copied."""
+    tables = tmp_path / "space" / "PG_18_202506291"
+    tables.mkdir(parents=True)
+    for data in (tmp_path / "data", tmp_path / "data_new"):
+        (data / "pg_tblspc").mkdir(parents=True)
+        (data / "pg_tblspc" / "16384").symlink_to(tables.parent)
+        (data / "PG_VERSION").write_text("18\n")
+    delete_data(tmp_path / "data_new")
+    assert tables.exists()
+    delete_data(tmp_path / "data")
+    assert not tables.exists()

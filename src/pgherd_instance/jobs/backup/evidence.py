@@ -6,19 +6,13 @@ and a list of those causes would never be complete.
 
 from __future__ import annotations
 
-import contextlib
-import os
 import re
-import sys
-import threading
-from collections.abc import Iterator
 from dataclasses import dataclass
 
 SETTINGS = {"log_line_prefix": "%m [%p] %b %e ", "lc_messages": "C", "log_min_messages": "warning"}
 """Parameters that give the log the form that is read here."""
 LONGEST = 600
 """Characters that are kept of a message."""
-DRAIN_TIMEOUT = 10.0
 
 _RECORD = re.compile(
     r"\[(?P<pid>\d+)\] (?P<process>[a-z /]*) (?P<state>[0-9A-Z]{5}) (?:ERROR|FATAL|PANIC):  (?P<message>.*)"
@@ -66,24 +60,3 @@ def _is_damage(process: str, state: str, message: str) -> bool:
         return bool(_FILE_OF_THE_DATA.search(message))
     # Recovery reports missing WAL, and WAL that does not fit the data, with these general codes.
     return process == "startup" and state in ("XX000", "55000") and not _NEEDS_A_LIBRARY.match(message)
-
-
-@contextlib.contextmanager
-def collecting(evidence: Evidence) -> Iterator[int]:
-    """Yield a file descriptor for the server's log. Its lines go to ``evidence`` and to our standard error."""
-    reading, writing = os.pipe()
-
-    def read() -> None:
-        with open(reading, errors="replace") as lines:
-            for line in lines:
-                evidence.add(line)
-                sys.stderr.write(line)
-
-    reader = threading.Thread(target=read, name="server log", daemon=True)
-    reader.start()
-    try:
-        yield writing
-    finally:
-        os.close(writing)
-        # An orphaned restore command may keep the pipe open.
-        reader.join(DRAIN_TIMEOUT)

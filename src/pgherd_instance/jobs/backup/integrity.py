@@ -34,6 +34,8 @@ from pgarchive.processors import usable_cores
 from pgherd_instance.postgres import sessions
 from pgherd_instance.postgres.sessions import Session
 
+TABLESPACE_MAP = "tablespace_map"
+"""A file of the manifest that the restore deletes when it relocates the tablespaces."""
 MANIFEST = "backup_manifest"
 _TABLES = """
     SELECT n.nspname, c.relname, c.reltuples::float8,
@@ -102,9 +104,11 @@ def compare_files(data: Path, programs: Path) -> None:
         return
     if (program := programs / "pg_verifybackup").exists():
         # The WAL is in the archive, and recovery will read it.
-        _run([str(program), "--no-parse-wal", "--quiet", str(data)], _DIFFERENT_FILE)
+        _run([str(program), "--no-parse-wal", "--quiet", f"--ignore={TABLESPACE_MAP}", str(data)], _DIFFERENT_FILE)
         return
     for entry in manifest.read(_pieces(data / MANIFEST)):
+        if entry.name == TABLESPACE_MAP:
+            continue
         file = data / entry.name
         if not file.is_file() or file.stat().st_size != entry.size:
             raise Unsound(f"{entry.name} is missing, or does not have the {entry.size} bytes of the manifest")

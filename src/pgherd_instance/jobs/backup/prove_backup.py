@@ -35,8 +35,8 @@ from pgherd_instance.jobs.backup import evidence
 from pgherd_instance.jobs.backup.integrity import Count, Inconclusive, Unsound, compare_files, examine
 from pgherd_instance.postgres import extended_installation
 from pgherd_instance.postgres.headroom import Headroom, NoHeadroom
-from pgherd_instance.postgres.replay import prepared_transactions, recovered
-from pgherd_instance.system import signals, user
+from pgherd_instance.postgres.replay import beside_original, prepared_transactions, recovered
+from pgherd_instance.system import signals, tablespaces, user
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.volume import VolumeLayout, major_of
 
@@ -120,6 +120,7 @@ def prove(environment: Environment, source: Source) -> Proof:
     began, problem, count = time.monotonic(), "", Count(0, 0)
     # Not the data directory: a user may run this in a member's pod.
     directory = VolumeLayout(environment.paths.data).proof
+    tablespaces.end_confinement(directory / "data")
     shutil.rmtree(directory, ignore_errors=True)
     try:
         count = _examine(environment, source, directory / "data")
@@ -160,15 +161,18 @@ def _recover_and_read(environment: Environment, source: Source, headroom: Headro
     own = {"fsync": "off", "max_prepared_transactions": str(max(PREPARED, prepared_transactions(data, programs)))}
     settings = {**headroom.server_settings(), **evidence.SETTINGS, **own, **target}
     variables = {**patroni_environment(environment, str(programs)), **source.variables}
+    relocated = list(VolumeLayout(data).proof_tablespaces.glob("*"))
     try:
         with (
             headroom.watching(data),
-            evidence.collecting(found) as log,
+            beside_original(data, relocated, found.add) as log,
             recovered(data, programs, settings, variables, log) as socket,
         ):
             return examine(programs, socket, environment.superuser.name)
     except NoHeadroom:
         raise
+    except tablespaces.SharedTablespace as error:
+        raise Inconclusive(f"{error}. To fix: take a new backup") from None
     except (InstanceError, Inconclusive) as error:
         if found.damage:
             raise Unsound(f"PostgreSQL reports damage: {found.damage}") from None

@@ -84,10 +84,10 @@ class Copy:
         self.upgrade(settings, environment)
         journal.write(self.layout, Journal(Phase.FINISH, source, self.target))
 
-    def upgrade(self, settings: Mapping[str, str], environment: Mapping[str, str]) -> None:
+    def upgrade(self, settings: Mapping[str, str], environment: Mapping[str, str], log: int | None = None) -> None:
         """Like :meth:`end_recovery`, for an older version. The caller updates extensions and statistics."""
         source = major_of(self.layout.data)
-        self._create_new_cluster(source, settings, environment)
+        self._create_new_cluster(source, settings, environment, log)
         if failure := pg_upgrade(self.layout, source, self.target):
             raise InstanceError(f"{failure}. {_workaround(source)}")
         logger.info("upgraded the data from PostgreSQL %s to %s", source, self.target)
@@ -105,10 +105,13 @@ class Copy:
         (self.layout.data / "patroni.dynamic.json").unlink(missing_ok=True)
         new_data.complete(self.data)
 
-    def _create_new_cluster(self, source: str, settings: Mapping[str, str], environment: Mapping[str, str]) -> None:
+    def _create_new_cluster(
+        self, source: str, settings: Mapping[str, str], environment: Mapping[str, str], log: int | None
+    ) -> None:
         """Finish recovery, run the upgrade checks, and create the empty cluster of the new version."""
         layout, libraries = self.layout, new_cluster.loadable(self.layout, source, self.libraries)
-        with recovered(layout.data, self._programs(source), {**settings, PRELOADED: libraries}, environment) as socket:
+        settings = {**settings, PRELOADED: libraries}
+        with recovered(layout.data, self._programs(source), settings, environment, log) as socket:
             conninfo = make_conninfo(host=socket, user=layout.superuser.name, dbname="postgres")
             share = run(layout, [layout.program(self.target, "pg_config"), "--sharedir"]).stdout.strip()
             own_extensions.drop(conninfo, Path(share) / "extension")

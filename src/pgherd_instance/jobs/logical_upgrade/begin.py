@@ -29,8 +29,8 @@ def upgrade(job: Job, request: Journal) -> None:
     """Replicate to the new version, and switch to it once the job's goal allows that."""
     layout, dcs = job.layout, job.dcs
     if tablespaces.exist(layout.data):
-        # The copy would share the tablespace directories, and removing it would remove the primary's files.
-        raise checks.Refused("a logical upgrade does not support tablespaces. To fix: upgrade in place")
+        # The copy would share the tablespace directories with the primary.
+        raise checks.Refused(preparation.NO_TABLESPACES)
     if not job.only_checks:
         # The operator deletes the data from before the last upgrade once the check has passed.
         previous.require_none(layout)

@@ -27,8 +27,8 @@ from pgherd_instance.jobs.logical_upgrade.subscriber import PORT
 from pgherd_instance.postgres import connection, postmaster, sessions
 from pgherd_instance.postgres.data_directory import delete_new_data
 from pgherd_instance.postgres.programs import InstanceLayout, run
-from pgherd_instance.postgres.replay import private_server
-from pgherd_instance.system import disk_space, lock, threads
+from pgherd_instance.postgres.replay import beside_original, private_server
+from pgherd_instance.system import disk_space, lock, tablespaces, threads
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.lock import FOLLOWS, PUBLISHED
 from pgherd_instance.system.volume import major_of
@@ -39,6 +39,7 @@ MAX_LAG = 1024 * 1024
 """Maximum lag of the new server when the old one stops, in bytes. Applying it takes milliseconds."""
 PAUSE = 0.5
 FULL = "the volume is almost full"
+NO_TABLESPACES = "a logical upgrade does not support tablespaces. To fix: upgrade in place"
 MAKE_SLOT = "SELECT pg_catalog.pg_create_physical_replication_slot(%s, true)"
 DROP_SLOT = "SELECT pg_catalog.pg_drop_replication_slot(%s)"
 Say = Callable[[str], None]
@@ -186,7 +187,11 @@ def _copy(layout: InstanceLayout, source: str, target: str) -> str:
         "recovery_target_inclusive": "off",
         "recovery_target_action": "promote",
     }
-    copy.upgrade(target_settings, environment)
+    try:
+        with beside_original(copy.layout.data) as log:
+            copy.upgrade(target_settings, environment, log)
+    except tablespaces.SharedTablespace:
+        raise InstanceError(NO_TABLESPACES) from None
     with connected(source, "postgres") as primary:
         primary.execute(DROP_SLOT, (COPY_SLOT,))
     return position

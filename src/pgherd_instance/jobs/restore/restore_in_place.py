@@ -31,7 +31,7 @@ from pgherd_instance.postgres import archive_copy, connection, passwords
 from pgherd_instance.postgres.data_directory import CONTROL, control, delete_data
 from pgherd_instance.postgres.headroom import Headroom, NoHeadroom
 from pgherd_instance.postgres.programs import InstanceLayout
-from pgherd_instance.postgres.replay import replay
+from pgherd_instance.postgres.replay import beside_original, replay
 from pgherd_instance.replication import subscriptions
 from pgherd_instance.system import disk_space, tablespaces
 from pgherd_instance.system.errors import InstanceError
@@ -44,6 +44,7 @@ STARTS = 5.0
 """Seconds to start and stop the servers of a restore."""
 SMALLEST, LARGEST = 200, 600
 """Range of offsets that contains the control file's checksum in every version."""
+NO_TABLESPACES = "an in-place restore does not support tablespaces. To fix: restore into a new cluster"
 
 
 def check(layout: InstanceLayout, target_time: str) -> str:
@@ -66,6 +67,8 @@ def restore_data(layout: InstanceLayout, target_time: str) -> int:
     except Unavailable as error:
         fix = "To fix: repeat the command within an hour, and it continues where it stopped"
         raise InstanceError(f"the archive is unavailable: {error}. {fix}") from None
+    except tablespaces.SharedTablespace as error:
+        raise InstanceError(f"{error}, and {NO_TABLESPACES}") from None
     except NoHeadroom as error:
         raise InstanceError(f"the restore was stopped to protect the running database: {error}") from None
     except ArchiveError as error:
@@ -84,9 +87,13 @@ def _restore(layout: InstanceLayout, target: Target, found: Found) -> None:
     headroom, variables = Headroom(layout.root), found.directory.variables
     try:
         archive_copy.restore_files(layout, layout.new, target, found, headroom.restore_options(variables))
-        with archive_copy.replaying(found, layout.new) as recovery, headroom.watching(layout.new):
+        with (
+            archive_copy.replaying(found, layout.new) as recovery,
+            headroom.watching(layout.new),
+            beside_original(layout.new) as log,
+        ):
             settings = {**headroom.server_settings(), **recovery}
-            replay(layout.new, connection.programs(), settings, {**os.environ, **variables})
+            replay(layout.new, connection.programs(), settings, {**os.environ, **variables}, log)
     except Exception as error:
         if not isinstance(error, Unavailable):
             delete_data(layout.new)
@@ -133,7 +140,7 @@ def _find(layout: InstanceLayout, target_time: str) -> Found:
         raise InstanceError(str(found))
     newest = found.choice.chain[-1]
     if newest.tablespaces or tablespaces.exist(layout.data):
-        raise InstanceError("an in-place restore does not support tablespaces. To fix: restore into a new cluster")
+        raise InstanceError(NO_TABLESPACES)
     headroom, volume = Headroom(layout.root), disk_space.measure(layout.root)
     restored = disk_space.used_by(layout.new) if layout.has_unfinished_restore() else 0
     size = data_size.of_chain(found.choice.chain).likely(volume.size - volume.free - restored)

@@ -155,6 +155,7 @@ def test_files_are_compared_without_the_program_for_it(tmp_path: Path, content: 
         ("the volume has 375 MB free, too little for 553 MB of data", False),
         ('a table cannot be read: materialized view "m" has not been populated\nHINT:  Use REFRESH', False),
         ('pg_amcheck: btree index "a.b.c": ERROR: could not access file "$libdir/vector": No such file', False),
+        ('pg_verifybackup: error: "tablespace_map" is present in the manifest but not on disk', False),
         ("pg_amcheck: status -9", False),
         ('pg_amcheck: heap table "a.b.c", block 0, offset 1: bad btree index "d": could not access file', True),
         ("PostgreSQL exited with status 1 before its recovery was complete; see above", True),
