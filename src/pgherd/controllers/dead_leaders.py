@@ -2,7 +2,8 @@
 
 Invariant: the release waits for nothing that a cluster can prolong. It has its own queue, so it does not wait for a
 pass, not even for one of the same cluster. It reads only the caches and one field of the manifest, and its request
-bypasses the rate limit. The patch is conditional, so it is safe while a pass runs.
+bypasses the rate limit. The patch is conditional, so it is safe while a pass runs. Only ``fastFailover`` also asks the
+replicas, with a short timeout.
 """
 
 from __future__ import annotations
@@ -11,6 +12,7 @@ import asyncio
 import logging
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from datetime import UTC, datetime
 from typing import Any
 
 import msgspec
@@ -25,6 +27,7 @@ from pgherd.errors import Fenced, PgherdError
 from pgherd.facts.draining_nodes import shut_down
 from pgherd.facts.key import Key
 from pgherd.facts.observed import Observed
+from pgherd.facts.pods import Pod
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.secret import Secret
 from pgherd.kube.caches import Caches
@@ -38,10 +41,12 @@ from pgherd.kube.resources import (
     STATEFUL_SETS,
     Resource,
 )
+from pgherd.kube.store import Change
 from pgherd.observe.patroni_state import RESOURCES, read_patroni_state
+from pgherd.observe.replica_streams import StreamEnds, read_streams
 from pgherd.patroni.client import Members
 from pgherd.patroni.login import api_password
-from pgherd.plan.leadership.dead_leader import plan_dead_leader
+from pgherd.plan.leadership.dead_leader import dead_asynchronous_primary, plan_dead_leader
 from pgherd.plan.store_steps import ReleaseInEtcd, ReleaseLock
 from pgherd.planning.passes import session
 
@@ -52,6 +57,12 @@ INPUTS = (*KINDS, NODES, POSTGRESQLS)
 """The kinds whose changes can allow a release."""
 WORKERS = 8
 """Releases in flight. A lost node takes many primaries with it."""
+
+
+class NoStreamingReplica(PgherdError):
+    """A fast failover lacks its evidence. The check is repeated, because a replica may only have missed the request."""
+
+    retry_after = 1.0
 
 
 class _Spec(msgspec.Struct, rename="camel"):
@@ -67,6 +78,13 @@ class DeadLeaders:
     reporter: Reporter
     is_managed: Callable[[PostgresqlResource], bool]
     queue: Queue[Key] = field(default_factory=Queue)
+    stream_ends: StreamEnds = field(default_factory=StreamEnds)
+
+    def on_change(self, change: Change) -> None:
+        """Record the end of a replica's stream when it is reported."""
+        if isinstance(change.old, Pod):
+            new = change.new if isinstance(change.new, Pod) else None
+            self.stream_ends.note(change.old, new, datetime.now(UTC))
 
     async def run(self) -> None:
         """Work until cancelled. Raises Fenced."""
@@ -91,11 +109,23 @@ class DeadLeaders:
         key = resource.key
         children = {kind.kind: {view.metadata.name: view for view in self.caches.children(kind, key)} for kind in KINDS}
         observed = Observed(key, resource, None, children, patroni_state=read_patroni_state(key.name, children))
-        for step in _steps(observed, resource, self.caches):
+        for step in await self._steps(observed, resource):
             self.reporter.announce(observed, step)
             if isinstance(step, ReleaseInEtcd) and not await self._release_in_etcd(key, step):
                 continue
             await release_lock(self.kube, step, urgent=True)
+
+    async def _steps(self, observed: Observed, resource: PostgresqlResource) -> list[ReleaseLock]:
+        nodes = shut_down(filter(None, (self.caches.node(pod.spec.node_name) for pod in observed.pods)))
+        steps = list(plan_dead_leader(observed, nodes))
+        primary = dead_asynchronous_primary(observed, nodes)
+        if steps or not primary or not _wants_fast_failover(resource):
+            return steps
+        async with session() as http:
+            streams = await read_streams(http, tuple(observed.pods), primary, self.stream_ends)
+        if steps := list(plan_dead_leader(observed, nodes, streams)):
+            return steps
+        raise NoStreamingReplica(f"{primary} keeps its lock: no replica is known to have streamed until it stopped")
 
     async def _release_in_etcd(self, key: Key, step: ReleaseInEtcd) -> bool:
         """Use connections of its own, because a pass may occupy those to the same members."""
@@ -112,12 +142,8 @@ class DeadLeaders:
         return tuple(api_password(password) for password in passwords if password)
 
 
-def _steps(observed: Observed, resource: PostgresqlResource, caches: Caches) -> list[ReleaseLock]:
-    nodes = shut_down(filter(None, (caches.node(pod.spec.node_name) for pod in observed.pods)))
-    if not any(plan_dead_leader(observed, nodes, fast=True)):
-        return []
+def _wants_fast_failover(resource: PostgresqlResource) -> bool:
     try:
-        fast = msgspec.json.decode(resource.spec, type=_Spec).fast_failover is True
+        return msgspec.json.decode(resource.spec, type=_Spec).fast_failover is True
     except msgspec.ValidationError:
-        fast = False
-    return list(plan_dead_leader(observed, nodes, fast=fast))
+        return False

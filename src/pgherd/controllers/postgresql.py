@@ -88,6 +88,7 @@ class Controller:
                 else:
                     self.deleted.pop(key, None)
         self.rollout.on_change(change)
+        self.dead_leaders.on_change(change)
         touched = self.observer.caches.on_node(change) if change.resource is NODES else change.clusters
         if change.resource in HEARD_BY_PATRONI and not change.initial:
             self.recheck.update(touched)

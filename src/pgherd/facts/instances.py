@@ -10,7 +10,7 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from pgherd.facts.members import DOWN_STATES, Member, MemberRole, MemberStatus
+from pgherd.facts.members import DOWN_STATES, STREAMING_SINCE, Member, MemberRole, MemberStatus
 from pgherd.facts.reads import CROSSED
 from pgherd.facts.resizes import RESIZE
 from pgherd.facts.store import STORE_ERROR
@@ -75,6 +75,10 @@ class Instance:
     """Response of its own Patroni; None if that is unreachable."""
     silent_for: float | None = None
     """Seconds since its running container first gave no answer about PostgreSQL; None if it answers."""
+    restarts: int = 0
+    """Number of earlier PostgreSQL containers in this pod."""
+    has_answered: bool = False
+    """True if the present container has reported a running server to this operator."""
     lost: bool = False
     """True if its node is unreachable. Its state is then unknown, except that a leader's lock expires."""
     trouble: str = ""
@@ -110,8 +114,24 @@ class Instance:
     def is_healthy(self) -> bool:
         """True if the pod runs, its PostgreSQL is up and known to Patroni, and a primary accepts writes."""
         is_running = self.running and not self.terminating and (self.is_leader or not self.lost)
-        is_up = self.member is not None and self.member.is_healthy and not (self.status and self.status.is_changing)
-        return is_running and is_up and not self.refuses_writes
+        is_up = self.member is not None and self.member.is_healthy and not (self.status and self.status.is_down)
+        return is_running and is_up and not self.refuses_writes and not self.awaits_first_answer
+
+    @property
+    def awaits_first_answer(self) -> bool:
+        """True if ``member`` may be what a dead Patroni has left in the store.
+
+        That state outlives its container. In etcd it also outlives its pod, whose successor has no role label yet.
+        """
+        may_be_inherited = self.restarts > 0 or not self.role
+        return may_be_inherited and self.status is None and not self.has_answered
+
+    @property
+    def is_rejoining(self) -> bool:
+        """True if a restarted replica runs but does not stream. It may still need a rewind."""
+        if not self.restarts or not self.is_healthy or self.is_leader or (self.status and self.status.streams):
+            return False
+        return not self.streams or (self.member is not None and self.member.state == "in archive recovery")
 
     @property
     def is_unresponsive(self) -> bool:
@@ -148,7 +168,7 @@ class Instance:
         if self.member is None or self.member.state != "running":
             return self.member is not None and self.member.is_healthy
         version = _VERSION.search(self.annotations.get(PATRONI_STATUS, ""))
-        return version is not None and tuple(map(int, version.groups())) < (3, 0, 4)
+        return version is not None and tuple(map(int, version.groups())) < STREAMING_SINCE
 
     def follows(self, timeline: int | Unknown, max_lag: int) -> bool:
         """True if this healthy replica is on the leader's timeline and at most ``max_lag`` bytes behind."""

@@ -7,6 +7,7 @@ API documentation and spec instance 2.6.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
@@ -19,6 +20,9 @@ Configuration = Mapping[str, Any]
 
 HEALTHY_STATES = frozenset({"running", "streaming", "in archive recovery"})
 """States of a member whose PostgreSQL is up: a leader says ``running``, a follower says how it gets its WAL."""
+
+STREAMING_SINCE = (3, 0, 4)
+"""The first version of Patroni that says how a follower gets its WAL."""
 
 DOWN_STATES = frozenset({"stopped", "start failed", "crashed"})
 """States of a member whose PostgreSQL neither runs nor starts."""
@@ -87,6 +91,12 @@ class Member:
         return self.state in HEALTHY_STATES and not self.waits_for_copy
 
     @property
+    def reports_streaming(self) -> bool:
+        """False for Patroni before 3.0.4, which says ``running`` of every replica."""
+        version = re.match(r"(\d+)\.(\d+)\.(\d+)", self.version)
+        return version is None or tuple(map(int, version.groups())) >= STREAMING_SINCE
+
+    @property
     def waits_for_copy(self) -> str:
         """Reason why the member can neither follow the leader nor be reinitialized; otherwise empty.
 
@@ -132,6 +142,8 @@ class MemberStatus:
     """When the postmaster was started, as Patroni prints it; empty while PostgreSQL is down."""
     position: int | None = None
     """The last byte of WAL that a primary has written, or a replica replayed."""
+    received: int | None = None
+    """The last byte of WAL that a replica has received."""
     streams: bool = False
     """True if the replica is receiving WAL from the primary."""
     patroni_version: str = ""
@@ -141,8 +153,16 @@ class MemberStatus:
 
     @property
     def is_changing(self) -> bool:
-        """True while PostgreSQL stops or starts. Other members learn this only after Patroni's next loop."""
+        """True while PostgreSQL stops or starts."""
         return self.state in ("stopping", "restarting", "starting")
+
+    @property
+    def is_down(self) -> bool:
+        """True unless PostgreSQL runs. Other members learn this only after Patroni's next loop.
+
+        Patroni says ``unknown`` if its query of a running server fails.
+        """
+        return self.state not in ("running", "unknown")
 
 
 @dataclass(frozen=True)

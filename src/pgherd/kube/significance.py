@@ -23,7 +23,7 @@ from pgherd.facts.view import View
 
 # Patroni's heartbeat on <c>-leader, or on the Endpoints <c>; its `leader` annotation is not among these.
 HEARTBEAT = frozenset({"renewTime", "optime", "slots", "retain_slots", "failsafe"})
-POSITIONS = frozenset({"xlog_location", "replay_lsn", "receive_lsn", "replication_state", "timeline"})
+POSITIONS = frozenset({"xlog_location", "replay_lsn", "receive_lsn", "timeline"})
 
 
 def _pod(old: Pod, new: Pod) -> bool:

@@ -43,6 +43,7 @@ def seen_on(lost: Mapping[str, str], instance: Instance) -> Instance:
 
 def _instance(pod: Pod, ordinal: int, patroni: PatroniCluster | Unknown, role_label: str) -> Instance:
     metadata = pod.metadata
+    container = pod.container(POSTGRES)
     return Instance(
         name=metadata.name,
         ordinal=ordinal,
@@ -52,6 +53,7 @@ def _instance(pod: Pod, ordinal: int, patroni: PatroniCluster | Unknown, role_la
         role=metadata.labels.get(role_label, ""),
         reads=metadata.labels.get(READS, ""),
         running=_postgres_runs(pod),
+        restarts=container.restart_count if container is not None else 0,
         ready=pod.ready,
         terminating=metadata.deleting,
         flagged=metadata.annotations.get(ROLLING_UPDATE_FLAG, "").lower() == "true",

@@ -34,13 +34,15 @@ STATUS_TIMEOUT = 2.0
 
 
 class Silences:
-    """Remembers since when members have not answered. After a restart of the operator, the count begins again."""
+    """Remembers which containers have answered, and since when they are silent. A new operator begins again."""
 
     def __init__(self) -> None:
         self._since: dict[Key, dict[str, float]] = {}
+        self._answered: dict[Key, set[tuple[str, int]]] = {}
 
     def note(self, key: Key, instances: Sequence[Instance], now: float) -> tuple[Instance, ...]:
-        """Return the instances with :attr:`Instance.silent_for`. ``now`` is in monotonic seconds."""
+        """Return the instances with ``silent_for`` and ``has_answered``. ``now`` is in monotonic seconds."""
+        instances = self._note_answers(key, instances)
         before = self._since.pop(key, {})
         # Patroni says "unknown" if its own query fails.
         silent = (one for one in instances if one.running and (one.status is None or one.status.state == "unknown"))
@@ -48,7 +50,16 @@ class Silences:
             self._since[key] = since
         return tuple(replace(one, silent_for=now - since[one.uid]) if one.uid in since else one for one in instances)
 
+    def _note_answers(self, key: Key, instances: Sequence[Instance]) -> list[Instance]:
+        containers = [((one.uid, one.restarts), one) for one in instances]
+        before = self._answered.get(key, set())
+        answered = self._answered[key] = {
+            container for container, one in containers if container in before or (one.status and not one.status.is_down)
+        }
+        return [replace(one, has_answered=container in answered) for container, one in containers]
+
     def evict(self, key: Key) -> None:
+        self._answered.pop(key, None)
         self._since.pop(key, None)
 
 

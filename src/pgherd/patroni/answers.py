@@ -77,6 +77,7 @@ def member_status(answer: Mapping[str, Any]) -> MemberStatus:
     patroni = _mapping(answer.get("patroni"))
     role = _text(answer.get("role"))
     wal = _mapping(answer.get("xlog"))
+    received = wal.get("received_location")
     return MemberStatus(
         name=_text(patroni.get("name")),
         state=_text(answer.get("state")),
@@ -89,6 +90,7 @@ def member_status(answer: Mapping[str, Any]) -> MemberStatus:
         paused=answer.get("pause") is True,
         started_at=_text(answer.get("postmaster_start_time")),
         position=next((wal[key] for key in ("location", "replayed_location") if isinstance(wal.get(key), int)), None),
+        received=received if isinstance(received, int) else None,
         streams=answer.get("replication_state") == "streaming",
         patroni_version=_text(patroni.get("version")),
         failsafe=answer.get("failsafe_mode_is_active") is True,

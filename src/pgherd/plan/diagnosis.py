@@ -17,14 +17,23 @@ def state(observed: Observed, instance: Instance) -> str:
         return found
     if instance.member is None:
         return "not known to Patroni"
-    if instance.member.is_healthy and instance.is_unresponsive:
-        return "does not answer"
-    if instance.member.is_healthy and instance.status is not None and instance.status.is_changing:
-        return instance.status.state
-    if instance.member.is_healthy and (instance.terminating or not instance.running):
-        return "its pod is stopping" if instance.terminating else "its container is not running"
+    if instance.member.is_healthy and (doubt := _doubt(instance)):
+        return doubt
     copying = "copying its data" if instance.member.copying else ""
     return instance.member.waits_for_copy or copying or instance.member.state or "starting"
+
+
+def _doubt(instance: Instance) -> str:
+    """Return what contradicts a healthy state in Patroni's store; empty if nothing does."""
+    if instance.is_unresponsive:
+        return "does not answer"
+    if instance.status is not None and instance.status.is_down:
+        return instance.status.state
+    if instance.terminating or not instance.running:
+        return "its pod is stopping" if instance.terminating else "its container is not running"
+    if instance.awaits_first_answer:
+        return "has not answered since its container started"
+    return "does not stream" if instance.is_rejoining else ""
 
 
 def causes_of_all(observed: Observed) -> str:

@@ -285,7 +285,7 @@ def _malfunctions(facts: StatusFacts) -> DerivedCondition:
         f"{instance.name}{'' if instance.is_healthy else ' is not healthy'} ({state(facts.observed, instance)})"
         for instance in facts.observed.instances
         # A leader on an unreachable node is alive while it holds its lock, but cannot be repaired or replaced.
-        if (instance.lost or instance.is_unresponsive or not instance.is_healthy)
+        if (instance.lost or instance.is_unresponsive or instance.is_rejoining or not instance.is_healthy)
         and (cause(facts.observed, instance) or not isinstance(facts.observed.patroni, Unknown))
     ]
     # Problems that Kubernetes reports, such as a failed image pull, are known even if Patroni is unreachable.

@@ -111,7 +111,8 @@ class PlannedPass:
             return False
         catalogs = observed.catalogs
         unread = not catalogs.is_whole if isinstance(catalogs, Catalogs) else catalogs is not NOT_ASKED
-        return unread or any(not one.is_healthy or one.silent_for is not None for one in observed.instances)
+        is_silent = any(one.silent_for is not None for one in observed.instances)
+        return unread or is_silent or any(not one.is_healthy or one.is_rejoining for one in observed.instances)
 
     @property
     def database(self) -> Address | None:

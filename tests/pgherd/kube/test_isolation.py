@@ -55,15 +55,16 @@ async def set_state(kube: Kube, namespace: str, pod: str, state: dict[str, Any])
 
 
 async def silent_members(kube: Kube, namespace: str) -> None:
-    """Create three members, of which the first holds the lock."""
+    """Create three members, of which the first holds the lock and the second is its synchronous standby."""
     for name in ("acid-a-0", "acid-a-1", "acid-a-2"):
         metadata = {"name": name, "namespace": namespace, "labels": LABELS}
         spec = {"containers": [{"name": "postgres", "image": "any"}]}
         await kube.create(PODS, {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec})
         await set_state(kube, namespace, name, {"running": {}})
     lock = {"leader": "acid-a-0", "renewTime": "2026-05-04T10:00:00+00:00"}
-    metadata = {"name": "acid-a-leader", "namespace": namespace, "labels": LABELS, "annotations": lock}
-    await kube.create(CONFIG_MAPS, {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata})
+    for key, content in (("leader", lock), ("sync", {"leader": "acid-a-0", "sync_standby": "acid-a-1"})):
+        metadata = {"name": f"acid-a-{key}", "namespace": namespace, "labels": LABELS, "annotations": content}
+        await kube.create(CONFIG_MAPS, {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata})
 
 
 async def test_a_dead_primary_loses_its_lock_while_a_pass_waits_for_silent_pods(
@@ -78,7 +79,7 @@ async def test_a_dead_primary_loses_its_lock_while_a_pass_waits_for_silent_pods(
     await silent_members(local_kube, namespace)
     async with await asyncio.start_server(lambda _, writer: asked.append(writer), SILENT, 8008):
         async with operator(local, local_kube, namespace):
-            await local_kube.create(POSTGRESQLS, cluster(namespace, "acid-a", numberOfInstances=3, fastFailover=True))
+            await local_kube.create(POSTGRESQLS, cluster(namespace, "acid-a", numberOfInstances=3))
             await until(lambda: bool(asked))
             await set_state(local_kube, namespace, "acid-a-0", {"terminated": {"finishedAt": "2026-05-04T10:00:07Z"}})
             await until(is_released)

@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
+import pytest
+
 from pgherd.facts.instances import Instance
 from pgherd.facts.key import Key
 from pgherd.observe.members import Silences
@@ -66,3 +68,28 @@ def test_a_silence_ends_with_an_answer_or_a_new_pod() -> None:
     seen = (silent, without_server, well, silent, replace(silent, uid="new"), replace(silent, running=False))
     lengths = [silences.note(KEY, [instance], 10.0 * at)[0].silent_for for at, instance in enumerate(seen)]
     assert lengths == [0, 10, None, 0, 0, None]
+
+
+RESTARTED = REPLICA.but(restarts=1)
+
+
+@pytest.mark.parametrize("member", [RESTARTED, REPLICA.but(label="")], ids=["new container", "new pod"])
+def test_the_state_that_a_dead_patroni_has_left_does_not_count(member: One) -> None:
+    degraded, _ = conditions(LEADER, member.but(answers=False))
+    assert degraded == "True acid-demo-1 is not healthy (has not answered since its container started)"
+    degraded, _ = conditions(LEADER, member, status=member_status({"state": "stopped"}))
+    assert degraded == "True acid-demo-1 is not healthy (stopped)"
+    assert conditions(LEADER, member)[0] == "False"
+
+
+@pytest.mark.parametrize("state", ["running", "in archive recovery"])
+def test_a_restarted_replica_is_reported_until_it_streams(state: str) -> None:
+    """A previous primary runs on its old timeline before it is rewound."""
+    assert conditions(LEADER, RESTARTED.but(state=state))[0] == "True acid-demo-1 (does not stream)"
+
+
+def test_each_container_must_answer_once() -> None:
+    silences, silent = Silences(), RESTARTED.but(answers=False)
+    seen = (silent, RESTARTED, silent, silent, silent.but(restarts=2))
+    noted = (silences.note(KEY, make_cluster([LEADER, member]).observed.instances, 0.0) for member in seen)
+    assert [replica.is_healthy for _, replica in noted] == [False, True, True, True, False]

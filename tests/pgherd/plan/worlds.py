@@ -73,6 +73,7 @@ class One:
     * ``message``: the kubelet's message about a crashing container.
     * ``ended``: why the previous container exited.
     * ``killed``: when the previous container was killed for its memory.
+    * ``restarts``: how often the container was restarted.
     * ``started``, ``postmaster``: the start times of the pod and of PostgreSQL.
     * ``version``: the server's major version, by default that of the pods.
     * ``position``: the WAL position.
@@ -96,6 +97,7 @@ class One:
     message: str = "back-off"
     ended: str = ""
     killed: str = ""
+    restarts: int = 0
     started: str = "2026-03-02T11:00:00Z"
     postmaster: str = "2026-03-02 11:00:07+00:00"
     version: str = ""
@@ -355,7 +357,7 @@ def pod(ordinal: int, member: One, digest: str, running: Mapping[str, str], vers
     container = {"running": {"startedAt": "2026-03-02T11:00:00Z"}}
     if member.pod == "crashing":
         container = {"waiting": {"reason": "CrashLoopBackOff", "message": member.message}}  # type: ignore[dict-item]
-    status: dict[str, Any] = {"name": "postgres", "ready": True, "state": container}
+    status: dict[str, Any] = {"name": "postgres", "ready": True, "state": container, "restartCount": member.restarts}
     if member.ended:
         status["lastState"] = {"terminated": {"exitCode": 1, "message": member.ended}}
     if member.killed:
