@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 import psycopg
+import pytest
 import yaml
 from typer.main import get_command
 from typer.testing import CliRunner
@@ -114,6 +115,7 @@ def test_the_application_uses_a_service_and_a_secret_of_its_cluster() -> None:
         assert reference["key"] in secret.get("stringData", secret.get("data"))
 
 
+@pytest.mark.system
 def test_queries_run() -> None:
     with (
         running_server(18, {"shared_preload_libraries": "pg_stat_statements"}) as server,

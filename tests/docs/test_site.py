@@ -9,6 +9,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from pgherd.api.conditions import NEEDS_ACTION
 from tests.pgherd.api.scripts import script
 
@@ -51,6 +53,7 @@ def test_the_production_checklist_shows_its_example() -> None:
     assert manifest in (DOCS / "production.md").read_text()
 
 
+@pytest.mark.system
 def test_it_builds_without_warnings() -> None:
     program = Path(sys.executable).with_name("zensical")
     built = subprocess.run([program, "build", "--strict"], cwd=ROOT, capture_output=True, text=True, check=False)

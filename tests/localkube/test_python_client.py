@@ -12,6 +12,8 @@ from kubernetes.dynamic import DynamicClient
 
 from tests.support.kube.kubeservers import KubeServer
 
+pytestmark = pytest.mark.system
+
 
 @pytest.fixture
 def api(kube: KubeServer) -> Any:

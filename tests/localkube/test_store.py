@@ -96,6 +96,7 @@ def configmap(kube: KubeServer, name: str) -> int:
     return int(answer.body["metadata"]["resourceVersion"])
 
 
+@pytest.mark.system
 def test_kill_and_a_fast_restart_lose_nothing(tmp_path: Path) -> None:
     store = Store(tmp_path / "objects.sqlite")
     bulk = {"apiVersion": "v1", "kind": "ConfigMap", "data": {"k": "v" * 2000}}

@@ -19,6 +19,8 @@ from pgherd.kube.client import Kube, connect
 from pgherd.kube.port_forward import forward
 from pgherd.kube.resources import PODS
 
+pytestmark = pytest.mark.system
+
 
 class Command:
     """A real process behind the Exec protocol."""

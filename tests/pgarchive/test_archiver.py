@@ -27,6 +27,8 @@ from tests.support.host.polling import PATIENCE, eventually
 from tests.support.stores.dying_store import survives
 from tests.support.stores.google_storage import Faults, Storage
 
+pytestmark = pytest.mark.system
+
 WALG = Path(__file__).parent / "walg" / "lz4-chain-pg17"
 # Each call takes a second or two.
 STORES = os.environ.get("PGHERD_TEST_STORES", "").split()

@@ -52,6 +52,7 @@ def test_members_upload_at_once_and_readers_need_no_key(variables: Variables, pa
         assert switches.read([open_store(place)]) == ROLLED_BACK
 
 
+@pytest.mark.system
 def test_a_policy_that_allows_only_the_version_directory(scripted: tuple[ScriptedStore, Variables]) -> None:
     proxy, variables = scripted
     own = below(variables, "wal/17")

@@ -86,6 +86,7 @@ def test_s3_customer_keys(given: str) -> None:
     assert given not in repr(location)
 
 
+@pytest.mark.system
 def test_objects_with_a_customers_key_are_read_with_it_only(scripted: tuple[ScriptedStore, dict[str, str]]) -> None:
     _, variables = scripted
     store = open_store({**variables, "WALG_S3_SSE_C": KEY})
@@ -104,6 +105,7 @@ def test_a_kms_key_implies_kms_encryption() -> None:
         assert (options["server_side_encryption"], options["sse_kms_key_id"]) == ("aws:kms", "arn")
 
 
+@pytest.mark.system
 def test_each_upload_to_amazon_has_a_checksum(scripted: tuple[ScriptedStore, dict[str, str]]) -> None:
     """Buckets with Object Lock require checksums. Other vendors' stores get them on request."""
     assert locate(S3).options["checksum_algorithm"] == "SHA256"
@@ -197,6 +199,7 @@ MALFORMED = replace(WRONG_REGION, status=400, code="AuthorizationHeaderMalformed
 """MinIO's answer."""
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     ("fault", "region", "size"),
     [(WRONG_REGION, "", 1), (WRONG_REGION, "us-west-2", 20 << 20), (MALFORMED, "", 20 << 20)],
@@ -212,6 +215,7 @@ def test_a_bucket_is_found_in_its_region(
     assert len({call.region for call in proxy.calls}) == 3, "the wrong region, the question without one, the right one"
 
 
+@pytest.mark.system
 def test_a_region_that_the_store_does_not_name(scripted: tuple[ScriptedStore, dict[str, str]]) -> None:
     proxy, variables = scripted
     proxy.meet(moved(""))

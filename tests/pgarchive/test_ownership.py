@@ -26,6 +26,8 @@ from pgarchive.store import Store, open_store
 from tests.pgarchive import databases
 from tests.support.stores.scripted_store import Fault, ScriptedStore
 
+pytestmark = pytest.mark.system
+
 SEGMENT = "000000010000000000000001"
 DENIED = Fault(403, "AccessDenied", "Access Denied")
 PROD, STAGING = "prod/acid-shop", "staging/acid-shop"
@@ -89,7 +91,6 @@ def names(variables: Variables) -> set[str]:
     return {stored.name for stored in root(variables).tree("")}
 
 
-@pytest.mark.system
 def test_a_newcomer_changes_nothing(variables: Variables, pod: Pod) -> None:
     first, second = pod(variables, PROD), pod(variables, STAGING)
     push(first)
@@ -129,7 +130,6 @@ def test_one_of_several_simultaneous_claims_wins(
     assert [cluster for cluster, has_won in zip(stores, won, strict=True) if has_won] == [owner(variables)]
 
 
-@pytest.mark.system
 def test_a_wal_file_costs_no_additional_request(scripted: tuple[ScriptedStore, Variables], pod: Pod) -> None:
     proxy, place = scripted
     own = pod(place, PROD)

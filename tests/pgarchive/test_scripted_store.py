@@ -16,6 +16,7 @@ CONTENT = bytes(range(256)) * (9 << 12)
 Scripted = tuple[ScriptedStore, dict[str, str]]
 
 
+@pytest.mark.system
 def test_the_proxy_forwards_requests_that_match_no_rule(scripted: Scripted) -> None:
     proxy, variables = scripted
     store = open_store(variables)
@@ -30,6 +31,7 @@ def test_the_proxy_forwards_requests_that_match_no_rule(scripted: Scripted) -> N
     assert {(call.access_key, call.region) for call in proxy.calls} == {("test-access", "us-east-1")}
 
 
+@pytest.mark.system
 def test_the_proxy_is_slow_and_demands_checksums(scripted: Scripted) -> None:
     proxy, variables = scripted
     store = open_store(variables)

@@ -21,6 +21,7 @@ def read(shop: Shop, query: str, kind: Any) -> Any:
     return msgspec.json.decode(json.dumps(shop.sql("SET search_path = pg_catalog", query, user="postgres")), type=kind)
 
 
+@pytest.mark.system
 def test_fixes_run_as_printed() -> None:
     def advice() -> list[care.Advice]:
         database, parameters = read(shop, catalog.DATABASE, Database), read(shop, catalog.PARAMETERS, Parameters)

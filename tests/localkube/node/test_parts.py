@@ -127,6 +127,7 @@ def test_a_missing_library_is_named_with_its_package(tmp_path: Path) -> None:
     assert wheels.missing_libraries(tmp_path)["libossp-uuid.so.99"] == "(the package with libossp-uuid.so.99)"
 
 
+@pytest.mark.system
 def test_a_wheel_that_is_not_the_pinned_one_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(wheels.PINS, 16, (wheels.PINS[16][0], "0" * 64, "1" * 64))
     with pytest.raises(PackageError):

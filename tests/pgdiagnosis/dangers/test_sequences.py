@@ -9,6 +9,8 @@ from pgdiagnosis.dangers.sequence_queries import KEYS, PAGE, PAGES, Usage, seque
 from pgdiagnosis.dangers.sequences import on_sequences
 from tests.pgdiagnosis.dangers.databases import Database
 
+pytestmark = pytest.mark.system
+
 ODD, ODD_COLUMN = '"My Schema"."order; ""x"" 5%"', r'U&"it' + r"'s\+00000Aid" + '"'
 NEARLY = 2_140_000_000
 AT_END = f"; SELECT setval('t_id_seq', {NEARLY})"

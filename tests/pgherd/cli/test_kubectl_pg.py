@@ -10,6 +10,8 @@ from pgherd.kube.resources import POSTGRESQLS
 from pgherd.zalando.plugin.verbs import add_database, add_user, check, enlarge, scale, send
 from tests.pgherd.cli.servers import ROOT, Server
 
+pytestmark = pytest.mark.system
+
 NAME = "acid-minimal-cluster"
 CLUSTER = POSTGRESQLS.whole().at("default", NAME)
 FILE = str(ROOT / "examples/minimal.yaml")

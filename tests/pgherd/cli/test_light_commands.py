@@ -12,6 +12,8 @@ import yaml
 from pgherd.kube.resources import POSTGRESQLS
 from tests.pgherd.cli.servers import ROOT, Server
 
+pytestmark = pytest.mark.system
+
 HEAVY = {"aiohttp", "kubernetes", "psycopg", "pydantic", "pgherd.api", "pgherd.controllers", "localkube"}
 
 

@@ -28,6 +28,8 @@ from pgherd.kube.resources import (
 )
 from tests.pgherd.cli.servers import ROOT, Server
 
+pytestmark = pytest.mark.system
+
 NAME = "acid-minimal-cluster"
 
 

@@ -16,6 +16,8 @@ from pgherd.kube.call import Call
 from pgherd.kube.resources import POSTGRESQLS
 from tests.pgherd.cli.servers import ROOT, Server
 
+pytestmark = pytest.mark.system
+
 NAME = "acid-minimal-cluster"
 CLUSTER = POSTGRESQLS.whole().at("default", NAME)
 YES = ChangeOptions(yes=True)

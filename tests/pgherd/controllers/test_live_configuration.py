@@ -102,6 +102,7 @@ async def life(tmp_path: Path) -> AsyncIterator[Life]:
             await kube.close()
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("source", [OBJECT, CONFIG_MAP], ids=["object", "configmap"])
 async def test_a_change_applies_at_once_and_triggers_passes(life: Life, source: ConfigurationSource) -> None:
     life.source = source
@@ -116,6 +117,7 @@ async def test_a_change_applies_at_once_and_triggers_passes(life: Life, source: 
         await until(lambda: life.events().get("ConfigurationChanged") == desired, "an event names the option")
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("source", [OBJECT, CONFIG_MAP], ids=["object", "configmap"])
 async def test_an_invalid_configuration_is_refused_completely_with_all_faults(
     life: Life, source: ConfigurationSource, caplog: pytest.LogCaptureFixture
@@ -149,6 +151,7 @@ async def test_an_invalid_configuration_is_refused_completely_with_all_faults(
             await until(lambda: life.condition().get("status") == "True", "the condition is healthy again")
 
 
+@pytest.mark.system
 async def test_the_condition_is_written_once_and_not_again(life: Life) -> None:
     life.create(docker_image="one:1")
     async with life.operating():
@@ -161,6 +164,7 @@ async def test_the_condition_is_written_once_and_not_again(life: Life) -> None:
     assert life.events() == {}
 
 
+@pytest.mark.system
 async def test_options_that_need_a_restart_keep_their_value_and_are_reported(
     life: Life, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -179,6 +183,7 @@ async def test_options_that_need_a_restart_keep_their_value_and_are_reported(
         await until(lambda: life.condition().get("reason") == "Valid", "nothing is left to say")
 
 
+@pytest.mark.system
 async def test_a_remark_is_logged_once(life: Life, caplog: pytest.LogCaptureFixture) -> None:
     life.create(docker_image="one:1", min_instances=3, max_instances=2)
     async with life.operating() as live:
@@ -188,6 +193,7 @@ async def test_a_remark_is_logged_once(life: Life, caplog: pytest.LogCaptureFixt
     assert len([text for text in caplog.messages if "is above max_instances" in text]) == 1
 
 
+@pytest.mark.system
 async def test_a_deleted_configuration_changes_nothing_and_a_new_one_applies(
     life: Life, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -200,6 +206,7 @@ async def test_a_deleted_configuration_changes_nothing_and_a_new_one_applies(
         await until(lambda: live().docker_image == "two:2", "the new one")
 
 
+@pytest.mark.system
 async def test_a_standby_follows_and_writes_nothing(life: Life) -> None:
     life.create(docker_image="one:1")
     async with life.operating(leads=False) as live:
@@ -209,6 +216,7 @@ async def test_a_standby_follows_and_writes_nothing(life: Life) -> None:
     assert life.events() == {}
 
 
+@pytest.mark.system
 async def test_other_configuration_objects_are_ignored(life: Life) -> None:
     life.create(docker_image="one:1")
     async with life.operating() as live:
@@ -221,6 +229,7 @@ async def test_other_configuration_objects_are_ignored(life: Life) -> None:
         assert life.woken == 1
 
 
+@pytest.mark.system
 async def test_a_start_with_faults_names_all_of_them(life: Life) -> None:
     life.create(docker_image="one:1", resync_period="soon", timeouts={"ready_wait_timeout": "later"})
     with pytest.raises(ManifestError) as told:
@@ -237,6 +246,7 @@ def test_its_reasons_are_in_the_list() -> None:
     assert {Reason.VALID, Reason.INVALID, Reason.WARNINGS} <= set(REASONS[ConditionType.CONFIGURATION_VALID])
 
 
+@pytest.mark.system
 async def test_an_unworkable_option_is_refused_unless_the_operator_started_with_it(life: Life) -> None:
     """Otherwise an operator update would stop managing all clusters, even those that do not need the option."""
     life.create(kubernetes={"pdb_name_format": "ferry-budget"})
@@ -254,6 +264,7 @@ def test_settings_that_need_a_restart_are_known_options() -> None:
     assert set(AT_START) <= set(all_options())
 
 
+@pytest.mark.system
 async def test_the_running_operator_applies_a_change_to_its_clusters(life: Life) -> None:
     """The operator runs in this process, without pods. StatefulSets get the new image. An invalid change is ignored."""
     life.create(docker_image="one:1", enable_pgversion_env_var=True, debug={"enable_database_access": False})

@@ -25,7 +25,7 @@ from tests.pgherd.desired.variations import VARIATIONS
 @pytest.mark.parametrize("name", VARIATIONS)
 def test_difference_is_the_golden_one(name: str) -> None:
     before, after = contexts(VARIATIONS[name])
-    expected = yaml.safe_load((FOLDER / f"{name}.yaml").read_text(encoding="utf-8"))
+    expected = yaml.load((FOLDER / f"{name}.yaml").read_text(encoding="utf-8"), yaml.CSafeLoader)
     assert difference(described(before), described(after)) == (expected or {})
 
 

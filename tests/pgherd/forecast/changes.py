@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Mapping
 from dataclasses import replace
 from functools import cache
@@ -31,10 +32,15 @@ def changed(observed: Observed, spec: Mapping[str, Any], options: Mapping[str, A
     return World(replace(observed, manifest=desired), desired, configuration(**options), NOW)
 
 
-@cache
 def running(name: str) -> Observed:
     """Return a newly created, running cluster for the base of this variation."""
-    spec = dict(VARIATIONS[name].base)
+    return _created(json.dumps(dict(VARIATIONS[name].base)))
+
+
+@cache
+def _created(spec_as_json: str) -> Observed:
+    """Most variations share their base."""
+    spec = json.loads(spec_as_json)
     nothing = make_cluster([], spec=spec, without="everything").observed
     world = changed(nothing, spec, {})
     assert is_whole(until_settled(world))

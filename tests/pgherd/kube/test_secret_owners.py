@@ -29,6 +29,8 @@ from tests.pgherd.desired.contexts import configuration
 from tests.pgherd.kube.conftest import new_namespace, patch_externally, serve_postgresqls
 from tests.support.platform.clusters import manifest
 
+pytestmark = pytest.mark.system
+
 NAME = "acid-shop"
 OWNER = f"shop-owner-user.{NAME}.credentials.postgresql.acid.zalan.do"
 SUPERUSER = f"postgres.{NAME}.credentials.postgresql.acid.zalan.do"

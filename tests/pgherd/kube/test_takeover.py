@@ -52,6 +52,8 @@ from tests.pgherd.desired.golden.files import BEYOND, load, objects
 from tests.pgherd.desired.golden.normalise import normalised
 from tests.pgherd.kube.conftest import Server, new_namespace, serve_postgresqls
 
+pytestmark = pytest.mark.system
+
 REFERENCE = "postgres-operator"
 
 

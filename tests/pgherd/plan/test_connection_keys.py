@@ -174,6 +174,7 @@ def test_some_secrets_get_no_keys(obstacle: str) -> None:
     assert written(world, LOGIN, **fields[obstacle]) == LOGIN
 
 
+@pytest.mark.system
 def test_libpq_logs_in_with_any_password(tmp_path: Path) -> None:
     password = "ü:@/?&%20 \\'#"
     data = written(running(), LOGIN | {"password": password, "dbname": "postgres"})

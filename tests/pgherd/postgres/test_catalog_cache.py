@@ -82,6 +82,7 @@ async def test_a_server_that_wrote_nothing_is_not_asked_again() -> None:
         assert await databases.observe(before.observed, before.context, [UNREACHABLE]) is NOT_ASKED
 
 
+@pytest.mark.system
 async def test_a_read_during_a_promotion_is_not_cached() -> None:
     """The new leader is briefly in recovery. Objects requested meanwhile are created in the next pass."""
     seen, databases = make_cluster([LEADER], spec={"users": {"shop": []}}), Databases()

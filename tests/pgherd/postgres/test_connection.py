@@ -71,6 +71,7 @@ async def test_a_connection_that_ends_is_unreachable(server: Server, conn: Conne
         await killed()
 
 
+@pytest.mark.system
 async def test_a_hung_server_is_given_up(monkeypatch: pytest.MonkeyPatch) -> None:
     async def stopped(server: Server) -> None:
         async with connect(server.address()) as conn:
@@ -117,12 +118,14 @@ async def test_settings_of_the_session(conn: Connection) -> None:
     }
 
 
+@pytest.mark.system
 async def test_self_signed_certificate_is_encryption_enough() -> None:
     with running_server(17, tls=True) as server:
         async with connect(replace(server.address(), sslmode="require")) as conn:
             assert await fetch(conn, "SELECT ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()") == [(True,)]
 
 
+@pytest.mark.system
 async def test_an_unverified_server_receives_no_credentials() -> None:
     with running_server(17, tls=True) as server:
         identity = ServerIdentity("self-signed", (server.log.parent / "data" / "server.crt").read_text())
@@ -136,6 +139,7 @@ async def test_an_unverified_server_receives_no_credentials() -> None:
                     pass
 
 
+@pytest.mark.system
 async def test_a_standby_can_be_read_and_is_not_writable() -> None:
     with running_server(17, standby=True) as server:
         async with connect(server.address()) as conn:

@@ -34,6 +34,8 @@ from tests.pgherd.plan.demo_context import PASSWORD, context
 from tests.pgherd.postgres.databases import drop_database
 from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, Server
 
+pytestmark = pytest.mark.system
+
 BOTH = {"bar": {"defaultUsers": True, "schemas": {"data": {"defaultUsers": True}, "plain": {"defaultRoles": False}}}}
 
 ROLES = ("bar_reader", "bar_writer")

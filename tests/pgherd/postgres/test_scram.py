@@ -71,6 +71,7 @@ async def test_a_new_salt_is_no_wrong_password(conn: Connection, login: Address)
         assert await user_of(login) == "costly"
 
 
+@pytest.mark.system
 async def test_asking_for_the_salt_leaves_nothing_in_the_log() -> None:
     with running_server(17, tls=True, login="md5") as server:
         written = server.log.stat().st_size

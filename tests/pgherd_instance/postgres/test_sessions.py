@@ -38,6 +38,7 @@ def server(request: pytest.FixtureRequest, shared_server: Server) -> Iterator[Se
     rows(shared_server, "DROP DATABASE odd")
 
 
+@pytest.mark.system
 def test_no_extension_or_library_counts_as_missing(server: Server, tmp_path: Path) -> None:
     for name in (*post_init.CREATED_HERE, "plpgsql", "hstore"):
         (tmp_path / f"{name}.control").touch()
@@ -66,6 +67,7 @@ def test_indexes_are_checked(server: Server, tmp_path: Path, monkeypatch: pytest
     assert rows(server, CURRENT) == [(True,)]
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("server", ["partly dropped"], indirect=True)
 def test_the_other_databases_are_dumped(server: Server, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", str(binaries(18) / "bin"), prepend=os.pathsep)
