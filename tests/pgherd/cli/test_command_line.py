@@ -63,13 +63,14 @@ HEAVY = ("psycopg", "kubernetes", "starlette", "aiohttp", "localkube", "pgherd.a
 
 def test_help_of_every_command_imports_nothing_heavy() -> None:
     program = f"""
-import sys
-from typer.testing import CliRunner
+import contextlib, io, sys
+from typer.main import get_command
 from pgherd.cli.application import app
+command = get_command(app)
 several = [["local", "reset", "--help"], ["config", "show", "--help"]]
 for words in [["--help"], *([name, "--help"] for name in {COMMANDS!r}), *several]:
-    result = CliRunner().invoke(app, words)
-    assert result.exit_code == 0, (words, result.output)
+    with contextlib.redirect_stdout(io.StringIO()):
+        assert command.main(words, standalone_mode=False) == 0, words
 print(sorted(set({HEAVY!r}) & set(sys.modules)))
 """
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)
