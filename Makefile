@@ -33,13 +33,13 @@ test-long: ## run the slow variants area by area; AREA=backups selects one
 	@hack/environment.sh development
 	@hack/run_suite.sh long $(PYTEST_ARGS)
 
-test-crash: check ## interrupt the operator at every call (8 minutes; `make test` runs a sample)
+test-crash: check ## interrupt the operator at every call (8 minutes; CI runs a sample)
 	PGHERD_CRASH=all $(BIN)/pytest -n 2 tests/system/crash $(PYTEST_ARGS)
 
 test-archive: check ## test the archive on each store, at every target time and kill point (Azure needs npm)
 	PGHERD_ARCHIVE=all PGHERD_TEST_STORES="s3 azure" $(BIN)/pytest -n 2 --dist loadgroup tests/pgarchive tests/pgherd_instance/jobs/backup/test_archives.py $(PYTEST_ARGS)
 
-test-attacks: check ## run every attack of a database owner on the operator (2 minutes; `make test` runs every third)
+test-attacks: check ## run every attack of a database owner on the operator (2 minutes; CI runs every third)
 	PGHERD_ATTACKS=all $(BIN)/pytest -n 2 tests/pgherd/postgres/test_attacks.py $(PYTEST_ARGS)
 
 test-upgrade: check ## upgrade between all pairs of versions, and kill each phase of upgrades and restores
@@ -49,7 +49,7 @@ test-console: check ## test the console in a real browser (8 minutes; needs Chro
 	PGHERD_BROWSER=1 $(BIN)/pytest -n 2 --dist loadgroup tests/pgherd/ui tests/system/chart/test_console.py tests/system/e2e/test_console.py \
 	tests/system/e2e/test_console_changes.py tests/system/e2e/test_console_transfer.py $(PYTEST_ARGS)
 
-test-forecast: check ## compare the forecasts of over thirty changes with what happens (`make test` runs a sample)
+test-forecast: check ## compare the forecasts of over thirty changes with what happens (CI runs a sample)
 	PGHERD_FORECAST=all $(BIN)/pytest --log-cli-level=INFO tests/system/e2e/test_forecast.py tests/pgherd/forecast $(PYTEST_ARGS)
 
 soak: ## run the random user and random faults until interrupted, or SEEDS=N of the user; results go to build/soak

@@ -1,4 +1,4 @@
-"""The extent of the archive tests: everything with ``PGHERD_ARCHIVE=all``, a selection in ``make test``."""
+"""The extent of the archive tests: everything with ``PGHERD_ARCHIVE=all``, a selection in CI."""
 
 from __future__ import annotations
 

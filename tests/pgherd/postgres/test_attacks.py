@@ -2,7 +2,7 @@
 
 Each attack runs twice. It must succeed against :mod:`tests.pgherd.postgres.naive_operator`, which proves that it is
 real, and fail against ours. ``tenant`` owns the database ``shop`` and writes its manifest. ``make test-attacks`` runs
-all attacks (PGHERD_ATTACKS=all), and ``make test`` every third.
+all attacks (PGHERD_ATTACKS=all), and CI every third.
 """
 
 from __future__ import annotations

@@ -20,6 +20,8 @@ from starlette.requests import Request
 from pgherd.errors import Forbidden, PgherdError
 from pgherd.ui.sign_in.issuer import Client, Issuer
 
+pytestmark = pytest.mark.system
+
 CONSOLE = "console"
 Claims = dict[str, Any]
 

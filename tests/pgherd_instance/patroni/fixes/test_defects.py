@@ -36,7 +36,7 @@ SERVERS = {
     "wal_summaries": ("etcd", "postgresql"),
 }
 QUICK = ("configuration_files", "etcd_lock", "leader_race", "termination")
-"""The other fixes also have a test with whole pods, which ``make test`` runs."""
+"""The other fixes also have a test with whole pods, which CI runs."""
 
 
 @pytest.fixture(scope="module")
