@@ -87,10 +87,21 @@ if [ "$tool" = buildah ] && ! buildah inspect --type image "$base" >/dev/null 2>
     rm build/images/base.tar
 fi
 
+# The buildah of Debian 13 would raise two resource limits, which a container may not allow. That of Debian 12 lowers
+# its own limit of processes to pid_max.
+build_with_buildah() {
+    files=$(prlimit --nofile --raw --noheadings --output HARD)
+    processes=$(prlimit --nproc --raw --noheadings --output HARD)
+    pid_max=$(cat /proc/sys/kernel/pid_max)
+    if [ "$processes" = unlimited ] || [ "$processes" -gt "$pid_max" ]; then processes=$pid_max; fi
+    # crun rejects hybrid cgroups, and a build needs no isolation from its host.
+    buildah build --layers --isolation "${BUILDAH_ISOLATION:-chroot}" \
+        --ulimit "nofile=$files" --ulimit "nproc=$processes" "$@"
+}
+
 build() {
     case $tool in
-        # crun rejects hybrid cgroups, and a build needs no isolation from its host.
-        buildah) buildah build --layers --isolation "${BUILDAH_ISOLATION:-chroot}" "$@" . ;;
+        buildah) build_with_buildah "$@" . ;;
         *) "$tool" build "$@" . ;;
     esac
 }
