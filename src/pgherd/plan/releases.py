@@ -133,8 +133,16 @@ def _is_harmless(observed: Observed, step: PatchObject) -> bool:
     is_member = step.kind == "Pod" and step.name in _pods(observed)
     if not is_member and step.kind not in ("StatefulSet", "PersistentVolumeClaim", "PodDisruptionBudget"):
         return True
-    harmless = ("metadata.annotations", "metadata.labels", "spec.resources")
-    return all(path.startswith(harmless) for path in steps.leaves(step.patch))
+    harmless = ["metadata.annotations", "metadata.labels", "spec.resources"]
+    if not _adds_owner(observed, step):
+        harmless.append("metadata.ownerReferences")
+    return all(path.startswith(tuple(harmless)) for path in steps.leaves(step.patch))
+
+
+def _adds_owner(observed: Observed, step: PatchObject) -> bool:
+    live = observed.child(step.kind, step.name)
+    present = {owner.uid for owner in live.metadata.owner_references} if live is not None else set()
+    return any(owner.get("uid") not in present for owner in step.patch.get("metadata", {}).get("ownerReferences") or ())
 
 
 def _without_budget(observed: Observed, name: str) -> Release:

@@ -14,6 +14,7 @@ KEPT = {**OWNED, "enable_secrets_deletion": False, "enable_persistent_volume_cla
 
 CLUSTER = {"apiVersion": "acid.zalan.do/v1", "kind": "postgresql", "name": "acid-demo", "uid": "1", "controller": True}
 PARENT = {"apiVersion": "example.org/v1", "kind": "Shop", "name": "shop", "uid": "2"}
+STATEFULSET = {"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "acid-demo", "uid": "3"}
 UNRELATED = {"apiVersion": "example.org/v1", "kind": "Vault", "name": "acid-demo", "uid": "4"}
 
 
@@ -66,3 +67,12 @@ def test_only_the_owners_that_go_with_the_cluster_are_removed() -> None:
     assert patches(*secret, [UNRELATED], KEPT) == []
     assert patches(*secret, [CLUSTER], OWNED) == []
     assert patches("Secret", "labeled-by-a-user", [CLUSTER], KEPT) == []
+
+
+def test_the_claim_of_a_removed_member_loses_the_statefulset() -> None:
+    """Kubernetes updates only the claims of existing pods."""
+    claim = "PersistentVolumeClaim", "pgdata-acid-demo-2"
+    options = {**KEPT, "persistent_volume_claim_retention_policy": {"when_deleted": "delete"}}
+    assert patches(*claim, [STATEFULSET], options) == [{"metadata": {"ownerReferences": []}}]
+    assert patches(*claim, [STATEFULSET, UNRELATED], options) == [{"metadata": {"ownerReferences": [UNRELATED]}}]
+    assert patches(*claim, [STATEFULSET], OWNED) == []

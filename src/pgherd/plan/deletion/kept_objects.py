@@ -1,4 +1,4 @@
-"""Keeps the garbage collector from the Secrets that the configuration keeps after a deletion.
+"""Keeps the garbage collector from the Secrets and claims that the configuration keeps after a deletion.
 
 An apply cannot remove their owner references. Those belong to the request that created the object, to the Zalando
 operator or to Kubernetes, and the Secret of a removed user is no longer applied at all.
@@ -17,8 +17,8 @@ from pgherd.facts.observed import Observed
 from pgherd.plan.deletion.tear_down import Group, groups, members_of
 from pgherd.plan.steps import PatchObject
 
-KINDS = ("Secret",)
-"""The kinds that are patched. Kubernetes updates claims from the StatefulSet's retention policy."""
+KINDS = ("PersistentVolumeClaim", "Secret")
+"""The kinds that an option can keep."""
 
 
 def plan_kept_objects(observed: Observed, config: OperatorConfiguration) -> Iterator[PatchObject]:
@@ -42,8 +42,18 @@ def plan_kept_objects(observed: Observed, config: OperatorConfiguration) -> Iter
 
 
 def _must_go(owner: OwnerReference, observed: Observed) -> bool:
-    """True for the cluster and its own owners."""
+    """True for the cluster, its StatefulSet and its own owners."""
     if (owner.kind, owner.name) == ("postgresql", observed.key.name):
         return True
+    if (owner.kind, owner.name) == ("StatefulSet", observed.key.name):
+        return not _statefulset_owns_claims(observed)
     parents = observed.resource.metadata.owner_references if observed.resource is not None else ()
     return any(parent.uid == owner.uid for parent in parents)
+
+
+def _statefulset_owns_claims(observed: Observed) -> bool:
+    """True while Kubernetes would put the reference back."""
+    if observed.statefulset is None:
+        return False
+    policy = msgspec.json.decode(observed.statefulset.spec.persistent_volume_claim_retention_policy) or {}
+    return bool(policy.get("whenDeleted") == "Delete")
