@@ -50,7 +50,8 @@ def once() -> None:
         elif claim["status"]["phase"] == "Bound" and name in volumes:
             grow(claim, volumes[name])
     for name, found in volumes.items():
-        if found["status"].get("phase") == "Released" and found["spec"]["storageClassName"] == CLASS:
+        is_released = found["status"].get("phase") == "Released" and found["spec"]["storageClassName"] == CLASS
+        if is_released and found["spec"]["persistentVolumeReclaimPolicy"] == "Delete":
             shutil.rmtree(found["spec"]["local"]["path"], ignore_errors=True)
             call("DELETE", f"{VOLUMES}/{name}")
 
