@@ -31,7 +31,10 @@ from tests.support.host.scratch import scratch_folder
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long]
 
-TODAY, LATEST = "today", RELEASES[-1]
+TODAY = "today"
+SECOND = RELEASES[1]
+WITHOUT_HISTORY = RELEASES[:2]
+"""These releases record no switches on the volume."""
 Sources = Mapping[str, str]
 
 
@@ -90,7 +93,7 @@ def wait_for_replication(pods: Pods, pod: Pod) -> None:
 
 
 @pytest.mark.parametrize("then", ["rollback", "confirm"])
-@pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.parametrize("release", WITHOUT_HISTORY)
 def test_a_rolling_update_during_an_unconfirmed_upgrade(pods: Pods, sources: Sources, release: str, then: str) -> None:
     """The rollback happens halfway through the update, so a released member has to join today's leader."""
     scope = f"{then}-{release}"
@@ -129,17 +132,18 @@ def test_an_unconfirmed_restore(pods: Pods, sources: Sources, release: str) -> N
     (pod,), _ = archived(pods, scope, 1, **image(pods, sources[release]))
     restore_to(pod, spoiled(pod))
     wait("the restored data serves", lambda: report(pods, pod)["phase"] == "done" and rows(pod) == "20000", pod)
-    assert kinds(pod) == [], "the release has written the volume"
+    recorded = [] if release in WITHOUT_HISTORY else [SwitchKind.CREATE, SwitchKind.RESTORE]
+    assert kinds(pod) == recorded, "the release has written the volume"
     replace_image(pods, pod, sources[TODAY])
     wait("it serves again", pod.is_primary, pod)
     assert "superseded" not in previous(pods, pod)
     name_data(pods, scope, previous(pods, pod)["identifier"])
     wait("the previous data serves", lambda: pod.is_primary() and rows(pod) == "0", pod)
-    assert kinds(pod) == [SwitchKind.ROLLBACK]
+    assert kinds(pod) == [*recorded, SwitchKind.ROLLBACK]
     confirm(pods, pod)
 
 
-@pytest.mark.parametrize(("restoring", "other"), [(LATEST, TODAY), (TODAY, LATEST)])
+@pytest.mark.parametrize(("restoring", "other"), [(SECOND, TODAY), (TODAY, SECOND)])
 def test_every_member_keeps_what_a_restore_without_a_server_replaced(
     pods: Pods, sources: Sources, restoring: str, other: str
 ) -> None:
@@ -169,7 +173,7 @@ def test_every_member_keeps_what_a_restore_without_a_server_replaced(
     [
         *((release, TODAY, "after:linked", TARGET) for release in RELEASES),
         (RELEASES[0], TODAY, "before:linked", SOURCE),
-        (LATEST, TODAY, "after:announce", TARGET),
+        (SECOND, TODAY, "after:announce", TARGET),
         (TODAY, RELEASES[0], "after:exchange", TARGET),
     ],
 )
@@ -185,7 +189,7 @@ def test_an_interrupted_upgrade(
     is_sound(pod, expected)
 
 
-@pytest.mark.parametrize(("release", "death"), [(RELEASES[0], ""), (LATEST, "after:linked")])
+@pytest.mark.parametrize(("release", "death"), [(RELEASES[0], ""), (SECOND, "after:linked")])
 def test_the_rollback_of_a_logical_upgrade_loses_no_row(pods: Pods, sources: Sources, release: str, death: str) -> None:
     """The release has named the directory to which it replicates, also if it died before the swap."""
     pod = logical_cluster(pods, f"logical-{release}", image(pods, sources[release], death))
@@ -209,7 +213,7 @@ def test_rows_that_a_release_wrote_into_previous_data_count_as_unique(pods: Pods
     assert upgrade(pod, 1, "--logical") == ""
     wait_for_replication(pods, pod)
     assert previous(pods, pod)["superseded"] == "true"
-    replace_image(pods, pod, sources[LATEST])
+    replace_image(pods, pod, sources[SECOND])
     wait_for_replication(pods, pod)
     assert upgrade(pod, 1, "--back") == ""
     wait("the previous version serves", lambda: serves(pod, SOURCE), pod)

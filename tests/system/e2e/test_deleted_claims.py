@@ -64,7 +64,7 @@ def test_a_second_member_saves_the_only_volume(shared: Platform, new_cluster: Ca
 @pytest.mark.long
 def test_a_move_replaces_all_volumes(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
     cluster = new_cluster().create(patroni=SYNCHRONOUS)
-    eventually(cluster.healthy, "the replica is synchronous")
+    cluster.wait_healthy()
     volumes = set(cluster.resource["status"]["dataVolumes"])
     with Writer(cluster) as writer:
         writer.progress()

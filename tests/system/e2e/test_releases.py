@@ -24,7 +24,8 @@ from tests.system.random_user.versions import CHECKOUT, install, release, run_op
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.needs("faults")]
 
-LATEST = RELEASES[-1]
+SECOND = RELEASES[1]
+"""The last release without the job protocol."""
 SERVER = {"version": "17", "parameters": {"wal_level": "logical"}}
 
 
@@ -41,7 +42,7 @@ def mixed(machine: LocalkubePlatform, *, operator: str, pods: str, **spec: Any) 
     run_operator(machine, sources[operator])
     cluster = Cluster(machine.api, "acid-mixed").create(**spec)
     cluster.wait_settled(members=spec.get("numberOfInstances", 2))
-    assert bool(list(machine.home.glob("pods/*/postgres/scripts/job.sh"))) is not bool(pods)
+    assert bool(list(machine.home.glob("pods/*/postgres/scripts/job.sh"))) is (pods not in RELEASES[:2])
     return cluster, sources[operator]
 
 
@@ -67,7 +68,7 @@ def begin_logical_upgrade(machine: LocalkubePlatform, cluster: Cluster) -> None:
     machine.operator.start()
 
 
-MIXES = [*(("", commit) for commit in RELEASES), (LATEST, "")]
+MIXES = [*(("", commit) for commit in RELEASES), (SECOND, "")]
 mixes = pytest.mark.parametrize(("operator", "pods"), MIXES, ids=[f"{a or 'new'}-with-{b or 'new'}" for a, b in MIXES])
 
 
@@ -114,9 +115,9 @@ def test_a_logical_upgrade_and_its_rollback(machine: LocalkubePlatform, operator
         assert (major(cluster), writer.lost()) == (17, set())
 
 
-@pytest.mark.parametrize("pods", [LATEST, ""], ids=["released-pods", "new-pods"])
+@pytest.mark.parametrize("pods", [SECOND, ""], ids=["released-pods", "new-pods"])
 def test_a_logical_upgrade_that_the_released_operator_began(machine: LocalkubePlatform, pods: str) -> None:
-    cluster, _ = mixed(machine, operator=LATEST, pods=pods, postgresql=SERVER)
+    cluster, _ = mixed(machine, operator=SECOND, pods=pods, postgresql=SERVER)
     (replica,) = cluster.replicas()
     with Writer(cluster) as writer:
         writer.progress()
@@ -130,7 +131,7 @@ def test_a_logical_upgrade_that_the_released_operator_began(machine: LocalkubePl
 
 @pytest.mark.parametrize("replaced_after", ["check", "done"])
 def test_an_upgrade_whose_released_pod_is_replaced_meanwhile(machine: LocalkubePlatform, replaced_after: str) -> None:
-    cluster, _ = mixed(machine, operator=LATEST, pods=LATEST, postgresql=SERVER, numberOfInstances=1)
+    cluster, _ = mixed(machine, operator=SECOND, pods=SECOND, postgresql=SERVER, numberOfInstances=1)
     ((pod, uid),) = cluster.uids().items()
     with cluster.connect() as session:
         session.execute("CREATE TABLE kept AS SELECT 1 AS id")
@@ -149,13 +150,13 @@ def test_an_upgrade_whose_released_pod_is_replaced_meanwhile(machine: LocalkubeP
     assert (major(cluster), cluster.ask("SELECT id FROM kept")) == (18, 1)
 
 
-@pytest.mark.parametrize(("operator", "pods"), [("", LATEST), (LATEST, "")], ids=["released-pods", "new-pods"])
+@pytest.mark.parametrize(("operator", "pods"), [("", SECOND), (SECOND, "")], ids=["released-pods", "new-pods"])
 def test_an_import(machine: LocalkubePlatform, operator: str, pods: str) -> None:
     """The released operator and command line begin it. The command line then has the operator's version."""
     spec = {"numberOfInstances": 1, "users": {"app": []}, "databases": {}}
     name, login = "app.acid-mixed.credentials.postgresql.acid.zalan.do", {"username": "app", "password": PASSWORD}
     machine.api.call("POST", f"{machine.core}/secrets", {"metadata": {"name": name}, "stringData": login})
-    cluster, source = mixed(machine, operator=LATEST, pods=pods, **spec)
+    cluster, source = mixed(machine, operator=SECOND, pods=pods, **spec)
 
     def pgherd(*words: str, status: int = 0) -> str:
         place = ["--kubeconfig", str(machine.kubeconfig), "-n", machine.api.namespace]
