@@ -20,6 +20,7 @@ import yaml
 from pgherd.cli.local.processes import build_of
 from tests.pgherd.cli.local_homes import NAME, Machine, machine
 from tests.support.host.polling import until
+from tests.support.host.system_processes import kill_at_once
 from tests.support.kube.api_client import Api
 
 pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("cluster")]
@@ -57,6 +58,17 @@ async def test_up_down_up_and_kills(machine: Machine) -> None:
     await machine.must("local", "reset", "--yes")
     assert machine.pids() == set()
     assert [entry.name for entry in machine.home.iterdir()] == []
+
+
+@pytest.mark.long
+async def test_up_waits_after_a_power_failure_and_not_for_a_hibernated_cluster(machine: Machine) -> None:
+    await machine.must("up")
+    kill_at_once(list(machine.pids()))
+    await machine.must("up")
+    assert await machine.sql("select count(*) from pg_stat_replication") == "1"
+
+    await machine.must("hibernate", NAME, "--yes")
+    await machine.must("up")
 
 
 @pytest.mark.long  # tests/system/e2e/test_etcd.py has the clusters' behaviour

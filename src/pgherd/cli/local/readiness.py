@@ -14,8 +14,9 @@ from pgherd.cli.local.session import local_session
 from pgherd.client.session import Session
 from pgherd.client.views.members import NO_MEMBERS, MemberRow, Members, read_members
 from pgherd.client.views.poolers import PoolerRow, read_poolers
-from pgherd.errors import LocalError, Overloaded, Unreachable
+from pgherd.errors import LocalError, Overloaded, PatroniError, Unreachable
 from pgherd.kube.resources import POSTGRESQLS
+from pgherd.patroni.reader import read_member
 
 READY_WITHIN = 300.0
 POOLERS_WITHIN = 20.0
@@ -31,6 +32,8 @@ class LocalCluster:
     resource: Mapping[str, Any]
     members: Members = NO_MEMBERS
     poolers: tuple[PoolerRow, ...] = ()
+    confirmed: bool = False
+    """True if each member has confirmed its row. After a power failure, the rows still show the earlier state."""
 
     @property
     def name(self) -> str:
@@ -42,7 +45,8 @@ class LocalCluster:
 
     @property
     def desired(self) -> int:
-        return int(self.resource["spec"].get("numberOfInstances") or 0)
+        spec = self.resource["spec"]
+        return 0 if spec.get("hibernated") else int(spec.get("numberOfInstances") or 0)
 
     @property
     def summary(self) -> str:
@@ -64,10 +68,7 @@ class LocalCluster:
         """True if both status and members are ready. The status alone may date from before a shutdown."""
         ready = self.condition("Ready")
         current = ready.get("observedGeneration") == self.resource["metadata"].get("generation")
-        rows = self.members.rows
-        all_follow = (
-            len(rows) == self.desired and all(_follows(row) for row in rows) and self.members.leader is not None
-        )
+        all_follow = len(self.members.rows) == self.desired and self.confirmed and self.members.leader is not None
         return self.summary == "Running" and ready.get("status") == "True" and current and all_follow
 
     @property
@@ -101,6 +102,16 @@ def _state(row: MemberRow) -> str:
 def _follows(row: MemberRow) -> bool:
     """True for a healthy leader or streaming replica. Other replicas have not found their primary yet."""
     return row.healthy and (row.leads or row.state == "streaming")
+
+
+async def _confirms(row: MemberRow) -> bool:
+    """True if the member's own Patroni says now that it leads or streams, as its row does."""
+    try:
+        status = await read_member(row.address)
+    except (PatroniError, Unreachable):
+        return False
+    has_role = status.role in ("primary", "standby_leader") if row.leads else status.streams
+    return status.state == "running" and has_role
 
 
 async def await_ready(home: Home, steps: Steps) -> list[LocalCluster]:
@@ -150,7 +161,9 @@ async def _clusters(session: Session) -> list[LocalCluster]:
         # This runs four times a second, and most clusters have no pooler.
         asks = any("onnectionPooler" in field for field in resource["spec"])
         poolers = await read_poolers(place, name) if asks else ()
-        clusters.append(LocalCluster(resource, await read_members(place, name), poolers))
+        members = await read_members(place, name)
+        confirmed = all(map(_follows, members.rows)) and all(await asyncio.gather(*map(_confirms, members.rows)))
+        clusters.append(LocalCluster(resource, members, poolers, confirmed))
     return clusters
 
 
