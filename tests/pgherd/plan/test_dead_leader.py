@@ -140,6 +140,12 @@ def test_fast_failover_to_a_replica_that_was_streaming(case: str) -> None:
     assert steps(pod("acid-a-0", ENDED), STANDBY, standbys="", streams=STREAMED[case]) == FREED
 
 
+@pytest.mark.parametrize(("reported", "expected"), [(EARLIER, FREED), ("2026-05-04T10:00:03+00:00", [])])
+def test_a_container_may_end_shortly_after_its_streams(reported, expected) -> None:
+    before = {"renewed": "2026-05-04T10:00:01+00:00", "streams": evidence((reported, DETACHED))}
+    assert steps(pod("acid-a-0", ENDED), STANDBY, standbys="", **before) == expected
+
+
 @pytest.mark.parametrize("case", UNPROVED)
 def test_no_fast_failover_without_evidence(case: str) -> None:
     assert steps(pod("acid-a-0", ENDED), STANDBY, standbys="", streams=UNPROVED[case]) == []

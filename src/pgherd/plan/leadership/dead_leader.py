@@ -32,6 +32,8 @@ from pgherd.plan.store_steps import ReleaseInEtcd, ReleaseLock
 POSTGRES = "postgres"
 SECOND = timedelta(seconds=1)
 """Resolution of Kubernetes timestamps. No member can restart and take the lock within it."""
+EXIT_DELAY = timedelta(seconds=3)
+"""Time that a busy node may take from PostgreSQL's death, which ends the streams, to the end of the container."""
 
 
 def plan_dead_leader(
@@ -106,12 +108,18 @@ def _may_move(observed: Observed, lock: Lock, streams: ReplicaStreams | None) ->
         return any(_runs(observed, name) for name in lock.synchronous_standbys or ())
     if streams is None or (primary := streams.published.member(lock.holder)) is None:
         return False
-    # A node that was shut down reports no end of the container.
-    last_alive = max(filter(None, (_end(_pod(observed, lock.holder)), lock.renewed)), default=None)
+    last_alive = _last_alive(observed, lock)
     return any(
         replica.may_lead and _streamed_until(last_alive, replica, streams) and _has_wal_of(primary, replica, streams)
         for replica in streams.published.members
     )
+
+
+def _last_alive(observed: Observed, lock: Lock) -> datetime | None:
+    """Return until when the holder ran. A node that was shut down reports no end of the container."""
+    ended = _end(_pod(observed, lock.holder))
+    died = ended - EXIT_DELAY if ended else None
+    return max(filter(None, (died, lock.renewed)), default=None)
 
 
 def _fails_over(lock: Lock) -> bool:
