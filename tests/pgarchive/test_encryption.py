@@ -18,6 +18,7 @@ from pgarchive.errors import ConfigurationError, Damaged, ForeignContent
 from pgarchive.store import open_store
 from tests.pgarchive.databases import source
 from tests.pgarchive.timelines import full_backup
+from tests.support.host.tools import require
 
 SODIUM = {"WALG_LIBSODIUM_KEY": "a password that is long enough, and more"}
 OTHER = {"WALG_LIBSODIUM_KEY": "another password of many letters"}
@@ -32,6 +33,7 @@ def gpg(home: Path, *arguments: str, content: bytes = b"") -> bytes:
 @pytest.fixture(scope="module")
 def home(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
     """A keyring with one key, which has a pass phrase."""
+    require("gpg")
     home = tmp_path_factory.mktemp("gpg")
     # Without this, the agent spends seconds calibrating its passphrase hashing.
     (home / "gpg-agent.conf").write_text("s2k-count 65536\n")
@@ -108,6 +110,10 @@ def test_a_key_that_cannot_be_used_is_named_and_not_shown() -> None:
         with pytest.raises(ConfigurationError, match="WALG_LIBSODIUM_KEY is") as raised:
             codec_of(variables)
         assert variables["WALG_LIBSODIUM_KEY"] not in str(raised.value).split()
+
+
+def test_a_pgp_key_that_cannot_be_read_is_named() -> None:
+    require("gpg")
     with pytest.raises(ConfigurationError, match="WALG_PGP_KEY cannot be read by gpg"):
         codec_of({"WALG_PGP_KEY": "no key"})
 
