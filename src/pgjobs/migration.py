@@ -8,13 +8,15 @@ from __future__ import annotations
 
 import hashlib
 
-from msgspec import Struct
+from msgspec import Struct, structs
 
 LOOK, SETTLE, FINISH = "look", "settle", "finish"
 """Requests to a guard, which answers with its :class:`Standing`. ``settle`` ends an attempt, and cleans up after it."""
 STOP, READ = "stop", "read"
 """Requests to an observer. ``stop`` returns its measurements, and ``read`` the next records of the log."""
 ROLE_PREFIX = "pgherd_migration_"
+PROBE = "pgherd_writes"
+"""Names the query that the command line appends to statements of the tool, to learn what they have written."""
 
 
 class Terms(Struct, frozen=True, kw_only=True):
@@ -52,6 +54,12 @@ class Stall(Struct, frozen=True, kw_only=True):
     replica: str = ""
     """The member whose clients waited, if that was not the primary."""
     is_idle: bool = False
+
+    def __post_init__(self) -> None:
+        """Remove the probe. This also runs in the command line, for the answers of pods that do not know it."""
+        statement, has_probe, _ = self.statement.partition(f"WITH {PROBE} ")
+        if has_probe:
+            structs.force_setattr(self, "statement", statement.rstrip("; ") or "a query")
 
     def __str__(self) -> str:
         doing = f"waited for {self.blocker}" if self.blocker else "held its lock"

@@ -15,6 +15,9 @@ TOOL_TABLES = (
 )
 """Matches the tables in which tools record their progress."""
 DETACHES = re.compile(r"(?is)\s*ALTER\s+TABLE\b.*\bDETACH\s+PARTITION\b.*\s(CONCURRENTLY)\b")
+_PLAIN_STRING = re.compile(r"(?s)\$.*|'(?:[^'\\]|'')*'")
+_MAY_COMMIT = re.compile(r"\b(COMMIT|CALL|DO(?!\s+(NOTHING|UPDATE)\b))\b")
+"""PL/pgSQL has no other way to commit: PostgreSQL forbids that in functions and in EXECUTE."""
 _ROUTINE = re.compile(r"create (or replace )?(function|procedure)\b")
 
 
@@ -61,6 +64,8 @@ def shown(statement: str) -> str:
 
 def commits_inside(statement: str) -> bool:
     """True if a cancellation can leave a part of its work. Concurrent index builds are cleaned up, so they do not."""
-    word = normalized(statement).partition(" ")[0].upper()
-    is_committing_block = word == "DO" and re.search(r"\b(COMMIT|CALL)\b", statement, re.IGNORECASE)
-    return bool(word == "CALL" or is_committing_block or DETACHES.match(normalized(statement)))
+    words = [text.upper() for kind, text in tokens(statement) if kind not in (Kind.SPACE, Kind.COMMENT)]
+    if words[:1] == ["DO"]:
+        code = [word for word in words[1:] if word not in ("LANGUAGE", "PLPGSQL", "'PLPGSQL'", ";")]
+        return len(code) != 1 or not _PLAIN_STRING.fullmatch(code[0]) or bool(_MAY_COMMIT.search(code[0]))
+    return words[:1] == ["CALL"] or bool(DETACHES.match(" ".join(words)))

@@ -20,12 +20,12 @@ DATA, ERROR = 0, 1
 BLOCK = 65536
 
 
-class Witness(Protocol):
-    """Sees all data before it is passed on."""
+class Rewriter(Protocol):
+    """Sees all data, and returns the bytes to pass on."""
 
-    def sent(self, data: bytes) -> None: ...
+    def sent(self, data: bytes) -> bytes: ...
 
-    def received(self, data: bytes) -> None: ...
+    def received(self, data: bytes) -> bytes: ...
 
 
 async def forward(
@@ -34,7 +34,7 @@ async def forward(
     port: int,
     reader: asyncio.StreamReader,
     writer: asyncio.StreamWriter,
-    witness: Witness | None = None,
+    rewriter: Rewriter | None = None,
 ) -> None:
     """Forward one connection until either side closes it.
 
@@ -42,8 +42,8 @@ async def forward(
     """
     async with kube.connection.socket(f"{pod.path}/portforward", [("ports", str(port))]) as socket:
         directions = {
-            asyncio.create_task(_send(socket, reader, witness)),
-            asyncio.create_task(_receive(socket, writer, f"port {port} of {pod}", witness)),
+            asyncio.create_task(_send(socket, reader, rewriter)),
+            asyncio.create_task(_receive(socket, writer, f"port {port} of {pod}", rewriter)),
         }
         try:
             done, _ = await asyncio.wait(directions, return_when=asyncio.FIRST_COMPLETED)
@@ -55,15 +55,16 @@ async def forward(
             await asyncio.gather(*directions, return_exceptions=True)
 
 
-async def _send(socket: aiohttp.ClientWebSocketResponse, reader: asyncio.StreamReader, witness: Witness | None) -> None:
+async def _send(
+    socket: aiohttp.ClientWebSocketResponse, reader: asyncio.StreamReader, rewriter: Rewriter | None
+) -> None:
     while data := await reader.read(BLOCK):
-        if witness:
-            witness.sent(data)
-        await socket.send_bytes(bytes((DATA,)) + data)
+        if data := rewriter.sent(data) if rewriter else data:
+            await socket.send_bytes(bytes((DATA,)) + data)
 
 
 async def _receive(
-    socket: aiohttp.ClientWebSocketResponse, writer: asyncio.StreamWriter, subject: str, witness: Witness | None
+    socket: aiohttp.ClientWebSocketResponse, writer: asyncio.StreamWriter, subject: str, rewriter: Rewriter | None
 ) -> None:
     begun: set[int] = set()
     async for message in socket:
@@ -75,7 +76,5 @@ async def _receive(
         elif channel == ERROR:
             raise Unreachable(f"{subject}: {content.decode('utf-8', 'replace')}")
         else:
-            if witness:
-                witness.received(content)
-            writer.write(content)
+            writer.write(rewriter.received(content) if rewriter else content)
             await writer.drain()

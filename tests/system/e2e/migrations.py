@@ -43,7 +43,7 @@ def await_session(cluster: Cluster, process: subprocess.Popen[str], condition: s
     assert process.poll() is None, process.communicate()[0]
 
 
-def behind_a_report(place: Platform, cluster: Cluster, table: str, *words: str) -> str:
+def behind_a_report(place: Platform, cluster: Cluster, table: str, *words: str, status: int = 0) -> str:
     """Migrate while a report has read the table. The report ends only after a client has got past the migration."""
     with cluster.connect(**SHOP) as report:
         report.execute(f"SET application_name = report; BEGIN; SELECT FROM {table}".encode())
@@ -51,7 +51,7 @@ def behind_a_report(place: Platform, cluster: Cluster, table: str, *words: str) 
             await_session(cluster, process, "wait_event_type = 'Lock'")
             cluster.ask(f"SELECT count(*) FROM {table}", **SHOP)
             report.execute("COMMIT")
-            return ended(process, 0)
+            return ended(process, status)
 
 
 def last_result(cluster: Cluster) -> tuple[str, str]:

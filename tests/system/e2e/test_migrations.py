@@ -74,6 +74,36 @@ def test_a_file_continues_after_a_cancellation_and_a_held_lock_is_given_up(share
     ) + done(shared, "history", cluster.name, "-o", "json")
 
 
+def autocommitting(*statements):
+    program = "import psycopg, sys; list(map(psycopg.connect(autocommit=True).execute, sys.argv[1:]))"
+    return "--", sys.executable, "-c", program, *statements
+
+
+def test_a_command_is_retried_after_a_query_only_if_that_wrote_nothing(shared, cluster):
+    with cluster.connect(**SHOP) as session:
+        session.execute(
+            "CREATE TABLE prices AS SELECT 100 AS price; CREATE FUNCTION double_prices(above int) RETURNS void"
+            " LANGUAGE sql AS 'UPDATE prices SET price = 2 * price WHERE price > above'"
+        )
+    reads = autocommitting("SELECT double_prices(500)", "ALTER TABLE orders ADD note text")
+    assert "migrated in 2 attempts" in behind_a_report(shared, cluster, "orders", *reads)
+    writes = autocommitting("SELECT double_prices(0)", "ALTER TABLE orders DROP note")
+    said = behind_a_report(shared, cluster, "orders", *writes, status=1)
+    assert "not retried, because the tool has already committed this: SELECT double_prices($1)" in said
+    assert cluster.ask("SELECT price FROM prices", **SHOP) == 200
+
+
+@pytest.mark.long
+def test_a_role_that_may_not_read_the_locks_can_still_migrate(shared, cluster):
+    with cluster.connect(database="shop") as superuser:
+        superuser.execute("REVOKE SELECT ON pg_locks FROM PUBLIC")
+        try:
+            with migrating(shared, cluster, *autocommitting("SELECT 1")) as process:
+                assert "every query of a command counts as a change" in ended(process, 0)
+        finally:
+            superuser.execute("GRANT SELECT ON pg_locks TO PUBLIC")
+
+
 @pytest.mark.long
 def test_bad_requests_end_with_their_reason(shared, cluster, script):
     for words, reason in (

@@ -48,7 +48,7 @@ class Neighbour:
         return await self._execute('"$@"', tunnel)
 
     def danger(self, tunnel: Tunnel) -> str:
-        return tunnel.commits.danger
+        return tunnel.danger
 
     def has_input(self) -> bool:
         return self._has_input

@@ -13,7 +13,9 @@ import msgspec
 import psycopg
 
 from pgherd.cli import output
-from pgherd.cli.migration.commits import Commits, Transcript
+from pgherd.cli.migration.commits import probe
+from pgherd.cli.migration.commits.ledger import Ledger
+from pgherd.cli.migration.commits.relay import Relay
 from pgherd.client.failover_strings import PORT
 from pgherd.client.session import Session
 from pgherd.errors import PgherdError, UnknownJob
@@ -34,7 +36,10 @@ class Tunnel:
         self._servers: list[asyncio.Server] = []
         self._clients: set[asyncio.Task[Any] | None] = set()
         self.port = self.connections = 0
-        self.failure, self.commits = "", Commits()
+        self.failure = ""
+        self.ledger: Ledger | None = None
+        """Follows the commits of new connections. Without it, they are passed on unchanged."""
+        self.can_probe = False
         self.is_plain = False
         """True if the server accepts the login without TLS. The API server encrypts the tunnel anyway."""
 
@@ -63,8 +68,20 @@ class Tunnel:
             "FLYWAY_PASSWORD": password,
         }
 
+    @property
+    def danger(self) -> str:
+        """The reason why another run could change something twice, or ''."""
+        return self.ledger.danger if self.ledger else "pgherd has not followed its commits"
+
     async def accept_on(self, listener: socket.socket) -> None:
         self._servers.append(await asyncio.start_server(self._serve, sock=listener))
+
+    async def disconnect(self) -> None:
+        """End the connections that are left, so that the ledger accounts for their unanswered statements."""
+        clients = list(filter(None, self._clients))
+        for client in clients:
+            client.cancel()
+        await asyncio.gather(*clients)
 
     def close(self) -> None:
         for server in self._servers:
@@ -75,15 +92,16 @@ class Tunnel:
     async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self.connections += 1
         self._clients.add(asyncio.current_task())
-        transcript = Transcript(self.commits)
+        relay = Relay(self.ledger, can_probe=self.can_probe) if self.ledger else None
         try:
-            await forward(self._session.kube, self._pod, PORT, reader, writer, transcript)
+            await forward(self._session.kube, self._pod, PORT, reader, writer, relay)
         except (PgherdError, ConnectionError) as error:
             self.failure = str(error)
         except asyncio.CancelledError:
             pass  # Python 3.11 would print a traceback
         finally:
-            transcript.is_open = False
+            if relay:
+                relay.close()
             self._clients.discard(asyncio.current_task())
             writer.close()
 
@@ -130,6 +148,7 @@ async def _try_login(tunnel: Tunnel) -> None:
         keywords = tunnel.keywords | {"sslmode": "allow", "connect_timeout": 30}
         async with await psycopg.AsyncConnection.connect(**keywords) as connection:
             tunnel.is_plain = not connection.pgconn.ssl_in_use
+            tunnel.can_probe = await _can_probe(connection)
     except psycopg.Error as error:
         reason = str(error).splitlines()[0].rpartition("FATAL:")[2].strip()
         fix = f"allow members of {tunnel.login.acts_as} from 127.0.0.1 in spec.patroni.pg_hba, and grant CONNECT"
@@ -137,6 +156,16 @@ async def _try_login(tunnel: Tunnel) -> None:
             reason, fix = tunnel.failure, "grant the verbs get and create on pods/portforward"
         raise PgherdError(f"the temporary role cannot log in: {reason}. To fix: {fix}") from None
     tunnel.connections = 0
+
+
+async def _can_probe(connection: psycopg.AsyncConnection[Any]) -> bool:
+    """Try the probe. If the role may not read the catalogs, it would make the tool's statements fail."""
+    try:
+        await connection.execute(probe.QUERY)
+    except psycopg.errors.InsufficientPrivilege as error:
+        output.note(f"every query of a command counts as a change: {error.diag.message_primary}", style="yellow")
+        return False
+    return True
 
 
 NEVER_CONNECTED = (

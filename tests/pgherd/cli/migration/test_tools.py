@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import os
 import socket
 import subprocess
@@ -13,7 +12,6 @@ from types import SimpleNamespace
 import psycopg
 import pytest
 
-from pgherd.cli.migration.commits import ENCRYPTED, Commits, Transcript
 from pgherd.cli.migration.program import Program, require_no_address
 from pgherd.cli.migration.retries import HAS_INPUT, NO_RETRY, Attempt, danger_of, outcome_of
 from pgherd.cli.migration.sql_file import SqlFile
@@ -188,60 +186,6 @@ async def test_a_file_completes_a_detachment_that_was_cancelled_halfway(direct, 
         assert (await first, file.danger(direct)) == (1, "")
     assert ask(direct, "SELECT inhdetachpending FROM pg_inherits") == [(True,)]
     assert (await file.run(direct), ask(direct, "SELECT 1 FROM pg_inherits")) == (0, [])
-
-
-RECORD, CHANGE = "INSERT INTO django_migrations VALUES (1)", "INSERT INTO t VALUES ('a')"
-
-
-@pytest.mark.parametrize("prepare", [False, True])
-@pytest.mark.parametrize(
-    ("statements", "is_safe"),
-    [
-        ([CANCEL], True),
-        (["BEGIN", CHANGE, CANCEL, "ROLLBACK"], True),
-        (["BEGIN", CHANGE, RECORD, "COMMIT", "BEGIN", CHANGE, CANCEL], True),
-        ([CHANGE, RECORD, "UPDATE t SET a = a WHERE false", f"SELECT '{'x' * 99999}'", CANCEL], True),
-        ([CHANGE, "BEGIN", CANCEL], False),
-        (["BEGIN", RECORD, CHANGE, "COMMIT", CANCEL], False),
-        ([CHANGE, "BEGIN", RECORD, "ROLLBACK", CANCEL], False),
-        (["BEGIN", CHANGE, "SAVEPOINT s", "ROLLBACK TO s", "COMMIT", CANCEL], False),
-        ([CHANGE, CANCEL, RECORD], False),
-        ([f"WITH added AS ({CHANGE} RETURNING a) SELECT count(*) FROM added", CANCEL], False),
-        (["WITH locked AS (SELECT a FROM t FOR UPDATE) SELECT count(*) FROM locked", CANCEL], True),
-        ([f"DO $$ BEGIN {CHANGE}; COMMIT; {CANCEL.replace('SELECT', 'PERFORM')}; END $$"], False),
-    ],
-)
-async def test_a_command_is_repeated_only_if_it_has_recorded_all_its_commits(direct, statements, is_safe, prepare):
-    ask(direct, "CREATE TABLE s.django_migrations (id int)")
-    commits = await witnessed(direct, statements, prepare=prepare)
-    assert (commits.danger == "") == is_safe, commits.danger
-
-
-async def test_a_command_that_asks_for_tls_is_not_repeated(direct):
-    assert (await witnessed(direct, [CANCEL], sslmode="prefer")).danger == ENCRYPTED
-
-
-async def witnessed(direct, statements, *, prepare=False, sslmode="disable"):
-    """Run the statements through a proxy that passes on a few bytes at a time."""
-    commits = Commits()
-
-    async def copy(reader, writer, see):
-        while data := await reader.read(7):
-            see(data)
-            writer.write(data)
-        writer.close()
-
-    async def serve(reader, writer):
-        transcript, upstream = Transcript(commits), await asyncio.open_connection("127.0.0.1", direct.port)
-        await asyncio.gather(copy(reader, upstream[1], transcript.sent), copy(upstream[0], writer, transcript.received))
-
-    async with await asyncio.start_server(serve, "127.0.0.1", 0) as proxy:
-        own = {"port": proxy.sockets[0].getsockname()[1], "sslmode": sslmode, "options": "-c search_path=s"}
-        async with await psycopg.AsyncConnection.connect(**direct.keywords | own, autocommit=True) as connection:
-            for statement in statements:
-                with contextlib.suppress(psycopg.errors.QueryCanceled):
-                    await connection.execute(statement, prepare=prepare)
-    return commits
 
 
 async def test_a_missing_commit_fails(direct, tmp_path):
