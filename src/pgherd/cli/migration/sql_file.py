@@ -9,7 +9,8 @@ from pathlib import Path
 from typing import Any
 
 import psycopg
-from psycopg.pq import TransactionStatus
+from psycopg import generators
+from psycopg.pq import ExecStatus, TransactionStatus
 
 from pgdiagnosis.migration.scripts import DETACHES, Statement, commits_inside, statements
 from pgherd.cli import output
@@ -69,29 +70,41 @@ class SqlFile:
             if number < self._committed and not _SETS.match(statement.command):
                 continue
             was_open = connection.info.transaction_status != TransactionStatus.IDLE
+            late_error = None
             try:
-                await self._execute(connection, statement)
+                if number < self._committed:
+                    await _restore_setting(connection, statement)
+                else:
+                    late_error = await self._execute(connection, statement)
             except psycopg.Error as error:
-                output.note(f"{self._file}:{statement.line}: {str(error).strip()}", style="red")
-                self._danger = self._partly_done(statement, error, was_open=was_open) or self._lost_state()
-                self._failed = statement
+                self._fail(statement, error, self._partly_done(statement, error, was_open=was_open))
                 return 1
             is_open = connection.info.transaction_status != TransactionStatus.IDLE
             self._has_chained = is_open and (self._has_chained or bool(_COMMITS.match(statement.command)))
             self._committed = self._committed if is_open else max(self._committed, number + 1)
+            if late_error:
+                self._fail(
+                    statement, late_error, self._partly_done(statement, late_error, was_open=True) if is_open else ""
+                )
+                return 1
         if self._committed < len(self._statements):
             line = self._statements[self._committed].line
             output.note(f"{self._file}:{line}: this transaction has no COMMIT, so it is rolled back", style="red")
         return int(self._committed < len(self._statements))
 
-    async def _execute(self, connection: psycopg.AsyncConnection[Any], statement: Statement) -> None:
+    async def _execute(self, connection: psycopg.AsyncConnection[Any], statement: Statement) -> psycopg.Error | None:
         """A concurrent detachment that was cancelled in its second half can only be completed."""
         try:
-            await connection.execute(statement.text.encode())
+            return await _complete(connection, statement.text)
         except psycopg.errors.ObjectNotInPrerequisiteState:
             if statement is not self._failed or not (found := DETACHES.match(statement.text)):
                 raise
-            await connection.execute(f"{statement.text[: found.start(1)]}FINALIZE".encode())
+            return await _complete(connection, f"{statement.text[: found.start(1)]}FINALIZE")
+
+    def _fail(self, statement: Statement, error: psycopg.Error, danger: str) -> None:
+        output.note(f"{self._file}:{statement.line}: {str(error).strip()}", style="red")
+        self._danger = danger or self._lost_state()
+        self._failed = statement
 
     def _partly_done(self, statement: Statement, error: psycopg.Error, *, was_open: bool) -> str:
         """A session that ends during a commit does not tell the result."""
@@ -104,6 +117,26 @@ class SqlFile:
     def _lost_state(self) -> str:
         lines = (one.line for one in self._statements[: self._committed] if _OUTLIVES.match(one.command))
         return next((f"a new session would lack the effect of line {line}" for line in lines), "")
+
+
+async def _complete(connection: psycopg.AsyncConnection[Any], text: str) -> psycopg.Error | None:
+    """Run a statement, and raise its error. Return an error that PostgreSQL sends after it has confirmed the statement.
+
+    A cancellation during the commit can cause that. ``execute()`` would raise it, and hide the confirmation.
+    """
+    connection.pgconn.send_query(text.encode())
+    *confirmed, last = await connection.wait(generators.execute(connection.pgconn))
+    if last.status != ExecStatus.FATAL_ERROR:
+        return None
+    error = psycopg.errors.error_from_result(last)
+    if not confirmed or not isinstance(error, psycopg.errors.QueryCanceled):
+        raise error
+    return error
+
+
+async def _restore_setting(connection: psycopg.AsyncConnection[Any], statement: Statement) -> None:
+    """Repeat a committed statement. PostgreSQL refuses if it would also repeat a write."""
+    await connection.execute(f"BEGIN READ ONLY; {statement.text}\n; COMMIT".encode())
 
 
 def _read(file: str) -> str:

@@ -18,6 +18,7 @@ from pgherd.cli.migration.sql_file import SqlFile
 from pgherd.cli.migration.tunnel import Tunnel
 from pgherd.errors import PgherdError
 from pgjobs.migration import Login, Stall
+from tests.pgherd.cli.migration.attempts import CANCELS_AFTER_COMMIT
 from tests.support.host.polling import until
 from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, running_server
 
@@ -186,6 +187,20 @@ async def test_a_file_completes_a_detachment_that_was_cancelled_halfway(direct, 
         assert (await first, file.danger(direct)) == (1, "")
     assert ask(direct, "SELECT inhdetachpending FROM pg_inherits") == [(True,)]
     assert (await file.run(direct), ask(direct, "SELECT 1 FROM pg_inherits")) == (0, [])
+
+
+async def test_a_file_does_not_repeat_a_write_to_restore_a_setting(direct, tmp_path):
+    ask(direct, "CREATE FUNCTION s.writes() RETURNS text LANGUAGE sql AS $$INSERT INTO s.t VALUES ('s') RETURNING a$$")
+    file = script(tmp_path, f"SELECT set_config('search_path', s.writes(), false); {CANCEL}")
+    assert (await file.run(direct), await file.run(direct), ask(direct, "TABLE s.t")) == (1, 1, [("s",)])
+
+
+@pytest.mark.parametrize("text", ["INSERT INTO s.t VALUES ('a')", "BEGIN; INSERT INTO s.t VALUES ('a'); COMMIT"])
+async def test_a_file_does_not_repeat_a_statement_that_was_cancelled_after_its_commit(direct, tmp_path, text):
+    ask(direct, CANCELS_AFTER_COMMIT)
+    file = script(tmp_path, f"SET log_duration = on; {text}")
+    assert (await file.run(direct), file.danger(direct), ask(direct, "TABLE s.t")) == (1, "", [("a",)])
+    assert (await file.run(direct), ask(direct, "TABLE s.t")) == (0, [("a",)])
 
 
 async def test_a_missing_commit_fails(direct, tmp_path):
