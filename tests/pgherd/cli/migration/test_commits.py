@@ -28,6 +28,8 @@ from tests.support.clients.migration_tools import TOOLS
 from tests.support.host.polling import until
 from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, running_server
 
+pytestmark = pytest.mark.system
+
 HISTORY = "CREATE TABLE IF NOT EXISTS schema_migrations (v int)"
 WRITES, READS = "SELECT writes()", "SELECT count(*) FROM t"
 HUGE = f"/* {'x' * 2**20} */"
