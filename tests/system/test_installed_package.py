@@ -24,14 +24,15 @@ from tests.support.host.scratch import scratch_folder
 
 __all__ = ["machine"]
 
-pytestmark = pytest.mark.cluster
+pytestmark = [pytest.mark.cluster, pytest.mark.timeout(1800)]
 
 CHECKOUT = Path(__file__).parents[2]
 UV = Path(sys.executable).with_name("uv")
 
 
 def run(*command: str | Path) -> str:
-    done = subprocess.run(command, capture_output=True, text=True)
+    """pip compiles for a minute. In pytest's session, it would get a small share of a busy machine."""
+    done = subprocess.run(command, capture_output=True, text=True, start_new_session=True)
     assert done.returncode == 0, f"{done.stdout}\n{done.stderr}"
     return done.stdout
 
