@@ -12,7 +12,7 @@ import asyncio
 import contextlib
 import os
 import shlex
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Iterator, Sequence
 from pathlib import Path
 
 from pgherd.cli.migration.tunnel import Tunnel
@@ -30,6 +30,7 @@ report_status() { pgherd_child=$!; wait $!; echo $? 2>/dev/null >&3; pgherd_chil
 if read -r order <"$0.turns"; then
     exec 3>"$0.statuses" 4<"$0.orders" 5<&0
     if [ -p /dev/stdin ] || [ -f /dev/stdin ] || [ -S /dev/stdin ]; then echo input; else echo; fi >&3
+    (set -f; line=$*; [ ${#line} -gt 4000 ] || printf '%s ' $line; echo) >&3
     while IFS= read -r order <&4; do eval "$order"; done
 fi
 echo "pgherd: the guard's container has stopped" >&2
@@ -41,14 +42,15 @@ _UNSET = "unset PGHOSTADDR PGSERVICE PGSSLROOTCERT PGSSLCERT PGSSLKEY PGCHANNELB
 class Neighbour:
     """A container that waits for orders."""
 
-    def __init__(self, orders: int, statuses: asyncio.StreamReader, *, has_input: bool) -> None:
+    def __init__(self, orders: int, statuses: asyncio.StreamReader, argv: Sequence[str], *, has_input: bool) -> None:
         self._orders, self._statuses, self._has_input = orders, statuses, has_input
+        self._argv = argv
 
     async def run(self, tunnel: Tunnel) -> int:
         return await self._execute('"$@"', tunnel)
 
     def danger(self, tunnel: Tunnel) -> str:
-        return tunnel.danger
+        return tunnel.danger(self._argv)
 
     def has_input(self) -> bool:
         return self._has_input
@@ -90,7 +92,9 @@ class Neighbours:
             transport, _ = await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(statuses), pipe)
             stack.callback(transport.close)
             os.write(self._turns, b"\n")
-            yield Neighbour(orders, statuses, has_input=await statuses.readline() == b"input\n")
+            has_input = await statuses.readline() == b"input\n"
+            argv = (await statuses.readline()).decode(errors="replace").split()
+            yield Neighbour(orders, statuses, argv, has_input=has_input)
             # If the guard has failed, the command may still run. It gets time to exit before the next turn.
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(30):

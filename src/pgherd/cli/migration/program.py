@@ -81,7 +81,7 @@ class Program:
         return status if status >= 0 else 128 - status
 
     def danger(self, tunnel: Tunnel) -> str:
-        return tunnel.danger
+        return tunnel.danger(self.argv)
 
     def has_input(self) -> bool:
         """A terminal does not count, and neither does the empty, closed pipe that CI systems often pass."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import socket
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from typing import Any, Protocol
 from urllib.parse import quote
@@ -68,10 +68,9 @@ class Tunnel:
             "FLYWAY_PASSWORD": password,
         }
 
-    @property
-    def danger(self) -> str:
-        """The reason why another run could change something twice, or ''."""
-        return self.ledger.danger if self.ledger else "pgherd has not followed its commits"
+    def danger(self, argv: Sequence[str]) -> str:
+        """Return why another run of this command could do more than the first was meant to, or ''."""
+        return self.ledger.danger_for(argv) if self.ledger else "pgherd has not followed its commits"
 
     async def accept_on(self, listener: socket.socket) -> None:
         self._servers.append(await asyncio.start_server(self._serve, sock=listener))

@@ -146,6 +146,24 @@ async def test_an_unrecorded_commit_prevents_a_retry(database, application, case
     assert await danger_after(database, UNSAFE[case], protocol)
 
 
+async def test_after_a_recorded_migration_only_a_fixed_target_is_retried(database, application):
+    relative = ["alembic", "downgrade", "-2"]
+    async with attempt_on(database) as attempt:
+        tool = await attempt.connect()
+        await tool.execute(f"BEGIN; {CHANGE}; {RECORD}; ROLLBACK; {HISTORY}")
+        assert attempt.ledger.danger_for(relative) == ""
+        await tool.execute(f"BEGIN; {CHANGE}; {RECORD}; COMMIT")
+    assert "its target may be relative" in attempt.ledger.danger_for(relative)
+    assert attempt.ledger.danger_for(["alembic", "upgrade", "head"]) == ""
+
+
+@pytest.mark.parametrize("end", [", 'x", ', "x', "; /* x", ", $$x"])
+async def test_a_syntax_error_does_not_quote_the_probe(database, application, end):
+    query = f"SELECT abs(1){end}"
+    async with attempt_on(database) as attempt, await psycopg.AsyncConnection.connect(**database) as direct:
+        assert await execute(await attempt.connect(), query) == await execute(direct, query)
+
+
 async def test_the_reason_names_the_statement_without_its_constants(database, application):
     danger = await danger_after(database, [[READS, "SELECT writes(), 'secret'", READS]])
     assert danger == "the tool has already committed this: SELECT writes(), $1"
@@ -324,6 +342,8 @@ async def test_a_real_tool_is_retried_after_it_has_created_its_history(database,
         first = await asyncio.create_subprocess_exec(*command, env=os.environ | tunnel.variables)
         await until(lambda: application.execute(f"SELECT pg_cancel_backend(pid) {WAITING}").rowcount)
         assert (await first.wait(), attempt.ledger.danger) == (1, "")
+        # The tests start Flyway from a Java class, whose target pgherd cannot know.
+        assert bool(attempt.ledger.danger_for(command)) == (name == "flyway" and blocked == "ALTER TABLE")
         application.execute("SELECT pg_advisory_unlock(1)")
         second = await asyncio.create_subprocess_exec(*command, env=os.environ | tunnel.variables)
         assert await second.wait() == 0

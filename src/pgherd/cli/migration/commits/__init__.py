@@ -7,4 +7,5 @@ committed a change after its last record. A statement counts as a change until i
 * ``commands`` recognizes the tool's records, and chooses the statements that need a proof.
 * ``probe`` is the query with which PostgreSQL gives that proof.
 * ``ledger`` follows the transactions, and has the verdict.
+* ``targets`` knows the commands that can continue after a recorded migration.
 """

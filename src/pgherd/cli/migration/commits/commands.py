@@ -92,6 +92,12 @@ def commands_in(query: str) -> list[Command]:
     return found if len(found) == 1 else [Command(one.purpose, one.text) for one in found]
 
 
+def is_unterminated(query: str) -> bool:
+    """True if it ends within a string, a quoted name or a comment."""
+    *_, (_, last) = tokens(f"{query}\n;")
+    return last != ";"
+
+
 def command_of(text: str) -> Command:
     head = _head(text)
     if head.startswith(("create ", "alter ", "drop ")) and "concurrently" in text.lower():

@@ -13,6 +13,7 @@ from dataclasses import dataclass, replace
 from pgdiagnosis.migration.scripts import shown
 from pgherd.cli.migration.commits.commands import Command, Purpose
 from pgherd.cli.migration.commits.probe import Written
+from pgherd.cli.migration.commits.targets import has_fixed_target
 
 _HARMLESS = re.compile(
     "SAVEPOINT|RELEASE|SET( CONSTRAINTS)?|RESET|SHOW|LOCK TABLE|PREPARE|ANALYZE|VACUUM"
@@ -43,6 +44,8 @@ class Transaction:
     change: Change | None = None
     record: int = 0
     """Number of its last record."""
+    touches_history: bool = False
+    """True if it may have a record, even one that does not count."""
     unproved: Change | None = None
     """Statements since the last probe, which the next probe can prove harmless."""
     is_bookkeeping: bool = True
@@ -69,11 +72,19 @@ class Ledger:
         """A reason against a retry that no record removes."""
         self.is_stopped = False
         """True after a cancellation. A later record, such as that of the failure, finishes no migration."""
+        self.has_advanced = False
+        """True if a record may have been committed."""
 
     @property
     def danger(self) -> str:
         """The reason why another run could change something twice, or ''."""
         return str(next(iter(self.unrecorded.values()), self.doubt))
+
+    def danger_for(self, argv: Sequence[str]) -> str:
+        """Like :attr:`danger`, but also if another run of this command could pass its target."""
+        if self.has_advanced and not self.danger and not has_fixed_target(argv):
+            return "the command has finished some migrations, and its target may be relative, as in downgrade -2"
+        return self.danger
 
     def record(self, number: int) -> None:
         """Forget the changes before a record. It covers only its own program, whose connections are still open."""
@@ -169,7 +180,9 @@ class ToolSession:
             return
         has_changed_rows = _CHANGED_ROWS.fullmatch(tag)
         is_bookkeeping = purpose in (Purpose.RECORD, Purpose.BOOKKEEPING)
-        if purpose is Purpose.RECORD and has_changed_rows and not self._ledger.is_stopped:
+        is_record = purpose is Purpose.RECORD and bool(has_changed_rows)
+        transaction.touches_history |= is_record
+        if is_record and not self._ledger.is_stopped:
             self._give_up_proof()
             transaction.record = next(self._ledger.numbers)
         elif is_bookkeeping or (purpose in (Purpose.QUERY, Purpose.ROWS) and not has_changed_rows):
@@ -191,6 +204,7 @@ class ToolSession:
         self._give_up_proof()
         transaction, self._transaction = self._transaction, Transaction()
         self._ledger.record(transaction.record)
+        self._ledger.has_advanced |= transaction.touches_history
         if transaction.change and transaction.change.last > transaction.record:
             self._ledger.unrecorded[self] = _joined(self._ledger.unrecorded.get(self), transaction.change)
 

@@ -10,7 +10,7 @@ from collections import deque
 from dataclasses import dataclass, field
 
 from pgherd.cli.migration.commits import probe
-from pgherd.cli.migration.commits.commands import NOTHING, UNREAD, Command, command_of, commands_in
+from pgherd.cli.migration.commits.commands import NOTHING, UNREAD, Command, command_of, commands_in, is_unterminated
 from pgherd.cli.migration.commits.ledger import Ledger, ToolSession
 from pgherd.cli.migration.commits.messages import Piece, Splitter, message
 from pgjobs.migration import PROBE
@@ -111,6 +111,8 @@ class Relay:
         if not (self._can_probe and piece.is_whole and self._session.needs_probe(last)):
             return piece.raw
         if request.kind == QUERY:
+            if is_unterminated(piece.body[:-1].decode(errors="replace")):
+                return piece.raw  # The syntax error would quote the probe.
             request.has_probe = True
             return message(QUERY, piece.body[:-1] + b"\n; " + probe.QUERY + b"\0")
         self._requests.extend(Request(kind, is_probe=True) for kind, _ in _EXTENDED_PROBE)
