@@ -82,6 +82,19 @@ def test_a_restore_in_place_does_not_use_the_location_of_a_dropped_tablespace(po
     assert files(location) == {}
 
 
+def test_a_clone_on_the_same_machine_does_not_use_the_location_of_its_source(pods: Pods) -> None:
+    (source,), variables = archived(pods, "source", 1)
+    location = create_tablespace(source)
+    origin = {"CLONE_WALG_FILE_PREFIX": variables["WALG_FILE_PREFIX"], "CLONE_TARGET_TIME": spoiled(source)}
+    source.sql("INSERT INTO spaced SELECT generate_series(101, 150)", "CHECKPOINT")
+    live = files(location)
+    clone = pods.make("clone-0", source.major, CLONE_SCOPE="source", CLONE_METHOD="CLONE_WITH_WALG", **origin)
+    clone.start()
+    wait("it leads or refuses", lambda: "would share its files" in clone.log() or clone.is_promoted(), clone)
+    assert files(location) == live
+    assert not clone.is_promoted()
+
+
 @pytest.mark.long
 def test_a_tablespace_that_is_created_during_a_logical_upgrade(pods: Pods) -> None:
     """An open transaction holds the upgrade after its copy, and before the replay."""

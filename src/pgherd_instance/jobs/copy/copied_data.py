@@ -9,8 +9,10 @@ and statistics are updated when clients can already connect (:mod:`pgherd_instan
 
 from __future__ import annotations
 
+import contextlib
 import logging
-from collections.abc import Mapping
+import os
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -25,9 +27,10 @@ from pgherd_instance.postgres import obstacles
 from pgherd_instance.postgres.data_directory import delete_data
 from pgherd_instance.postgres.pg_upgrade import pg_upgrade
 from pgherd_instance.postgres.programs import InstanceLayout, run
-from pgherd_instance.postgres.replay import recovered, replay
+from pgherd_instance.postgres.replay import beside_original, recovered, replay
 from pgherd_instance.replication import subscriptions
 from pgherd_instance.system.errors import ConfigurationError, InstanceError
+from pgherd_instance.system.tablespaces import SharedTablespace
 from pgherd_instance.system.volume import major_of
 
 logger = logging.getLogger(__name__)
@@ -75,13 +78,15 @@ class Copy:
         """
         source = major_of(self.layout.data)
         if source == self.target:
-            replay(self.layout.data, self._programs(source), settings, environment)
+            with _apart_from_source(self.layout.data) as log:
+                replay(self.layout.data, self._programs(source), settings, environment, log)
             if timeline := timelines.unused(self.target, environment):
                 timelines.separate(self.layout, self.layout.data, self.target, timeline)
             else:
                 timelines.resume(self.layout, self.layout.data, self.target, environment)
             return
-        self.upgrade(settings, environment)
+        with _apart_from_source(self.layout.data) as log:
+            self.upgrade(settings, environment, log)
         journal.write(self.layout, Journal(Phase.FINISH, source, self.target))
 
     def upgrade(self, settings: Mapping[str, str], environment: Mapping[str, str], log: int | None = None) -> None:
@@ -128,6 +133,22 @@ class Copy:
 
     def _programs(self, major: str) -> Path:
         return self.layout.bin_dir(major)
+
+
+@contextlib.contextmanager
+def _apart_from_source(copy: Path) -> Iterator[int | None]:
+    """Keep a recovery out of the source's tablespaces, which a pod without a container sees. Yield the server's log."""
+    if not os.environ.get("PGHERD_POD_ROOT"):
+        yield None
+        return
+    # The copy's present locations are its own, because they had to be empty.
+    own = list((copy / "pg_tblspc").iterdir())
+    try:
+        with beside_original(copy, own) as log:
+            yield log
+    except SharedTablespace as error:
+        fix = "choose a time before its creation, or restore on Kubernetes"
+        raise InstanceError(f"{error}, and local clusters would share its files. To fix: {fix}") from None
 
 
 def _workaround(source: str) -> str:
