@@ -11,6 +11,8 @@ from pgherd_instance.sampler.planner import TIMED_OUT, Subject, examine
 from tests.pgherd_instance.sampler.shops import running_shop
 from tests.support.host.polling import eventually
 
+pytestmark = pytest.mark.system
+
 SCHEMA = """
 CREATE TABLE people (id int PRIMARY KEY, email varchar, "Odd.name" text, data jsonb, tags int[], seen timestamptz,
     team int, gone bool, code int);

@@ -11,6 +11,8 @@ from pgdiagnosis.care import Advice
 from pgdiagnosis.dangers.foreign_keys import LARGE, UNINDEXED, ForeignKey, on_foreign_keys
 from tests.pgdiagnosis.dangers.databases import Database
 
+pytestmark = pytest.mark.system
+
 PARENT = "CREATE TABLE parent (id int PRIMARY KEY, shop int, UNIQUE (shop, id))"
 ROWS = f"SELECT i, 1, i FROM generate_series(1, {LARGE}) AS i"
 # An unchecked key needs the same index, and saves the test the parent's rows.

@@ -39,6 +39,7 @@ def names(database: Database) -> dict[str, bool]:
     return {one.sentence.split()[2]: bool(one.fix.code) for one in advice(database)}
 
 
+@pytest.mark.system
 def test_an_abandoned_slot(database: Database) -> None:
     database.run(logical("cdc"), physical("standby"), physical("acid_a_1"), logical(f"{UPGRADE}5"))
     database.run("SELECT pg_create_physical_replication_slot('unused')")
@@ -55,6 +56,7 @@ def test_an_abandoned_slot(database: Database) -> None:
     assert "must copy its data again" in cdc.fix.note
 
 
+@pytest.mark.system
 def test_a_consumer_that_polls_has_not_stalled(database: Database) -> None:
     database.run(logical("cdc"))
     write_wal(database)
@@ -63,6 +65,7 @@ def test_a_consumer_that_polls_has_not_stalled(database: Database) -> None:
     assert names(database) == {}
 
 
+@pytest.mark.system
 def test_slots_of_copies_and_imports_count_only_without_their_worker(database: Database) -> None:
     worker = Request(id="ab12", url="").name
     assert (worker.startswith(TRANSFER), lock.SLOTS) == (True, UPGRADE)
@@ -76,6 +79,7 @@ def test_slots_of_copies_and_imports_count_only_without_their_worker(database: D
     eventually(lambda: names(database) == {"cdc": True, "pg_1_sync_2_3": True, f"{worker}_0f": False})
 
 
+@pytest.mark.system
 def test_a_slot_that_patroni_would_create_again(database: Database) -> None:
     database.run(logical("cdc"))
     write_wal(database)
@@ -90,6 +94,7 @@ def test_a_slot_that_patroni_would_create_again(database: Database) -> None:
     assert (found.fix.code, "patronictl edit-config" in found.fix.note) == ("", True)
 
 
+@pytest.mark.system
 def test_an_invalidated_slot(database: Database) -> None:
     if database.server.major < 13:
         pytest.skip("PostgreSQL 12 never invalidates a slot")

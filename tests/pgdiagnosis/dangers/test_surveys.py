@@ -42,6 +42,7 @@ async def scraped(surveys: Surveys) -> dict[str, float]:
     return {sample.labels.get("kind", sample.name): sample.value for sample in samples}
 
 
+@pytest.mark.system
 async def test_figures(database: Database, surveys: Surveys) -> None:
     database.run(physical("acid_a_1"), logical("cdc"))
     write_wal(database)
@@ -55,6 +56,7 @@ async def test_figures(database: Database, surveys: Surveys) -> None:
     assert surveys.queue.later == 1
 
 
+@pytest.mark.system
 async def test_an_incomplete_reading_keeps_only_an_alarming_value(database: Database, surveys: Surveys) -> None:
     async def while_locked() -> dict[str, float]:
         with database.connect() as migration, migration.transaction():
@@ -72,6 +74,7 @@ async def test_an_incomplete_reading_keeps_only_an_alarming_value(database: Data
     assert (found[RATIO], found[SEQUENCES] > 0) == (0.9, True)
 
 
+@pytest.mark.system
 async def test_the_last_connections_are_left_to_clients(database: Database, surveys: Surveys) -> None:
     usable = "SELECT current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int"
     with contextlib.ExitStack() as clients:

@@ -27,6 +27,8 @@ from tests.pgherd.kube.resources import postgresql, remembering
 from tests.pgherd.plan.worlds import LEADER
 from tests.support.host.polling import until
 
+pytestmark = pytest.mark.system
+
 CONFIG = configuration()
 
 

@@ -34,6 +34,8 @@ from tests.pgherd.kube.following import BRISK, caches_of, following
 from tests.pgherd.kube.manifests import config_map
 from tests.support.host.polling import until
 
+pytestmark = pytest.mark.system
+
 CLUSTER = "acid-a"
 
 

@@ -21,6 +21,8 @@ from pgherd.kube.resources import POSTGRESQLS
 from tests.pgherd.kube.conftest import Server, new_namespace, patch_externally, serve_postgresqls
 from tests.support.kube.kubectl import Kubectl, kubectl_path
 
+pytestmark = pytest.mark.system
+
 __all__ = ["kubectl_path"]
 
 WHOLE = POSTGRESQLS.whole()

@@ -21,6 +21,8 @@ from pgherd.observe import teams
 from pgherd.observe.teams import TeamsReader
 from tests.pgherd.kube.conftest import new_namespace
 
+pytestmark = pytest.mark.system
+
 TOKEN = "not-for-logs"
 
 

@@ -32,6 +32,8 @@ from tests.pgherd.plan.worlds import decoded
 from tests.pgherd.postgres.databases import drop_database
 from tests.support.servers.postgresql_server import Server
 
+pytestmark = pytest.mark.system
+
 PASSES = 12
 
 

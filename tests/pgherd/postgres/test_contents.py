@@ -25,6 +25,8 @@ from pgherd.postgres.contents import read_contents
 from tests.pgherd.postgres.databases import drop_database
 from tests.support.servers.postgresql_server import Server
 
+pytestmark = pytest.mark.system
+
 DATABASE = "inside"
 DESIRED = DesiredLookup("pooler", "front door")
 

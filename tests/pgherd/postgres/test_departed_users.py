@@ -20,6 +20,8 @@ from pgherd.postgres.catalogs import read_catalogs
 from pgherd.postgres.connection import Connection
 from tests.pgherd.plan.worlds import LEADER, make_cluster
 
+pytestmark = pytest.mark.system
+
 LEFT_AT = "2026-03-02T12:00:00Z"
 
 

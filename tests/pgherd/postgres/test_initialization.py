@@ -20,6 +20,8 @@ from pgherd.postgres.connection import connect, fetch
 from tests.pgherd.postgres.databases import drop_database
 from tests.support.servers.postgresql_server import binaries
 
+pytestmark = pytest.mark.system
+
 TABLE = "CREATE TABLE notes (id int PRIMARY KEY, parent int REFERENCES notes DEFERRABLE); INSERT INTO notes VALUES (1)"
 
 

@@ -45,6 +45,7 @@ async def ask(server: Server) -> AsyncIterator[Ask]:
     shutil.rmtree(root)
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     ("parameters", "reason"),
     [
@@ -67,6 +68,7 @@ async def test_a_value_is_refused_by_name(server: Server, ask: Ask, parameters: 
     assert reason in refused[name]
 
 
+@pytest.mark.system
 async def test_exactly_the_unusable_values_are_found(ask: Ask) -> None:
     wrong = {"timezone": "Nowhere", "log_destination": "elsewhere"}
     sound = {name: value for name, value in SOUND.items() if name != "TimeZone"}

@@ -48,6 +48,7 @@ def folder() -> Iterator[Path]:
         yield Path(name)
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("destination", ["csvlog", "stderr"])
 def test_messages_after_the_logging_collector_started(folder: Path, destination: str) -> None:
     """Real PostgreSQL, whose last checkpoint is gone."""

@@ -104,6 +104,7 @@ def storage() -> Iterator[Storage]:
         yield storage
 
 
+@pytest.mark.system
 def test_a_dump_that_fails_leaves_nothing(storage: Storage, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for name, script in (("pg_dumpall", "head -c 30000000 /dev/urandom\nexit 1"), ("psql", "echo postgres,1")):
         (tmp_path / name).write_text(f"#!/bin/sh\n{script}\n")

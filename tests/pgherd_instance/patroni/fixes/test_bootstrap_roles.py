@@ -19,6 +19,8 @@ from tests.pgherd_instance.pods import wait
 from tests.pgherd_instance.queries import conninfo, rows
 from tests.support.servers.postgresql_server import Server, running_server
 
+pytestmark = pytest.mark.system
+
 PASSWORD = "only the Secret has it"
 WAITS_LONGER_THAN_THE_TIMEOUT = """
 SELECT pid FROM pg_stat_activity WHERE wait_event_type = 'Lock' AND now() - query_start > interval '2.5 s'
