@@ -26,6 +26,7 @@ from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import fields
 from pgherd.forecast.durations import NOTHING_MEASURED, START_OF_A_POD, Durations
 from pgherd.forecast.effects import take_effects
+from pgherd.forecast.migrations import finish_migrations
 from pgherd.forecast.simulation import settle
 from pgherd.forecast.world import PASS, World
 from pgherd.plan.disturbance import Pass
@@ -126,6 +127,7 @@ def until_settled(
     unforeseen = list(_unknown(world.observed))
     waiting = _Waiting(_unhealthy(world.observed))
     world.observed = _begun(world.observed, world.now)
+    finish_migrations(world)
     plan = Plan(world.observed.key)
     for number in range(1, PASSES + 1):
         checkpoint()

@@ -6,8 +6,9 @@ import json
 
 import pytest
 
+from pgherd.forecast.forecast import forecast
 from tests.pgherd.plan.upgrades import ZERO, begun
-from tests.pgherd.plan.worlds import LEADER, REPLICA, lines, plan
+from tests.pgherd.plan.worlds import LEADER, REPLICA, lines, make_cluster, plan
 from tests.support.kube.operation_objects import operation
 
 
@@ -55,3 +56,11 @@ def test_it_cleans_up_however_it_ends(members, phase, message):
 def test_it_fails_if_no_guard_reports():
     assert "no guard has reported" in planned([LEADER, REPLICA], begun("guard", since="11:58:00"))
     assert "Failed" not in planned([LEADER, REPLICA], begun("guard"))
+
+
+@pytest.mark.parametrize(("at", "end"), [("11:59:55", "once its command has finished"), ("11:59:00", "guard is gone")])
+def test_the_forecast_stops_only_a_migration_whose_guard_is_silent(at, end):
+    running = operation("Migrate", status=begun("guard"), database="shop")
+    cluster = make_cluster([reporting(LEADER, "start", at), REPLICA], extra=[running])
+    steps = forecast(cluster.observed, cluster.config, cluster.now).steps
+    assert end in " ".join(one.step.describe() for one in steps)
