@@ -16,7 +16,15 @@ from pgherd.cli import output
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.migration import neighbour
 from pgherd.cli.migration.commits.ledger import Ledger
-from pgherd.cli.migration.retries import Attempt, Outcome, danger_of, gave_up_waiting, outcome_of, pause_after
+from pgherd.cli.migration.retries import (
+    Attempt,
+    Outcome,
+    danger_of,
+    gave_up_waiting,
+    outcome_of,
+    pause_after,
+    stopped_repetition,
+)
 from pgherd.cli.migration.tunnel import NEVER_CONNECTED, Tool, Tunnel, logged_in
 from pgherd.cli.operations import TAKEN_UP_WITHIN
 from pgherd.cli.polling import cancel_at_sigterm
@@ -167,13 +175,15 @@ class _Run:
                 and await self._attend(tool.run_shell(options.before_retry, self._tunnel))
             ):
                 return Outcome(1, "the command of --before-retry has failed")
-            self._tunnel.ledger = Ledger() if retry is None else None
+            ledger = self._tunnel.ledger = Ledger(self._tunnel.ledger) if retry is None else None
             status = await self._attend(tool.run(self._tunnel))
             await self._settle()
             await self._tunnel.disconnect()
             if not self._tunnel.connections:
                 return Outcome(status or 1, NOT_STARTED if status in SHELL_CANNOT_START else NEVER_CONNECTED)
-            danger = danger_of(tool.danger(self._tunnel), retry=retry, has_input=has_input)
+            if ledger and ledger.repetition:
+                return stopped_repetition(ledger.repetition)
+            danger = danger_of(tool.danger(self._tunnel) or self._tunnel.doubt, retry=retry, has_input=has_input)
             attempts.append(Attempt(status, self._standing.stalls[known:], danger))
             if outcome := outcome_of(attempts, is_late=self._clock() > self._deadline):
                 return outcome

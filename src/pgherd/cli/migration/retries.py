@@ -78,6 +78,11 @@ def gave_up_waiting(blocker: str) -> Outcome:
     return Outcome(1, f"gave up waiting for {blocker}. To fix: end that transaction, or raise --timeout")
 
 
+def stopped_repetition(statement: str) -> Outcome:
+    problem = f"the retry was stopped before it repeated this write of an earlier attempt: {statement[:100]}"
+    return Outcome(1, f"{problem}. To fix: if that is safe to repeat, run the command again")
+
+
 def pause_after(attempts: int, max_wait: float) -> float:
     """Return the seconds for which clients can catch up. Each further attempt costs them another wait."""
     return min(30.0, 2 * max(1.0, max_wait) * 1.5 ** min(attempts - 1, 10))

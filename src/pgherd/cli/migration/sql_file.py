@@ -14,6 +14,7 @@ from psycopg.pq import ExecStatus, TransactionStatus
 
 from pgdiagnosis.migration.scripts import DETACHES, Statement, commits_inside, statements
 from pgherd.cli import output
+from pgherd.cli.migration.commits import other_sessions
 from pgherd.cli.migration.program import Program
 from pgherd.cli.migration.tunnel import Tunnel
 from pgherd.errors import PgherdError
@@ -56,7 +57,8 @@ class SqlFile:
             await connection.close()
 
     def danger(self, tunnel: Tunnel) -> str:
-        return self._danger
+        texts = (statement.text for statement in self._statements)
+        return self._danger or other_sessions.danger_in(" ".join(texts))
 
     def has_input(self) -> bool:
         return False

@@ -13,7 +13,7 @@ import msgspec
 import psycopg
 
 from pgherd.cli import output
-from pgherd.cli.migration.commits import probe
+from pgherd.cli.migration.commits import other_sessions, probe
 from pgherd.cli.migration.commits.ledger import Ledger
 from pgherd.cli.migration.commits.relay import Relay
 from pgherd.client.failover_strings import PORT
@@ -40,6 +40,8 @@ class Tunnel:
         self.ledger: Ledger | None = None
         """Follows the commits of new connections. Without it, they are passed on unchanged."""
         self.can_probe = False
+        self.doubt = ""
+        """A reason against any retry in this database."""
         self.is_plain = False
         """True if the server accepts the login without TLS. The API server encrypts the tunnel anyway."""
 
@@ -135,19 +137,21 @@ async def logged_in(
     tunnel.port = listener.getsockname()[1]
     await tunnel.accept_on(listener)
     try:
-        await _try_login(tunnel)
+        await try_login(tunnel)
         output.note(f"the tool acts as {login.acts_as} in the database {terms.database} of {pod.name}")
         yield tunnel
     finally:
         tunnel.close()
 
 
-async def _try_login(tunnel: Tunnel) -> None:
+async def try_login(tunnel: Tunnel) -> None:
+    """Find out what the login can do. Raises PgherdError if it does not work."""
     try:
         keywords = tunnel.keywords | {"sslmode": "allow", "connect_timeout": 30}
         async with await psycopg.AsyncConnection.connect(**keywords) as connection:
             tunnel.is_plain = not connection.pgconn.ssl_in_use
             tunnel.can_probe = await _can_probe(connection)
+            tunnel.doubt = await _danger_of_extensions(connection)
     except psycopg.Error as error:
         reason = str(error).splitlines()[0].rpartition("FATAL:")[2].strip()
         fix = f"allow members of {tunnel.login.acts_as} from 127.0.0.1 in spec.patroni.pg_hba, and grant CONNECT"
@@ -165,6 +169,14 @@ async def _can_probe(connection: psycopg.AsyncConnection[Any]) -> bool:
         output.note(f"every query of a command counts as a change: {error.diag.message_primary}", style="yellow")
         return False
     return True
+
+
+async def _danger_of_extensions(connection: psycopg.AsyncConnection[Any]) -> str:
+    try:
+        installed = await connection.execute(other_sessions.INSTALLED)
+    except psycopg.errors.InsufficientPrivilege:
+        return "pgherd cannot read whether the database has dblink"
+    return other_sessions.danger_in(str(await installed.fetchall()))
 
 
 NEVER_CONNECTED = (

@@ -58,9 +58,11 @@ class Attempt:
 
 
 @contextlib.asynccontextmanager
-async def attempt_on(database: dict[str, Any], chunk: int = 65536) -> AsyncIterator[Attempt]:
+async def attempt_on(
+    database: dict[str, Any], chunk: int = 65536, after: Attempt | None = None
+) -> AsyncIterator[Attempt]:
     """Pass on ``chunk`` bytes at a time. As in the tunnel, the end of either direction ends both."""
-    ledger, served = Ledger(), []
+    ledger, served = Ledger(after and after.ledger), []
 
     async def copy(reader, writer, rewrite):
         with contextlib.suppress(ConnectionError), contextlib.closing(writer):

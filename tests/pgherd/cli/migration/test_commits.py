@@ -103,6 +103,7 @@ UNSAFE = {
     "block with escapes": [rf"DO E'BEGIN {CHANGE};\nCOMMIT; PERFORM cancelled(); END'"],
     "block in a pipeline": [[f"DO $$ BEGIN {CHANGE}; COMMIT; END $$", CANCEL]],
     "concurrent build in a pipeline": [["CREATE INDEX CONCURRENTLY ON t (at)", CANCEL]],
+    "dblink in a rolled back transaction": ["BEGIN", "CREATE EXTENSION dblink", "ROLLBACK"],
     "prepared transaction": ["BEGIN", WRITES, RECORD, "PREPARE TRANSACTION 'p'"],
 }
 
@@ -155,6 +156,30 @@ async def test_after_a_recorded_migration_only_a_fixed_target_is_retried(databas
         await tool.execute(f"BEGIN; {CHANGE}; {RECORD}; COMMIT")
     assert "its target may be relative" in attempt.ledger.danger_for(relative)
     assert attempt.ledger.danger_for(["alembic", "upgrade", "head"]) == ""
+
+
+@pytest.mark.parametrize("hook", ["UPDATE price SET v = v * 2", ["SELECT run('UPDATE price SET v = v * 2')"]])
+@pytest.mark.parametrize("begin", ["BEGIN", READS])
+async def test_a_retry_does_not_repeat_a_hook_that_writes_at_each_start(database, application, begin, hook):
+    attempt = None
+    for _ in range(2):
+        async with attempt_on(database, after=attempt) as attempt:
+            tool = await attempt.connect()
+            for step in (begin, hook, CHANGE, RECORD, "COMMIT", CANCEL):
+                await execute(tool, step)
+    assert application.execute("TABLE price").fetchall() == [(200,)]
+    assert attempt.ledger.repetition.startswith(("UPDATE price", "SELECT run"))
+
+
+async def test_a_retry_repeats_what_was_rolled_back(database, application):
+    first, second = (["BEGIN", f"ALTER TABLE t ADD {column} int", READS, RECORD] for column in "ab")
+    attempt = None
+    for steps in ([*first, CANCEL], [*first, "COMMIT", *second, CANCEL], [*second, "COMMIT"]):
+        async with attempt_on(database, after=attempt) as attempt:
+            tool = await attempt.connect()
+            for step in steps:
+                await execute(tool, step)
+    assert (application.execute("TABLE django_migrations").rowcount, attempt.ledger.repetition) == (2, "")
 
 
 @pytest.mark.parametrize("end", [", 'x", ', "x', "; /* x", ", $$x"])
@@ -344,7 +369,9 @@ async def test_a_real_tool_is_retried_after_it_has_created_its_history(database,
         assert (await first.wait(), attempt.ledger.danger) == (1, "")
         # The tests start Flyway from a Java class, whose target pgherd cannot know.
         assert bool(attempt.ledger.danger_for(command)) == (name == "flyway" and blocked == "ALTER TABLE")
-        application.execute("SELECT pg_advisory_unlock(1)")
+    application.execute("SELECT pg_advisory_unlock(1)")
+    async with attempt_on(database, after=attempt) as retry:
+        tunnel.port = retry.keywords["port"]
         second = await asyncio.create_subprocess_exec(*command, env=os.environ | tunnel.variables)
         assert await second.wait() == 0
     assert application.execute("SELECT FROM pg_attribute WHERE attname = 'note'").rowcount == 1

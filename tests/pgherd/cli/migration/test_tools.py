@@ -15,7 +15,7 @@ import pytest
 from pgherd.cli.migration.program import Program, require_no_address
 from pgherd.cli.migration.retries import HAS_INPUT, NO_RETRY, Attempt, danger_of, outcome_of
 from pgherd.cli.migration.sql_file import SqlFile
-from pgherd.cli.migration.tunnel import Tunnel
+from pgherd.cli.migration.tunnel import Tunnel, try_login
 from pgherd.errors import PgherdError
 from pgjobs.migration import Login, Stall
 from tests.pgherd.cli.migration.attempts import CANCELS_AFTER_COMMIT
@@ -201,6 +201,15 @@ async def test_a_file_does_not_repeat_a_statement_that_was_cancelled_after_its_c
     file = script(tmp_path, f"SET log_duration = on; {text}")
     assert (await file.run(direct), file.danger(direct), ask(direct, "TABLE s.t")) == (1, "", [("a",)])
     assert (await file.run(direct), ask(direct, "TABLE s.t")) == (0, [("a",)])
+
+
+async def test_nothing_is_retried_in_a_database_with_dblink(direct, tmp_path):
+    await try_login(direct)
+    assert not direct.doubt
+    creation = script(tmp_path, "CREATE EXTENSION dblink")
+    assert await creation.run(direct) == 0
+    await try_login(direct)
+    assert direct.doubt == creation.danger(direct) == "dblink may have committed in another session"
 
 
 async def test_a_missing_commit_fails(direct, tmp_path):

@@ -7,5 +7,6 @@ committed a change after its last record. A statement counts as a change until i
 * ``commands`` recognizes the tool's records, and chooses the statements that need a proof.
 * ``probe`` is the query with which PostgreSQL gives that proof.
 * ``ledger`` follows the transactions, and has the verdict.
+* ``other_sessions`` knows the extensions that commit where no probe can see it.
 * ``targets`` knows the commands that can continue after a recorded migration.
 """

@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from pgdiagnosis.migration.scripts import shown
+from pgherd.cli.migration.commits import other_sessions
 from pgherd.cli.migration.commits.commands import Command, Purpose
 from pgherd.cli.migration.commits.probe import Written
 from pgherd.cli.migration.commits.targets import has_fixed_target
@@ -22,6 +23,12 @@ _HARMLESS = re.compile(
 _CHANGED_ROWS = re.compile("(INSERT 0|UPDATE|DELETE|MERGE) [1-9][0-9]*")
 """Both match the tags with which PostgreSQL confirms a statement."""
 _MAY_LEAVE_BLOCK = (Purpose.COMMIT, Purpose.ROLLBACK, Purpose.UNREAD)
+_COMPARED_CHARACTERS = 1000
+_UNREAD = "a statement that pgherd could not read"
+
+
+class Repetition(ConnectionAbortedError):
+    """A retry was about to repeat a write. Its connection must end."""
 
 
 @dataclass(frozen=True)
@@ -34,7 +41,7 @@ class Change:
 
     def __str__(self) -> str:
         verb = "has already" if self.is_certain else "may have"
-        return f"the tool {verb} committed this: {shown(self.text)[:100] or 'a statement that pgherd could not read'}"
+        return f"the tool {verb} committed this: {shown(self.text)[:100] or _UNREAD}"
 
 
 @dataclass
@@ -63,9 +70,13 @@ class Transaction:
 
 
 class Ledger:
-    """One run of a tool. The verdict is final once all of its connections are closed."""
+    """One run of a tool. The verdict is final once all of its connections are closed.
 
-    def __init__(self) -> None:
+    The writes before the first record may come from a hook that runs at each start, instead of a migration. Only the
+    next run shows that, so it gets them from the ``previous`` ledger, and is stopped before it repeats one.
+    """
+
+    def __init__(self, previous: Ledger | None = None) -> None:
         self.numbers = itertools.count(1)
         self.unrecorded: dict[ToolSession, Change] = {}
         self.doubt = ""
@@ -74,6 +85,28 @@ class Ledger:
         """True after a cancellation. A later record, such as that of the failure, finishes no migration."""
         self.has_advanced = False
         """True if a record may have been committed."""
+        self.repetition = ""
+        """The statement for which this run was stopped."""
+        self._first_writes: set[str] = set()
+        self._forbidden: frozenset[str] = previous.committed_first_writes if previous else frozenset()
+
+    @property
+    def committed_first_writes(self) -> frozenset[str]:
+        """The writes with which this run and earlier ones began, without their constants."""
+        return self._forbidden | self._first_writes if self.has_advanced else self._forbidden
+
+    def admit(self, command: Command) -> None:
+        """Check a statement before it is sent. Raises Repetition."""
+        self.doubt = self.doubt or other_sessions.danger_in(command.text)
+        if self._forbidden and not self.has_advanced and _shape(command.text) in self._forbidden:
+            self.repetition = self.repetition or _shape(command.text)
+        if self.repetition:
+            raise Repetition
+
+    def note(self, change: Change) -> None:
+        """Remember a write before the first record. Queries after a write are not probed, and most only read."""
+        if not self.has_advanced and (change.is_certain or not self._first_writes):
+            self._first_writes.add(_shape(change.text))
 
     @property
     def danger(self) -> str:
@@ -133,7 +166,7 @@ class ToolSession:
         transaction = self._transaction
         new = writes - transaction.writes
         if transaction.unproved and not all(transaction.is_bookkeeping and one.is_bookkeeping for one in new):
-            transaction.add(replace(transaction.unproved, is_certain=True))
+            self._add(replace(transaction.unproved, is_certain=True))
         transaction.writes = writes
         transaction.unproved = None
         transaction.is_bookkeeping = True
@@ -142,7 +175,7 @@ class ToolSession:
         """Keep the changes, because a rollback to a savepoint can still save them."""
         if not command.is_atomic and not self._transaction.is_block:
             if command.can_fail_halfway:
-                self._transaction.add(self._change(command, is_certain=False))
+                self._add(self._change(command, is_certain=False))
             self._assume_commit()
         self._transaction.has_failed = True
 
@@ -169,7 +202,7 @@ class ToolSession:
             return
         for command in unanswered:
             if command.purpose not in (Purpose.SESSION, Purpose.COMMIT, Purpose.ROLLBACK):
-                self._transaction.add(self._change(command, is_certain=False))
+                self._add(self._change(command, is_certain=False))
         self._assume_commit()
 
     def _enter(self, command: Command, tag: str) -> None:
@@ -189,7 +222,7 @@ class ToolSession:
             transaction.unproved = _joined(transaction.unproved, self._change(command, is_certain=False))
             transaction.is_bookkeeping &= is_bookkeeping
         else:
-            transaction.add(self._change(command, is_certain=True))
+            self._add(self._change(command, is_certain=True))
 
     def _roll_back(self, command: Command) -> None:
         """PostgreSQL has the same tag for a rollback to a savepoint. That may keep any change, and undo any record."""
@@ -217,12 +250,20 @@ class ToolSession:
 
     def _give_up_proof(self) -> None:
         if self._transaction.unproved:
-            self._transaction.add(self._transaction.unproved)
+            self._add(self._transaction.unproved)
         self._transaction.unproved = None
         self._transaction.is_bookkeeping = True
 
+    def _add(self, change: Change) -> None:
+        self._transaction.add(change)
+        self._ledger.note(change)
+
     def _change(self, command: Command, *, is_certain: bool) -> Change:
         return Change(command.text, next(self._ledger.numbers), is_certain)
+
+
+def _shape(text: str) -> str:
+    return shown(text[:_COMPARED_CHARACTERS]) if text else _UNREAD
 
 
 def _joined(first: Change | None, second: Change) -> Change:

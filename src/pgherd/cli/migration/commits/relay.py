@@ -74,7 +74,7 @@ class Relay:
         self._is_following = True
 
     def sent(self, data: bytes) -> bytes:
-        """Return the bytes for the server."""
+        """Return the bytes for the server. Raises Repetition."""
         if self._client is None:
             data = self._greeting = self._greeting + data
             if len(data) < 8:
@@ -103,6 +103,8 @@ class Relay:
         if piece.kind not in _LAST_ANSWERS or self._is_skipping or not self._is_following:
             return piece.raw
         request = self._read(piece)
+        for command in request.commands:
+            self._ledger.admit(command)
         self._requests.append(request)
         last = request.commands[-1] if request.commands else NOTHING
         if request.kind == EXECUTE and last.is_copy:
