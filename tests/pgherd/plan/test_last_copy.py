@@ -180,6 +180,12 @@ def test_a_deletion_does_not_switch_over_to_a_marked_volume() -> None:
     assert not [step for step in effects(plan) if step.startswith("switch over")]
 
 
+def test_a_deletion_first_moves_the_leader_to_a_volume_that_stays() -> None:
+    made = cluster([LEADER, REPLICA, REPLICA], {0, 1}, metadata=deleted(), options=KEEP_VOLUMES)
+    (step,) = plan_tear_down(made.observed, made.config, NOW).plan.effects
+    assert (step.leader, step.candidate) == ("acid-demo-0", "acid-demo-2")
+
+
 def test_a_deletion_does_not_promise_to_keep_a_marked_volume() -> None:
     made = cluster([LEADER], {0}, options=KEEP_VOLUMES)
     assert deletion_preview(made.observed, made.config, NOW).data == "The data on 1 volume will be lost."

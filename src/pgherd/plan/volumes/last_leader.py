@@ -63,6 +63,10 @@ def before_deletion(observed: Observed, config: OperatorConfiguration) -> Iterat
     leader, patroni = _leader_at_deletion(observed, config), observed.patroni
     if leader is None:
         return
+    if rescue := _to_a_kept_volume(observed, leader):
+        yield rescue
+        yield Wait(reason=f"switching over to {rescue.candidate} first", seconds=RECHECK)
+        return
     is_due, postponed = _is_due(observed, leader), bool(awaits_member_0(observed, config))
     if leader.ordinal or len(observed.volumes.retained) > 1:
         mark = replace(_mark_of(observed, leader), switchover_postponed=postponed)
@@ -77,6 +81,15 @@ def before_deletion(observed: Observed, config: OperatorConfiguration) -> Iterat
         if isinstance(step, Switchover):
             yield step
             yield Wait(reason="switching over to member 0 first", seconds=RECHECK)
+
+
+def _to_a_kept_volume(observed: Observed, leader: Instance) -> Switchover | None:
+    """Return a switchover if the leader's volume ends with its pod. The leader stops last, so it would lose commits."""
+    risks, patroni = volumes_at_risk(observed), observed.patroni
+    if leader.name not in risks or not leader.is_healthy or not isinstance(patroni, PatroniCluster):
+        return None
+    step = hand_over(observed, patroni, f"the cluster was deleted, its volumes stay, but {risks[leader.name]}", risks)
+    return step if isinstance(step, Switchover) else None
 
 
 def awaits_member_0(observed: Observed, config: OperatorConfiguration) -> tuple[str, ...]:
