@@ -16,6 +16,7 @@ from pgherd_instance.patroni.features import (
     idle_slots,
     keepalive,
     leader_key,
+    local_replicas,
     member_settings,
     reinitialize,
     replay_stop,
@@ -97,7 +98,11 @@ WRAPPERS: Wrappers = {
     "patroni.postgresql.Postgresql.initdb": (failed_start.report_initdb, bootstrap.initdb_in_staging),
     "patroni.postgresql.bootstrap.Bootstrap.create_replica": (reused_files.keep_files,),
     "patroni.postgresql.config.ConfigHandler.get_server_parameters": (_change_parameters,),
-    "patroni.postgresql.postmaster.PostmasterProcess.start": (scheduled_jobs.add_options, failed_start.read_errors),
+    "patroni.postgresql.postmaster.PostmasterProcess.start": (
+        local_replicas.confine,
+        scheduled_jobs.add_options,
+        failed_start.read_errors,
+    ),
 }
 
 

@@ -59,11 +59,17 @@ def confined(copy: Path, own: Collection[Path]) -> Iterator[None]:
     linked = {link.resolve() for link in links.iterdir() if link.is_symlink()}
     if linked - {location.resolve() for location in own}:
         raise SharedTablespace
-    links.chmod(0o500)
+    confine(copy)
     try:
         yield
     finally:
         end_confinement(copy)
+
+
+def confine(copy: Path) -> None:
+    """Make a server on ``copy`` unable to add a tablespace."""
+    with contextlib.suppress(FileNotFoundError):
+        (copy / "pg_tblspc").chmod(0o500)
 
 
 def end_confinement(copy: Path) -> None:

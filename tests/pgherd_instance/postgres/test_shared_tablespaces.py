@@ -96,6 +96,20 @@ def test_a_clone_on_the_same_machine_does_not_use_the_location_of_its_source(pod
 
 
 @pytest.mark.long
+def test_a_replica_on_the_same_machine_does_not_use_the_location_of_its_primary(pods: Pods) -> None:
+    primary, replica = cluster(pods, "replicated", 2)
+    create_tablespace(primary)
+    links = replica.data / "pg_tblspc"
+
+    def has_refused() -> bool:
+        return any("Tablespace/CREATE" in log.read_text() for log in replica.data.parent.glob("pg_log/*"))
+
+    wait("the replica reaches the record", lambda: has_refused() or any(links.iterdir()), replica)
+    assert not any(links.iterdir())
+    assert primary.sql("SELECT count(*) FROM spaced") == "100"
+
+
+@pytest.mark.long
 def test_a_tablespace_that_is_created_during_a_logical_upgrade(pods: Pods) -> None:
     """An open transaction holds the upgrade after its copy, and before the replay."""
     (pod,) = cluster(pods, "upgraded", 1, SPILO_CONFIGURATION=json.dumps(LOGICAL))
