@@ -49,11 +49,11 @@ class Piece:
         return datetime.fromtimestamp(self.time / 1000, UTC)
 
 
-def listed(store: Store) -> Iterator[Piece]:
-    """Yield all pieces. Raises Unavailable."""
+def listed(store: Store, since: str = "") -> Iterator[Piece]:
+    """Yield all pieces, or those from the segment ``since`` on. Raises Unavailable."""
     # A bucket policy that is older than tails may deny their directory. Then there are none.
     with contextlib.suppress(Refused):
-        for stored in store.tree(DIRECTORY):
+        for stored in store.tree(DIRECTORY, f"{DIRECTORY}/{since}" if since else ""):
             plain, _ = split_name(stored.name)
             if name := _NAME.fullmatch(plain):
                 numbers = (int(name[2]), int(name[3]), int(name[4], 16), int(name[5], 16))
@@ -72,7 +72,7 @@ def joined(pieces: Iterable[Piece]) -> Mapping[str, Sequence[Piece]]:
 
 def read(store: Store, codec: Codec, segment: str) -> bytearray:
     """Return a segment's tail, filled up with zeros. Raises Missing, Damaged, Unavailable."""
-    pieces = joined(listed(store)).get(segment)
+    pieces = joined(listed(store, segment)).get(segment)
     if not pieces:
         raise Missing(f"{segment} is not in {store}")
 

@@ -34,7 +34,7 @@ from pgarchive.names import (
     is_segment,
     is_wal_file,
 )
-from pgarchive.ownership.guard import open_guarded, require_owner
+from pgarchive.ownership.guard import Guard, GuardedStore, open_guarded
 from pgarchive.store import CHUNK, SHORT_PATIENCE, Store
 from pgarchive.wal_records import PAGE, is_written
 
@@ -109,14 +109,13 @@ class WalArchive:
         """Store a piece of an incomplete segment. Raises Unavailable, NotOwner."""
         self._store.write(replace(piece, suffix=self._codec.suffix).name, self._codec.encode(content))
 
-    def delete_superseded_tails(self) -> None:
-        """Delete the tails of the latest timeline whose complete segment is archived. Raises Unavailable, NotOwner.
+    def delete_superseded_tails(self, since: str) -> None:
+        """Delete the tails from the segment ``since`` on whose segment is archived. Raises Unavailable, NotOwner.
 
-        Those of earlier timelines may never be completed, and are left to the retention.
+        Earlier ones are left to the retention. A protected bucket keeps too many to list them each time.
         """
-        pieces = list(tails.listed(self._store))
-        segments = {piece.segment for piece in pieces}
-        complete = {name for name in segments if name[:8] == max(segments)[:8] and self.has(name)}
+        pieces = list(tails.listed(self._store, since))
+        complete = set(filter(self.has, {piece.segment for piece in pieces}))
         if complete:
             self._store.delete([piece.name for piece in pieces if piece.segment in complete])
 
@@ -192,9 +191,10 @@ class WalArchive:
         except TimeoutError:
             raise Unavailable(f"{self} did not answer within {seconds:.0f} s") from None
 
-    def require_owner(self) -> None:
-        """Read the record of the archive's owner again. Raises NotOwner, Unavailable."""
-        require_owner(self._store, fresh=True)
+    @property
+    def guard(self) -> Guard | None:
+        """The check of the archive's owner; None outside a cluster."""
+        return self._store.guard if isinstance(self._store, GuardedStore) else None
 
     def has_backups(self) -> bool:
         """True if the archive has a base backup, even an unfinished one. Raises Unavailable."""

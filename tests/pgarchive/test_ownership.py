@@ -19,7 +19,7 @@ from pgarchive.archive import backups, open_archive, read_contents
 from pgarchive.archiver.disk import BACKUP_REQUEST, STATE, Volume
 from pgarchive.archiver.service import Service
 from pgarchive.history import Generation, History
-from pgarchive.ownership import notes, record
+from pgarchive.ownership import heartbeat, notes, record
 from pgarchive.ownership.guard import NotOwner, require_owner
 from pgarchive.ownership.record import Cluster
 from pgarchive.store import Store, open_store
@@ -199,10 +199,79 @@ def test_all_versions_have_one_owner(folder: Variables, pod: Pod) -> None:
 def test_a_recreated_cluster_keeps_its_archive(folder: Variables, pod: Pod) -> None:
     own = pod(folder, PROD)
     for uid in ("first", "second", "first"):
-        push({**own, "PGARCHIVE_CLUSTER_UID": uid})
+        push({**own, "PGARCHIVE_CLUSTER_UID": uid, "PGARCHIVE_SITE": "here"})
     stored = record.read(root(folder))
     assert stored is not None
     assert (stored.owner.uid, stored.previous_uids) == ("second", ("first",))
+
+
+def test_the_owner_outlives_its_expired_record(folder: Variables, pod: Pod) -> None:
+    own, other = pod(folder, PROD), pod(folder, STAGING)
+    push(own)
+    root(folder).delete([name for name in names(folder) if name.startswith("owner/")])
+    with pytest.raises(NotOwner):
+        push(other)
+    push(own, "000000010000000000000002")
+    assert owner(folder) == PROD
+
+
+def test_a_new_volume_keeps_a_path_that_names_its_uid(pod: Pod, tmp_path: Path) -> None:
+    (directory := tmp_path / "spilo/acid-shop/5d0f7b1e/wal/18").mkdir(parents=True)
+    own = pod({"WALG_FILE_PREFIX": str(directory), "PGARCHIVE_CLUSTER_UID": "5d0f7b1e"}, PROD)
+    push(own, checked=False)
+    push(own)
+    assert owner(own) == PROD
+
+
+@pytest.fixture
+def twins(folder: Variables, pod: Pod) -> tuple[Variables, Variables]:
+    """The primaries of one manifest on two Kubernetes clusters. The first one owns the archive."""
+    first, second = ({**pod(folder, site), "PGARCHIVE_CLUSTER": PROD, "PGARCHIVE_SITE": site} for site in "ab")
+    push(first)
+    check(first)
+    return first, second
+
+
+def check(variables: Variables) -> None:
+    """Run the periodic check of a running server's archiver."""
+    (data_of(variables) / "postmaster.pid").write_text(f"{os.getpid()}" + "\n" * 7 + "ready\n")
+    Service.of(data_of(variables), variables).check()
+
+
+def fall_silent(variables: Variables, seconds: float = heartbeat.SILENT_AFTER + 1) -> None:
+    for file in Path(str(root(variables))).rglob("*"):
+        os.utime(file, (0, file.stat().st_mtime - seconds))
+
+
+def test_a_twin_succeeds_a_silent_owner_which_then_stays_out(twins: tuple[Variables, Variables]) -> None:
+    first, second = twins
+    with pytest.raises(NotOwner, match="another cluster named prod/acid-shop"):
+        push(second)
+    fall_silent(first)
+    (signal := data_of(second) / "standby.signal").touch()
+    with pytest.raises(NotOwner):
+        push(second)
+    signal.unlink()
+    push(second)
+    fall_silent(second)
+    for _ in range(2):
+        with pytest.raises(NotOwner):
+            push(first)
+
+
+def test_a_twin_that_ran_beside_the_owner_needs_a_takeover(twins: tuple[Variables, Variables]) -> None:
+    """Otherwise an outage of the store, or a hibernation, would hand production's archive to a rehearsal."""
+    first, second = twins
+    fall_silent(first, 2 * heartbeat.INTERVAL)
+    for site in (second, first, second):
+        check(site)
+    fall_silent(first)
+    with pytest.raises(NotOwner, match="--take-over"):
+        push(second)
+    record.take_over(root(second), Cluster.of(second))
+    push(second)
+    with pytest.raises(NotOwner):
+        push(first)
 
 
 def test_a_recreated_cluster_keeps_a_path_that_names_its_namespace(pod: Pod, tmp_path: Path) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import shutil
 import threading
 from dataclasses import replace
 from datetime import UTC, datetime
@@ -20,7 +21,7 @@ from pgarchive.archiver.recovery import fetching
 from pgarchive.archiver.service import Service
 from pgarchive.archiver.tail_sender import TailSender
 from pgarchive.choose import Target, all_windows
-from pgarchive.errors import Damaged, Missing
+from pgarchive.errors import Damaged, Missing, Unavailable
 from pgarchive.names import Segment
 from pgarchive.wal_records import PAGE, last_record
 from tests.pgarchive.databases import place, source
@@ -62,7 +63,7 @@ def primary():
 def send(sender, data):
     """Step until all that is written now is archived, and a little later, so that its time is covered too."""
     now = datetime.now(UTC).timestamp()
-    eventually(lambda: sender.step() or archived_until(data) > now)
+    eventually(lambda: sender.step() or (archived_until(data) or 0) > now)
 
 
 def test_recoveries_end_in_the_tail_and_standbys_never_get_it(primary, tmp_path):
@@ -137,6 +138,33 @@ def test_only_a_primary_that_archives_sends_tails(idle, obstacle):
     for _ in range(3):
         sender.step()
     assert list(tails.listed(archive.store)) == []
+
+
+def test_restarts_and_promotions_do_not_move_the_end_of_the_archive(idle, tmp_path):
+    data, archive, _ = idle
+    dead = open_archive({"WALG_FILE_PREFIX": str(tmp_path / "not-mounted")}).wal
+
+    def end_without_a_store():
+        sender = TailSender(data, dead, AT_ONCE)
+        (data / "standby.signal").touch()
+        sender.step()
+        (data / "standby.signal").unlink()
+        with pytest.raises(Unavailable):
+            sender.step()
+        return archived_until(data)
+
+    assert end_without_a_store() is None
+    send(TailSender(data, archive.wal, AT_ONCE), data)
+    end = pytest.approx(archived_until(data), abs=1e-5)
+    assert end_without_a_store() == end
+
+    # A replica learns the end from the primary's heartbeat.
+    variables = {"WALG_FILE_PREFIX": str(archive.store), "PGARCHIVE_CLUSTER": "prod/acid-shop"}
+    Service.of(data, variables).check()
+    shutil.rmtree(data.parent / "archiver")
+    (data / "standby.signal").touch()
+    Service.of(data, variables).check()
+    assert end_without_a_store() == end
 
 
 def test_a_half_written_record_is_no_target_and_a_damaged_piece_is_named(idle):

@@ -18,12 +18,13 @@ from typing import Protocol
 from pgarchive import allocator
 from pgarchive.archiver.service import Service
 from pgarchive.errors import ArchiveError, Missing
+from pgarchive.ownership import heartbeat
 
 logger = logging.getLogger(__name__)
 
 LONGEST_QUESTION = 4096
-CHECK_INTERVAL = 30.0
-"""Seconds between background checks of the archive."""
+TICK = 1.0
+"""Seconds until a start or a promotion of the server is noticed."""
 
 
 class Requests(Protocol):
@@ -51,13 +52,15 @@ class Server(socketserver.ThreadingUnixStreamServer):
 
 
 def watch(service: Service) -> None:
-    """Check the archive and release freed buffers periodically, in a background thread."""
+    """Check the archive and release freed buffers in a background thread: periodically, and when the server changes."""
 
     def check() -> None:
         while True:
-            time.sleep(CHECK_INTERVAL)
+            state, due = service.server_state(), time.monotonic() + heartbeat.INTERVAL
             service.check()
             allocator.trim()
+            while time.monotonic() < due and service.server_state() == state:
+                time.sleep(TICK)
 
     threading.Thread(target=check, daemon=True, name="watch").start()
 

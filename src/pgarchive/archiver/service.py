@@ -12,13 +12,15 @@ from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 
 from pgarchive.archiver import trouble
+from pgarchive.archiver.archived_until import archived_until, note_answer, note_end_of_primary
 from pgarchive.archiver.disk import STATE, Volume
 from pgarchive.archiver.loader import Loader
 from pgarchive.archiver.sender import AHEAD, Sender
 from pgarchive.archiver.standby import is_settled
 from pgarchive.archiver.wal_directory import WalDirectory
-from pgarchive.errors import ArchiveError, ConfigurationError, Postponed, Unavailable
-from pgarchive.ownership.guard import NotOwner
+from pgarchive.errors import ArchiveError, ConfigurationError, Postponed, Refused, Unavailable
+from pgarchive.ownership import heartbeat
+from pgarchive.ownership.guard import Guard, NotOwner
 from pgarchive.wal import WalArchive, open_archive
 
 logger = logging.getLogger(__name__)
@@ -105,6 +107,7 @@ class Service:
             with _bounding_refused(self._volume, self._directory, name), reporting(self._data):
                 if not is_settled(self._archive, self._directory, name):
                     self._sender.push(name)
+                    note_answer(self._data)
         except Unavailable as error:
             # It may have been promoted meanwhile.
             if not self._volume.gives_up(standby=self._directory.is_standby()):
@@ -123,9 +126,26 @@ class Service:
         is_idle_primary = not self._directory.is_standby() and not self._directory.waiting()
         report = reporting(self._data) if is_idle_primary else contextlib.nullcontext()
         with contextlib.suppress(ArchiveError, OSError), report:
-            self._archive.require_owner()
-            if is_idle_primary:
+            guard = self._archive.guard
+            if not (guard and self._exchange_heartbeat(guard)):
                 self._archive.has_backups()
+            note_answer(self._data)
+
+    def _exchange_heartbeat(self, guard: Guard) -> bool:
+        """Send it on a primary, and read it on a standby. Return False if the bucket's policy denies that."""
+        guard.require(fresh=True)
+        try:
+            if self._directory.accepts_writes():
+                heartbeat.send(guard.root, archived_until(self._data), guard.cluster.incarnation)
+            elif (last := heartbeat.read(guard.root)) and last.archived_until:
+                note_end_of_primary(self._data, last.archived_until)
+        except Refused:
+            return False
+        return True
+
+    def server_state(self) -> object:
+        """Return a value that changes when the server starts, stops or is promoted."""
+        return self._directory.is_running(), self._directory.accepts_writes()
 
     def fetch(self, name: str, target: Path, *, patiently: bool) -> None:
         """Put an archived file in place of ``target``. Raises Missing, another ArchiveError, or OSError.
@@ -159,6 +179,7 @@ def push_one(file: Path, variables: Mapping[str, str]) -> None:
             archive = open_archive(variables)
             if not is_settled(archive, WalDirectory(data, str(archive)), file.name):
                 archive.push(file)
+                note_answer(data)
     except (ConfigurationError, Unavailable) as error:
         if volume is None or not volume.gives_up(standby=(data / "standby.signal").exists()):
             raise

@@ -19,7 +19,8 @@ from typing import BinaryIO, NoReturn
 from google_crc32c import extend as crc32c
 
 from pgarchive import numbers
-from pgarchive.archiver.archived_until import note_archived_until
+from pgarchive.archiver.archived_until import last_known_end, note_archived_until
+from pgarchive.archiver.tail_cleaner import TailCleaner
 from pgarchive.archiver.wal_directory import WalDirectory
 from pgarchive.errors import ArchiveError, ConfigurationError, Postponed
 from pgarchive.names import Segment, is_segment
@@ -63,11 +64,13 @@ class TailSender:
     def __init__(self, data: Path, archive: WalArchive, interval: float) -> None:
         self._archive, self._interval = archive, interval
         self._data, self._directory = data, WalDirectory(data, "")
-        self._looked = self._covered = time.time()
+        self._looked = self._covered = 0.0
+        """Times of the last step as a primary, and of the archive's end. 0 means none and unknown."""
         self._begun: dict[str, float] = {}
         """For each unarchived segment, a time at which it had no WAL yet."""
         self._sent: _Sent | None = None
-        self._follows, self._has_leftovers = "", True
+        self._follows = ""
+        self._cleaner = TailCleaner(archive)
         self._next_attempt = 0.0
 
     def run(self) -> NoReturn:
@@ -85,33 +88,35 @@ class TailSender:
         """Upload what is due, and note how far the archive reaches. Raises ArchiveError, OSError, ValueError."""
         previous_look, self._looked = self._looked, time.time()
         if not self._interval or not self._directory.accepts_writes():
-            self._covered = self._looked
+            self._looked, self._begun = 0, {}
             note_archived_until(self._data, None)
             return
         # In this order, a segment that is completed in between counts twice instead of never.
         current, waiting = self._directory.current(), self._directory.waiting()
         unarchived = [*filter(is_segment, waiting), *([str(current)] if current else [])]
+        if not previous_look:
+            # The WAL that the server starts with can have any age.
+            self._covered = last_known_end(self._data)
+            self._cleaner.add(min([*unarchived, *([str(current.plus(-1))] if current else [])], default=""))
         self._begun = {name: self._begun.get(name, previous_look) for name in unarchived}
         self._covered = min(max(self._covered, min(self._begun.values(), default=self._looked)), self._looked)
         try:
             if not waiting:
                 self._catch_up(current)
         finally:
-            note_archived_until(self._data, self._covered)
+            note_archived_until(self._data, self._covered or None)
 
     def _catch_up(self, current: Segment | None) -> None:
         if self._sent and self._sent.piece.segment != str(current):
-            self._sent, self._has_leftovers = None, True
+            self._cleaner.add(self._sent.piece.segment)
+            self._sent = None
+        self._cleaner.step()
         if current:
             with (self._directory.path / str(current)).open("rb", buffering=0) as file:
                 if self._is_sent(file, current):
                     self._covered = self._looked
                 elif self._looked >= self._covered + self._interval and time.monotonic() >= self._next_attempt:
                     self._send(file, current)
-        if self._has_leftovers:
-            # Retention deletes what a failure leaves here.
-            self._has_leftovers = False
-            self._archive.delete_superseded_tails()
 
     def _is_sent(self, file: BinaryIO, segment: Segment) -> bool:
         if self._sent is None:

@@ -64,6 +64,7 @@ def fetch(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
 
 def archiver(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
     """Run until SIGTERM. No cleanup is needed, because PostgreSQL retries interrupted uploads."""
+    from pgarchive.archiver.archived_until import forget_other_archives
     from pgarchive.archiver.disk import Volume
     from pgarchive.archiver.server import Server, watch
     from pgarchive.archiver.service import Service
@@ -72,6 +73,7 @@ def archiver(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
 
     signal.signal(signal.SIGTERM, signal.SIG_DFL)
     archive = open_archive(variables)
+    forget_other_archives(options.data, str(archive))
     service = Service(options.data, archive, Volume.of(options.data, variables))
     tails = TailSender(options.data, archive, interval_of(variables))
     with Server(options.socket, service) as server:

@@ -6,7 +6,9 @@ cluster. Both ``open_archive`` functions return a store that checks this, so no 
 * ``record``: the stored record, and the atomic claim.
 * ``evidence``: which cluster may have an archive that has content but no record.
 * ``guard``: the check, and the store that applies it.
-* ``notes``: the two local files, one in the data directory and one for the status.
+* ``heartbeat``: the sign that the owner still runs.
+* ``twins``: which of two clusters with one name may write.
+* ``notes``: the local files, in the data directory and next to it.
 
 A cluster is identified by namespace and name, so a recreated one keeps its archive. Reading is never restricted. The
 record prevents mistakes; it does not stop a client that has the store's credentials.

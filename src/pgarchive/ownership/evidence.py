@@ -39,11 +39,14 @@ def standing(cluster: Cluster, data: Path, variables: Mapping[str, str], root: S
     used = [archive for archive in _archives(variables, root) if _has_content(archive.store)]
     if not used:
         return Standing.FIRST
+    if notes.read_tenure(data, cluster, str(root)).admitted_by:
+        return Standing.WRITER
     if notes.predates_records(data, cluster, str(root)) and any(_has_wal_of(archive, identifier) for archive in used):
         return Standing.WRITER
     # Spilo's default path names both parts, so its content is from before this cluster was recreated.
     is_named = str(root).endswith(f"/spilo/{cluster.namespace}-{cluster.name}/wal")
-    return Standing.FIRST if is_named or _is_abandoned_by(cluster, used) else Standing.NEWCOMER
+    has_uid = bool(cluster.uid) and str(root).endswith(f"{cluster.name}/{cluster.uid}/wal")
+    return Standing.FIRST if is_named or has_uid or _is_abandoned_by(cluster, used) else Standing.NEWCOMER
 
 
 def _archives(variables: Mapping[str, str], root: Store) -> Iterator[Archive]:

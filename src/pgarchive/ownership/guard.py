@@ -7,15 +7,14 @@ from __future__ import annotations
 
 import logging
 import time
-from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import suppress
-from dataclasses import replace
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from enum import Enum, auto
 from functools import cached_property, partial
 from pathlib import Path
 
-from pgarchive.errors import ArchiveError, Refused, Unavailable
-from pgarchive.ownership import notes, record
+from pgarchive.errors import ArchiveError, Refused
+from pgarchive.ownership import heartbeat, notes, record, twins
+from pgarchive.ownership.notes import Tenure
 from pgarchive.ownership.record import Cluster, Record
 from pgarchive.store import Listing, Store, StoredObject, open_store
 
@@ -38,7 +37,7 @@ class Standing(Enum):
     FIRST = auto()
     """No other cluster uses the archive."""
     WRITER = auto()
-    """It wrote there before archives had records."""
+    """It wrote there before archives had records, or before the record expired."""
     NEWCOMER = auto()
     UNDECIDED = auto()
     """The pod has no data to compare, as that of a backup proof."""
@@ -105,20 +104,37 @@ class Guard:
 
     def _compare(self, stored: Record) -> dict[str, str]:
         writers = [stored.owner, *record.sharers(self.root, stored)]
-        if self.cluster not in writers:
-            if stored.exclusive or self._standing() is not Standing.WRITER:
-                return self._conflict(f"belongs to the cluster {stored.owner}")
-            record.join(self.root, self.cluster)
-        elif self.cluster == stored.owner and self.cluster.uid not in ("", stored.owner.uid, *stored.previous_uids):
-            previous = tuple(filter(None, (*stored.previous_uids, stored.owner.uid)))
-            with suppress(Unavailable):  # the store may forbid overwriting, and the uid decides nothing
-                record.write(self.root, replace(stored, owner=self.cluster, previous_uids=previous))
+        tenure = self._new_tenure(stored, writers)
+        if self._data is not None:
+            notes.note_tenure(self._data, self.cluster, str(self.root), tenure)
+        if not tenure.admitted_by:
+            return self._conflict(f"belongs to {self._describe(stored.owner, tenure)}")
         if others := ", ".join(str(writer) for writer in writers if writer != self.cluster):
             fix = f"give each cluster its own path, and run `{TAKE_OVER}` in a pod of the one that keeps this path"
             return {
                 "warning": f"{self.root} is shared with {others}, so a restore can give the wrong data. To fix: {fix}"
             }
         return {}
+
+    def _new_tenure(self, stored: Record, writers: Collection[Cluster]) -> Tenure:
+        if self.cluster == stored.owner:
+            tenure = notes.read_tenure(self._data, self.cluster, str(self.root)) if self._data else Tenure()
+            return twins.settle(self.root, self.cluster, stored, tenure, is_primary=self._is_primary())
+        if self.cluster not in writers:
+            if stored.exclusive or self._standing() is not Standing.WRITER:
+                return Tenure()
+            record.join(self.root, self.cluster)
+        return Tenure(admitted_by=stored.owner.incarnation)
+
+    def _is_primary(self) -> bool:
+        return self._data is not None and (self._data / "PG_VERSION").exists() and not any(self._data.glob("*.signal"))
+
+    def _describe(self, owner: Cluster, tenure: Tenure) -> str:
+        if owner != self.cluster:
+            return f"the cluster {owner}"
+        uid = f" (uid {owner.uid})" if owner.uid else ""
+        until = f" until that has been silent for {heartbeat.SILENT_AFTER:.0f} s"
+        return f"another cluster named {owner}{uid}{until if self._is_primary() and not tenure.barred else ''}"
 
     def _conflict(self, problem: str) -> dict[str, str]:
         fix = (

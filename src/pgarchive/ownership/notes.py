@@ -8,6 +8,8 @@ written to an archive before archives had records:
 * empty: the data is new, or a copy of another cluster's.
 
 The *verdict* is a file next to the data directory. It exists while there is something to report.
+
+The *tenure* is another such file. It lets the owner outlive a record that a bucket's rule has expired.
 """
 
 from __future__ import annotations
@@ -15,14 +17,28 @@ from __future__ import annotations
 import json
 import os
 import re
+import threading
 from contextlib import suppress
+from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from pgarchive.archiver.disk import STATE
 from pgarchive.ownership.record import Cluster
 
-ORIGIN, VERDICT = "pgarchive.origin", "ownership.json"
+ORIGIN, VERDICT, TENURE = "pgarchive.origin", "ownership.json", "tenure.json"
 _CLUSTER_NAME = re.compile(r"^cluster_name = '(.*)'$", re.MULTILINE)
+
+
+@dataclass(frozen=True)
+class Tenure:
+    """A volume's experience with an archive."""
+
+    admitted_by: str = ""
+    """``Cluster.incarnation`` of the owner in the record that last let it write."""
+    rival_since: float | None = None
+    """The store's Unix time of the first heartbeat of a twin that it saw as a primary."""
+    barred: bool = False
+    """True if it was replaced by a twin, or ran beside one."""
 
 
 def note_new_data(data: Path) -> None:
@@ -73,8 +89,24 @@ def read_verdict(data: Path) -> dict[str, str]:
         return {}
 
 
+def note_tenure(data: Path, cluster: Cluster, location: str, tenure: Tenure) -> None:
+    """Store the tenure if it has changed. Like :func:`note_verdict`, it never fails."""
+    if tenure != read_tenure(data, cluster, location):
+        with suppress(OSError):
+            (data.parent / STATE).mkdir(exist_ok=True)
+            _write(data.parent / STATE / TENURE, json.dumps({_origin(cluster, location): asdict(tenure)}))
+
+
+def read_tenure(data: Path, cluster: Cluster, location: str) -> Tenure:
+    """Return an empty tenure if the volume's is about another cluster or location."""
+    try:
+        return Tenure(**json.loads((data.parent / STATE / TENURE).read_text())[_origin(cluster, location)])
+    except (OSError, ValueError, KeyError, TypeError):
+        return Tenure()
+
+
 def _write(file: Path, text: str) -> None:
-    unfinished = file.with_name(f"{file.name}.{os.getpid()}")
+    unfinished = file.with_name(f"{file.name}.{os.getpid()}.{threading.get_ident()}")
     with unfinished.open("w") as stream:
         stream.write(text)
         stream.flush()

@@ -11,7 +11,7 @@ import json
 import re
 import time
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 
 from pgarchive.errors import AlreadyStored, ConfigurationError, Damaged, Missing, Refused
@@ -19,6 +19,8 @@ from pgarchive.store import Store
 
 CLUSTER, UID = "PGARCHIVE_CLUSTER", "PGARCHIVE_CLUSTER_UID"
 """Variables with this program's cluster, as ``NAMESPACE/NAME``, and its uid if that is known."""
+SITE = "PGARCHIVE_SITE"
+"""Variable that identifies the Kubernetes cluster. Within one site, a name has only one running cluster."""
 DIRECTORY = "owner"
 RECORD, CLAIMS, SHARERS = f"{DIRECTORY}/record.json", f"{DIRECTORY}/claims", f"{DIRECTORY}/sharers"
 TURN = 3.0
@@ -29,11 +31,12 @@ _PREFIX = re.compile(r"WAL[GE]_\w*PREFIX")
 
 @dataclass(frozen=True)
 class Cluster:
-    """Two clusters are equal if namespace and name are. ``uid`` is empty if unknown."""
+    """Two clusters are equal if namespace and name are. ``uid`` and ``site`` are empty if unknown."""
 
     namespace: str
     name: str
     uid: str = field(default="", compare=False)
+    site: str = field(default="", compare=False)
 
     @classmethod
     def of(cls, variables: Mapping[str, str]) -> Cluster | None:
@@ -43,7 +46,12 @@ class Cluster:
         namespace, _, name = text.partition("/")
         if not (namespace and name) or "/" in name:
             raise ConfigurationError(CLUSTER, f"is {text!r}", "write it as NAMESPACE/NAME")
-        return cls(namespace, name, variables.get(UID, ""))
+        return cls(namespace, name, variables.get(UID, ""), variables.get(SITE, ""))
+
+    @property
+    def incarnation(self) -> str:
+        """A text that differs between clusters of one name."""
+        return f"{self.site}/{self.uid}"
 
     @property
     def document(self) -> dict[str, str]:
@@ -72,7 +80,12 @@ class Record:
 
     def encoded(self) -> bytes:
         details = {"since": self.since.isoformat(), "previousUids": self.previous_uids, "exclusive": self.exclusive}
-        return json.dumps({**self.owner.document, **details}).encode()
+        return json.dumps({**self.owner.document, "site": self.owner.site, **details}).encode()
+
+    def passed_to(self, successor: Cluster) -> Record:
+        """Return the record with another cluster of the same name as its owner."""
+        previous = tuple(uid for uid in (*self.previous_uids, self.owner.uid) if uid not in ("", successor.uid))
+        return replace(self, owner=successor, previous_uids=previous)
 
 
 def without_version(variables: Mapping[str, str]) -> Mapping[str, str]:
@@ -101,8 +114,9 @@ def read(store: Store) -> Record | None:
     """Return the record, or None if there is none. Raises Unavailable, Damaged."""
     try:
         document = json.loads(b"".join(store.read(RECORD)))
+        namespace, name = str(document["namespace"]), str(document["name"])
         return Record(
-            Cluster(str(document["namespace"]), str(document["name"]), str(document.get("uid", ""))),
+            Cluster(namespace, name, str(document.get("uid", "")), str(document.get("site", ""))),
             datetime.fromisoformat(document["since"]),
             tuple(document.get("previousUids", ())),
             bool(document.get("exclusive")),

@@ -54,6 +54,8 @@ class Archive:
     """Seconds that the archive is at most behind the primary; 0 if it lags more, or if that is unknown."""
     behind: str = ""
     """Time up to which a lagging archive has all WAL."""
+    unconfirmed: bool = False
+    """True if no leader reports, or the archive has not answered it recently."""
     conflict: str = ""
     """Reason and fix if the archive belongs to another cluster."""
     warning: str = ""
@@ -87,10 +89,12 @@ def archive_of(members: Iterable[Member]) -> Archive | None:
         requests=frozenset(filter(None, (_text(tag, "requested") for _, tag in said))),
         answered=frozenset(filter(None, (_text(tag, "answered") for _, tag in said))),
         problem=_text(leader, "problem"),
-        failing=_text(leader, "failing"),
+        # A new primary notices an outage long after its beginning.
+        failing=min(_text(leader, "failing"), _text(leader, "behind") or _text(leader, "failing")),
         full=_text(leader, "full"),
         within=within if isinstance(within := leader.get("within"), int) else 0,
         behind=_text(leader, "behind"),
+        unconfirmed=not leader or leader.get("unconfirmed") is True,
         conflict=_text(leader, "conflict"),
         warning=_text(leader, "warning"),
     )

@@ -31,7 +31,7 @@ def archive_conditions(observed: Observed, previous: StoredStatus) -> Sequence[D
         message = "Patroni is unreachable"
         return [DerivedCondition(kind, None, Reason.UNKNOWN, message) for kind in kinds if kind in known]
     archive = archive_of(patroni.members)
-    return () if archive is None else (_archiving(archive, _fills(observed)), _backed_up(archive))
+    return () if archive is None else (_archiving(archive, _fills(observed), previous), _backed_up(archive))
 
 
 def _fills(observed: Observed) -> str:
@@ -43,12 +43,14 @@ def _fills(observed: Observed) -> str:
     return "the primary's volume"
 
 
-def _archiving(archive: Archive, volume: str) -> DerivedCondition:
+def _archiving(archive: Archive, volume: str, previous: StoredStatus) -> DerivedCondition:
     kind = ConditionType.ARCHIVING
     if archive.off:
         return DerivedCondition(kind, False, Reason.ARCHIVE_OFF, OFF)
     if archive.conflict:
         return DerivedCondition(kind, False, Reason.ARCHIVE_CONFLICT, f"{archive.conflict}. {DISCARDED}")
+    if archive.unconfirmed and not archive.problem:
+        return _unconfirmed(archive, previous)
     if archive.warning and not archive.problem:
         return DerivedCondition(kind, True, Reason.ARCHIVE_SHARED, archive.warning)
     if not archive.problem:
@@ -56,6 +58,16 @@ def _archiving(archive: Archive, volume: str) -> DerivedCondition:
     full = f"; {volume} will be full at about {archive.full}" if archive.full else ""
     message = f"nothing has been archived since {archive.failing}: {archive.problem}{full}"
     return DerivedCondition(kind, False, Reason.NOT_ARCHIVED, message)
+
+
+def _unconfirmed(archive: Archive, previous: StoredStatus) -> DerivedCondition:
+    """A known outage lasts until a leader reaches the archive."""
+    kind = ConditionType.ARCHIVING
+    for condition in previous.get("conditions") or ():
+        if (condition.get("type"), condition.get("reason")) == (kind, Reason.NOT_ARCHIVED):
+            return DerivedCondition(kind, False, Reason.NOT_ARCHIVED, condition.get("message", ""))
+    lag = f"; {_at_risk(archive)}" if archive.behind else ""
+    return DerivedCondition(kind, None, Reason.UNKNOWN, f"no leader has reached the archive recently{lag}")
 
 
 def _at_risk(archive: Archive) -> str:

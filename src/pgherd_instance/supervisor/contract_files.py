@@ -20,6 +20,7 @@ import yaml
 from pgarchive.archiver.wal_directory import MARKS
 from pgherd_instance.config import archive_settings, wal_environment
 from pgherd_instance.config.environment import Environment
+from pgherd_instance.config.site import site_variables
 from pgherd_instance.config.wal_environment import CLONE, OWN, STANDBY
 from pgherd_instance.jobs import bootstrap
 from pgherd_instance.jobs.backup import own_archive
@@ -126,7 +127,8 @@ def write_archives(environment: Environment, bin_dir: str) -> dict[str, str]:
     for archive in (OWN, CLONE, STANDBY):
         found = wal_environment.variables(environment, archive, major)
         if found:
-            wal_environment.write(wal_environment.directory(environment, archive), found)
+            site = site_variables(environment) if archive == OWN else {}
+            wal_environment.write(wal_environment.directory(environment, archive), {**site, **found})
     own = wal_environment.variables(environment, OWN, major)
     own_archive.prepare(environment, major)
     if environment.clone_method == "CLONE_WITH_BASEBACKUP":

@@ -44,7 +44,23 @@ def test_a_dead_archive_is_named_with_the_time_at_which_the_volume_is_full() -> 
         "the primary's volume will be full at about 2026-03-02T16:00:00Z"
     )
     # A replica's archive command does not matter.
-    assert archive_conditions(LEADER, REPLICA.but(tags={"archive": DEAD}))["Archiving"] == "True Archived"
+    leader = LEADER.but(tags={"archive": BACKUPS})
+    assert archive_conditions(leader, REPLICA.but(tags={"archive": DEAD}))["Archiving"] == "True Archived"
+
+
+def test_archiving_needs_a_recent_answer_of_the_store() -> None:
+    unknown = "Unknown Unknown: no leader has reached the archive recently"
+    assert archive_conditions(LEADER.but(tags={"archive": {"unconfirmed": True}}))["Archiving"] == unknown
+    assert archive_conditions(LEADER, REPLICA.but(tags={"archive": BACKUPS}))["Archiving"] == unknown
+
+
+def test_a_failover_does_not_end_an_outage_of_the_archive() -> None:
+    before = derive_status(account([LEADER.but(tags={"archive": DEAD})]), THEN)
+    promoted = {"unconfirmed": True, "behind": "2026-03-02T11:39:00Z"}
+    at_first = archive_conditions(LEADER.but(tags={"archive": promoted}), previous=before)
+    assert at_first["Archiving"] == told(before)["Archiving"]
+    later = archive_conditions(LEADER.but(tags={"archive": {**promoted, **DEAD}}))
+    assert later["Archiving"].startswith("False NotArchived: nothing has been archived since 2026-03-02T11:39:00Z")
 
 
 def test_base_backups_that_fail() -> None:

@@ -14,6 +14,8 @@
     why WAL archiving fails, since when, and when the volume will be full
 ``within``, ``behind``
     on a primary that uploads tails: the seconds that the archive lags at most, or else the time up to which it reaches
+``unconfirmed``
+    true if the archive has not answered this member recently
 ``conflict``, ``warning``
     why the archive refuses this cluster, or why another cluster can write there too
 ``full_because``
@@ -46,7 +48,7 @@ from pathlib import Path
 from typing import Any
 
 from pgarchive.archiver import trouble
-from pgarchive.archiver.archived_until import archived_until
+from pgarchive.archiver.archived_until import archived_until, has_recent_answer
 from pgarchive.choose import Choice, Target, all_windows, choose
 from pgarchive.contents import Contents
 from pgarchive.ownership.notes import read_verdict
@@ -74,8 +76,13 @@ switched_off = False
 """True if ``archive_mode`` is off. Set only in Patroni's process, which computes the parameters."""
 
 
+def tag(data: Path) -> dict[str, Any]:
+    """Return the tag's value for a member that has an archive. It is never empty."""
+    return {**read(data), "unconfirmed": not has_recent_answer(data)}
+
+
 def read(data: Path) -> dict[str, Any]:
-    """Return the tag's value. It is empty if the member archives nothing or has nothing to report yet."""
+    """Return the recorded facts; none if the member archives nothing or has nothing to report yet."""
     noted = trouble.read(data)
     renamed = {"problem": noted.get("problem"), "failing": noted.get("since"), "full": noted.get("full")}
     request = requested(data)

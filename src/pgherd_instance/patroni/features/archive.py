@@ -29,7 +29,7 @@ def archive_on_standbys(parameters: dict[str, Any], _section: Mapping[str, Any])
 
 def tags(ha: Any) -> dict[str, Any]:
     data = Path(ha.state_handler.data_dir)
-    facts = archive_status.read(data) if os.environ.get(WAL_ENVIRONMENT) else {}
+    facts = archive_status.tag(data) if os.environ.get(WAL_ENVIRONMENT) else {}
     own: dict[str, Any] = {archive_status.TAG: facts, copy_progress.TAG: copy_progress.read(data)}
     if logs := os.environ.get(LOG_ENVIRONMENT):
         # Imported on demand, because most pods ship no logs.

@@ -1,0 +1,119 @@
+"""The sign that an archive's owner has a running primary, even if no client writes.
+
+Its age is measured with the store's clock alone, so the clocks of two sites are never compared. A reader that may not
+write can instead check that the heartbeat changes within ``SILENT_AFTER`` seconds.
+
+One object is overwritten only ``PER_OBJECT`` times, because some versioned stores slow down with each version. Newer
+objects have smaller names, so one request finds the newest even if the store refuses all deletions.
+"""
+
+from __future__ import annotations
+
+import json
+import secrets
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import dataclass
+from datetime import datetime
+from itertools import islice
+
+from pgarchive import tails
+from pgarchive.errors import Missing, Refused, Unavailable
+from pgarchive.names import WAL_DIRECTORY
+from pgarchive.ownership import record
+from pgarchive.store import Store, StoredObject
+
+DIRECTORY, CLOCK = f"{record.DIRECTORY}/heartbeats", f"{record.DIRECTORY}/clock"
+INTERVAL, SILENT_AFTER = 30.0, 90.0
+"""Seconds between two heartbeats, and without one until the owner counts as gone. A failover fits in between."""
+PER_OBJECT = 120
+_FIRST_NAME = 10**10 - 1
+
+
+@dataclass(frozen=True)
+class Heartbeat:
+    """``stored`` is the store's time. ``sequence`` grows with each heartbeat.
+
+    The archive had all WAL that was written before ``archived_until``, a Unix time by the primary's clock. It is None
+    if that was unknown. ``sender`` is ``Cluster.incarnation``.
+    """
+
+    stored: datetime
+    sequence: int
+    archived_until: float | None = None
+    sender: str = ""
+
+
+def read(root: Store) -> Heartbeat | None:
+    """Return the newest heartbeat, or None. ``root`` is the place of the owner's record. Raises Unavailable."""
+    newest = next(_objects(root), None)
+    if newest is None:
+        return None
+    try:
+        document = json.loads(b"".join(root.read(newest.name)))
+        until = None if document["archivedUntil"] is None else float(document["archivedUntil"])
+        return Heartbeat(newest.modified, int(document["sequence"]), until, str(document["sender"]))
+    except (Missing, ValueError, KeyError, TypeError):
+        # It was just replaced, or is damaged. Its name and time still count.
+        return Heartbeat(newest.modified, (_FIRST_NAME - int(newest.name.rpartition("/")[2])) * PER_OBJECT)
+
+
+def send(root: Store, archived_until: float | None, sender: str = "") -> None:
+    """Store the next heartbeat. The caller has checked that its cluster is the owner. Raises Unavailable."""
+
+    def write(sequence: int) -> None:
+        document = {"sequence": sequence, "archivedUntil": archived_until, "sender": sender}
+        root.write(f"{DIRECTORY}/{_FIRST_NAME - sequence // PER_OBJECT}", [json.dumps(document).encode()])
+
+    last = read(root)
+    sequence = last.sequence + 1 if last else 0
+    try:
+        write(sequence)
+    except Refused:
+        # A bucket's retention policy may forbid overwriting.
+        write((sequence // PER_OBJECT + 1) * PER_OBJECT)
+
+
+def delete_older(root: Store) -> None:
+    """Delete all but the newest two objects, oldest first, as far as the store allows. Raises Unavailable."""
+    older = [stored.name for stored in islice(_objects(root), 2, None)]
+    with suppress(Refused):
+        root.delete(reversed(older))
+
+
+def last_sign(root: Store) -> datetime | None:
+    """Return the store's time of the owner's last sign of life; None for an unused archive. Raises Unavailable.
+
+    Spilo and older images send no heartbeat. Then all WAL is listed for its last upload, and an idle owner looks gone.
+    """
+    if heartbeat := read(root):
+        return heartbeat.stored
+    versions = ["", *(f"{name}/" for name in root.listing("").directories if name.isdecimal())]
+    directories = [f"{version}{name}" for version in versions for name in (tails.DIRECTORY, WAL_DIRECTORY)]
+    return max((stored.modified for directory in directories for stored in root.tree(directory)), default=None)
+
+
+def silence(root: Store, writable: Store | None = None) -> float | None:
+    """Return the seconds since :func:`last_sign`, or None without one. Raises Unavailable.
+
+    The present time is that of a temporary object in ``writable``, a place in the same store, or else in ``root``.
+    """
+    now = store_time(writable or root)
+    last = last_sign(root)
+    return None if last is None else max(0.0, (now - last).total_seconds())
+
+
+def store_time(store: Store) -> datetime:
+    """Return the present time by the store's clock. Raises Unavailable."""
+    name = f"{CLOCK}-{secrets.token_hex(8)}"
+    store.write(name, [b""])
+    stored = store.stat(name)
+    with suppress(Unavailable):
+        store.delete([name])
+    if stored is None:
+        raise Unavailable(f"{name} in {store} disappeared after it was written")
+    return stored.modified
+
+
+def _objects(root: Store) -> Iterator[StoredObject]:
+    return (stored for stored in root.tree(DIRECTORY) if stored.name.rpartition("/")[2].isdecimal())
