@@ -235,6 +235,7 @@ async def _lead(
         async with asyncio.TaskGroup() as group:
             group.create_task(controller.dead_leaders.run())
             group.create_task(controller.surveys.run())
+            group.create_task(controller.roll_call.run(partial(controller.queue.add, priority=Priority.RESYNC)))
             group.create_task(lanes.watch())
             group.create_task(recorder.run())
             group.create_task(live.tell(controller.clients.kube, recorder))

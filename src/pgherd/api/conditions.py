@@ -47,6 +47,8 @@ class ConditionType(StrEnum):
     """The cluster runs with reduced capacity, its data is in danger, or part of the last pass failed."""
     CONFIGURATION_VALID = "ConfigurationValid"
     """The manifest can be read and acted upon as a whole."""
+    IN_SYNC = "InSync"
+    """Parameters, access rules, roles and databases are as the manifest says. Present once the cluster is created."""
     PAUSED = "Paused"
     """Patroni's maintenance mode is on: there is no automatic failover."""
     REPLICA_SERVICE = "ReplicaService"
@@ -98,6 +100,8 @@ class Reason(StrEnum):
     BLOCKED = "Blocked"
     OTHERS_FIRST = "OthersFirst"
     AS_WANTED = "AsWanted"
+    DIFFERS = "Differs"
+    NOT_CHECKED = "NotChecked"
     RECOVERING = "Recovering"
     REFUSED = "Refused"
     FAILING = "Failing"
@@ -201,6 +205,12 @@ REASONS: Mapping[ConditionType, Mapping[Reason, str]] = {
         Reason.VERSION_PAST_END_OF_LIFE: "this major version has reached end of life; upgrade it",
         Reason.WARNINGS: "the manifest is valid, but part of it is skipped or corrected",
     },
+    ConditionType.IN_SYNC: {
+        Reason.AS_WANTED: "everything was compared, and nothing differs",
+        Reason.DIFFERS: "the message names each difference that pgherd does not repair, and its cure",
+        Reason.NOT_CHECKED: "no difference is known, but the image or an option allows only some checks",
+        Reason.UNKNOWN: "something could not be read, or a change is being applied",
+    },
     ConditionType.PAUSED: {
         Reason.MAINTENANCE_MODE: "Patroni is paused",
         Reason.AUTOMATIC: "Patroni manages the members",
@@ -282,4 +292,4 @@ REASONS: Mapping[ConditionType, Mapping[Reason, str]] = {
         Reason.UNKNOWN: "the primary is unreachable",
     },
 }
-"""Which reasons a condition may give, and what each means."""
+"""Which reasons a condition may give, and what each means. Without its evidence, any condition gives ``Unknown``."""

@@ -38,6 +38,7 @@ def problem_messages(conditions: Mapping[str, Object]) -> list[str]:
         "Ready": "True",
         "Degraded": "False",
         "ConfigurationValid": "True",
+        "InSync": "True",
         "Paused": "False",
         "ReplicaService": "True",
         "Responsive": "True",

@@ -23,6 +23,7 @@ from pgherd.controllers.dead_leaders import INPUTS, DeadLeaders
 from pgherd.controllers.historian import Historian
 from pgherd.controllers.lost_definition import HELD, deleted_with_crd
 from pgherd.controllers.report import Reporter
+from pgherd.controllers.roll_call import RollCall
 from pgherd.controllers.rollout import Rollout
 from pgherd.controllers.schedule import SOON, PassEnd, schedule
 from pgherd.controllers.surveys import Surveys
@@ -78,6 +79,7 @@ class Controller:
     trials: ParameterTrials = field(default_factory=ParameterTrials)
     silences: Silences = field(default_factory=Silences)
     surveys: Surveys = field(default_factory=Surveys)
+    roll_call: RollCall = field(default_factory=RollCall)
 
     def on_change(self, change: Change) -> None:
         """Queue the affected clusters. Live changes take priority over the initial list."""
@@ -151,6 +153,8 @@ class Controller:
         if target is None or not self.is_managed(target):
             self.counters.evict(key)
             self.surveys.evict(key)
+            self.roll_call.evict(key)
+            self.reporter.gaps.pop(key, None)
             self.unfinished.evict(key)
             return None
         if tombstone is not None and await self.clients.kube.find(POSTGRESQLS.at(*key)) is not None:
@@ -166,6 +170,7 @@ class Controller:
         outcome = await act(planned.plan, self.clients, planned.target, announce)
         await self.historian.end(planned, outcome, config)
         self.counters.observe(planned.observed)
+        self.roll_call.follow(planned.observed)
         self.surveys.follow(planned, access=self.databases.access)
         result = self.counters.note(planned.plan, outcome)
         if resource is None:
@@ -182,7 +187,9 @@ class Controller:
             errors.append(unwritten)
         await self.rollout.end(planned)
         self._settle(planned, gone=resource is None)
-        end = PassEnd(errors, changed=bool(outcome.done), heard=heard, resource=target)
+        end = PassEnd(
+            errors, changed=bool(outcome.done), heard=heard, resource=target, has_gaps=key in self.reporter.gaps
+        )
         schedule(self.queue, planned, end)
         self.unfinished.follow(planned, end)
         return result
@@ -246,6 +253,7 @@ class Controller:
             self.databases.evict(key)
             self.trials.evict(key)
             self.silences.evict(key)
+            self.roll_call.evict(key)
         elif planned.context is not None and isinstance(catalogs := planned.observed.catalogs, Catalogs):
             if catalogs.is_whole and not planned.plan.read_again:
                 self.databases.settle(planned.observed, planned.context)

@@ -7,6 +7,7 @@ status is worse than one that is a few seconds late.
 from __future__ import annotations
 
 import logging
+import time
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
@@ -16,6 +17,7 @@ from pgherd.act.outcome import Outcome
 from pgherd.api.conditions import FAILED, ClusterStatus, Reason
 from pgherd.controllers.events import EventMessage, event_of, failover_event, failure_reason
 from pgherd.errors import Conflict, NotFound, Overloaded, PgherdError, Unreachable
+from pgherd.facts.key import Key
 from pgherd.facts.observed import Observed
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.shared_objects import ObjectReference
@@ -25,6 +27,7 @@ from pgherd.kube.events import BURST, Recorder
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.lanes import computed
 from pgherd.observe.manifest import read_status
+from pgherd.plan.evidence import Gaps, bridged
 from pgherd.plan.replica_service import LEFT_OUT
 from pgherd.plan.status import Status, derive_status, same
 from pgherd.plan.steps import Step
@@ -38,6 +41,7 @@ PATIENCE = 3
 _ALARMS = (
     "ReplicaService",
     "DiskSpace",
+    "InSync",
     "Responsive",
     "Archiving",
     "BackedUp",
@@ -61,6 +65,8 @@ class Reporter:
 
     kube: Kube
     recorder: Recorder = field(repr=False)
+    gaps: dict[Key, Gaps] = field(default_factory=dict)
+    """The conditions that have lost their evidence, and are not ``Unknown`` yet."""
 
     def tell(self, observed: Observed, message: EventMessage) -> None:
         """Record one event on the resource."""
@@ -95,7 +101,10 @@ class Reporter:
         resource = planned.observed.resource
         if resource is None:
             return None
-        status, events = await computed(_news, planned, resource, outcome, failures_before)
+        gaps = self.gaps.pop(resource.key, {})
+        status, events, gaps = await computed(_news, planned, resource, outcome, failures_before, gaps)
+        if gaps:
+            self.gaps[resource.key] = gaps
         for event in events:
             self.tell(planned.observed, event)
         return await self._write(resource, status) if status is not None else None
@@ -110,9 +119,9 @@ class Reporter:
 
 
 def _news(
-    planned: PlannedPass, resource: PostgresqlResource, outcome: Outcome, failures_before: int
-) -> tuple[Status | None, list[EventMessage]]:
-    """Return the status if it has changed, and as many of its events as the recorder would accept."""
+    planned: PlannedPass, resource: PostgresqlResource, outcome: Outcome, failures_before: int, gaps: Gaps
+) -> tuple[Status | None, list[EventMessage], Gaps]:
+    """Return the status if it has changed, as many of its events as the recorder would accept, and its gaps."""
     failures = [
         str(failure)
         for failures in outcome.failed.values()
@@ -122,12 +131,13 @@ def _news(
     if failures:
         failures += outcome.waiting
     if is_deleting(planned.observed) and not planned.plan.blocked and not failures:
-        return None, []  # it will be gone in a moment
+        return None, [], {}  # it will be gone in a moment
     previous = read_status(resource)
     status = derive_status(planned.account(failures), datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ"))
+    status, gaps = bridged(status, previous, gaps, time.monotonic())
     if same(previous, status):
-        return None, []
-    return status, list(islice(_events(planned, previous, status), BURST))
+        return None, [], gaps
+    return status, list(islice(_events(planned, previous, status), BURST)), gaps
 
 
 def _events(planned: PlannedPass, previous: Status, status: Status) -> Iterator[EventMessage]:

@@ -43,13 +43,15 @@ class PassEnd:
     """The results of a pass that affect scheduling.
 
     ``changed`` is True if a step ran. ``heard`` is True after an event that Patroni may not have seen yet.
-    ``resource`` is the cluster with the status that this pass leaves.
+    ``resource`` is the cluster with the status that this pass leaves. ``has_gaps`` is True while that status keeps a
+    condition whose evidence has ended.
     """
 
     errors: Sequence[PgherdError] = ()
     changed: bool = False
     heard: bool = False
     resource: PostgresqlResource | None = None
+    has_gaps: bool = False
 
 
 def schedule(queue: Queue[Key], planned: PlannedPass, end: PassEnd) -> None:
@@ -61,7 +63,7 @@ def schedule(queue: Queue[Key], planned: PlannedPass, end: PassEnd) -> None:
     if pause is None and planned.unsettled:
         pause = UNHEALTHY_INTERVAL
     if pause is None or pause > UNHEALTHY_INTERVAL:
-        pause = UNHEALTHY_INTERVAL if _may_stall(end.resource) else pause
+        pause = UNHEALTHY_INTERVAL if end.has_gaps or _may_stall(end.resource) else pause
     has_grants = planned.context is not None and planned.context.postgresql.spec.grants
     if pause is None and (has_grants or planned.observed.recipients):
         pause = LISTED

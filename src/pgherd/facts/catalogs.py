@@ -47,6 +47,9 @@ class RoleFacts:
     """Databases in which the role owns objects. Read only for roles that will be dropped."""
     needed_in: frozenset[str] = frozenset()
     """Databases in which such a role has privileges or default privileges, which cannot be reassigned."""
+    has_expired: bool = False
+    """True after the time of its ``VALID UNTIL``."""
+    connection_limit: int = -1
 
     def is_member_of(self, group: str) -> bool:
         """Direct membership."""
@@ -74,11 +77,26 @@ class DatabaseFacts:
     owner: str
     allows_connections: bool = True
     owner_is_superuser: bool = False
+    connection_limit: int = -1
 
     @property
     def is_entered(self) -> bool:
         """True if the operator may manage objects in this database. The two ``initdb`` templates are left alone."""
         return self.allows_connections and self.name not in ("template0", "template1")
+
+
+INVALID_DATABASE = -2
+"""The connection limit of a database whose DROP was interrupted."""
+
+
+@dataclass(frozen=True)
+class Override:
+    """A setting of ``ALTER ROLE`` or ``ALTER DATABASE``. An empty role or database stands for all."""
+
+    role: str
+    database: str
+    name: str
+    value: str = field(repr=False)
 
 
 INITIALIZATION, PENDING, DONE = "pgherd.initialization", "pending", "done"
@@ -123,6 +141,11 @@ class Catalogs:
     unread_roles: frozenset[str] = frozenset()
     """Names of all other roles. They exist, but nothing else is known about them."""
     creations: Mapping[str, Creation] = field(default_factory=dict)
+    overrides: tuple[Override, ...] = ()
+    powerful_roles: frozenset[str] = frozenset()
+    """The superusers, and the roles with access to the server's files or programs."""
+    may_not_connect: frozenset[tuple[str, str]] = frozenset()
+    """Pairs of a role that was asked for and a database on which it lacks CONNECT."""
 
     def awaits_initialization(self, database: str) -> bool:
         """True while a new database is closed, and belongs to the superuser."""

@@ -61,6 +61,7 @@ class Observed:
     when this one need not wait.
     ``zones``: member → zone of its node, where that is known.
     ``creations``: how the databases with ``spec.databaseOptions`` were created, as the catalogs last showed.
+    ``last_catalogs``: the newest reading of the shared catalogs, even if ``catalogs`` were not read in this pass.
     ``staying``: true if some node is reachable and not draining.
     ``image_volumes``: true if all nodes are new enough to mount images as volumes.
     ``source_cluster``, ``source``: what a standby cluster follows or is to follow; its server is asked only while the
@@ -83,6 +84,7 @@ class Observed:
     patroni: PatroniCluster | Unknown = NOT_ASKED
     patroni_state: PatroniState | Unknown = NOT_ASKED
     catalogs: Catalogs | Unknown = NOT_ASKED
+    last_catalogs: Catalogs | None = None
     replication: Replication | Unknown = NOT_ASKED
     learned: Container[fingerprint.Learned] = ()
     leaving: Mapping[str, str] = field(default_factory=dict)

@@ -1,9 +1,10 @@
 """Reads the catalogs when they may differ from the desired state.
 
 A login in every pass would dominate a resync, so the operator remembers when everything matched. It reads again when
-the desired state or the leader changes, when the server restarts, and after :data:`CACHE_TTL` seconds if the server has
-written WAL since. With ``spec.grants`` the interval is :data:`LISTED`. This cache only saves work; a new operator
-process reads all clusters.
+the desired state or the leader changes, when the server restarts, and when the leader reports another digest of its
+catalogs (:mod:`pgjobs.inspection`). Other images report none, so it also reads after :data:`CACHE_TTL` seconds if the
+server has written WAL since. With ``spec.grants`` the interval is :data:`LISTED`. This cache only saves work; a new
+operator process reads all clusters.
 
 Only a writable server is read. During a promotion the catalogs are unknown, and nothing counts as done.
 
@@ -30,6 +31,7 @@ from pgherd.errors import DatabaseError, Unreachable
 from pgherd.facts.catalogs import Catalogs, Creation
 from pgherd.facts.contents import Contents
 from pgherd.facts.declared import Declared
+from pgherd.facts.inspection import inspection
 from pgherd.facts.instances import Instance
 from pgherd.facts.key import Key
 from pgherd.facts.members import MemberRole
@@ -63,6 +65,7 @@ class _Expected:
     and the other data may have the same timeline number."""
     import_steps: int
     """Detects the progress of an import, which creates databases."""
+    digest: str
 
 
 @dataclass(frozen=True)
@@ -81,6 +84,7 @@ class Databases:
         self.access = access
         self._settled: dict[Key, _Settled] = {}
         self._creations: dict[Key, Mapping[str, Creation]] = {}
+        self._last: dict[Key, Catalogs] = {}
         self._passwords = PasswordChecks()
 
     async def observe(self, observed: Observed, context: Context, addresses: Sequence[Address]) -> Catalogs | Unknown:
@@ -90,6 +94,8 @@ class Databases:
         """
         leader = observed.leader
         if not self.access or not replica_count(context) or context.is_standby or _follows(leader):
+            self._last.pop(observed.key, None)
+            self.read_again(observed.key)
             return NOT_ASKED
         if leader is None or not leader.is_healthy:
             return Unknown("the cluster has no leader" if leader is None else f"the leader {leader.name} is not up")
@@ -105,6 +111,7 @@ class Databases:
                 break
         if isinstance(catalogs, Unknown):
             return catalogs
+        self._last[observed.key] = replace(catalogs, unread_roles=frozenset())
         optioned = context.postgresql.spec.database_options or ()
         self._creations[observed.key] = {name: one for name, one in catalogs.creations.items() if name in optioned}
         catalogs = await self._passwords.checked(observed.key, catalogs, expected.roles)
@@ -119,6 +126,10 @@ class Databases:
         """Return :attr:`Observed.creations`. They outlast a reading, so that warnings about them do too."""
         return self._creations.get(key, {})
 
+    def last_catalogs(self, key: Key) -> Catalogs | None:
+        """Return :attr:`Observed.last_catalogs`."""
+        return self._last.get(key)
+
     def settle(self, observed: Observed, context: Context) -> None:
         """The last reading needed no change."""
         now = asyncio.get_running_loop().time()
@@ -132,6 +143,7 @@ class Databases:
         """The cluster is gone."""
         self.read_again(key)
         self._creations.pop(key, None)
+        self._last.pop(key, None)
         self._passwords.evict(key)
 
     def _question(
@@ -189,6 +201,7 @@ def _desired(context: Context) -> tuple[DesiredRoles, DesiredDatabases, DesiredC
 def _expected(observed: Observed, context: Context) -> _Expected:
     roles, databases, contents = _desired(context)
     leader = observed.leader
+    report = inspection(leader.member) if leader else None
     return _Expected(
         roles=roles,
         databases=databases,
@@ -200,4 +213,5 @@ def _expected(observed: Observed, context: Context) -> _Expected:
         timeline=leader.member.timeline if leader is not None and leader.member is not None else None,
         started=leader.started_at if leader else "",
         import_steps=sum(len(one.status.steps) for one in observed.operations or () if one.spec.action == "Import"),
+        digest=report.catalogs if report else "",
     )

@@ -21,7 +21,11 @@ def isolation_conditions(observed: Observed, previous: Mapping[str, Any]) -> Seq
     kind, found, manifest = ConditionType.ISOLATED, observed.replication, observed.manifest
     if not isinstance(found, Replication) or not isinstance(manifest, Postgresql):
         had = any(condition.get("type") == kind for condition in previous.get("conditions") or ())
-        return (DerivedCondition(kind, None, Reason.UNKNOWN),) if had and found is not NOT_ASKED else ()
+        return (
+            (DerivedCondition(kind, None, Reason.UNKNOWN, "the primary cannot be read"),)
+            if had and found is not NOT_ASKED
+            else ()
+        )
     sentences, schedulers = list(_subscriptions(found.subscriptions)), ", ".join(found.schedulers)
     if schedulers and found.runs_jobs and manifest.spec.enable_scheduled_jobs is False:
         jobs = (

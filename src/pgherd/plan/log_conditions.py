@@ -7,19 +7,15 @@ from collections.abc import Iterator, Mapping
 from pgherd.api.conditions import ConditionType, Reason
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.observed import Observed
-from pgherd.plan.backup_conditions import StoredStatus
 from pgherd.plan.plan import DerivedCondition
 
 TAG = "logs"
 
 
-def log_conditions(observed: Observed, previous: StoredStatus) -> Iterator[DerivedCondition]:
-    """Yield the condition if a member ships logs. While Patroni does not answer, the previous one stays."""
+def log_conditions(observed: Observed) -> Iterator[DerivedCondition]:
+    """Yield the condition if a member ships logs."""
     kind = ConditionType.LOGS_SHIPPED
     if not isinstance(observed.patroni, PatroniCluster):
-        for known in previous.get("conditions") or ():
-            if known.get("type") == kind:
-                yield DerivedCondition(kind, known["status"] == "True", Reason(known["reason"]), known["message"])
         return
     tags = {one.name: tag for one in observed.patroni.members if isinstance(tag := one.tags.get(TAG), Mapping)}
     if problems := [f"{name}: {tag['problem']}" for name, tag in sorted(tags.items()) if tag.get("problem")]:

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from datetime import datetime
 
 from pgherd.api.conditions import ConditionType, Reason
+from pgherd.facts.inspection import inspection
 from pgherd.facts.memory_kills import recent_memory_kills
 from pgherd.facts.observed import Observed
 from pgherd.facts.slowness import slowness
@@ -22,10 +23,12 @@ def responsiveness_conditions(observed: Observed, now: datetime) -> Sequence[Der
         message = f"{killed} (OOMKilled). For the fix, run pgherd slow {observed.key.name}"
         return (DerivedCondition(ConditionType.RESPONSIVE, False, Reason.OUT_OF_MEMORY, message),)
     reports = {instance.name: report for instance in observed.instances if (report := slowness(instance.member))}
-    if not reports:
-        return ()
     incidents = [f"{name} is slow since {one.since}: {one.title}" for name, one in reports.items() if one.sessions]
-    if not incidents:
-        return (DerivedCondition(ConditionType.RESPONSIVE, True, Reason.AS_USUAL),)
-    message = f"{'; '.join(incidents)}. For the fix, run pgherd slow {observed.key.name}"
-    return (DerivedCondition(ConditionType.RESPONSIVE, False, Reason.SLOW, message),)
+    if incidents:
+        message = f"{'; '.join(incidents)}. For the fix, run pgherd slow {observed.key.name}"
+        return (DerivedCondition(ConditionType.RESPONSIVE, False, Reason.SLOW, message),)
+    with_sampler = (instance.name for instance in observed.instances if inspection(instance.member))
+    if silent := [name for name in with_sampler if name not in reports]:
+        message = f"no recent samples from {', '.join(silent)}"
+        return (DerivedCondition(ConditionType.RESPONSIVE, None, Reason.UNKNOWN, message),)
+    return (DerivedCondition(ConditionType.RESPONSIVE, True, Reason.AS_USUAL),) if reports else ()

@@ -26,7 +26,9 @@ from pgherd.plan.backup_conditions import archive_conditions, dump_conditions, p
 from pgherd.plan.databases.initialization import InitializeDatabase
 from pgherd.plan.databases.sql_steps import SqlStep
 from pgherd.plan.diagnosis import cause, causes_of_all, state
+from pgherd.plan.evidence import proved
 from pgherd.plan.health import Conditions, reconciling, stalled
+from pgherd.plan.in_sync import in_sync_conditions
 from pgherd.plan.isolation import isolation_conditions
 from pgherd.plan.leadership.replay_stop import replay_state
 from pgherd.plan.leadership.stale_primaries import stale_primaries
@@ -68,7 +70,7 @@ def derive_status(facts: StatusFacts, now: str) -> Status:
         *archive_conditions(facts.observed, facts.previous),
         *proof_conditions(facts.observed, facts.previous),
         *dump_conditions(facts.observed),
-        *log_conditions(facts.observed, facts.previous),
+        *log_conditions(facts.observed),
         *isolation_conditions(facts.observed, facts.previous),
     )
     conditions = {verdict.type: verdict for verdict in verdicts}
@@ -80,6 +82,8 @@ def derive_status(facts: StatusFacts, now: str) -> Status:
     if summary not in NOT_CREATED:
         verdicts += (*replica_service_conditions(facts.observed, facts.desired), *slot_conditions(facts.observed))
         verdicts += tuple(zone_conditions(facts.observed))
+        verdicts += tuple(in_sync_conditions(facts))
+    verdicts = tuple(proved(verdicts, facts, datetime.fromisoformat(now)))
     return {
         "PostgresClusterStatus": str(summary),
         "observedGeneration": facts.generation,

@@ -8,6 +8,7 @@ from typing import Any
 
 from pgherd.api.conditions import ClusterStatus, ConditionType
 from pgherd.desired.advice.notice import Notice
+from pgherd.desired.context import Context
 from pgherd.facts.observed import Observed
 from pgherd.facts.postgresql import ROLLED_OUT
 from pgherd.plan.plan import Plan
@@ -31,6 +32,7 @@ class StatusFacts:
     unhandled: Sequence[str] = ()
     previous: Mapping[str, Any] = field(default_factory=dict)
     advice: Sequence[Notice] = ()
+    context: Context | None = field(default=None, repr=False)
 
     @property
     def stored_status(self) -> str:

@@ -147,7 +147,14 @@ class PlannedPass:
         resource = self.observed.resource
         previous: Mapping[str, Any] = read_status(resource) if resource is not None else {}
         return StatusFacts(
-            self.observed, self.plan, self.desired_members, failures, self.unhandled, previous, self.advice
+            self.observed,
+            self.plan,
+            self.desired_members,
+            failures,
+            self.unhandled,
+            previous,
+            self.advice,
+            self.context,
         )
 
 
@@ -184,6 +191,7 @@ async def plan_pass(
     observed = replace(observed, catalogs=catalogs, source=await _source(observed, context, addresses))
     replication = await observe_replication(observed, context, superuser_address(observed, context))
     observed = replace(observed, replication=replication, creations=databases.creations(observed.key))
+    observed = replace(observed, last_catalogs=databases.last_catalogs(observed.key))
     return PlannedPass(observed, await computed(_plan, Cluster(observed, config, context, now)), context)
 
 

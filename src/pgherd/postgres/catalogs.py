@@ -17,6 +17,7 @@ from pgherd.facts.catalogs import (
     DatabaseFacts,
     DatabaseLocale,
     Membership,
+    Override,
     RoleFacts,
 )
 from pgherd.facts.verifiers import Verifier
@@ -25,7 +26,8 @@ from pgherd.postgres.connection import Connection, Query, fetch_together
 
 _SERVER = """
 SELECT current_setting('server_version_num')::int, max(greatest(age(datfrozenxid), mxid_age(datminmxid))),
-       ARRAY(SELECT rolname::text FROM pg_roles)
+       ARRAY(SELECT rolname::text FROM pg_roles),
+       ARRAY(SELECT rolname::text FROM pg_roles WHERE rolsuper OR rolname ~ '^pg_.*_server_(files|program)$')
   FROM pg_database
 """
 
@@ -35,6 +37,7 @@ SELECT current_setting('server_version_num')::int, max(greatest(age(datfrozenxid
 _ROLES = """
 SELECT r.rolname,
        ARRAY[r.rolsuper, r.rolinherit, r.rolcreaterole, r.rolcreatedb, r.rolcanlogin, r.rolreplication, r.rolbypassrls],
+       r.rolvaliduntil < now() IS TRUE, r.rolconnlimit,
        r.rolpassword, coalesce(s.setconfig, '{}'), coalesce(u.owns, '{}'), coalesce(u.needed, '{}')
   FROM pg_authid r
   LEFT JOIN pg_db_role_setting s ON s.setrole = r.oid AND s.setdatabase = 0
@@ -71,7 +74,7 @@ SELECT member.rolname, granted.rolname, bool_or(direct.admin_option)
 
 # A connection limit of -2 marks a database whose DROP was interrupted. It accepts no connections.
 _DATABASES = """
-SELECT d.datname, r.rolname, d.datallowconn AND d.datconnlimit <> -2, r.rolsuper
+SELECT d.datname, r.rolname, d.datallowconn AND d.datconnlimit <> -2, r.rolsuper, d.datconnlimit
   FROM pg_database d JOIN pg_roles r ON r.oid = d.datdba
  ORDER BY d.datname
 """
@@ -88,6 +91,21 @@ SELECT d.datname,
   LEFT JOIN pg_db_role_setting s ON s.setdatabase = d.oid AND s.setrole = 0
 """
 
+_OVERRIDES = """
+SELECT coalesce(r.rolname, ''), coalesce(d.datname, ''), lower(split_part(c, '=', 1)), substr(c, strpos(c, '=') + 1)
+  FROM pg_db_role_setting s CROSS JOIN unnest(s.setconfig) c
+  LEFT JOIN pg_roles r ON r.oid = s.setrole
+  LEFT JOIN pg_database d ON d.oid = s.setdatabase
+ WHERE s.setrole = 0 OR r.rolname = ANY (%s::text[])
+ ORDER BY 1, 2, 3
+"""
+
+_MAY_NOT_CONNECT = """
+SELECT r.rolname, d.datname
+  FROM pg_database d JOIN pg_roles r ON NOT has_database_privilege(r.oid, d.oid, 'CONNECT')
+ WHERE NOT has_database_privilege('public', d.oid, 'CONNECT') AND r.rolcanlogin AND r.rolname = ANY (%s::text[])
+"""
+
 
 async def read_catalogs(conn: Connection, role_names: Iterable[str], leaving: Iterable[str] = ()) -> Catalogs:
     """Read the version, all databases and the named roles in one round trip. Needs a superuser (``pg_authid``).
@@ -102,9 +120,11 @@ async def read_catalogs(conn: Connection, role_names: Iterable[str], leaving: It
         (_ROLES, (desired, names, names)),
         (_DATABASES, ()),
         (_CREATIONS, (f"{INITIALIZATION}=",)),
+        (_OVERRIDES, (desired,)),
+        (_MAY_NOT_CONNECT, (desired,)),
     )
-    server, memberships, roles, databases, creations = await fetch_together(conn, queries)
-    ((version, age, every_name),) = server
+    server, memberships, roles, databases, creations, overrides, refused = await fetch_together(conn, queries)
+    ((version, age, every_name, powerful),) = server
     read = await computed(_read_roles, memberships, roles)
     return Catalogs(
         server_version=version,
@@ -113,6 +133,9 @@ async def read_catalogs(conn: Connection, role_names: Iterable[str], leaving: It
         transaction_id_age=age,
         unread_roles=frozenset(every_name) - read.keys(),
         creations={name: Creation(DatabaseLocale(*locale), state) for name, state, *locale in creations},
+        overrides=tuple(Override(*row) for row in overrides),
+        powerful_roles=frozenset(powerful),
+        may_not_connect=frozenset(refused),
     )
 
 
@@ -125,7 +148,7 @@ def _read_roles(memberships: Iterable[TupleRow], rows: Iterable[TupleRow]) -> di
         else:
             direct.setdefault(member, []).append(Membership(group, admin))
     roles = {}
-    for name, flags, verifier, settings, owns_in, needed_in in rows:
+    for name, flags, has_expired, connection_limit, verifier, settings, owns_in, needed_in in rows:
         roles[name] = RoleFacts(
             name=name,
             flags=frozenset(flag for flag, on in zip(ROLE_FLAGS, flags, strict=True) if on),
@@ -136,5 +159,7 @@ def _read_roles(memberships: Iterable[TupleRow], rows: Iterable[TupleRow]) -> di
             settings=dict(setting.split("=", 1) for setting in settings),
             owns_in=frozenset(owns_in),
             needed_in=frozenset(needed_in),
+            has_expired=has_expired,
+            connection_limit=connection_limit,
         )
     return roles

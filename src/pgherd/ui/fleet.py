@@ -151,6 +151,7 @@ def _health(conditions: Mapping[str, Mapping[str, Any]], *, deleting: bool) -> t
         ("LogsShipped", "False", Health.DEGRADED),
         ("Progressing", "True", Health.CHANGING),
         ("ReplicaService", "False", Health.DEGRADED),
+        ("InSync", "False", Health.DEGRADED),
     )
     for kind, bad, health in checks:
         condition = conditions.get(kind, {})

@@ -14,6 +14,7 @@ from pgherd_instance.patroni.features import (
     failed_start,
     full_volume,
     idle_slots,
+    inspection,
     keepalive,
     leader_key,
     local_replicas,
@@ -37,6 +38,7 @@ TAGS = (
     full_volume.GUARD.tags,
     upgrade_pause.ESTIMATE.tags,
     member_settings.tags,
+    inspection.tags,
     replay_stop.REPLAY_STOP.tags,
 )
 """Each takes Patroni's ``Ha`` and returns tags of this member. Empty tags are not published."""
@@ -53,6 +55,7 @@ AFTER_CYCLE = (
     wal_summaries.SUMMARIES.observe,
     idle_slots.IDLE_SLOTS.advance,
     replay_stop.REPLAY_STOP.apply,
+    inspection.share_configuration,
 )
 """Each takes ``Ha``. They run outside Patroni's handler for unexpected errors, so an exception ends Patroni."""
 

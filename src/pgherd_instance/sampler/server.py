@@ -67,6 +67,18 @@ class Connection:
                 self._complain(error)
             raise Unavailable from None
 
+    def read_as_superuser(self, query: str, kind: type[T]) -> T:
+        """Like :meth:`read`, for the catalogs that ``pg_monitor`` may not read."""
+        if self._connection is None:
+            raise Unavailable
+        try:
+            with self._connection.transaction():
+                self._connection.execute("SET LOCAL ROLE NONE")
+                return self.read(query, kind)
+        except psycopg.Error:
+            self.close()
+            raise Unavailable from None
+
     def close(self) -> None:
         if self._connection is not None:
             self._connection.close()

@@ -36,7 +36,7 @@ def current_parameters(observed: Observed) -> CurrentParameters | None:
     is_whole = isinstance(dynamic, Mapping) and bool(dynamic)
     parameters = ((dynamic.get("postgresql") or {}).get("parameters") or {}) if isinstance(dynamic, Mapping) else {}
     shared = {name: value for name, value in parameters.items() if name not in LOCAL_PARAMETERS}
-    local = _local(_configuration(observed))
+    local = local_section(_configuration(observed)).get("parameters") or {}
     return CurrentParameters({name: _text(value) for name, value in {**shared, **local}.items()}, is_whole)
 
 
@@ -50,10 +50,10 @@ def _configuration(observed: Observed) -> str:
     return next((one.get("value") or "" for one in variables if one.get("name") == "SPILO_CONFIGURATION"), "")
 
 
-def _local(configuration: str) -> Mapping[str, Any]:
-    """Return the parameters that the pod template sets outside Patroni's dynamic configuration."""
+def local_section(configuration: str) -> Mapping[str, Any]:
+    """Return what a ``SPILO_CONFIGURATION`` sets outside Patroni's dynamic configuration."""
     try:
-        return dict(json.loads(configuration)["postgresql"]["parameters"])
+        return dict(json.loads(configuration)["postgresql"])
     except (ValueError, KeyError, TypeError):
         return {}
 

@@ -10,7 +10,7 @@ Invariants:
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 from decimal import Decimal, InvalidOperation
 from typing import Any
@@ -29,6 +29,8 @@ Patch = dict[str, Any]
 _NUMBERS = ("loop_wait", "maximum_lag_on_failover", "retry_timeout", "ttl")
 _KEPT = {"wal_level": "logical"}
 """Parameters that are kept when the manifest no longer needs them, because reverting would restart every member."""
+_WITHOUT_DEFAULT = frozenset({"max_connections", *_KEPT})
+"""Parameters that can have several values if the manifest does not mention them."""
 QUORUM, QUORUM_SINCE = "quorum", 4
 """The value of ``synchronous_mode``, and the first major version of Patroni that has it."""
 _SYNCHRONOUS = ("synchronous_mode", "synchronous_mode_strict")
@@ -92,6 +94,20 @@ def unsettled_keys(ctx: Context, effective: Configuration, dropped: Keys) -> Key
         dropped.slots & _mapping(patch.get("slots")).keys(),
         dropped.parameters & parameters.keys(),
     )
+
+
+def undeclared_keys(effective: Configuration, declared: Keys) -> Iterator[str]:
+    """Yield the settings and parameters whose values come from neither the manifest nor the image."""
+    for key, default in {**IMAGE_SETTINGS, **dict.fromkeys(_SYNCHRONOUS, False)}.items():
+        if key not in declared.settings and effective.get(key, default) != default:
+            yield key
+    for key in ("use_slots", "use_pg_rewind"):
+        if _mapping(effective.get("postgresql")).get(key) is False:
+            yield f"postgresql.{key}"
+    parameters = _current_parameters(effective)
+    for name in sorted(parameters.keys() - declared.parameters - _WITHOUT_DEFAULT):
+        if name not in IMAGE_PARAMETERS or not same_value(parameters[name], str(IMAGE_PARAMETERS[name])):
+            yield f"parameter {name}"
 
 
 def _patroni_settings(ctx: Context, effective: Configuration, dropped: Collection[str]) -> Patch:
@@ -181,7 +197,7 @@ def _parameters(ctx: Context, effective: Configuration, dropped: frozenset[str])
     parameters = _desired_parameters(ctx)
     current = _current_parameters(effective)
     patch: Patch = {
-        name: value for name, value in parameters.items() if name not in current or not _same(current[name], value)
+        name: value for name, value in parameters.items() if name not in current or not same_value(current[name], value)
     }
     for name in sorted(dropped - parameters.keys()):
         if name in _KEPT and current.get(name) == _KEPT[name]:
@@ -189,7 +205,7 @@ def _parameters(ctx: Context, effective: Configuration, dropped: frozenset[str])
         default = IMAGE_PARAMETERS.get(name)
         if default is None and name in current:
             patch[name] = None
-        elif default is not None and (name not in current or not _same(current[name], str(default))):
+        elif default is not None and (name not in current or not same_value(current[name], str(default))):
             patch[name] = default
     return patch
 
@@ -202,7 +218,7 @@ def _mapping(value: Any) -> Mapping[str, Any]:
     return value if isinstance(value, Mapping) else {}
 
 
-def _same(effective: Any, text: str) -> bool:
+def same_value(effective: Any, text: str) -> bool:
     """Compare as PostgreSQL would read it: numbers by value (spec objects Q11), JSON's true as ``on``."""
     if isinstance(effective, bool):
         return text.lower() in (("on", "true", "yes", "1") if effective else ("off", "false", "no", "0"))

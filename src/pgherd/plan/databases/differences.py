@@ -1,0 +1,137 @@
+"""Describes how roles and databases differ from the manifest in ways that no step repairs.
+
+An administrator may have made these changes on purpose, and the Zalando operator keeps them too. Whatever a manifest
+cannot express, such as a connection limit or an ordinary membership, counts only if it defeats what the manifest says.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pgdiagnosis.sql_text import identifier
+from pgherd.desired.advice.parameters import ON
+from pgherd.desired.context import Context
+from pgherd.desired.databases.connection_keys import default_database
+from pgherd.desired.databases.databases import desired_databases
+from pgherd.desired.databases.roles import DesiredRole, DesiredRoles, desired_roles
+from pgherd.desired.databases.secrets import RoleOrigin, role_secrets
+from pgherd.facts.catalogs import INVALID_DATABASE, Catalogs, DatabaseFacts, Override, RoleFacts, setting_values
+
+READ_ONLY = "default_transaction_read_only"
+
+
+def catalog_differences(ctx: Context, catalogs: Catalogs) -> Iterator[str]:
+    """Yield one sentence for each difference, with its cure."""
+    roles = desired_roles(ctx)
+    owners = {database.name: database.owner for database in desired_databases(ctx, roles).databases}
+    for role in roles.roles.values():
+        if existing := catalogs.roles.get(role.name):
+            yield from _flags(role, existing)
+            yield from _groups(role, existing, roles, catalogs)
+            yield from _login(role, existing)
+    for name in owners:
+        if name in catalogs.databases and not catalogs.awaits_initialization(name):
+            yield from _closed(catalogs.databases[name])
+    yield from _connect_privileges(ctx, owners, catalogs)
+    yield from _overrides(ctx, roles, owners, catalogs)
+
+
+def _flags(role: DesiredRole, existing: RoleFacts) -> Iterator[str]:
+    present = existing.flags - {"INHERIT"} if "INHERIT" in existing.flags else existing.flags | {"NOINHERIT"}
+    if "SUPERUSER" in role.flags:
+        present &= {"LOGIN"}  # the others give it nothing
+    extra = sorted(flag for flag in present if role.flags.isdisjoint((flag, _opposite(flag))))
+    if not extra:
+        return
+    opposites = [_opposite(flag) for flag in extra]
+    fix = f"ALTER ROLE {identifier(role.name)} {' '.join(opposites)}"
+    if role.origin is RoleOrigin.MANIFEST and "LOGIN" not in extra:
+        fix = f"add {', '.join(opposites).lower()} to spec.users.{role.like or role.name}"
+    yield f"role {role.name} has {', '.join(extra)}, which the manifest does not give it. To fix: {fix}"
+
+
+def _opposite(flag: str) -> str:
+    return flag.removeprefix("NO") if flag.startswith("NO") else f"NO{flag}"
+
+
+def _groups(role: DesiredRole, existing: RoleFacts, roles: DesiredRoles, catalogs: Catalogs) -> Iterator[str]:
+    if "SUPERUSER" in role.flags:
+        return
+    for group in (membership.group for membership in existing.member_of):
+        is_desired = group in role.member_of or (group in roles.roles and roles.roles[group].admin == role.name)
+        if group in catalogs.powerful_roles and not is_desired:
+            fix = f"REVOKE {identifier(group)} FROM {identifier(role.name)}"
+            yield f"role {role.name} can gain a superuser's rights as a member of {group}. To fix: {fix}"
+
+
+def _login(role: DesiredRole, existing: RoleFacts) -> Iterator[str]:
+    if role.password is None:
+        return
+    problem, alter = f"role {role.name} cannot log in with its Secret", f"ALTER ROLE {identifier(role.name)}"
+    if existing.has_expired:
+        yield f"{problem}: the password has expired. To fix: {alter} VALID UNTIL 'infinity'"
+    if existing.connection_limit == 0 and "SUPERUSER" not in existing.flags:
+        yield f"{problem}: its connection limit is 0. To fix: {alter} CONNECTION LIMIT -1"
+
+
+def _closed(database: DatabaseFacts) -> Iterator[str]:
+    problem, name = f"database {database.name} accepts no connections", identifier(database.name)
+    if database.connection_limit == INVALID_DATABASE:
+        fix = f"DROP DATABASE {name}, after which pgherd creates an empty one. For its data, run pgherd recover"
+        yield f"{problem}: it is invalid after an interrupted DROP DATABASE. To fix: {fix}"
+    elif not database.allows_connections:
+        yield f"{problem}. To fix: ALTER DATABASE {name} ALLOW_CONNECTIONS true"
+    elif database.connection_limit == 0:
+        yield f"{problem}: its connection limit is 0. To fix: ALTER DATABASE {name} CONNECTION LIMIT -1"
+
+
+def _connect_privileges(ctx: Context, owners: dict[str, str], catalogs: Catalogs) -> Iterator[str]:
+    """A role needs the databases that it owns, and the one in its Secret. Poolers look up passwords in each one."""
+    if not catalogs.may_not_connect:
+        return
+    needed = {(owner, database) for database, owner in owners.items()}
+    for secret in role_secrets(ctx):
+        if secret.origin is RoleOrigin.POOLER:
+            needed |= {(secret.role, database) for database in (*owners, "postgres")}
+        elif secret.origin is not RoleOrigin.SYSTEM:
+            needed.add((secret.role, default_database(ctx, secret)))
+    for role, database in sorted(needed & catalogs.may_not_connect):
+        fix = f"GRANT CONNECT ON DATABASE {identifier(database)} TO {identifier(role)}"
+        yield f"role {role} may not connect to database {database}. To fix: {fix}"
+
+
+def _overrides(ctx: Context, roles: DesiredRoles, owners: dict[str, str], catalogs: Catalogs) -> Iterator[str]:
+    declared = {name.lower(): value for name, value in (ctx.postgresql.spec.postgresql.parameters or {}).items()}
+    writers = {"", *owners.values()}
+    for one in catalogs.overrides:
+        if one.role and not _is_compared(one, roles):
+            continue
+        scope, reset = _scope(one)
+        if one.name in declared:
+            if setting_values(one.name, one.value) != setting_values(one.name, declared[one.name]):
+                yield f"{scope} overrides spec.postgresql.parameters.{one.name}. To fix: {reset}"
+        elif _makes_read_only(one) and one.role in writers and (not one.database or one.database in owners):
+            yield f"{scope} is read-only by default. To fix, unless an import or export has set this: {reset}"
+
+
+def _is_compared(override: Override, roles: DesiredRoles) -> bool:
+    """False for the roles of others, and for the settings that pgherd gives to a role."""
+    role = roles.roles.get(override.role)
+    return role is not None and override.name not in map(str.lower, roles.roles.get(role.like, role).settings)
+
+
+def _makes_read_only(override: Override) -> bool:
+    return override.name == READ_ONLY and override.value.lower() in ON
+
+
+def _scope(override: Override) -> tuple[str, str]:
+    """Return whom the setting applies to, and the statement that removes it."""
+    role, database, reset = override.role, override.database, f"RESET {override.name}"
+    if role and database:
+        statement = f"ALTER ROLE {identifier(role)} IN DATABASE {identifier(database)} {reset}"
+        return f"role {role} in database {database}", statement
+    if database:
+        return f"database {database}", f"ALTER DATABASE {identifier(database)} {reset}"
+    if role:
+        return f"role {role}", f"ALTER ROLE {identifier(role)} {reset}"
+    return "every role", f"ALTER ROLE ALL {reset}"

@@ -1,0 +1,1 @@
+"""Compares the running server with its configuration, for the tag of :mod:`pgjobs.inspection`."""

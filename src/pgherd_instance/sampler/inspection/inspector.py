@@ -1,0 +1,53 @@
+"""Runs the checks, and writes the report for Patroni.
+
+Invariant: a change that Patroni is applying is not reported. A new finding must outlast one of Patroni's cycles.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import time
+from collections.abc import Sequence
+from pathlib import Path
+
+from pgherd_instance.sampler.inspection import exchange, parameters, server_files
+from pgherd_instance.sampler.inspection.catalogs import CatalogDigest
+from pgherd_instance.sampler.server import Connection, Unavailable
+from pgjobs.inspection import Inspection
+
+LISTED, LONGEST = 8, 500
+"""The most sentences of each kind in the tag, and their characters."""
+
+
+class Inspector:
+    """Inspects the server of the data directory ``data``. Patroni's files are in ``directory``."""
+
+    def __init__(self, server: Connection, data: Path, catalogs: CatalogDigest, directory: Path) -> None:
+        self._server, self._data, self._catalogs, self._directory = server, data, catalogs, directory
+        self._found, self._found_since = Inspection(), 0.0
+
+    def inspect(self) -> None:
+        """Write a new report. If that is impossible, the last one expires."""
+        with contextlib.suppress(Unavailable, OSError):
+            desired, confirmed_at = exchange.read_desired(self._directory)
+            digest = self._catalogs.read(self._server)
+            found = Inspection(_shortened(self._differences(desired)), _shortened(self._catalogs.unread))
+            if found != self._found:
+                self._found, self._found_since = found, time.time()
+            if found == Inspection() or confirmed_at > self._found_since:
+                exchange.write_report(self._directory, found._replace(catalogs=digest))
+
+    def _differences(self, desired: exchange.Desired) -> list[str]:
+        found = self._server.read_as_superuser(parameters.QUERY, parameters.Parameters)
+        values = {name: running.value for name, running in found.running.items()}
+        return [
+            *server_files.data_directory(self._data),
+            *server_files.certificate(self._data, values),
+            *server_files.access_rules(self._server, Path(values["hba_file"]), desired.rules),
+            *parameters.differences(desired.parameters, found),
+        ]
+
+
+def _shortened(sentences: Sequence[str]) -> tuple[str, ...]:
+    more = [f"and {len(sentences) - LISTED} more"] if len(sentences) > LISTED else []
+    return (*(sentence[:LONGEST] for sentence in sentences[:LISTED]), *more)
