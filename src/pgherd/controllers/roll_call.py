@@ -1,6 +1,6 @@
 """Asks each member once a minute whether it is alive, and starts a pass for the cluster of a silent one.
 
-Members publish all other news themselves, but a hung one publishes nothing. A pass for each cluster would cost too much.
+Members publish all other news themselves, but a hung one publishes nothing. A pass for each cluster costs too much.
 """
 
 from __future__ import annotations

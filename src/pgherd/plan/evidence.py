@@ -56,8 +56,8 @@ def _silence(witness: Witness, observed: Observed, now: datetime) -> str:
 
 def _has_live_leader(observed: Observed, now: datetime) -> bool:
     """A primary answers for itself even while its store is unreachable."""
-    answers = (one.status for one in observed.instances if one.status is not None)
-    if any(answer.role in ("primary", "standby_leader") and answer.state == "running" for answer in answers):
+    leaders = (one for one in observed.instances if one.is_leader or one.role == "master")
+    if any(one.status is not None and one.status.state == "running" for one in leaders):
         return True
     return any(lock.renewed is not None and now - lock.renewed < FRESH_LOCK for lock in observed.known_state.locks)
 

@@ -16,6 +16,8 @@ from pgherd_instance.postgres import connection
 from pgherd_instance.sampler import files, inheritance, metrics
 from pgherd_instance.sampler.history import History
 from pgherd_instance.sampler.host import ControlGroup
+from pgherd_instance.sampler.inspection.catalogs import CatalogDigest
+from pgherd_instance.sampler.inspection.inspector import Inspector
 from pgherd_instance.sampler.listener import serve
 from pgherd_instance.sampler.log_file import LogFile
 from pgherd_instance.sampler.log_forwarder import LogForwarder
@@ -42,10 +44,11 @@ def main(_: Sequence[str]) -> NoReturn:
     _serve_metrics(patroni, recorder)
     if files.is_enabled("MEMORY_GUARD") and group.root:
         _start(MemoryGuard(data, group, lambda: recorder.active, recorder.changes.append).run)
-    record(recorder, forwarder)
+    inspector = Inspector(recorder.server, data, CatalogDigest(data, connection.local()), store.recent)
+    record(recorder, forwarder, inspector)
 
 
-def record(recorder: Recorder, forwarder: LogForwarder) -> NoReturn:
+def record(recorder: Recorder, forwarder: LogForwarder, inspector: Inspector) -> NoReturn:
     """Sample once a second. The first frame ends at once, so that there are metrics and counters to start from."""
     frame_ends = time.monotonic()
     while True:
@@ -54,6 +57,7 @@ def record(recorder: Recorder, forwarder: LogForwarder) -> NoReturn:
         if began >= frame_ends - 0.5:
             frame_ends = began + FRAME_SECONDS
             recorder.finish_frame(forwarder.take_events())
+            inspector.inspect()
         time.sleep(max(0.1, began + 1 - time.monotonic()))
 
 

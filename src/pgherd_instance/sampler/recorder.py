@@ -58,6 +58,11 @@ class Recorder:
         self.active: Sequence[Session] = ()
         self.changes: deque[Change] = deque()
 
+    @property
+    def server(self) -> Connection:
+        """The sampler's connection, for other readings in this thread."""
+        return self._server
+
     def sample(self) -> None:
         """Charge the sessions of this second."""
         with contextlib.suppress(Unavailable):

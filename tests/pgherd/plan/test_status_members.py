@@ -24,6 +24,7 @@ def test_unknown_is_not_healthy_and_not_unhealthy() -> None:
     assert conditions(LEADER, REPLICA, patroni="no route to host") == HEALTHY | {
         "Degraded": "Unknown Unknown: the state of the members is unknown (no route to host)",
         "Paused": "Unknown Unknown: Patroni is unreachable",
+        "ReplicaService": "Unknown Unknown: Patroni is unreachable",
     }
     assert summary(LEADER, REPLICA, patroni="no route to host") == "Running"
 

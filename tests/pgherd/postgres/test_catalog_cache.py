@@ -66,6 +66,14 @@ async def test_other_data_in_the_same_pod_and_on_the_same_timeline_is_read(serve
     assert isinstance(await observe(databases, after, server), Catalogs)
 
 
+async def test_the_catalogs_are_read_when_the_leader_reports_a_change(server: Server) -> None:
+    before, after = (make_cluster([LEADER.but(tags={"inspection": {"catalogs": digest}})]) for digest in "ab")
+    databases = Databases()
+    databases.settle(before.observed, before.context)
+    assert await observe(databases, before, server) is NOT_ASKED
+    assert isinstance(await observe(databases, after, server), Catalogs)
+
+
 @pytest.mark.looptime
 async def test_a_server_that_wrote_nothing_is_not_asked_again() -> None:
     """This holds at any age of the last read. Listed privileges are cached for a minute, others for half an hour."""

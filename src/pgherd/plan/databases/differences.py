@@ -86,15 +86,12 @@ def _closed(database: DatabaseFacts) -> Iterator[str]:
 
 
 def _connect_privileges(ctx: Context, owners: dict[str, str], catalogs: Catalogs) -> Iterator[str]:
-    """A role needs the databases that it owns, and the one in its Secret. Poolers look up passwords in each one."""
+    """A role needs the databases that it owns, and the one in its Secret."""
     if not catalogs.may_not_connect:
         return
     needed = {(owner, database) for database, owner in owners.items()}
-    for secret in role_secrets(ctx):
-        if secret.origin is RoleOrigin.POOLER:
-            needed |= {(secret.role, database) for database in (*owners, "postgres")}
-        elif secret.origin is not RoleOrigin.SYSTEM:
-            needed.add((secret.role, default_database(ctx, secret)))
+    secrets = (secret for secret in role_secrets(ctx) if secret.origin is not RoleOrigin.SYSTEM)
+    needed |= {(secret.role, default_database(ctx, secret)) for secret in secrets}
     for role, database in sorted(needed & catalogs.may_not_connect):
         fix = f"GRANT CONNECT ON DATABASE {identifier(database)} TO {identifier(role)}"
         yield f"role {role} may not connect to database {database}. To fix: {fix}"

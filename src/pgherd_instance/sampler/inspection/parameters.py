@@ -1,7 +1,7 @@
 """Compares the desired parameters with the configuration files and the running server. Pure.
 
 A parameter is in force if the last line for it has the desired value, and the server has loaded that line. Words are
-compared only with the files, because PostgreSQL respells them: ``iso`` becomes ``ISO, MDY``, and ``on`` may be ``pglz``.
+compared only with the files, because PostgreSQL respells them: ``iso`` becomes ``ISO, MDY``.
 """
 
 from __future__ import annotations
