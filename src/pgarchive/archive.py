@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import logging
 from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
@@ -28,6 +29,8 @@ from pgarchive.sentinel import Backup
 from pgarchive.store import PATIENCE, Store, StoredObject, open_store
 from pgarchive.unrecorded import complete_history
 from pgarchive.wal import WalArchive
+
+logger = logging.getLogger(__name__)
 
 REQUESTS_AT_ONCE = 8
 
@@ -66,17 +69,24 @@ def open_archive(variables: Mapping[str, str], patience: float = PATIENCE) -> Ar
 
 
 def backups(archive: Archive) -> tuple[Backup, ...]:
-    """All base backups that were completed, oldest first. Raises Unavailable, Damaged."""
-    stored = [
-        found for found in archive.store.listing(BACKUP_DIRECTORY).objects if found.name.endswith(SENTINEL_SUFFIX)
-    ]
+    """All base backups that were completed, oldest first. A damaged sentinel is logged. Raises Unavailable."""
+    return _read_sentinels(archive)[0]
+
+
+def _read_sentinels(archive: Archive) -> tuple[tuple[Backup, ...], dict[str, str]]:
+    """Return the backups, and the problem of each one whose sentinel cannot be read."""
+    sentinels = {
+        stored.name.removeprefix(f"{BACKUP_DIRECTORY}/").removesuffix(SENTINEL_SUFFIX): stored
+        for stored in archive.store.listing(BACKUP_DIRECTORY).objects
+        if stored.name.endswith(SENTINEL_SUFFIX)
+    }
     with ThreadPoolExecutor(REQUESTS_AT_ONCE) as threads:
-        found = threads.map(lambda sentinel: _backup(archive, sentinel), stored)
-        return tuple(sorted(filter(None, found), key=lambda backup: (backup.finished, backup.finish_lsn)))
+        found = list(threads.map(partial(_backup, archive), sentinels, sentinels.values()))
+    sound = sorted((one for one in found if isinstance(one, Backup)), key=lambda one: (one.finished, one.finish_lsn))
+    return tuple(sound), {name: one for name, one in zip(sentinels, found, strict=True) if isinstance(one, str)}
 
 
-def _backup(archive: Archive, stored: StoredObject) -> Backup | None:
-    name = stored.name.removeprefix(f"{BACKUP_DIRECTORY}/").removesuffix(SENTINEL_SUFFIX)
+def _backup(archive: Archive, name: str, stored: StoredObject) -> Backup | str | None:
     metadata = None
     try:
         document = archive.read(stored.name)
@@ -87,11 +97,12 @@ def _backup(archive: Archive, stored: StoredObject) -> Backup | None:
         # Deleted since it was listed.
         return None
     except ValueError as error:
-        raise Damaged(f"{stored.name}: {error}") from None
+        logger.warning("ignoring %s: %s", stored.name, error)
+        return f"{stored.name}: {error}"
 
 
 def read_contents(archive: Archive, earlier: Contents | None = None) -> Contents:
-    """List the archive's backups, segments and timelines, and read its history. Raises Unavailable, Damaged.
+    """List the archive's backups, segments and timelines, and read its history. Raises Unavailable.
 
     A switch to another major version that was not recorded may be missing; :mod:`pgarchive.catalog` finds it. With an
     ``earlier`` result, only the WAL from its newest backup on is listed again.
@@ -103,24 +114,35 @@ def read_contents(archive: Archive, earlier: Contents | None = None) -> Contents
 
 def list_contents(archive: Archive, earlier: Contents | None = None) -> Contents:
     """Like :func:`read_contents`, without the history."""
-    found = backups(archive)
+    found, unreadable = _read_sentinels(archive)
     size = segment_size_of(found)
     known = earlier if earlier and earlier.backups and earlier.segment_size == size else Contents(())
     after = f"{WAL_DIRECTORY}/{BackupName.parse(known.backups[-1].name).start[:-1]}" if known.backups else ""
     timelines = dict(known.timelines)
+    histories = set(filter(is_history, known.unreadable))
     # Before the segments, because a tail is deleted once its segment is there.
-    newest = {
-        name: Tail(last.end, last.covers) for name, (*_, last) in tails.joined(tails.listed(archive.store)).items()
-    }
+    pieces = list(tails.listed(archive.store))
+    newest = {name: Tail(last.end, last.covers) for name, (*_, last) in tails.joined(pieces).items()}
 
     def segments() -> Iterator[tuple[Segment, datetime]]:
         yield from known.segments.items()
         for stored in archive.store.tree(WAL_DIRECTORY, after):
             plain, _ = split_name(stored.name.removeprefix(f"{WAL_DIRECTORY}/"))
-            if is_history(plain) and (timeline := archive.wal.timeline(int(plain.partition(".")[0], 16))):
-                timelines[timeline.number] = timeline
+            if is_history(plain):
+                histories.add(plain)
             # This skips other files. Without a backup the segment size is unknown, and may be smaller than the default.
             with contextlib.suppress(ValueError):
                 yield Segment.parse(plain, size), stored.modified
 
-    return Contents(found, SegmentIndex(segments()), timelines, size, archive.major, tails=newest)
+    index = SegmentIndex(segments())
+    for name in sorted(histories):
+        number = int(name.partition(".")[0], 16)
+        try:
+            timelines[number] = archive.wal.read_timeline(number)
+        except (Damaged, Missing) as error:
+            unreadable[name] = str(error)
+    for name, problem in tails.broken(pieces).items():
+        with contextlib.suppress(ValueError):
+            if Segment.parse(name, size) not in index:
+                unreadable[name] = problem
+    return Contents(found, index, timelines, size, archive.major, tails=newest, unreadable=unreadable)

@@ -8,25 +8,24 @@ from __future__ import annotations
 import json
 import logging
 import time
-from collections import deque
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
 from itertools import count
 from pathlib import Path
 
-from pgarchive import full, incremental, restart_point, server, tar
+from pgarchive import full, incremental, restart_point, server
 from pgarchive.archive import Archive, backups
 from pgarchive.archiver.standby import recall_wal
 from pgarchive.archiver.wal_directory import WalDirectory
-from pgarchive.codec import Codec
 from pgarchive.contents import Contents
-from pgarchive.errors import ArchiveError, ConfigurationError, Damaged, Missing
+from pgarchive.errors import ArchiveError, ConfigurationError, Missing
 from pgarchive.names import BACKUP_DIRECTORY, BackupName, Segment, Timeline
 from pgarchive.numbers import number
 from pgarchive.sentinel import Backup
 from pgarchive.server import Identity, ServerError
+from pgarchive.survey import survey_backups
 
 logger = logging.getLogger(__name__)
 
@@ -176,23 +175,8 @@ def parent_of(
 
 def has_one_key(archive: Archive, parent: Backup) -> bool:
     """True if the parent is encrypted in the same way as a new increment would be. Raises Unavailable."""
-    directory, codec = f"{BackupName.parse(parent.name).directory}/tar_partitions", archive.codec
-    smallest = min(archive.store.listing(directory).objects, key=lambda part: part.size, default=None)
-    if smallest is None:
-        return False
-
-    def is_readable(name: str, content: Iterable[bytes], codec: Codec) -> bool:
-        try:
-            deque(tar.members(tar.Reader(name, codec.decode(name, content))), maxlen=0)
-        except Damaged:
-            return False
-        return True
-
-    if is_readable(smallest.name, archive.store.read(smallest.name), codec):
-        return True
-    # With a public key alone nothing can be read here, neither the parent nor what is written now.
-    is_public = not is_readable(f"own{codec.suffix}", codec.encode([tar.END]), codec)
-    return is_public and not is_readable(smallest.name, archive.store.read(smallest.name), codec.without_encryption)
+    surveyed = survey_backups(archive, Contents((parent,)))
+    return not surveyed.flaws and not surveyed.earlier_key
 
 
 def await_wal(archive: Archive, backup: Backup, segment_size: int, seconds: float) -> None:

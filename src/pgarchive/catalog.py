@@ -15,6 +15,7 @@ from pgarchive.history import Generation, History, SwitchKind
 from pgarchive.locate import LATEST, locate
 from pgarchive.ownership.record import version_in, with_version, without_version
 from pgarchive.store import open_store
+from pgarchive.survey import survey
 from pgarchive.unrecorded import complete_history
 
 logger = logging.getLogger(__name__)
@@ -91,15 +92,15 @@ class Catalog:
 
     def _refusal(self, target: Target, reasons: Sequence[Impossible]) -> Impossible:
         """Return the first reason. Its nearest target is the closest in any directory."""
-        windows = [window for directory in self.directories for window in all_windows(directory.contents)]
+        if reasons and (target.time is None or target.timeline or target.backup or len(self.directories) == 1):
+            return reasons[0]
+        windows = [window for one in self.directories for window in all_windows(survey(one.archive, one.contents))]
         if not reasons and not windows:
             return Impossible("the archive has no backup")
         if not reasons:
             return Impossible(NO_BACKUP_YET.reason, nearest_time(windows, LATEST), NO_BACKUP_YET.fix)
-        if target.time is None or target.timeline is not None or len(self.directories) == 1:
-            return reasons[0]
         # The search in the WAL may have found that a window ends earlier than it seems.
-        if any(window.start <= target.time <= window.end for window in windows):
+        if target.time is None or any(window.start <= target.time <= window.end for window in windows):
             return reasons[0]
         return replace(reasons[0], nearest=nearest_time(windows, target.time))
 
@@ -125,13 +126,15 @@ def directories_of(variables: Variables, likely: int = 0) -> list[Variables]:
 def read_catalog(places: Iterable[Variables], known: History | None = None) -> Catalog:
     """Read these directories of one cluster. ``known`` has switches that may not be uploaded yet. Raises Unavailable.
 
-    A directory that is damaged, encrypted with another key or not accessible is left out: it may not be needed.
+    A directory that is not accessible, or whose sentinels are all damaged, is left out: it may not be needed.
     """
     directories, evidence, problems = [], [], {}
     for variables in places:
         archive = open_archive(variables)
         try:
             contents = list_contents(archive)
+            if contents.damaged_sentinels and not contents.backups:
+                raise Damaged(contents.damaged_sentinels[0])
             evidence.append((contents, switches.read_unrecorded(archive.store)))
             directories.append(Directory(variables, archive, contents))
         except (Damaged, Refused) as error:

@@ -1,6 +1,6 @@
 """Selection of the backups for a recovery target, or of the nearest possible target.
 
-Pure. A backup can reach a target if it finished before the target, its chain is complete, the target timeline contains
+Pure. A backup can reach a target if it finished before the target, its chain is sound, the target timeline contains
 its end, and no WAL segment in between is missing. Finish times come from the backup's metadata, because object
 timestamps change when a bucket is copied. An impossible target is rejected before anything is downloaded; PostgreSQL
 would notice only after hours.
@@ -8,7 +8,7 @@ would notice only after hours.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 
@@ -20,6 +20,8 @@ from pgarchive.sentinel import Backup
 
 NO_BACKUP_YET = Refusal("the cluster's latest data has no backup yet", "name a time, or wait for that backup")
 
+SHOWN = 3
+"""The most problems that one message names."""
 REPLAY_RATE = 100 * 2**20
 """Bytes of fetched WAL that a server replays in a second, as in ``benchmarks/recovery.py``."""
 MEASURABLE = 2**30
@@ -32,7 +34,7 @@ class Target:
 
     ``timeline`` is None for the latest one. ``immediate`` stops as soon as the backup is consistent. A restore point
     (``name``) or ``transaction`` also needs ``lsn``, which ``target_search`` finds. ``inclusive`` stops just after the
-    target instead of just before it.
+    target instead of just before it. ``backup`` names the only backup to use.
     """
 
     time: datetime | None = None
@@ -42,6 +44,7 @@ class Target:
     immediate: bool = False
     timeline: int | None = None
     inclusive: bool = True
+    backup: str = ""
 
     @property
     def is_limited(self) -> bool:
@@ -51,7 +54,7 @@ class Target:
     def __str__(self) -> str:
         place = f" on timeline {self.timeline}" if self.timeline else ""
         if self.time is not None:
-            return f"{self.time.astimezone(UTC).isoformat(sep=' ')}{place}"
+            return f"{self.time.astimezone(UTC).isoformat()}{place}"
         if self.name:
             return f"restore point {self.name}{place}"
         if self.transaction is not None:
@@ -69,6 +72,27 @@ class Choice:
     timeline: Timeline
     wal_size: int = 0
     """Estimated bytes of WAL to replay; 0 if unknown."""
+    avoided: tuple[str, ...] = field(default=(), compare=False)
+    """The problems of the backups that were passed over."""
+    doubt: str = ""
+    """The problem of the chosen backup, if it was named or there is no better one."""
+    last_commit: datetime | None = None
+    """The last commit that recovery replays. A recovery to the end also gets what is archived meanwhile."""
+    last_needed: str = ""
+    """The last WAL file that recovery needs. Empty for the end of the archive."""
+    substitutes: Mapping[str, bytes] = field(default_factory=dict, repr=False)
+    """The content that recovery gets in place of unreadable WAL files."""
+
+    @property
+    def report(self) -> str:
+        """One line for the user, for a choice that ``target_search`` has completed."""
+        backup = self.chain[-1]
+        began = f"before {backup.started.isoformat()}"
+        commit = f"at {self.last_commit.isoformat()}" if self.last_commit else began
+        facts = [f"backup {backup.name}, last commit {commit}"]
+        facts += [f"passed over a backup: {problem}" for problem in self.avoided[:SHOWN]]
+        facts += [f"the data may be corrupt: {self.doubt}"] if self.doubt else []
+        return "; ".join(facts)
 
     @property
     def seconds(self) -> float:
@@ -109,12 +133,31 @@ class Window:
 
 
 def choose(contents: Contents, target: Target) -> Choice | Impossible:
-    """Return the newest backup that can reach the target, with its chain.
+    """Return the newest sound backup that can reach the target, with its chain.
 
     Only the generation that served at the target is searched, unless the target names a timeline.
     """
+    answer, unlisted = _choose(contents, target), contents.damaged_sentinels[:SHOWN]
+    if isinstance(answer, Choice):
+        return replace(answer, avoided=tuple(dict.fromkeys((*answer.avoided, *unlisted))))
+    unsaid = [problem for problem in unlisted if problem not in answer.reason]
+    return replace(answer, reason="; ".join([answer.reason, *unsaid]))
+
+
+def why_full_backup(contents: Contents) -> str:
+    """Return '' if the newest backup is sound, has the present key and reaches the end of the archive; else why not."""
+    choice = _choose(contents, Target())
+    if isinstance(choice, Impossible):
+        return choice.reason
+    older = [f"{one.name} has an earlier encryption key" for one in choice.chain if one.name in contents.earlier_key]
+    return next(filter(None, (*choice.avoided, choice.doubt, *older)), "")
+
+
+def _choose(contents: Contents, target: Target) -> Choice | Impossible:
     if not contents.backups:
         return Impossible("the archive has no backup")
+    if target.backup and target.backup not in contents.by_name:
+        return Impossible(f"the archive has no backup {target.backup}", fix="name one from the list of backups")
     if target.timeline not in (None, 1, *contents.timelines, *(backup.timeline for backup in contents.backups)):
         return Impossible(f"the archive knows no timeline {target.timeline}", _nearest(contents, Target()))
     if target.timeline is not None:
@@ -124,7 +167,11 @@ def choose(contents: Contents, target: Target) -> Choice | Impossible:
     else:
         return Impossible(branch.reason, _nearest(contents, target), branch.fix)
     found = _on(contents, timeline, backups, target)
-    return found or Impossible(_reason(contents, timeline, target), _nearest(contents, target))
+    if isinstance(found, Choice):
+        return found
+    if target.backup:
+        return Impossible(found, fix="name another backup, or none")
+    return Impossible(found, _nearest(contents, target))
 
 
 def _branch_at(contents: Contents, target: Target) -> Branch | Refusal:
@@ -145,25 +192,71 @@ def _branch_at(contents: Contents, target: Target) -> Branch | Refusal:
     return Refusal(reason, "choose another time")
 
 
-def _on(contents: Contents, timeline: Timeline, backups: Iterable[Backup], target: Target) -> Choice | None:
-    runs = contents.runs(timeline)
-    for backup in sorted(backups, key=lambda backup: (backup.finish_lsn, backup.finished), reverse=True):
-        chain = contents.chain(backup)
-        run = contents.run_of(backup, runs)
-        if not chain or run is None or not timeline.includes(backup.timeline, backup.finish_lsn):
-            continue
+def _on(contents: Contents, timeline: Timeline, backups: Iterable[Backup], target: Target) -> Choice | str:
+    """Return the best of these backups, or why none reaches the target."""
+    candidates = [
+        backup
+        for backup in backups
+        if target.backup in ("", backup.name)
+        and timeline.includes(backup.timeline, backup.finish_lsn)
+        and _precedes(backup, target)
+    ]
+    if not candidates and target.backup:
+        return f"{target.backup} was not finished before {target}, or is not of the data of that time"
+    if not candidates:
+        return f"no backup was finished before {target}"
+    runs, last_resort = contents.runs(timeline), None
+    avoided: dict[str, None] = {}
+    gap = ""
+    for backup in sorted(candidates, key=lambda backup: (backup.finish_lsn, backup.finished), reverse=True):
+        chain, doubt = contents.chain(backup), contents.doubt_of(backup)
+        if chain is None:
+            avoided[contents.flaw_of(backup)] = None
+        elif obstacle := _obstacle(contents, timeline, runs, backup, target):
+            gap = gap or obstacle
+        elif doubt:
+            last_resort = last_resort or Choice(chain, timeline, avoided=tuple(avoided), doubt=doubt)
+            avoided[doubt] = None
+        else:
+            return Choice(chain, timeline, avoided=tuple(avoided))
+    return last_resort or "; ".join(filter(None, [*list(avoided)[:SHOWN], gap]))
+
+
+def _precedes(backup: Backup, target: Target) -> bool:
+    if target.time is not None:
+        return backup.finished <= target.time
+    return target.lsn is None or backup.finish_lsn <= target.lsn
+
+
+def _obstacle(contents: Contents, timeline: Timeline, runs: Sequence[Run], backup: Backup, target: Target) -> str:
+    """Return why the WAL does not lead from the backup to the target, or ''."""
+    run = contents.run_of(backup, runs)
+    if run is None:
+        own = timeline.segments(backup.start_lsn, backup.finish_lsn, contents.segment_size)
+        file = str(next(one for one in own if one not in contents.segments or str(one) in contents.unreadable))
+    elif _reaches(backup, run, target):
+        return ""
+    elif contents.is_cut_off(timeline, run):
         # Recovery to the end must not stop at a gap, which would silently lose later commits.
-        if _reaches(backup, run, target) and (target.is_limited or run == runs[-1]):
-            return Choice(chain, timeline)
-    return None
+        file = str(run.missing)
+    elif target.timeline is None and (history := contents.lost_history(timeline)):
+        file = history
+    elif target.is_limited:
+        file = str(run.missing)
+    else:
+        return ""
+    if file in contents.unreadable:
+        return f"the WAL file {file} is needed to get to {target}: {contents.unreadable[file]}"
+    return f"the archive lacks the WAL file {file}, which is needed to get to {target}"
 
 
 def _reaches(backup: Backup, run: Run, target: Target) -> bool:
+    """True if the target lies within the run. The end of the archive never does."""
     if target.time is not None:
-        return backup.finished <= target.time <= run.ends
+        return target.time <= max(run.ends, backup.finished)
     if target.lsn is not None:
-        return backup.finish_lsn <= target.lsn < run.end_lsn
-    return True
+        return target.lsn < run.end_lsn
+    return target.immediate
 
 
 def windows(contents: Contents, timeline: Timeline) -> Sequence[Window]:
@@ -179,7 +272,7 @@ def windows(contents: Contents, timeline: Timeline) -> Sequence[Window]:
             and timeline.includes(backup.timeline, backup.finish_lsn)
         ):
             end = max(run.ends, backup.finished)
-            missing = "" if run is runs[-1] else str(run.missing)
+            missing = str(run.missing) if contents.is_cut_off(timeline, run) else ""
             found[run] = Window(backup.finished, end, backup.finish_lsn, run.end_lsn, backup.name, missing)
     return tuple(found.values())
 
@@ -216,23 +309,6 @@ def nearest_time(possible: Iterable[Window], time: datetime, timeline: int | Non
     return Target(time=min(bounds, key=lambda bound: abs(bound - time)), timeline=timeline) if bounds else None
 
 
-def _reason(contents: Contents, timeline: Timeline, target: Target) -> str:
-    possible = windows(contents, timeline)
-    if not possible:
-        return f"no backup on timeline {timeline.number} has all its WAL and all backups that it is based on"
-    if _before(target, possible[0]):
-        return f"no backup was finished before {target}"
-    reached = [window for window in possible if not _before(target, window)][-1]
-    missing = timeline.segment(reached.end_lsn // contents.segment_size, contents.segment_size)
-    return f"the archive lacks the WAL file {missing}, which is needed to get to {target}"
-
-
-def _before(target: Target, window: Window) -> bool:
-    if target.time is not None:
-        return target.time < window.start
-    return target.lsn is not None and target.lsn < window.start_lsn
-
-
 def _nearest(contents: Contents, target: Target) -> Target | None:
     """Return the window bound closest to the target, on the latest timeline if the requested one has none."""
     number = target.timeline
@@ -249,4 +325,7 @@ def _nearest(contents: Contents, target: Target) -> Target | None:
         position = target.lsn
         limits = [limit for window in possible for limit in (window.start_lsn, window.end_lsn - 1)]
         return Target(lsn=min(limits, key=lambda limit: abs(limit - position)), timeline=number)
-    return Target(timeline=number)
+    end = Target(timeline=number)
+    timeline = contents.newest_timeline if number is None else contents.timeline(number)
+    is_open = isinstance(_on(contents, timeline, contents.backups, end), Choice)
+    return end if is_open else Target(time=possible[-1].end, timeline=number)

@@ -187,6 +187,14 @@ _DECOMPRESSORS: Mapping[str, Callable[[], Decompressor]] = {
     "gz": _Gzip,
 }
 
+_SIGNATURES = {
+    "lz4": b"\x04\x22\x4d\x18",
+    "zst": b"\x28\xb5\x2f\xfd",
+    "lzma": b"\x5d\0\0",
+    "gz": b"\x1f\x8b\x08",
+    "lzo": b"\x89LZO",
+}
+
 EXTENSIONS = (*_DECOMPRESSORS, "lzo")
 """Readable extensions. An object with none of them is uncompressed."""
 
@@ -250,3 +258,15 @@ def _next_output(decompressor: Decompressor, data: bytes) -> bytes:
         raise
     except Exception as error:  # Each library has errors of its own.
         raise Damaged(f"the compressed content cannot be read ({error})") from None
+
+
+def is_unencrypted(extension: str, head: bytes) -> bool:
+    """True if an object that begins with these bytes is only compressed."""
+    if extension in _SIGNATURES:
+        return head.startswith(_SIGNATURES[extension])
+    try:
+        content = next(decompress(extension, [head]), b"")
+    except Damaged:
+        return False
+    # WAL pages and tars have zeros in their headers, and history files are text.
+    return bytes(5) in content or (bool(content) and content.isascii())

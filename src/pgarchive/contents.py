@@ -6,20 +6,23 @@ as runs: sequences of segments without a gap.
 
 from __future__ import annotations
 
+import contextlib
 from bisect import bisect_right
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
 from functools import cached_property
 
 from pgarchive.history import Generation, History
 from pgarchive.locate import periods
-from pgarchive.names import SEGMENT_SIZE, BackupName, Segment, Timeline
+from pgarchive.names import SEGMENT_SIZE, BackupName, Segment, Timeline, history_file, is_wal_file
 from pgarchive.segment_index import SegmentIndex
 from pgarchive.sentinel import Backup
 
 SEGMENT_SIZES = tuple(1 << power for power in range(20, 31))
 """Bytes that ``initdb --wal-segsize`` allows: 1 MB to 1 GB."""
+RELATED = 100
+"""A promotion skips fewer timelines than this. Unrelated data begins much further away."""
 
 
 @dataclass(frozen=True)
@@ -32,28 +35,29 @@ class Tail:
 
 @dataclass(frozen=True)
 class Run:
-    """Consecutive segments. ``stored`` is when ``last`` was uploaded, an upper bound for its records.
+    """Consecutive segments, with all commits up to the time ``reaches``.
 
-    ``tail`` is what the archive has of the next segment.
+    ``missing`` is the segment that recovery would need next, and ``tail`` is what the archive has of it.
     """
 
     first: Segment
     last: Segment
-    stored: datetime
+    missing: Segment
+    reaches: datetime
     tail: Tail | None = None
 
     @property
     def ends(self) -> datetime:
-        return max(self.stored, self.tail.covers) if self.tail else self.stored
+        return max(self.reaches, self.tail.covers) if self.tail else self.reaches
 
     @property
     def end_lsn(self) -> int:
         return self.last.end + (self.tail.length if self.tail else 0)
 
     @property
-    def missing(self) -> Segment:
-        """The segment that recovery would need next."""
-        return self.last.plus(1)
+    def numbers(self) -> range:
+        """The numbers of its segments, including the tail."""
+        return range(self.first.number, self.missing.number + bool(self.tail))
 
 
 @dataclass(frozen=True)
@@ -73,7 +77,7 @@ class Contents:
     """``segments`` maps complete segments to their upload time. ``timelines`` are those with a history file.
 
     ``segment_size`` is in bytes; see ``segment_size_of``. ``major`` is the version whose directory this is, or 0.
-    ``tails`` are by the name of their segment.
+    ``tails`` are by the name of their segment. :mod:`pgarchive.survey` completes the fields after them.
     """
 
     backups: tuple[Backup, ...]
@@ -83,6 +87,16 @@ class Contents:
     major: int = 0
     history: History = field(default_factory=History)
     tails: Mapping[str, Tail] = field(default_factory=dict)
+    unreadable: Mapping[str, str] = field(default_factory=dict)
+    """The problem of each WAL file or sentinel that cannot be read, by the name of the file or the backup."""
+    flaws: Mapping[str, str] = field(default_factory=dict)
+    """The problem of each backup that cannot be restored."""
+    doubts: Mapping[str, str] = field(default_factory=dict)
+    """The problem of each backup whose data is corrupt. It is still better than none."""
+    earlier_key: frozenset[str] = frozenset()
+    """The backups that only an earlier key reads."""
+    ends: Mapping[Segment, datetime] = field(default_factory=dict)
+    """The time that each run reaches, by its ``missing`` segment. Without it, the last upload is an upper bound."""
 
     @cached_property
     def index(self) -> SegmentIndex:
@@ -141,26 +155,78 @@ class Contents:
         return self.timelines.get(number, Timeline(number))
 
     def chain(self, backup: Backup) -> tuple[Backup, ...] | None:
-        """Return the backups needed to restore this one, the full backup first; None if one is missing."""
-        chain = [backup]
-        while parent := chain[0].parent:
-            known = self.by_name.get(parent.name)
-            if known is None or known in chain:
-                return None
-            chain.insert(0, known)
-        return tuple(chain)
+        """Return the backups needed to restore this one, the full backup first; None if one is missing or flawed."""
+        return None if self.flaw_of(backup) else self._links(backup)
+
+    def flaw_of(self, backup: Backup) -> str:
+        """Return why the backup's chain cannot be restored, or ''."""
+        links = self._links(backup)
+        if gone := links[0].parent:
+            return self.unreadable.get(gone.name, f"the archive lacks {gone.name}, on which {backup.name} is based")
+        return next((self.flaws[link.name] for link in links if link.name in self.flaws), "")
+
+    def doubt_of(self, backup: Backup) -> str:
+        """Return why the data in the backup's chain is in doubt, or ''."""
+        return next((self.doubts[link.name] for link in self._links(backup) if link.name in self.doubts), "")
+
+    def _links(self, backup: Backup) -> tuple[Backup, ...]:
+        """Return as much of the chain as is listed, oldest first."""
+        links = {backup.name: backup}
+        while (parent := backup.parent) and parent.name in self.by_name and parent.name not in links:
+            backup = links[parent.name] = self.by_name[parent.name]
+        return tuple(reversed(links.values()))
+
+    @property
+    def damaged_sentinels(self) -> Sequence[str]:
+        """The problems of the backups that are not listed because their sentinel cannot be read."""
+        return [problem for name, problem in self.unreadable.items() if not is_wal_file(name)]
 
     def runs(self, timeline: Timeline) -> Sequence[Run]:
         """The segments that recovery along this timeline can read, in order."""
         size, bounds = self.segment_size, list[list[int]]()
+        unreadable = self._numbers_on(timeline, self.unreadable)
         for span in timeline.spans(size):
             for number in self.index.numbers(*span):
+                if number in unreadable:
+                    continue
                 if bounds and bounds[-1][1] + 1 == number:
                     bounds[-1][1] = number
                 else:
                     bounds.append([number, number])
-        ends = ([timeline.segment(number, size) for number in (first, last, last + 1)] for first, last in bounds)
-        return [Run(first, last, self.segments[last], self.tails.get(str(after))) for first, last, after in ends]
+        edges = ([timeline.segment(number, size) for number in (first, last, last + 1)] for first, last in bounds)
+        return [
+            Run(first, last, after, self.ends.get(after, self.segments[last]), self.tails.get(str(after)))
+            for first, last, after in edges
+        ]
+
+    def is_cut_off(self, timeline: Timeline, run: Run) -> bool:
+        """True if the archive has later WAL of this timeline, to which recovery cannot get from the run."""
+        after = run.missing.number
+        spans = timeline.spans(self.segment_size)
+        return (
+            any(self.index.numbers(number, max(first, after), end) for number, first, end in spans)
+            or any(number > after for number in self._numbers_on(timeline, self.tails))
+            or any(number >= after for number in self._numbers_on(timeline, self.unreadable))
+        )
+
+    def lost_history(self, timeline: Timeline) -> str:
+        """Return the history file without which recovery cannot follow a later promotion, or ''."""
+        named = {int(name[:8], 16) for name in (*self.tails, *self.unreadable) if is_wal_file(name)}
+        known = {backup.timeline for backup in self.backups}.union(*(one.numbers for one in self.timelines.values()))
+        for number in range(timeline.number + RELATED, timeline.number, -1):
+            if number not in known and (number in named or self.index.numbers(number, 0, None)):
+                return history_file(number)
+        return ""
+
+    def _numbers_on(self, timeline: Timeline, names: Iterable[str]) -> set[int]:
+        """Return the numbers of those files that are segments which recovery along this timeline reads."""
+        found = set()
+        for name in names:
+            with contextlib.suppress(ValueError):
+                segment = Segment.parse(name, self.segment_size)
+                if segment == timeline.segment(segment.number, self.segment_size):
+                    found.add(segment.number)
+        return found
 
     def run_of(self, backup: Backup, runs: Sequence[Run]) -> Run | None:
         """The run that makes this backup consistent. None when a segment that it needs is missing."""

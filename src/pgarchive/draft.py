@@ -15,6 +15,7 @@ import itertools
 import secrets
 import socket
 import threading
+import zlib
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Sized
 from contextlib import suppress
 from dataclasses import replace
@@ -142,11 +143,10 @@ class Draft:
             uncompressed_size=self._plain,
             compressed_size=self._stored,
             catalog_size=self._data,
+            key=self._archive.codec.fingerprint,
+            files_checksum=self._store_list_of_files(),
         )
         directory, store = self.name.directory, self._archive.store
-        store.write(
-            f"{directory}/files_metadata.json", sentinel.files_document(self.ledger.files(), self.ledger.names())
-        )
         if server_manifest is None:
             server_manifest = manifest(
                 backup, itertools.chain(self.ledger.manifest_entries(), _small(backup, {CONTROL: control, **labels}))
@@ -156,6 +156,19 @@ class Draft:
         self._may_exist = True
         store.create(self.name.sentinel, [sentinel.sentinel(backup)])
         return backup
+
+    def _store_list_of_files(self) -> int:
+        """Return its checksum."""
+        checksum = 0
+
+        def pieces() -> Iterator[bytes]:
+            nonlocal checksum
+            for piece in sentinel.files_document(self.ledger.files(), self.ledger.names()):
+                checksum = zlib.crc32(piece, checksum)
+                yield piece
+
+        self._archive.store.write(f"{self.name.directory}/files_metadata.json", pieces())
+        return checksum
 
 
 T = TypeVar("T", bound=Sized)

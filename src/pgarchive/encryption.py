@@ -8,14 +8,25 @@ from __future__ import annotations
 
 import base64
 import binascii
+import contextlib
+import hashlib
+import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Protocol
 
 from pgarchive.errors import ConfigurationError, Damaged
 
+logger = logging.getLogger(__name__)
+
+EARLIER_KEY, _PASSPHRASE = "PGARCHIVE_EARLIER_KEY", "_PASSPHRASE"
+"""Each variable whose name begins with this has a key that is used only for reading."""
+NO_KEY = "none"
+"""Stands for unencrypted objects, as an earlier key and as a fingerprint."""
 MESSAGE = 8192
 """Plaintext bytes per libsodium message, as in WAL-G."""
+HEAD = 24 + MESSAGE + 17
+"""Bytes at the beginning of an object that show its key: libsodium's header and first message."""
 _KEY_SIZE = 32
 _SHORTEST_TEXT = 25
 _GPG_IDENTITIES = ("GPG_KEY_ID", "WALG_GPG_KEY_ID", "WALE_GPG_KEY_ID")
@@ -23,6 +34,17 @@ _GPG_IDENTITIES = ("GPG_KEY_ID", "WALG_GPG_KEY_ID", "WALE_GPG_KEY_ID")
 
 class Encryption(Protocol):
     """May be used by several threads at once."""
+
+    @property
+    def fingerprint(self) -> str:
+        """A name for the key that may be stored and shown."""
+
+    @property
+    def can_decrypt(self) -> bool:
+        """False for a public key."""
+
+    def has_encrypted(self, head: bytes) -> bool:
+        """True if an object whose first ``HEAD`` bytes are these was encrypted with this key."""
 
     def encrypt(self, content: Iterable[bytes]) -> Iterator[bytes]: ...
 
@@ -35,6 +57,15 @@ class Libsodium:
 
     def __init__(self, key: bytes) -> None:
         self._key = key
+        self.can_decrypt = True
+        self.fingerprint = f"libsodium:{hashlib.blake2b(b'pgarchive', key=key, digest_size=8).hexdigest()}"
+
+    def has_encrypted(self, head: bytes) -> bool:
+        try:
+            next(self.decrypt([head]))
+        except Damaged:
+            return False
+        return True
 
     def encrypt(self, content: Iterable[bytes]) -> Iterator[bytes]:
         from nacl import bindings
@@ -100,6 +131,31 @@ def encryption_of(variables: Mapping[str, str]) -> Encryption | None:
 
         return OpenPgp(key, identity, variables.get("WALG_PGP_KEY_PASSPHRASE", ""))
     return None
+
+
+def earlier_keys(variables: Mapping[str, str]) -> Iterator[Encryption | None]:
+    """Yield the keys for reading, with None for ``NO_KEY``. An invalid one is logged: it must not stop archiving."""
+    for name, text in sorted(variables.items()):
+        if name.startswith(EARLIER_KEY) and not name.endswith(_PASSPHRASE) and text:
+            readings = list(_readings(text.strip(), variables.get(name + _PASSPHRASE, "")))
+            if not readings:
+                logger.error("%s is ignored. To fix: give a libsodium key, an armoured PGP key or %s", name, NO_KEY)
+            yield from readings
+
+
+def _readings(text: str, passphrase: str) -> Iterator[Encryption | None]:
+    """Yield each key that the text may stand for, so that the user need not remember its transform."""
+    if text == NO_KEY:
+        yield None
+    elif "-----BEGIN PGP" in text:
+        from pgarchive.openpgp import OpenPgp
+
+        with contextlib.suppress(ConfigurationError):
+            yield OpenPgp(text, "", passphrase)
+    else:
+        for transform in ("none", "hex", "base64"):
+            with contextlib.suppress(ConfigurationError):
+                yield Libsodium(_sodium_key(text, transform))
 
 
 def _secret(variables: Mapping[str, str], variable: str) -> str:

@@ -5,6 +5,8 @@ A server starts even if all files of a table are missing, so a restore compares 
 
 from __future__ import annotations
 
+import zlib
+from collections import deque
 from collections.abc import Iterable, Iterator
 
 from pgarchive import sentinel
@@ -47,16 +49,24 @@ class ListedParts:
 
     def _parts(self) -> Iterator[tuple[str, frozenset[str]]]:
         try:
-            yield from sentinel.read_parts(list_of_files(self._archive, self._backup))
+            pieces = list_of_files(self._archive, self._backup)
+            yield from sentinel.read_parts(pieces)
+            deque(pieces, maxlen=0)
         except Missing:
             return
-        except ValueError as error:
+        except (ValueError, TypeError, AttributeError) as error:
             raise Damaged(f"the list of files of {self._backup.name} cannot be read: {error}") from None
 
 
 def list_of_files(archive: Archive, backup: Backup) -> Iterator[bytes]:
-    name = BackupName.parse(backup.name)
-    return archive.store.read(name.sentinel if backup.version < 2 else f"{name.directory}/files_metadata.json")
+    """Yield the document that lists a backup's files. Raises Missing, Unavailable, and at its end Damaged."""
+    name, checksum = BackupName.parse(backup.name), 0
+    document = name.sentinel if backup.version < 2 else f"{name.directory}/files_metadata.json"
+    for piece in archive.store.read(document):
+        checksum = zlib.crc32(piece, checksum)
+        yield piece
+    if backup.files_checksum not in (None, checksum):
+        raise Damaged(f"{document} does not match its checksum")
 
 
 def _stem(part: str) -> str:

@@ -12,6 +12,7 @@ import tempfile
 import threading
 import weakref
 from collections.abc import Iterable, Iterator, Sequence
+from functools import cached_property
 from pathlib import Path
 
 from pgarchive.errors import ConfigurationError, Damaged
@@ -55,6 +56,25 @@ class OpenPgp:
         """The fingerprints of all primary keys."""
         lines = [line.split(":") for line in self._run("--with-colons", "--list-keys").splitlines()]
         return [after[9] for line, after in itertools.pairwise(lines) if line[0] == "pub" and after[0] == "fpr"]
+
+    @cached_property
+    def _key_ids(self) -> Sequence[str]:
+        """The IDs of the recipients' keys and subkeys, a primary key first."""
+        lines = (line.split(":") for line in self._run("--with-colons", "--list-keys", *self._recipients).splitlines())
+        return [line[4] for line in lines if line[0] in ("pub", "sub")]
+
+    @property
+    def fingerprint(self) -> str:
+        return f"pgp:{self._key_ids[0]}"
+
+    @cached_property
+    def can_decrypt(self) -> bool:
+        secret = self._run("--with-colons", "--list-secret-keys")
+        return any(key in secret for key in self._key_ids)
+
+    def has_encrypted(self, head: bytes) -> bool:
+        """A message begins with the IDs of its recipients, so this needs no secret key."""
+        return any(bytes.fromhex(key) in head for key in self._key_ids)
 
     def encrypt(self, content: Iterable[bytes]) -> Iterator[bytes]:
         recipients = [word for key in self._recipients for word in ("--recipient", key)]

@@ -32,7 +32,7 @@ def settings(choice: Choice, target: Target, restore_command: str, action: str =
     # A numeric timeline requires its history file, which a clone's archive lacks.
     is_of_backup = choice.timeline.number == choice.chain[-1].timeline
     return {
-        "restore_command": restore_command,
+        "restore_command": _avoiding_damage(choice, restore_command),
         "recovery_target_inclusive": "on" if target.inclusive else "off",
         "recovery_target_timeline": "current" if is_of_backup else str(choice.timeline.number),
         "recovery_target_action": action,
@@ -41,16 +41,33 @@ def settings(choice: Choice, target: Target, restore_command: str, action: str =
     }
 
 
+def _avoiding_damage(choice: Choice, command: str) -> str:
+    """Return a restore command that fails softly for files which the recovery does not need.
+
+    A damaged file stops the server, and the server reads ahead of its target. After the status 1, it tries ``pg_wal``.
+    """
+    cases = [f"{'|'.join(choice.substitutes)}) exit 1;;"] if choice.substitutes else []
+    if choice.last_needed:
+        cases.append(f'*[0-9A-F]) if [ %f ">" {choice.last_needed} ]; then (fetch) || exit 1; exit; fi;;')
+    return f"fetch() {{ {command}; }}; case %f in {' '.join(cases)} esac; fetch" if cases else command
+
+
+def write_substitutes(data: Path, choice: Choice) -> None:
+    """Put the files into ``pg_wal`` that the restore command withholds."""
+    for name, content in choice.substitutes.items():
+        (data / "pg_wal" / name).write_bytes(content)
+
+
 def _target(target: Target) -> tuple[str, str]:
     """(parameter, value), both empty for the end of the WAL."""
     if target.name:
         return "recovery_target_name", target.name
     if target.transaction is not None:
         return "recovery_target_xid", str(target.transaction)
-    if target.time is not None:
-        return "recovery_target_time", target.time.astimezone(UTC).isoformat(sep=" ")
     if target.lsn is not None:
         return "recovery_target_lsn", format_lsn(target.lsn)
+    if target.time is not None:
+        return "recovery_target_time", target.time.astimezone(UTC).isoformat(sep=" ")
     return ("recovery_target", "immediate") if target.immediate else ("", "")
 
 

@@ -16,6 +16,7 @@ from __future__ import annotations
 import contextlib
 import os
 import shutil
+from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import FIRST_COMPLETED, ThreadPoolExecutor, wait
 from dataclasses import dataclass, field
@@ -68,6 +69,14 @@ class NotEmpty(ArchiveError):
     """The target directory is not empty."""
 
 
+class DamagedBackup(Damaged):
+    """No chain that includes the backup with the name ``backup`` can be restored."""
+
+    def __init__(self, backup: str, problem: str) -> None:
+        super().__init__(problem)
+        self.backup = backup
+
+
 def threads_of(variables: Mapping[str, str]) -> int:
     """Return how many parts a restore unpacks at once. Raises ConfigurationError."""
     usual = min(max(usable_cores(), FEWEST_THREADS), MOST_THREADS)
@@ -113,8 +122,7 @@ def restore(archive: Archive, chain: Sequence[Backup], data: Path, options: Opti
     """Unpack a chain, the full backup first, into ``data``. ``pgarchive.recovery`` adds the recovery settings.
 
     :raises NotEmpty: ``data`` or the place of a tablespace has files.
-    :raises Damaged: an object cannot be read; ``data`` cannot be started then.
-    :raises Missing: a part of a backup is gone.
+    :raises DamagedBackup: an object is gone or cannot be read; ``data`` cannot be started then.
     :raises NoMemory: the container has no memory to spare.
     :raises Unavailable: the store does not answer.
     """
@@ -125,18 +133,33 @@ def restore(archive: Archive, chain: Sequence[Backup], data: Path, options: Opti
     identity += "".join(f" {oid}={place}" for oid, place in sorted(options.places.items()))
     if not (finished := restored_parts.read(data, identity)):
         _prepare(data, newest, options.places, identity)
-    listed = [ListedParts(archive, backup) for backup in chain]
-    stored = [_parts(archive, backup, own) for backup, own in zip(chain, listed, strict=True)]
+    listed, stored = [], []
+    for backup in chain:
+        with _blaming(backup):
+            listed.append(ListedParts(archive, backup))
+            stored.append(_parts(archive, backup, listed[-1]))
     left = [[part for part in parts if part.name not in finished] for parts in stored]
     title = f"restoring {newest.name}" + (f" after {len(finished)} finished parts" if finished else "")
     unpacking = _Unpacking(data, Progress(title, sum(part.size for parts in left for part in parts)), options)
-    for parts, selection, own in zip(left, _select(archive, chain), listed, strict=True):
-        unpacking.parts(archive, [part for part in parts if not _is_last(part)], selection, own)
-    for part in sorted(filter(_is_last, stored[-1]), key=_order):
-        unpacking.part(archive, part.name, _Selection(), listed[-1])
-    if len(chain) == 1:
-        _write_manifest(archive, newest, data)
-    _finish(data, options)
+    with _blaming(newest):
+        selections = _select(archive, chain)
+    for backup, parts, selection, own in zip(chain, left, selections, listed, strict=True):
+        with _blaming(backup):
+            unpacking.parts(archive, [part for part in parts if not _is_last(part)], selection, own)
+    with _blaming(newest):
+        for part in sorted(filter(_is_last, stored[-1]), key=_order):
+            unpacking.part(archive, part.name, _Selection(), listed[-1])
+        if len(chain) == 1:
+            _write_manifest(archive, newest, data)
+        _finish(data, options)
+
+
+@contextlib.contextmanager
+def _blaming(backup: Backup) -> Iterator[None]:
+    try:
+        yield
+    except (Damaged, Missing) as error:
+        raise DamagedBackup(backup.name, str(error)) from None
 
 
 def _parts(archive: Archive, backup: Backup, listed: ListedParts) -> Sequence[StoredObject]:
@@ -252,8 +275,13 @@ class _Unpacking:
         """Return the names of the files and directories that were written."""
         with self._budget.transfer():
             stored = self._progress.counted(archive.store.read(name))
-            reader = Reader(name, self._checked(archive.codec.decode(name, stored)))
-            found = dict(self._unpack(reader, selection))
+            content = archive.codec.decode(name, stored)
+            try:
+                found = dict(self._unpack(Reader(name, self._checked(content)), selection))
+            except (ValueError, OverflowError, OSError):
+                # Changed bytes are unpacked before the checksum at the end shows them.
+                deque(content, maxlen=0)
+                raise
         listed.check(name, frozenset(found))
         return [written for written in found.values() if written is not None]
 

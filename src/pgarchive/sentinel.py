@@ -13,6 +13,7 @@ on reading and always written, because WAL-G needs it to extend a chain.
 from __future__ import annotations
 
 import json
+import zlib
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime
@@ -72,6 +73,10 @@ class Backup:
     version: int = 2
     user_data: Any = None
     no_increment: str = ""
+    key: str = ""
+    """The fingerprint of its encryption key, if that was recorded."""
+    files_checksum: int | None = None
+    """The CRC-32 of ``files_metadata.json``, if that was recorded."""
 
     @property
     def timeline(self) -> int:
@@ -108,7 +113,9 @@ def parse(name: str, sentinel: bytes, metadata: bytes | None, stored: datetime) 
     document = json.loads(sentinel)
     if not isinstance(document, dict):
         raise ValueError(f"the sentinel of {name} is not a JSON object")
-    details = json.loads(metadata) if metadata else {}
+    if document.pop("Checksum", None) not in (None, zlib.crc32(_json(document))):
+        raise ValueError(f"the sentinel of {name} does not match its checksum")
+    details = _details(metadata, is_needed="FinishTime" not in document)
     if "wal_segment_backup_stop" in document:
         return _of_wal_e(name, document, stored)
     try:
@@ -133,9 +140,21 @@ def parse(name: str, sentinel: bytes, metadata: bytes | None, stored: datetime) 
             version=int(document.get("Version") or 1),
             user_data=document.get("UserData"),
             no_increment=str(document.get("NoIncrement") or ""),
+            key=str(document.get("KeyFingerprint") or ""),
+            files_checksum=document.get("FilesChecksum"),
         )
     except (KeyError, TypeError) as error:
         raise ValueError(f"the sentinel of {name} lacks what a restore needs: {error!r}") from error
+
+
+def _details(metadata: bytes | None, *, is_needed: bool) -> Mapping[str, Any]:
+    """Parse ``metadata.json``. A damaged one may have made the backup permanent, so the backup counts as that."""
+    try:
+        return dict(json.loads(metadata)) if metadata else {}
+    except (ValueError, TypeError) as error:
+        if is_needed:
+            raise ValueError(f"its metadata.json cannot be read: {error}") from None
+        return {"is_permanent": True}
 
 
 def _of_wal_e(name: str, document: Mapping[str, Any], stored: datetime) -> Backup:
@@ -215,6 +234,9 @@ def sentinel(backup: Backup) -> bytes:
         "DataDir": backup.data_directory,
         "IsPermanent": backup.permanent,
     }
+    if backup.key:
+        document |= {"KeyFingerprint": backup.key, "FilesChecksum": backup.files_checksum}
+        document["Checksum"] = zlib.crc32(_json(document))
     return _json(document)
 
 

@@ -70,21 +70,43 @@ def joined(pieces: Iterable[Piece]) -> Mapping[str, Sequence[Piece]]:
     return {found[-1].segment: found for found in sorted(filter(None, series.values()), key=lambda one: one[-1].time)}
 
 
-def read(store: Store, codec: Codec, segment: str) -> bytearray:
-    """Return a segment's tail, filled up with zeros. Raises Missing, Damaged, Unavailable."""
-    pieces = joined(listed(store, segment)).get(segment)
+def broken(pieces: Sequence[Piece]) -> Mapping[str, str]:
+    """Return, by segment, the problem of each tail that has pieces after a missing one. Pure."""
+    lasts = {segment: found[-1] for segment, found in joined(pieces).items()}
+    return {
+        piece.segment: f"the archive lacks a piece of {DIRECTORY}/{piece.segment}"
+        for piece in pieces
+        if piece.segment not in lasts or piece.time > lasts[piece.segment].time
+    }
+
+
+def read(store: Store, codec: Codec, segment: str, until: datetime | None = None) -> bytearray:
+    """Return a tail, or its pieces ``until`` a time, filled with zeros. Raises Missing, Damaged, Unavailable."""
+    pieces = [piece for piece in joined(listed(store)).get(segment, ()) if until is None or piece.covers <= until]
     if not pieces:
         raise Missing(f"{segment} is not in {store}")
+    whole = bytearray()
+    for piece, content in _contents(store, codec, pieces):
+        whole[piece.start :] = content
+    whole += bytes(max(0, int.from_bytes(whole[_SEGMENT_SIZE], "little") - len(whole)))
+    return whole
 
+
+def last_sound(store: Store, codec: Codec, segment: str) -> Piece | None:
+    """Return the last piece up to which a segment's tail can be read. Raises Unavailable."""
+    last = None
+    with contextlib.suppress(Damaged, Missing):
+        for piece, _ in _contents(store, codec, joined(listed(store)).get(segment, ())):
+            last = piece
+    return last
+
+
+def _contents(store: Store, codec: Codec, pieces: Sequence[Piece]) -> Iterator[tuple[Piece, bytes]]:
     def content_of(piece: Piece) -> bytes:
         content = b"".join(codec.decode(piece.name, store.read(piece.name)))
         if len(content) != piece.end - piece.start:
             raise Damaged(f"{piece.name} has {len(content)} bytes instead of {piece.end - piece.start}")
         return content
 
-    whole = bytearray()
     with ThreadPoolExecutor(REQUESTS_AT_ONCE, "tail") as threads:
-        for piece, content in zip(pieces, threads.map(content_of, pieces), strict=True):
-            whole[piece.start :] = content
-    whole += bytes(max(0, int.from_bytes(whole[_SEGMENT_SIZE], "little") - len(whole)))
-    return whole
+        yield from zip(pieces, threads.map(content_of, pieces), strict=True)

@@ -1,132 +1,180 @@
 """Locating a recovery target in the archived WAL.
 
-PostgreSQL finds its target only by replay, hours into a large restore. Restore points and transactions are therefore
-looked up first. A target time needs a later transaction; without one, the server would replay everything and fail.
+PostgreSQL finds its target only by replay, hours into a large restore. Every target is therefore looked up first.
 
-Invariant: a time without a later transaction is accepted only at the true end of the WAL, not if archiving lags.
+A time becomes the position of the last transaction up to it. Given the time, PostgreSQL would replay up to the first
+commit after it, and ``DROP DATABASE`` acts before its commit. Without such a commit, the recovery would fail.
 """
 
 from __future__ import annotations
 
-import logging
 import struct
-from collections.abc import Iterator
-from dataclasses import replace
-from datetime import datetime
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, replace
+from functools import cache, partial
 
 from pgarchive.archive import Archive
 from pgarchive.choose import Choice, Impossible, Target, choose
-from pgarchive.contents import Contents, Run
-from pgarchive.names import Segment, Timeline
-from pgarchive.wal_records import StopPoint, has, is_full, last_record, stop_points
+from pgarchive.contents import Contents
+from pgarchive.names import is_history
+from pgarchive.sentinel import Backup
+from pgarchive.survey import survey, with_ends
+from pgarchive.wal_reader import UnreadableWal, WalReader
+from pgarchive.wal_records import PAGE, Kind, Mark, has
 
-logger = logging.getLogger(__name__)
+Answer = tuple[Choice, Target]
+"""The backups to restore, and the recovery target to configure."""
 
 _EPOCHLESS = 0xFFFFFFFF
 """WAL records contain the lower 32 bits of ``pg_current_xact_id``."""
 
 
-def find(archive: Archive, contents: Contents, target: Target) -> tuple[Choice, Target] | Impossible:
-    """Return the backups to restore and the target to configure. Raises Damaged, Unavailable."""
+@dataclass(frozen=True)
+class _Scan:
+    """A segment's first mark beyond the target, and before it the last record of a transaction and the last commit."""
+
+    beyond: Mark | None
+    transaction: Mark | None
+    commit: Mark | None
+
+    @property
+    def is_telling(self) -> bool:
+        """True if it shows on which side the target is. An early checkpoint does not: it has the time of its start."""
+        return bool(self.beyond or self.transaction)
+
+
+def find(archive: Archive, contents: Contents, target: Target) -> Answer | Impossible:
+    """Find the way to a target that avoids all damage which shows without a download. Raises Unavailable."""
+    return find_in_surveyed(archive, survey(archive, contents, target.timeline), target)
+
+
+def find_in_surveyed(archive: Archive, contents: Contents, target: Target) -> Answer | Impossible:
+    """Like :func:`find`, for the result of a survey."""
+    while True:
+        try:
+            return _find(archive, contents, target)
+        except UnreadableWal as error:
+            if archive.codec.is_write_only:
+                return Impossible(str(error), fix="set WALG_PGP_KEY to the secret key")
+            contents = with_ends(archive, error.contents, target.timeline)
+
+
+def _find(archive: Archive, contents: Contents, target: Target) -> Answer | Impossible:
     if target.name or target.transaction is not None:
         point = _look_up(archive, contents, target)
         if point is None:
-            return Impossible(f"the archived WAL has no {target}")
+            return Impossible("; ".join([f"the archived WAL has no {target}", *contents.unreadable.values()][:2]))
         target = replace(target, lsn=point.lsn)
     choice = choose(contents, target)
     if isinstance(choice, Impossible):
         return choice
-    choice = replace(choice, wal_size=_wal_size(contents, choice, target))
-    return (choice, target) if target.time is None else _at(target.time, archive, contents, choice, target)
-
-
-def _wal_size(contents: Contents, choice: Choice, target: Target) -> int:
-    """Estimate the bytes to replay. For a target time, they end with the first segment that was archived after it."""
-    size = contents.segment_size
-    first = number = choice.chain[-1].start_lsn // size
-    while archived := contents.segments.get(choice.timeline.segment(number, size)):
-        number += 1
-        if (target.time and archived > target.time) or (target.lsn and number * size > target.lsn):
-            break
-    return (number - first) * size
-
-
-def _at(
-    time: datetime, archive: Archive, contents: Contents, choice: Choice, target: Target
-) -> tuple[Choice, Target] | Impossible:
-    """Recovery stops at the first transaction after ``time``. If there is none, use an LSN as the target."""
-    backup, runs, size = choice.chain[-1], contents.runs(choice.timeline), contents.segment_size
-    run = contents.run_of(backup, runs)
+    run = contents.run_of(choice.chain[-1], contents.runs(choice.timeline))
     assert run is not None
-    newest_first = _backwards(run, choice.timeline, backup.start_lsn // size)
-    last = _last_transaction(archive, newest_first)
-    if last and last.time > time:
-        return choice, target
-    reached = max(last.time, backup.finished) if last else backup.finished
-    is_covered = time <= max(reached, run.tail.covers if run.tail else reached)
-    if not is_covered and (run is not runs[-1] or is_full(read_segment(archive, run.last))):
-        return Impossible(
-            f"the archive lacks the WAL file {run.missing}, which is needed to get to {target}",
-            Target(time=reached, timeline=target.timeline),
-        )
-    logger.warning(
-        "the archived WAL has no transaction after %s (the last one ended before %s): all that it has now is restored",
-        target,
-        reached,
+    return _locate(WalReader(archive, contents, choice.timeline, run), choice, target)
+
+
+def _locate(reader: WalReader, choice: Choice, target: Target) -> Answer:
+    """Complete a choice with what the WAL says about the target."""
+    backup, size = choice.chain[-1], reader.contents.segment_size
+    numbers = range(backup.start_lsn // size, reader.run.numbers.stop)
+    scan = cache(partial(_scan, reader, partial(_is_beyond, target, backup)))
+    last = _boundary(numbers, scan, _guess(reader, numbers, target))
+    beyond, backwards = scan(last).beyond, range(last, numbers.start - 1, -1)
+    commit = next(filter(None, (scan(number).commit for number in backwards)), None)
+    needed = (max(beyond.end, backup.finish_lsn) - 1) // size if beyond else last
+    choice = replace(
+        choice,
+        wal_size=len(backwards) * size,
+        last_commit=commit.time if commit else None,
+        last_needed=str(reader.segment(needed)) if target.is_limited else "",
+        substitutes=dict(_substitutes(reader, backup, needed)),
     )
-    # Without an LSN, the server would also replay WAL that is archived later, past the target time.
-    return choice, replace(target, time=None, lsn=_last_record(archive, newest_first), inclusive=True)
+    if target.time is None:
+        return choice, target
+    transaction = next(filter(None, (scan(number).transaction for number in backwards)), None)
+    if transaction and transaction.lsn >= backup.finish_lsn:
+        return choice, replace(target, lsn=transaction.lsn, inclusive=True)
+    # The data is not consistent before the backup's last record.
+    end = min(backup.finish_lsn, beyond.lsn) if beyond else backup.finish_lsn
+    lsn = reader.record_before(end, numbers.start)
+    return choice, target if lsn is None else replace(target, lsn=lsn, inclusive=True)
 
 
-def _backwards(run: Run, timeline: Timeline, first: int) -> list[Segment]:
-    """Return the run's segments from its tail down to number ``first``."""
-    numbers = range(run.last.number + bool(run.tail), first - 1, -1)
-    return [timeline.segment(number, run.last.size) for number in numbers]
+def _is_beyond(target: Target, backup: Backup, mark: Mark) -> bool:
+    if mark.lsn < backup.start_lsn:
+        return False
+    if target.time is not None:
+        return mark.time > target.time if target.inclusive else mark.time >= target.time
+    if target.lsn is not None:
+        return mark.lsn > target.lsn if target.inclusive else mark.lsn >= target.lsn
+    return target.immediate and mark.lsn >= backup.finish_lsn
 
 
-def _last_transaction(archive: Archive, newest_first: list[Segment]) -> StopPoint | None:
-    """Return the latest transaction by timestamp, which need not be the last one in WAL order."""
-    for pair in _pairs(archive, newest_first):
-        ended = [point for point in stop_points(pair) if not point.name]
-        if ended:
-            return max(ended, key=lambda point: point.time)
-    return None
+def _scan(reader: WalReader, is_beyond: Callable[[Mark], bool], number: int) -> _Scan:
+    beyond = transaction = commit = None
+    for mark in reader.marks(number):
+        if beyond or is_beyond(mark):
+            beyond = beyond or mark
+        elif mark.kind is Kind.COMMIT:
+            transaction = commit = mark
+        elif mark.kind in (Kind.ABORT, Kind.PREPARE):
+            transaction = mark
+    return _Scan(beyond, transaction, commit)
 
 
-def _last_record(archive: Archive, newest_first: list[Segment]) -> int:
-    positions = (last_record(segment, read_segment(archive, segment)) for segment in newest_first)
-    return next(position for position in positions if position is not None)
+def _guess(reader: WalReader, numbers: range, target: Target) -> int:
+    """Return the segment that probably has the target. A wrong guess, as in a copied bucket, only costs time."""
+    if target.time is not None:
+        later = (number for number in numbers[:-1] if reader.contents.segments[reader.segment(number)] > target.time)
+        return next(later, numbers[-1])
+    if target.lsn is not None:
+        return target.lsn // reader.contents.segment_size
+    return numbers[0 if target.immediate else -1]
 
 
-def _look_up(archive: Archive, contents: Contents, target: Target) -> StopPoint | None:
+def _boundary(numbers: range, scan: Callable[[int], _Scan], guess: int) -> int:
+    """Bisect for the first segment with a mark beyond the target. Return the last one if there is none."""
+    low, high = numbers.start, numbers.stop
+    while low < high:
+        probe = next((near for near in (guess, guess - 1, guess + 1) if low <= near < high), (low + high) // 2)
+        telling = next((number for number in range(probe, low, -1) if scan(number).is_telling), low)
+        if scan(telling).beyond:
+            high = telling
+        else:
+            low = probe + 1
+    return min(high, numbers[-1])
+
+
+def _substitutes(reader: WalReader, backup: Backup, last: int) -> Iterator[tuple[str, bytes]]:
+    """Yield what recovery gets in place of unreadable files that it will ask for.
+
+    It does not need such a history file. An empty one keeps the promoted server from using that timeline again.
+    """
+    for name in reader.contents.unreadable:
+        if is_history(name) and int(name[:8], 16) >= backup.timeline:
+            yield name, b""
+        elif name == str(reader.segment(last)):
+            yield name, b"".join(reader.content(last))
+
+
+def _look_up(archive: Archive, contents: Contents, target: Target) -> Mark | None:
     """The newest restore point of that name, or the end of that transaction."""
     timeline = contents.newest_timeline if target.timeline is None else contents.timeline(target.timeline)
     needle = f"{target.name}\0".encode() if target.name else struct.pack("<I", (target.transaction or 0) & _EPOCHLESS)
+    starts = [backup.start_lsn // contents.segment_size for backup in contents.backups if contents.chain(backup)]
     for run in reversed(contents.runs(timeline)):
-        for pair in _pairs(archive, _backwards(run, timeline, run.first.number)):
-            if not any(has(segment, content, needle) for segment, content in pair):
-                continue
-            hits = [point for point in stop_points(pair) if _is(point, target)]
-            if hits:
+        reader, next_page = WalReader(archive, contents, timeline, run), b""
+        first = min((start for start in starts if start in run.numbers), default=run.numbers.stop)
+        for number in reversed(range(first, run.numbers.stop)):
+            content = b"".join(reader.content(number))
+            candidates = reader.marks(number) if has(reader.segment(number), [content, next_page], needle) else ()
+            if hits := [mark for mark in candidates if _is(mark, target)]:
                 return hits[-1]
+            next_page = content[:PAGE]
     return None
 
 
-def _is(point: StopPoint, target: Target) -> bool:
+def _is(mark: Mark, target: Target) -> bool:
     if target.name:
-        return point.name == target.name
-    return not point.name and point.transaction == (target.transaction or 0) & _EPOCHLESS
-
-
-def _pairs(archive: Archive, newest_first: list[Segment]) -> Iterator[list[tuple[Segment, bytes]]]:
-    """Each segment with the one after it, in which its last record may end."""
-    following: list[tuple[Segment, bytes]] = []
-    for segment in newest_first:
-        content = (segment, read_segment(archive, segment))
-        yield [content, *following]
-        following = [content]
-
-
-def read_segment(archive: Archive, segment: Segment) -> bytes:
-    """The whole segment, or its tail. Raises Missing, Damaged, Unavailable."""
-    return b"".join(archive.wal.read(str(segment), or_tail=True))
+        return mark.name == target.name
+    return mark.kind in (Kind.COMMIT, Kind.ABORT) and mark.transaction == (target.transaction or 0) & _EPOCHLESS

@@ -31,6 +31,7 @@ from pgarchive.names import (
     Segment,
     Timeline,
     history_file,
+    is_history,
     is_segment,
     is_wal_file,
 )
@@ -150,28 +151,30 @@ class WalArchive:
             except Missing:
                 return self.read(name)
             return self.read(name) if self.has(name) else [tail]
-        return self._codec.decode(*self._open(name))
+        # A history file outlives all backups, so it may be from before the first key.
+        codec = self._codec.accepting_plain if is_history(name) else self._codec
+        return codec.decode(*self._open(name))
 
     def has(self, name: str) -> bool:
         """True if this file is archived. Raises Unavailable."""
         return any(self._store.stat(stored) for stored in self._codec.names(f"{WAL_DIRECTORY}/{name}"))
 
     def timeline(self, number: int) -> Timeline | None:
-        """Return a timeline's history, or None if its file is missing or encrypted with another key.
+        """Return a timeline's history, or None if its file is missing or unreadable. Raises Unavailable."""
+        try:
+            return self.read_timeline(number)
+        except Missing:
+            return None
+        except Damaged as error:
+            logger.warning("%s", error)
+            return None
 
-        Raises Unavailable, Damaged.
-        """
-        for codec in (self._codec, self._codec.without_encryption):
-            try:
-                name, stored = self._open(history_file(number))
-                return Timeline.parse(number, b"".join(codec.decode(name, stored)).decode())
-            except Missing:
-                return None
-            except Damaged as error:
-                if not self._codec.encrypts:
-                    raise
-                logger.warning("%s", error)
-        return None
+    def read_timeline(self, number: int) -> Timeline:
+        """Return a timeline's history. Raises Missing, Damaged, Unavailable."""
+        try:
+            return Timeline.parse(number, b"".join(self.read(history_file(number))).decode(errors="replace"))
+        except ValueError as error:
+            raise Damaged(str(error)) from None
 
     def require_answer(self, seconds: float) -> None:
         """Raises Unavailable when the store does not answer within that time."""

@@ -3,12 +3,19 @@
 from __future__ import annotations
 
 import os
+import struct
+from datetime import UTC, datetime
+from functools import cache
 from pathlib import Path
 
-from pgarchive import sentinel, switches
+import lz4.frame
+from google_crc32c import value as crc32c
+
+from pgarchive import sentinel, switches, tar
 from pgarchive.archive import open_archive
 from pgarchive.history import TICK, Generation, History, SwitchKind
-from pgarchive.names import WAL_DIRECTORY, BackupName, Segment
+from pgarchive.names import SEGMENT_SIZE, WAL_DIRECTORY, BackupName, Segment
+from pgarchive.wal_records import PAGE
 from tests.pgarchive.timelines import full_backup, time_of
 
 OLD, NEW = Generation("17", 17), Generation("18", 18)
@@ -17,16 +24,30 @@ ROLLED_BACK = UPGRADED.after(SwitchKind.ROLLBACK, NEW, OLD, time_of(26))
 
 
 def store_rolled_back_upgrade(root: Path, history: History) -> None:
-    """Write the version directories below ``root``. The segments have their upload times, and no content."""
+    """Write the version directories below ``root``. Each segment has one commit, at the time of its upload."""
     for generation, first, hours in ((OLD, 10, [*range(10, 20), *range(27, 37)]), (NEW, 21, range(21, 26))):
         directory = root / str(generation.major)
         (directory / WAL_DIRECTORY).mkdir(parents=True)
         archive = open_archive({"WALG_FILE_PREFIX": str(directory)})
         backup = full_backup(first, generation=generation)
+        part = f"{BackupName.parse(backup.name).directory}/tar_partitions/part_001.tar"
+        archive.store.write(part, [tar.END])
         archive.store.write(BackupName.parse(backup.name).sentinel, [sentinel.sentinel(backup)])
         for number, hour in enumerate(hours, first):
             file = directory / WAL_DIRECTORY / f"{Segment(1, number)}.lz4"
-            file.touch()
+            file.write_bytes(_compressed_segment(number, time_of(hour)))
             os.utime(file, (time_of(hour).timestamp(),) * 2)
         if generation == OLD:
             switches.upload(archive.stores, history)
+
+
+def _compressed_segment(number: int, commit: datetime) -> bytes:
+    data = struct.pack("<BBq", 255, 8, (commit - datetime(2000, 1, 1, tzinfo=UTC)) // TICK)
+    header = struct.pack("<IIQBBxx", 24 + len(data), 1000, 0, 0, 1)
+    page = struct.pack("<8xQ24x", number * SEGMENT_SIZE) + header + struct.pack("<I", crc32c(data + header)) + data
+    return lz4.frame.compress(page.ljust(PAGE, b"\0")) + _unwritten_pages()
+
+
+@cache
+def _unwritten_pages() -> bytes:
+    return lz4.frame.compress(bytes(SEGMENT_SIZE - PAGE))

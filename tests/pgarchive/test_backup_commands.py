@@ -74,7 +74,7 @@ def test_an_impossible_target_is_refused_with_the_nearest_possible_one(
 ) -> None:
     assert main(["restore", "/nowhere", "--at", "2026-12-17 07:00 UTC"]) == 2
     assert "no backup was finished before" in (message := capsys.readouterr().err)
-    assert "nearest possible target is 2026-12-17 07:25:20.159410+00:00" in message
+    assert "nearest possible target is 2026-12-17T07:25:20.159410+00:00" in message
     assert not Path("/nowhere").exists()
     assert main(["restore", "/nowhere", "--name", "good", "--dry-run"]) == 0
     assert f"{FULL} + {INCREMENT}, then WAL up to restore point good" in capsys.readouterr().out

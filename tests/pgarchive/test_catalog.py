@@ -119,14 +119,14 @@ def test_a_damaged_switch_is_reported_and_inferred(tmp_path: Path, caplog: pytes
 
 def test_the_end_of_an_older_version_does_not_replace_a_damaged_directory(tmp_path: Path) -> None:
     store_rolled_back_upgrade(tmp_path / "wal", History())
-    next((tmp_path / "wal/18" / BACKUP_DIRECTORY).iterdir()).write_text("{")
+    next((tmp_path / "wal/18" / BACKUP_DIRECTORY).glob("*.json")).write_text("{")
     with pytest.raises(Damaged):
         catalog_of(tmp_path / "wal").find(Target())
 
 
 def test_a_damaged_directory_matters_only_for_its_own_time(tmp_path: Path) -> None:
     store_rolled_back_upgrade(tmp_path / "wal", ROLLED_BACK)
-    next((tmp_path / "wal/18" / BACKUP_DIRECTORY).iterdir()).write_text("{")
+    next((tmp_path / "wal/18" / BACKUP_DIRECTORY).glob("*.json")).write_text("{")
     catalog = catalog_of(tmp_path / "wal")
     assert latest_major(catalog) == 17
     with pytest.raises(Damaged):

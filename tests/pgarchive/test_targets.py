@@ -19,10 +19,12 @@ import pytest
 
 from pgarchive import backup, recovery, restore, target_search
 from pgarchive.archive import read_contents
-from pgarchive.choose import Impossible, Target
+from pgarchive.choose import Impossible, Target, all_windows
 from pgarchive.contents import Contents
 from pgarchive.full import Options
+from pgarchive.history import TICK
 from pgarchive.names import Segment, parse_lsn
+from pgarchive.survey import survey
 from tests.pgarchive.databases import Database, Source, place, restore_command, source
 from tests.pgarchive.extent import ALL
 from tests.support.host.polling import eventually
@@ -176,7 +178,9 @@ def test_wal_archived_during_the_restore_is_ignored(original: Source) -> None:
         connection.execute("CREATE TABLE precious AS SELECT 1 AS n")
         (name,) = connection.execute("SELECT pg_walfile_name(pg_switch_wal())").fetchone() or ("",)
         contents = archived(original, name)
-        answer = target_search.find(original.archive, contents, Target(time=contents.segments[Segment.parse(name)]))
+        end = all_windows(survey(original.archive, contents))[-1].end
+        assert isinstance(target_search.find(original.archive, contents, Target(time=end + TICK)), Impossible)
+        answer = target_search.find(original.archive, contents, Target(time=end))
         assert not isinstance(answer, Impossible), answer
         connection.execute("DROP TABLE precious")
         (name,) = connection.execute("SELECT pg_walfile_name(pg_switch_wal())").fetchone() or ("",)

@@ -65,6 +65,7 @@ def _add_restore(verbs: Verbs) -> None:
     target.add_argument("--name", default="", help="a restore point")
     target.add_argument("--transaction", type=int, metavar="ID")
     target.add_argument("--immediate", action="store_true", help="as soon as the newest backup is consistent")
+    parser.add_argument("--backup", default="", help="start from this backup (default: the newest sound one)")
     parser.add_argument("--before", action="store_true", help="stop just before the target, not just after it")
     parser.add_argument("--timeline", type=int, help="timeline (default: the latest)")
     parser.add_argument(
@@ -96,24 +97,26 @@ def make(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
 
 
 def restore(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
-    from pgarchive import recovery, target_search
+    from pgarchive import fallback, recovery, target_search
     from pgarchive import restore as restoring
     from pgarchive.archive import open_archive, read_contents
     from pgarchive.choose import Impossible
 
     archive = open_archive(variables)
-    answer = target_search.find(archive, read_contents(archive), target_of(options))
+    target, contents = target_of(options), read_contents(archive)
+    answer = target_search.find(archive, contents, target)
     if isinstance(answer, Impossible):
         sys.stderr.write(f"pgarchive: {answer}\n")
         return REFUSED
-    choice, target = answer
+    choice, limit = answer
     sys.stdout.write(f"{' + '.join(backup.name for backup in choice.chain)}, then WAL up to {target}\n")
     if not options.dry_run:
         places = {oid: Path(directory) for oid, _, directory in (text.partition("=") for text in options.tablespace)}
         how = restoring.Options(places, restoring.threads_of(variables))
-        restoring.restore(archive, choice.chain, options.data, how)
+        choice, limit = fallback.restore(archive, contents, target, answer, options.data, how)
         command = f"{shlex.quote(sys.executable)} -m pgarchive wal-fetch %f %p"
-        recovery.write(options.data, recovery.settings(choice, target, command, options.action))
+        recovery.write(options.data, recovery.settings(choice, limit, command, options.action))
+    sys.stdout.write(f"{choice.report}\n")
     return 0
 
 
@@ -132,6 +135,7 @@ def target_of(options: argparse.Namespace) -> Target:
             immediate=options.immediate,
             timeline=options.timeline,
             inclusive=not options.before,
+            backup=options.backup,
         )
     except ValueError as error:
         raise ConfigurationError("the target", f"cannot be read ({error})", "see pgarchive restore --help") from None
@@ -228,8 +232,9 @@ def _windows(archive: Archive, timeline: int | None) -> Sequence[Window]:
     """Return the recovery windows of one timeline, or of all generations."""
     from pgarchive.archive import read_contents
     from pgarchive.choose import all_windows, windows
+    from pgarchive.survey import survey
 
-    contents = read_contents(archive)
+    contents = survey(archive, read_contents(archive), timeline)
     return all_windows(contents) if timeline is None else windows(contents, contents.timeline(timeline))
 
 
@@ -260,7 +265,9 @@ def verify(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
     chosen = [contents.by_name[name] for name in options.names] or list(
         contents.backups if options.all else contents.backups[-1:]
     )
-    healthy = True
+    unlisted = () if options.names else contents.damaged_sentinels
+    sys.stdout.writelines(f"{problem}\n" for problem in unlisted)
+    healthy = not unlisted
     for backup in chosen:
         found = problems(archive, contents, backup, threads_of(variables))
         healthy = healthy and not found

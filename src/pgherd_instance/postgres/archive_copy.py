@@ -7,12 +7,13 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterator, Mapping
+from dataclasses import replace
 from pathlib import Path
 
-from pgarchive import recovery, restore
+from pgarchive import fallback, recovery, restore
 from pgarchive.archiver.recovery import fetching
 from pgarchive.catalog import Found
-from pgarchive.choose import Target
+from pgarchive.choose import Choice, Target
 from pgarchive.names import Timeline, parse_lsn
 from pgherd_instance.postgres import postmaster
 from pgherd_instance.postgres.data_directory import control
@@ -22,19 +23,29 @@ from pgherd_instance.system import whole_files
 from pgherd_instance.system.volume import REPLAYING
 
 
-def restore_files(layout: InstanceLayout, data: Path, target: Target, found: Found, options: restore.Options) -> None:
-    """Replace whatever else ``data`` contains. The errors are those of :func:`pgarchive.restore.restore`."""
-    last, note = found.choice.chain[-1], data / REPLAYING
-    goal = f"{last.name} of {last.system_identifier}, up to {'' if target.inclusive else 'before '}{target}"
+def restore_files(layout: InstanceLayout, data: Path, target: Target, found: Found, options: restore.Options) -> Found:
+    """Replace whatever else ``data`` contains. Return ``found``, or the older backup that replaced a damaged one.
+
+    The errors are those of :func:`pgarchive.fallback.restore`.
+    """
+    note, goal = data / REPLAYING, _goal(found.choice, target)
     is_replaying = note.exists() and (data / "recovery.signal").exists() and not (data / restore.MARK).exists()
     postmaster.stop(data)
     if is_replaying and note.read_text() == goal and _is_on(found.choice.timeline, control(layout, data)):
-        return
+        recovery.write_substitutes(data, found.choice)
+        return found
     if data.exists():
         # The restore continues what an earlier attempt has left, or empties it and its tablespaces.
         (data / restore.MARK).touch()
-    restore.restore(found.directory.archive, found.choice.chain, data, options)
-    whole_files.write(note, goal)
+    archive, contents = found.directory.archive, found.directory.contents
+    choice, limit = fallback.restore(archive, contents, target, (found.choice, found.limit), data, options)
+    whole_files.write(note, _goal(choice, target))
+    return replace(found, choice=choice, limit=limit)
+
+
+def _goal(choice: Choice, target: Target) -> str:
+    last = choice.chain[-1]
+    return f"{last.name} of {last.system_identifier}, up to {'' if target.inclusive else 'before '}{target}"
 
 
 def _is_on(timeline: Timeline, state: Mapping[str, str]) -> bool:

@@ -137,12 +137,10 @@ def _examine(environment: Environment, source: Source, data: Path) -> Count:
     newest = source.contents.backups[-1]
     await_wal(source.archive, newest, source.contents.segment_size, WAL_TIMEOUT)
     contents = replace(read_contents(source.archive), backups=source.contents.backups)
-    answer = target_search.find(source.archive, contents, Target())
+    answer = target_search.find(source.archive, contents, Target(backup=newest.name))
     if isinstance(answer, Impossible):
         raise Unsound(answer.reason)
     choice, limit = answer
-    if choice.chain[-1].name != newest.name:
-        raise Unsound("a backup that it is based on is missing")
     data.mkdir(mode=0o700, parents=True, exist_ok=True)
     headroom = Headroom(data, has_member=bool(major_of(environment.paths.data)))
     # If the size is not certain, the restore itself finds out.

@@ -23,6 +23,7 @@ from pgarchive.errors import ArchiveError, Damaged, Refused
 from pgarchive.locate import periods
 from pgarchive.ownership import record
 from pgarchive.store import open_store
+from pgarchive.survey import survey
 from pgherd_instance.config import machine, wal_environment
 from pgherd_instance.config.environment import Environment, parse, with_secret_files
 from pgherd_instance.system import signals, user
@@ -73,7 +74,8 @@ def _entries(environment: Environment, suffix: str) -> Iterator[tuple[datetime, 
     catalog.require_readable()
     for (major, variables), directory in zip(places.values(), catalog.directories, strict=True):
         if found := directory.contents.backups and backups.described(directory.archive):
-            windows = [backups.describe_window(window) for window in all_windows(directory.contents)]
+            surveyed = survey(directory.archive, directory.contents)
+            windows = [backups.describe_window(window) for window in all_windows(surveyed)]
             entry = {"uid": suffix.strip("/"), "major": major, "backups": found, "windows": windows}
             about = {"location": _location(environment, variables), "history": catalog.history.document}
             yield _last_use(directory), {**entry, **_ownership(environment, variables), **about}

@@ -102,7 +102,7 @@ def from_archive(arguments: Sequence[str]) -> int:
             copy.require(str(choice.chain[-1].major))
             with copy_progress.reporting(options.datadir, f"restoring {choice.chain[-1].name}"):
                 how = restore.Options(threads=restore.threads_of(found.directory.variables))
-                archive_copy.restore_files(copy.layout, copy.layout.data, target, found, how)
+                found = archive_copy.restore_files(copy.layout, copy.layout.data, target, found, how)
                 progress.say(f"replaying the WAL up to {limit}")
                 _replay(found, copy)
             copy.complete()

@@ -86,7 +86,7 @@ def restore_data(layout: InstanceLayout, target_time: str) -> int:
 def _restore(layout: InstanceLayout, target: Target, found: Found) -> None:
     headroom, variables = Headroom(layout.root), found.directory.variables
     try:
-        archive_copy.restore_files(layout, layout.new, target, found, headroom.restore_options(variables))
+        found = archive_copy.restore_files(layout, layout.new, target, found, headroom.restore_options(variables))
         with (
             archive_copy.replaying(found, layout.new) as recovery,
             headroom.watching(layout.new),

@@ -69,7 +69,9 @@ def test_a_pending_backup_waits_for_the_server_and_is_taken_once_even_if_nothing
             sentinels = [name for name in storage.objects if name.endswith("_sentinel.json")]
             for name, year in zip(sentinels, (2020, 2021), strict=True):
                 document = json.loads(storage.objects[name])
-                storage.objects[name] = json.dumps({**document, "FinishTime": f"{year}-01-02T03:04:05Z"}).encode()
+                storage.objects[name] = json.dumps(
+                    {**document, "Checksum": None, "FinishTime": f"{year}-01-02T03:04:05Z"}
+                ).encode()
             storage.faults = Faults(keeps=True)
             desired.touch()
             subprocess.run(command, env=environment, check=True)

@@ -54,7 +54,7 @@ def options(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> list[str]:
         ("2026-12-17T07:25:22", "is not a timestamp with a time zone"),
         (
             "2026-12-17T07:00:00Z",
-            r"no backup was finished before .*; the nearest possible target is 2026-12-17 07:25:20",
+            r"no backup was finished before .*; the nearest possible target is 2026-12-17T07:25:20",
         ),
     ],
 )

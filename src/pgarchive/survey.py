@@ -1,0 +1,198 @@
+"""Finds out what the present objects and keys can restore, without downloading a backup.
+
+A backup costs one listing and a few small reads, and so does the WAL up to the next backup. Only the newest WAL is read
+completely. A changed byte elsewhere shows in :mod:`pgarchive.verify`, in a proof, or during a restore.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, replace
+from datetime import datetime
+from functools import cache, partial
+from itertools import pairwise
+
+from pgarchive import proof
+from pgarchive.archive import REQUESTS_AT_ONCE, Archive
+from pgarchive.contents import Contents, Run
+from pgarchive.encryption import HEAD
+from pgarchive.errors import Damaged, Missing, Refused
+from pgarchive.listed_parts import SHOWN, ListedParts
+from pgarchive.names import WAL_DIRECTORY, BackupName, Segment, Timeline
+from pgarchive.sentinel import Backup
+from pgarchive.store import StoredObject
+from pgarchive.wal_reader import UnreadableWal, WalReader
+
+SAMPLES = 8
+"""WAL files between two backups whose key is checked. Keys change rarely, and a backup follows each change."""
+
+
+@dataclass(frozen=True)
+class _Finding:
+    """The state of one backup, without regard to its chain. ``key`` is the fingerprint of the key that reads it."""
+
+    flaw: str = ""
+    doubt: str = ""
+    key: str = ""
+    lists_files: bool = True
+
+
+def survey(archive: Archive, contents: Contents, timeline: int | None = None) -> Contents:
+    """Return the contents with their flaws and their true ends, along one timeline or all. Raises Unavailable."""
+    contents = survey_backups(archive, contents)
+    stretches = [stretch for along in _timelines(contents, timeline) for stretch in _stretches(contents, along)]
+    with ThreadPoolExecutor(REQUESTS_AT_ONCE, "survey") as threads:
+        found = threads.map(lambda stretch: _first_unreadable(archive, contents, *stretch), stretches)
+        unreadable = {**contents.unreadable, **dict(filter(None, found))}
+    return with_ends(archive, replace(contents, unreadable=unreadable), timeline)
+
+
+def survey_backups(archive: Archive, contents: Contents) -> Contents:
+    """Like :func:`survey`, without the WAL."""
+    with ThreadPoolExecutor(REQUESTS_AT_ONCE, "survey") as threads:
+        findings = threads.map(partial(_examine, archive), contents.backups)
+        found = dict(zip(contents.by_name, findings, strict=True))
+    flaws = {name: one.flaw for name, one in found.items() if one.flaw}
+    for backup in contents.backups:
+        for name in (backup.name, backup.parent.name) if backup.parent else ():
+            if name in found and not found[name].lists_files:
+                flaws.setdefault(backup.name, f"{name} lacks files_metadata.json in the archive")
+    return replace(
+        contents,
+        flaws=flaws,
+        doubts={name: one.doubt for name, one in found.items() if one.doubt},
+        earlier_key=frozenset(name for name, one in found.items() if one.key not in ("", archive.codec.fingerprint)),
+    )
+
+
+def _examine(archive: Archive, backup: Backup) -> _Finding:
+    directory = f"{BackupName.parse(backup.name).directory}/"
+    try:
+        objects = {one.name.removeprefix(directory): one for one in archive.store.tree(directory.rstrip("/"))}
+        parts = [stored for name, stored in objects.items() if name.startswith("tar_partitions/")]
+        _require_parts(archive, backup, parts, is_ours=bool(backup.key) or "backup_manifest" in objects)
+        key = _key_of(archive, min(parts, key=lambda part: part.size), backup.key)
+    except (Damaged, Missing, Refused) as error:
+        return _Finding(flaw=str(error))
+    doubt = _failed_proof(archive, backup) if proof.DOCUMENT in objects else ""
+    return _Finding(doubt=doubt, key=key, lists_files=backup.version < 2 or "files_metadata.json" in objects)
+
+
+def _require_parts(archive: Archive, backup: Backup, parts: Sequence[StoredObject], *, is_ours: bool) -> None:
+    """Raise Damaged if a part is missing or cut off. The long list of files is read only if the sizes do not add up."""
+    size = sum(part.size for part in parts)
+    if not parts:
+        raise Damaged(f"{backup.name} has no files in the archive")
+    if size == backup.compressed_size:
+        return
+    missing = ListedParts(archive, backup).missing(parts)
+    for name in ("pg_control.tar", "backup_label.tar") if is_ours else ():
+        if not any(f"/{name}" in part.name for part in parts):
+            missing.append(name)
+    if missing:
+        raise Damaged(f"{backup.name} lacks {', '.join(missing[:SHOWN])} in the archive")
+    if is_ours and size < backup.compressed_size:
+        raise Damaged(f"the parts of {backup.name} have {size} bytes instead of {backup.compressed_size}")
+
+
+def _failed_proof(archive: Archive, backup: Backup) -> str:
+    try:
+        result = proof.read(archive, backup.name)
+    except (Damaged, Refused) as error:
+        return f"the proof of {backup.name} cannot be read: {error}"
+    return f"the proof of {backup.name} failed: {result.problem}" if result and result.problem else ""
+
+
+def _key_of(archive: Archive, stored: StoredObject, recorded: str = "") -> str:
+    """Return the fingerprint of the key that reads an object. Raises Damaged, Missing, Unavailable."""
+    head = b"".join(archive.store.read(stored.name, 0, min(HEAD, stored.size)))
+    key = archive.codec.key_of(stored.name, head, recorded)
+    if stored.size <= HEAD and not archive.codec.is_write_only:
+        # This also tries the pass phrase of an OpenPGP key.
+        deque(archive.codec.decode(stored.name, [head]), maxlen=0)
+    return key
+
+
+def _timelines(contents: Contents, number: int | None) -> Iterable[Timeline]:
+    return contents.latest_timelines if number is None else [contents.timeline(number)]
+
+
+def _useful_runs(contents: Contents, timeline: Timeline) -> dict[Run, list[Backup]]:
+    """Return the runs in which a restore can begin, each with its sound backups, oldest first."""
+    runs, found = contents.runs(timeline), dict[Run, list[Backup]]()
+    for backup in contents.backups:
+        run = contents.run_of(backup, runs)
+        if run and contents.chain(backup) and timeline.includes(backup.timeline, backup.finish_lsn):
+            found.setdefault(run, []).append(backup)
+    return found
+
+
+def _stretches(contents: Contents, timeline: Timeline) -> Iterator[tuple[Timeline, range]]:
+    """Yield the numbers of the segments from the start of each backup to that of the next, also of a flawed one."""
+    starts = {backup.start_lsn // contents.segment_size for backup in contents.backups}
+    for run, backups in _useful_runs(contents, timeline).items():
+        first = min(backup.start_lsn for backup in backups) // contents.segment_size
+        bounds = sorted(start for start in starts if first <= start <= run.last.number)
+        for start, end in pairwise([*bounds, run.last.number + 1]):
+            yield timeline, range(start, end)
+
+
+def _first_unreadable(
+    archive: Archive, contents: Contents, timeline: Timeline, numbers: range
+) -> tuple[str, str] | None:
+    """Return the name and the problem of the first segment that no key reads. Recovery cannot get to later ones."""
+    segment = partial(timeline.segment, size=contents.segment_size)
+    problem = cache(lambda number: _problem_of(archive, segment(number)))
+    number = first_failing(numbers, lambda number: bool(problem(number)))
+    return None if number is None else (str(segment(number)), problem(number))
+
+
+def first_failing(numbers: range, fails: Callable[[int], bool]) -> int | None:
+    """Try evenly spaced samples, including both ends, and return where the first failure among them begins. Pure."""
+    passed = 0
+    for sample in sorted({(len(numbers) - 1) * step // (SAMPLES - 1) for step in range(SAMPLES)}):
+        if fails(numbers[sample]):
+            return numbers[bisect_left(numbers, True, passed, sample, key=fails)]
+        passed = sample + 1
+    return None
+
+
+def _problem_of(archive: Archive, segment: Segment) -> str:
+    try:
+        stored = next(filter(None, map(archive.store.stat, archive.codec.names(f"{WAL_DIRECTORY}/{segment}"))), None)
+        if stored is None:
+            return f"the archive lacks the WAL file {segment}"
+        _key_of(archive, stored)
+    except (Damaged, Missing, Refused) as error:
+        return str(error)
+    return ""
+
+
+def with_ends(archive: Archive, contents: Contents, timeline: int | None = None) -> Contents:
+    """Return the contents with the time up to which each run has all commits. Raises Unavailable.
+
+    With only a public key, nothing can be read, and the upload times remain.
+    """
+    while not archive.codec.is_write_only:
+        try:
+            ends = {
+                run.missing: _end(WalReader(archive, contents, along, run), backups[-1])
+                for along in _timelines(contents, timeline)
+                for run, backups in _useful_runs(contents, along).items()
+            }
+        except UnreadableWal as error:
+            contents = error.contents
+        else:
+            return replace(contents, ends=ends)
+    return contents
+
+
+def _end(reader: WalReader, newest: Backup) -> datetime:
+    first = newest.start_lsn // reader.contents.segment_size
+    for number in reversed(range(first, reader.run.numbers.stop)):
+        if latest := max((mark.time for mark in reader.marks(number)), default=None):
+            return max(latest, newest.finished)
+    return newest.finished
