@@ -148,7 +148,7 @@ async def try_login(tunnel: Tunnel) -> None:
     """Find out what the login can do. Raises PgherdError if it does not work."""
     try:
         keywords = tunnel.keywords | {"sslmode": "allow", "connect_timeout": 30}
-        async with await psycopg.AsyncConnection.connect(**keywords) as connection:
+        async with await psycopg.AsyncConnection.connect(**keywords, autocommit=True) as connection:
             tunnel.is_plain = not connection.pgconn.ssl_in_use
             tunnel.can_probe = await _can_probe(connection)
             tunnel.doubt = await _danger_of_extensions(connection)
