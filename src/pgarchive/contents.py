@@ -93,6 +93,8 @@ class Contents:
     """The problem of each backup that cannot be restored."""
     doubts: Mapping[str, str] = field(default_factory=dict)
     """The problem of each backup whose data is corrupt. It is still better than none."""
+    denied: frozenset[str] = frozenset()
+    """Those of the problems above that are the store's refusals, and no damage."""
     earlier_key: frozenset[str] = frozenset()
     """The backups that only an earlier key reads."""
     ends: Mapping[Segment, datetime] = field(default_factory=dict)

@@ -58,7 +58,8 @@ class Draft:
         self._maker = f"{name.directory}/{MAKER}"
         self._numbers = itertools.count(1)
         self._lock = threading.Lock()
-        self._plain = self._stored = self._data = 0
+        self._plain = self._data = 0
+        self._stored: dict[str, int] = {}
         self._may_exist = False
 
     def __enter__(self) -> Self:
@@ -124,7 +125,7 @@ class Draft:
         self._archive.store.write(f"{self._directory}/{name}", encoded if repeatable else iter(encoded))
         with self._lock:
             self._plain += encoded.plain.size
-            self._stored += encoded.stored.size
+            self._stored[name] = encoded.stored.size
 
     def complete(
         self, backup: Backup, control: bytes, stopped: Stopped, server_manifest: Iterable[bytes] | None = None
@@ -141,7 +142,7 @@ class Draft:
         backup = replace(
             backup,
             uncompressed_size=self._plain,
-            compressed_size=self._stored,
+            compressed_size=sum(self._stored.values()),
             catalog_size=self._data,
             key=self._archive.codec.fingerprint,
             files_checksum=self._store_list_of_files(),
@@ -163,7 +164,7 @@ class Draft:
 
         def pieces() -> Iterator[bytes]:
             nonlocal checksum
-            for piece in sentinel.files_document(self.ledger.files(), self.ledger.names()):
+            for piece in sentinel.files_document(self.ledger.files(), self.ledger.names(), self._stored):
                 checksum = zlib.crc32(piece, checksum)
                 yield piece
 

@@ -5,6 +5,7 @@ A server starts even if all files of a table are missing, so a restore compares 
 
 from __future__ import annotations
 
+import contextlib
 import zlib
 from collections import deque
 from collections.abc import Iterable, Iterator
@@ -39,6 +40,14 @@ class ListedParts:
         present = {_stem(part.name) for part in stored}
         return [name for name in self._names if _stem(name) not in present]
 
+    def cut_off(self, stored: Iterable[StoredObject]) -> Iterator[str]:
+        """Yield the problem of each part that is shorter than recorded."""
+        with contextlib.suppress(Missing, ValueError):
+            sizes = sentinel.read_sizes(list_of_files(self._archive, self._backup))
+            for part in stored:
+                if part.size < (size := sizes.get(part.name.rpartition("/")[2], 0)):
+                    yield f"{part.name} has {part.size} bytes instead of {size}"
+
     def check(self, part: str, found: frozenset[str]) -> None:
         """Raise Damaged if a file that is listed for this part was not found in it."""
         if self._hashes.get(_stem(part)) in (None, hash(found)):
@@ -55,18 +64,22 @@ class ListedParts:
         except Missing:
             return
         except (ValueError, TypeError, AttributeError) as error:
-            raise Damaged(f"the list of files of {self._backup.name} cannot be read: {error}") from None
+            raise Damaged(f"{_document(self._backup)} cannot be read: {error}") from None
 
 
 def list_of_files(archive: Archive, backup: Backup) -> Iterator[bytes]:
     """Yield the document that lists a backup's files. Raises Missing, Unavailable, and at its end Damaged."""
-    name, checksum = BackupName.parse(backup.name), 0
-    document = name.sentinel if backup.version < 2 else f"{name.directory}/files_metadata.json"
+    document, checksum = _document(backup), 0
     for piece in archive.store.read(document):
         checksum = zlib.crc32(piece, checksum)
         yield piece
     if backup.files_checksum not in (None, checksum):
         raise Damaged(f"{document} does not match its checksum")
+
+
+def _document(backup: Backup) -> str:
+    name = BackupName.parse(backup.name)
+    return name.sentinel if backup.version < 2 else f"{name.directory}/files_metadata.json"
 
 
 def _stem(part: str) -> str:

@@ -288,12 +288,22 @@ def read_parts(chunks: Iterable[bytes]) -> Iterator[tuple[str, frozenset[str]]]:
             yield name, frozenset(file.strip("/") for file in files)
 
 
-def files_document(files: Iterable[File], parts: Iterable[tuple[str, Iterable[str]]]) -> Iterator[bytes]:
+def read_sizes(chunks: Iterable[bytes]) -> Mapping[str, int]:
+    """Return the stored size of each tar, from the same document. Older backups and those of WAL-G have none."""
+    return dict(json_stream.entries(chunks, "TarSizes"))
+
+
+def files_document(
+    files: Iterable[File], parts: Iterable[tuple[str, Iterable[str]]], sizes: Mapping[str, int] | None = None
+) -> Iterator[bytes]:
     """``files_metadata.json``, piece by piece. ``parts`` has the name of each tar and the files in it."""
     yield b'{"Files":{'
     yield from _pairs((f"/{file.name}", _facts(file)) for file in files)
     yield b'},"TarFileSets":{'
     yield from _pairs((part, [f"/{name}" for name in names]) for part, names in parts)
+    if sizes:
+        yield b'},"TarSizes":{'
+        yield from _pairs(sizes.items())
     yield b"}}"
 
 

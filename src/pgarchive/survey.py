@@ -19,7 +19,7 @@ from pgarchive import proof
 from pgarchive.archive import REQUESTS_AT_ONCE, Archive
 from pgarchive.contents import Contents, Run
 from pgarchive.encryption import HEAD
-from pgarchive.errors import Damaged, Missing, Refused
+from pgarchive.errors import ArchiveError, Damaged, Missing, Refused
 from pgarchive.listed_parts import SHOWN, ListedParts
 from pgarchive.names import WAL_DIRECTORY, BackupName, Segment, Timeline
 from pgarchive.sentinel import Backup
@@ -34,7 +34,7 @@ SAMPLES = 8
 class _Finding:
     """The state of one backup, without regard to its chain. ``key`` is the fingerprint of the key that reads it."""
 
-    flaw: str = ""
+    flaw: ArchiveError | None = None
     doubt: str = ""
     key: str = ""
     lists_files: bool = True
@@ -46,8 +46,10 @@ def survey(archive: Archive, contents: Contents, timeline: int | None = None) ->
     stretches = [stretch for along in _timelines(contents, timeline) for stretch in _stretches(contents, along)]
     with ThreadPoolExecutor(REQUESTS_AT_ONCE, "survey") as threads:
         found = threads.map(lambda stretch: _first_unreadable(archive, contents, *stretch), stretches)
-        unreadable = {**contents.unreadable, **dict(filter(None, found))}
-    return with_ends(archive, replace(contents, unreadable=unreadable), timeline)
+        errors = dict(filter(None, found))
+    unreadable = {**contents.unreadable, **{name: str(error) for name, error in errors.items()}}
+    denied = contents.denied | _denied(errors.values())
+    return with_ends(archive, replace(contents, unreadable=unreadable, denied=denied), timeline)
 
 
 def survey_backups(archive: Archive, contents: Contents) -> Contents:
@@ -55,7 +57,7 @@ def survey_backups(archive: Archive, contents: Contents) -> Contents:
     with ThreadPoolExecutor(REQUESTS_AT_ONCE, "survey") as threads:
         findings = threads.map(partial(_examine, archive), contents.backups)
         found = dict(zip(contents.by_name, findings, strict=True))
-    flaws = {name: one.flaw for name, one in found.items() if one.flaw}
+    flaws = {name: str(one.flaw) for name, one in found.items() if one.flaw}
     for backup in contents.backups:
         for name in (backup.name, backup.parent.name) if backup.parent else ():
             if name in found and not found[name].lists_files:
@@ -63,9 +65,14 @@ def survey_backups(archive: Archive, contents: Contents) -> Contents:
     return replace(
         contents,
         flaws=flaws,
+        denied=_denied(one.flaw for one in found.values()),
         doubts={name: one.doubt for name, one in found.items() if one.doubt},
         earlier_key=frozenset(name for name, one in found.items() if one.key not in ("", archive.codec.fingerprint)),
     )
+
+
+def _denied(errors: Iterable[ArchiveError | None]) -> frozenset[str]:
+    return frozenset(str(error) for error in errors if isinstance(error, Refused))
 
 
 def _examine(archive: Archive, backup: Backup) -> _Finding:
@@ -74,9 +81,10 @@ def _examine(archive: Archive, backup: Backup) -> _Finding:
         objects = {one.name.removeprefix(directory): one for one in archive.store.tree(directory.rstrip("/"))}
         parts = [stored for name, stored in objects.items() if name.startswith("tar_partitions/")]
         _require_parts(archive, backup, parts, is_ours=bool(backup.key) or "backup_manifest" in objects)
-        key = _key_of(archive, min(parts, key=lambda part: part.size), backup.key)
+        small = min(parts, key=lambda part: ("/backup_label." not in part.name, part.size))
+        key = _key_of(archive, small, backup.key)
     except (Damaged, Missing, Refused) as error:
-        return _Finding(flaw=str(error))
+        return _Finding(flaw=error)
     doubt = _failed_proof(archive, backup) if proof.DOCUMENT in objects else ""
     return _Finding(doubt=doubt, key=key, lists_files=backup.version < 2 or "files_metadata.json" in objects)
 
@@ -88,14 +96,16 @@ def _require_parts(archive: Archive, backup: Backup, parts: Sequence[StoredObjec
         raise Damaged(f"{backup.name} has no files in the archive")
     if size == backup.compressed_size:
         return
-    missing = ListedParts(archive, backup).missing(parts)
+    listed = ListedParts(archive, backup)
+    missing = listed.missing(parts)
     for name in ("pg_control.tar", "backup_label.tar") if is_ours else ():
         if not any(f"/{name}" in part.name for part in parts):
             missing.append(name)
     if missing:
         raise Damaged(f"{backup.name} lacks {', '.join(missing[:SHOWN])} in the archive")
     if is_ours and size < backup.compressed_size:
-        raise Damaged(f"the parts of {backup.name} have {size} bytes instead of {backup.compressed_size}")
+        in_all = f"the parts of {backup.name} have {size} bytes instead of {backup.compressed_size}"
+        raise Damaged(next(listed.cut_off(parts), in_all))
 
 
 def _failed_proof(archive: Archive, backup: Backup) -> str:
@@ -142,12 +152,12 @@ def _stretches(contents: Contents, timeline: Timeline) -> Iterator[tuple[Timelin
 
 def _first_unreadable(
     archive: Archive, contents: Contents, timeline: Timeline, numbers: range
-) -> tuple[str, str] | None:
+) -> tuple[str, ArchiveError] | None:
     """Return the name and the problem of the first segment that no key reads. Recovery cannot get to later ones."""
     segment = partial(timeline.segment, size=contents.segment_size)
     problem = cache(lambda number: _problem_of(archive, segment(number)))
     number = first_failing(numbers, lambda number: bool(problem(number)))
-    return None if number is None else (str(segment(number)), problem(number))
+    return (str(segment(number)), error) if number is not None and (error := problem(number)) else None
 
 
 def first_failing(numbers: range, fails: Callable[[int], bool]) -> int | None:
@@ -160,15 +170,15 @@ def first_failing(numbers: range, fails: Callable[[int], bool]) -> int | None:
     return None
 
 
-def _problem_of(archive: Archive, segment: Segment) -> str:
+def _problem_of(archive: Archive, segment: Segment) -> ArchiveError | None:
     try:
         stored = next(filter(None, map(archive.store.stat, archive.codec.names(f"{WAL_DIRECTORY}/{segment}"))), None)
         if stored is None:
-            return f"the archive lacks the WAL file {segment}"
+            return Missing(f"the archive lacks the WAL file {segment}")
         _key_of(archive, stored)
     except (Damaged, Missing, Refused) as error:
-        return str(error)
-    return ""
+        return error
+    return None
 
 
 def with_ends(archive: Archive, contents: Contents, timeline: int | None = None) -> Contents:

@@ -16,6 +16,7 @@ from functools import cache, partial
 from pgarchive.archive import Archive
 from pgarchive.choose import Choice, Impossible, Target, choose
 from pgarchive.contents import Contents
+from pgarchive.errors import Refused
 from pgarchive.names import is_history
 from pgarchive.sentinel import Backup
 from pgarchive.survey import survey, with_ends
@@ -45,7 +46,11 @@ class _Scan:
 
 def find(archive: Archive, contents: Contents, target: Target) -> Answer | Impossible:
     """Find the way to a target that avoids all damage which shows without a download. Raises Unavailable."""
-    return find_in_surveyed(archive, survey(archive, contents, target.timeline), target)
+    contents = survey(archive, contents, target.timeline)
+    answer = find_in_surveyed(archive, contents, target)
+    if isinstance(answer, Impossible) and any(problem in answer.reason for problem in contents.denied):
+        raise Refused(answer.reason)
+    return answer
 
 
 def find_in_surveyed(archive: Archive, contents: Contents, target: Target) -> Answer | Impossible:

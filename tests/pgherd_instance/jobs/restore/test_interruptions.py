@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import subprocess
 from pathlib import Path
 
@@ -21,7 +20,6 @@ def test_an_outage_and_a_restart_repeat_nothing(pods: Pods) -> None:
     (pod,), place = archived(pods, "again", 1)
     archive, layout = Path(place["WALG_FILE_PREFIX"]), VolumeLayout(pod.data)
     pod.sql("CREATE TABLE early ()")
-    segment = pod.sql("SELECT pg_walfile_name(pg_switch_wal())")
     moment = spoiled(pod)
     (last_part,) = archive.glob("basebackups_005/*/tar_partitions/pg_control*")
     last_part.chmod(0)
@@ -32,16 +30,15 @@ def test_an_outage_and_a_restart_repeat_nothing(pods: Pods) -> None:
     witness = layout.new / "witness"
     witness.touch()
 
-    # Reading from a pipe blocks the replay.
-    (stored,) = archive.glob(f"wal_005/{segment}*")
-    aside = stored.rename(pods.folder / "aside")
-    os.mkfifo(stored)
+    settings = layout.new / "postgresql.auto.conf"
+    usual = settings.read_text()
+    settings.write_text(f"{usual}recovery_min_apply_delay = '1h'\n")
     script = f"{pod.root}/scripts/inplace_upgrade.py"
     job = pod.begin(f"PGVERSION={MAJOR}", "python3", script, "1", "--past", moment)
     wait("it replays", lambda: (layout.new / "postmaster.pid").exists(), pod)
     pod.end()
     job.wait()
-    aside.replace(stored)
+    settings.write_text(usual)
     pod.start()
     wait("the current data serves", lambda: pod.is_primary() and rows(pod) == "0", pod)
     restore_to(pod, moment)
