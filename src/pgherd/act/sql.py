@@ -157,7 +157,8 @@ async def _run(conn: Connection, step: SqlStep) -> None:
         case InstallLookup():
             closed = statements.close_schema(step.schema, step.intruders)
             await execute_together(
-                conn, [*closed, *statements.install_lookup(step.schema, step.role, recreate=step.drop_first)]
+                conn,
+                [*closed, *statements.install_lookup(step.schema, step.role, step.source, recreate=step.drop_first)],
             )
         case CreatePublication():
             await _create_publication(conn, step)

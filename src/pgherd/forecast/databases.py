@@ -227,7 +227,7 @@ def _inside(draft: Draft, contents: Contents, step: ContentStep) -> Contents:
         case InstallLookup():
             function = FunctionFacts(
                 language=pooler_lookup.LANGUAGE,
-                source=pooler_lookup.SOURCE,
+                source=step.source,
                 definer=True,
                 settings=pooler_lookup.SETTINGS,
                 signature=pooler_lookup.SIGNATURE,

@@ -8,7 +8,7 @@ import msgspec
 
 from pgherd.desired.advice.notice import Notice
 from pgherd.desired.context import Context
-from pgherd.desired.patroni.member_settings import certificate_roles
+from pgherd.desired.databases.client_certificates import certificate_roles
 from pgherd.desired.poolers.settings import pooler_section
 from pgherd.errors import Fault
 from pgherd.facts.member_settings import knows_settings

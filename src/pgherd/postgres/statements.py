@@ -166,7 +166,7 @@ def close_schema(schema: str, intruders: Iterable[str]) -> Iterator[sql.Composed
         yield sql.SQL("REVOKE ALL ON SCHEMA {} FROM {}").format(sql.Identifier(schema), sql.Identifier(intruder))
 
 
-def install_lookup(schema: str, role: str, *, recreate: bool) -> tuple[sql.Composed, ...]:
+def install_lookup(schema: str, role: str, source: str, *, recreate: bool) -> tuple[sql.Composed, ...]:
     """Install the poolers' lookup function. Idempotent.
 
     Run in one transaction, because PUBLIC may call a new function until that is revoked.
@@ -176,7 +176,7 @@ def install_lookup(schema: str, role: str, *, recreate: bool) -> tuple[sql.Compo
         "function": sql.Identifier(schema, pooler_lookup.FUNCTION),
         "role": sql.Identifier(role),
         "language": sql.Identifier(pooler_lookup.LANGUAGE),
-        "source": sql.Literal(pooler_lookup.SOURCE),
+        "source": sql.Literal(source),
     }
     texts = [
         sql.SQL("CREATE SCHEMA IF NOT EXISTS {schema}"),

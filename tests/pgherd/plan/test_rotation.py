@@ -266,3 +266,14 @@ def test_a_crash_after_any_step_gives_the_same_result(spec: dict[str, Any]) -> N
         assert secret(world, role)["username"] == ("app260601" if spec is BY_LOGIN else role), survived
         assert secret(world, role).keys() == {"username", "nextRotation"}, survived
         assert lines(plan_cluster(world.cluster)) == [], survived
+
+
+def test_a_required_certificate_ends_all_passwords_of_the_role() -> None:
+    world = running(
+        {"enableServerCertificate": True, "enableConnectionPooler": True, "clientCertificates": {"app": {}}}
+    )
+    write(world, username="app260301", nextRotation="2026-05-30T12:00:00Z")
+    has(world, previous("app260201"))
+    assert {"alter role/app260201: NOLOGIN", "alter role/app260301: NOLOGIN"} <= set(happens(world))
+    assert secret(world)["username"] == "app"
+    assert "NOT IN ('app')" in world.observed.catalogs.contents["postgres"].lookup.function.source

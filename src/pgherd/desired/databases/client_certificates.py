@@ -52,6 +52,11 @@ def client_certificates(ctx: Context) -> DesiredCertificates:
     )
 
 
+def certificate_roles(ctx: Context) -> list[str]:
+    """Return the roles that must not log in with a password."""
+    return [one.secret.role for one in client_certificates(ctx).certificates if one.is_required]
+
+
 def desired_client_secret(ctx: Context, secret: RoleSecret) -> Manifest:
     """Return the Secret with its connection strings. The certificate and its key are added when they are issued."""
     manifest = tls_secret(ctx, client_certificate_secret(ctx.name, secret.role), {CLIENT_CERTIFICATE: "true"})

@@ -13,10 +13,12 @@ Invariants:
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from pgherd.api.manifest.pooler import SCHEMA_FIX, UNUSABLE_SCHEMA, lookup_schema
 from pgherd.desired.context import Context
+from pgherd.desired.databases.client_certificates import certificate_roles
 from pgherd.desired.poolers.settings import pooler_user, poolers
 from pgherd.errors import Fault
 
@@ -36,10 +38,11 @@ is withheld, because a client could otherwise reuse an existing server connectio
 
 @dataclass(frozen=True)
 class DesiredLookup:
-    """The lookup function that every database needs in ``schema``, for ``role``."""
+    """The lookup function that every database needs in ``schema``, for ``role``. ``source`` is its body."""
 
     schema: str
     role: str
+    source: str = SOURCE
 
 
 def desired_lookup(ctx: Context) -> DesiredLookup | Fault | None:
@@ -53,4 +56,10 @@ def desired_lookup(ctx: Context) -> DesiredLookup | Fault | None:
     if usable is None:
         path = "spec.connectionPooler.schema" if own else "option connection_pooler.connection_pooler_schema"
         return Fault(path, UNUSABLE_SCHEMA, SCHEMA_FIX, schema)
-    return DesiredLookup(usable, pooler_user(ctx))
+    return DesiredLookup(usable, pooler_user(ctx), _source(certificate_roles(ctx)))
+
+
+def _source(withheld: Sequence[str]) -> str:
+    """Withhold the passwords of roles that need a certificate, like expired ones."""
+    names = ", ".join("'{}'".format(name.replace("'", "''")) for name in withheld)
+    return f"{SOURCE}   AND s.usename NOT IN ({names})\n" if names else SOURCE

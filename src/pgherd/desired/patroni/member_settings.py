@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from pgherd.desired.context import Context
-from pgherd.desired.databases.client_certificates import client_certificates
+from pgherd.desired.databases.client_certificates import certificate_roles
 from pgherd.facts.member_settings import present_settings
 from pgjobs.member_settings import CERTIFICATE_ROLES, SECTION, STOP_AT, ZONES
 
@@ -21,10 +21,6 @@ def member_settings_change(ctx: Context, effective: Mapping[str, Any]) -> dict[s
     }
     change = {key: value for key, value in desired.items() if present.get(key) != value}
     return {SECTION: change} if change else {}
-
-
-def certificate_roles(ctx: Context) -> list[str]:
-    return [one.secret.role for one in client_certificates(ctx).certificates if one.is_required]
 
 
 def _stop(ctx: Context, present: str | None) -> str | None:

@@ -41,18 +41,19 @@ def lookup_changes(lookup: DesiredLookup, catalogs: Catalogs, *, role_comes: boo
     for name, contents in sorted(catalogs.contents.items()):
         if isinstance(contents, Unknown):
             yield Blocked(f"the poolers' lookup function in database/{name}", contents.reason, read_again=True)
-        elif contents.lookup is not None and (problem := _problem(contents.lookup)):
+        elif contents.lookup is not None and (problem := _problem(contents.lookup, lookup.source)):
             yield InstallLookup(
                 reason=f"{problem}; poolers need it to look up passwords",
                 database=name,
                 schema=lookup.schema,
                 role=lookup.role,
+                source=lookup.source,
                 drop_first=_is_in_the_way(contents.lookup.function),
                 intruders=contents.lookup.intruders,
             )
 
 
-def _problem(facts: LookupFacts) -> str:
+def _problem(facts: LookupFacts, source: str) -> str:
     function = facts.function
     if facts.intruders:
         return f"{', '.join(facts.intruders)} could replace the function"
@@ -61,7 +62,7 @@ def _problem(facts: LookupFacts) -> str:
     if _is_in_the_way(function):
         return "the existing function with this name is not the operator's"
     attributes = (function.language, function.source, function.settings, function.definer)
-    if attributes != (pooler_lookup.LANGUAGE, pooler_lookup.SOURCE, pooler_lookup.SETTINGS, True):
+    if attributes != (pooler_lookup.LANGUAGE, source, pooler_lookup.SETTINGS, True):
         return "the function differs from this release's definition"
     if function.public:
         return "PUBLIC may call the function"

@@ -15,6 +15,7 @@ from collections.abc import Iterator
 from datetime import datetime
 
 from pgherd.desired.context import Credential, NextLogin
+from pgherd.desired.databases.client_certificates import certificate_roles
 from pgherd.desired.databases.connection_keys import key_changes
 from pgherd.desired.databases.rotation import (
     NEXT_PASSWORD,
@@ -34,7 +35,7 @@ from pgherd.facts.config_and_storage import SecretObject
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.databases.roles import role_changes
 from pgherd.plan.databases.rotation_steps import DrawLogin, PublishLogin
-from pgherd.plan.databases.sql_steps import DropRole, HandOver, RoleStep
+from pgherd.plan.databases.sql_steps import AlterRole, DropRole, HandOver, RoleStep
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Manifest, PatchObject, Step
 
@@ -155,18 +156,27 @@ def _publish(cluster: Cluster, secret: RoleSecret, login: NextLogin) -> Step:
 
 
 def plan_expired_logins(cluster: Cluster) -> Iterator[Step | Blocked]:
-    """Drop the logins of earlier rotations that are older than the retention."""
+    """Drop the logins of earlier rotations that are older than the retention.
+
+    If their role needs a certificate, younger ones are disabled, because their passwords would bypass it.
+    """
     catalogs = cluster.observed.catalogs
     if not isinstance(catalogs, Catalogs):
         return
     oldest, logins = (cluster.now - retention(cluster.context)).date(), rotated_logins(catalogs.roles)
+    needs_certificate = frozenset(certificate_roles(cluster.context))
     for secret in cluster.role_secrets:
         credential = cluster.context.credentials.get(secret.role)
         if credential is None or credential.next_rotation is None:
             continue  # never rotated, so a role with a matching name is not ours
         for name in logins.get(secret.role, ()):
             login, made = catalogs.roles[name], login_date(secret.role, name)
-            if made and made < oldest and name not in cluster.roles.roles and login.is_member_of(secret.role):
+            if name in cluster.roles.roles or not login.is_member_of(secret.role):
+                continue
+            if secret.role in needs_certificate and "LOGIN" in login.flags:
+                reason = f"it is a previous login of role {secret.role}, which needs a certificate"
+                yield AlterRole(reason=reason, role=name, flags=("NOLOGIN",), method=cluster.roles.method)
+            elif made and made < oldest:
                 yield from _drop(login, secret.role)
 
 

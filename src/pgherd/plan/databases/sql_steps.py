@@ -13,6 +13,7 @@ from __future__ import annotations
 
 from dataclasses import asdict, dataclass, field
 
+from pgherd.desired.databases.pooler_lookup import SOURCE
 from pgherd.facts.catalogs import DatabaseLocale
 from pgherd.facts.secret import Secret
 from pgherd.plan.steps import Step
@@ -296,6 +297,7 @@ class InstallLookup(ContentStep):
 
     schema: str
     role: str
+    source: str = field(default=SOURCE, repr=False)
     drop_first: bool = False
     intruders: tuple[str, ...] = ()
 
