@@ -17,6 +17,7 @@ from dataclasses import dataclass, field
 
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.desired.patroni.current_parameters import current_parameters
+from pgherd.desired.patroni.server_parameters import CHOICES
 from pgherd.errors import Fenced, PgherdError
 from pgherd.facts.instances import Instance
 from pgherd.facts.key import Key
@@ -30,7 +31,7 @@ logger = logging.getLogger(__name__)
 
 CONTAINER = "postgres"
 TIMEOUT = 30.0
-MOST = 5
+MOST = 10
 """Maximum invalid parameters found per trial. PostgreSQL reports one at a time."""
 _TRIED = """
 backtrace_functions client_encoding createrole_self_grant datestyle debug_io_direct default_table_access_method
@@ -38,8 +39,8 @@ default_text_search_config lc_messages lc_monetary lc_numeric lc_time log_connec
 max_connections max_wal_size min_wal_size reserved_connections restrict_nonsystem_relation_kind shared_preload_libraries
 superuser_reserved_connections timezone timezone_abbreviations wal_consistency_checking
 """
-TRIED = frozenset(_TRIED.split())
-"""Names in lower case. Patroni corrects or leaves out other values that PostgreSQL would refuse."""
+TRIED = frozenset(_TRIED.split()) | CHOICES
+"""Names in lower case. Patroni does not check the first kind, and drops a wrong word, which resets the parameter."""
 CONNECTIONS = ("superuser_reserved_connections", "reserved_connections", "max_connections")
 LIBRARIES = ("shared_preload_libraries", "session_preload_libraries")
 # The first word of postmaster.opts is the program that runs. Before version 15, -C ends before it compares parameters.
@@ -64,6 +65,7 @@ _REFUSED = (
     re.compile(r'FATAL: +invalid value for parameter "(?P<name>[^"]+)"'),
     re.compile(r'FATAL: +"(?P<name>(?:min|max)_wal_size)" must be'),
 )
+_UNKNOWN = re.compile(r'FATAL: +unrecognized configuration parameter "(?P<name>[^"]+)"')
 _NO_CONNECTION = re.compile(r'postgres: "?superuser_reserved_connections"? .*must be less than')
 _NO_LIBRARY = re.compile(r'FATAL: +could not (?:access file|load library) "(?P<library>[^"]+)"')
 
@@ -148,6 +150,9 @@ async def refused_parameters(ask: Ask, parameters: Parameters, changed: frozense
         if not done.exit_code:
             break
         complaint = done.stderr.decode("utf-8", "replace")
+        if (unknown := _UNKNOWN.search(complaint)) and unknown["name"] in left:
+            del left[unknown["name"]]  # Patroni leaves it out, and an upgrade may need it
+            continue
         name, reason = _named(complaint, left, changed)
         if not name:
             logger.info("a trial of new parameters failed: %s", complaint.strip()[-300:])

@@ -11,7 +11,7 @@ from collections.abc import AsyncIterator, Sequence
 import pytest
 
 from pgherd.kube.execute import Executed
-from pgherd.observe.parameter_trial import Ask, _Answer, command, refused_parameters
+from pgherd.observe.parameter_trial import Ask, _Answer, _tried, command, refused_parameters
 from tests.pgherd.plan.worlds import LEADER, One, observed
 from tests.support.host.scratch import disk_folder
 from tests.support.servers.postgresql_server import Server, unprivileged
@@ -76,6 +76,15 @@ async def test_exactly_the_unusable_values_are_found(ask: Ask) -> None:
     assert await refused_parameters(ask, SOUND, frozenset(SOUND)) == {}
     # Values that the server already has are not blamed on this change.
     assert await refused_parameters(ask, sound | wrong, frozenset({"max_connections"})) == {}
+
+
+@pytest.mark.system
+async def test_a_word_that_patroni_would_drop_is_refused(ask: Ask) -> None:
+    """No version has both of the first two. A parameter that is unknown must not hide the others."""
+    unknown = {"force_parallel_mode": "off", "debug_parallel_query": "off"}
+    wrong = {"log_statement": "ddl,mod", "default_transaction_isolation": "repeatable_read"}
+    tried = dict(_tried(unknown | wrong))
+    assert set(await refused_parameters(ask, tried, frozenset(tried))) == set(wrong)
 
 
 @pytest.mark.parametrize(

@@ -12,7 +12,7 @@ from pgherd.desired.advice.notice import Notice
 from pgherd.desired.context import Context
 from pgherd.desired.patroni.dynamic_configuration import QUORUM, QUORUM_SINCE
 from pgherd.desired.patroni.image_defaults import IMAGE_SETTINGS
-from pgherd.desired.patroni.server_parameters import amount, parameter_fault
+from pgherd.desired.patroni.server_parameters import CHOICES, amount, parameter_fault
 from pgherd.desired.patroni.unusable_parameters import LEAST_CONNECTIONS, costly_logins
 from pgherd.errors import Fault
 from pgherd.facts.members import patroni_major
@@ -66,7 +66,9 @@ def parameters(ctx: Context) -> Iterator[Notice]:
         elif ctx.statefulset_exists and (fault := costly_logins(name, value)):
             yield Notice("ParameterDangerous", fault)
     for fault in ctx.held_parameters:
-        yield Notice(HELD_BACK, fault)
+        # Patroni has always ignored a wrong word, so that must not begin to fail deployments.
+        is_choice = fault.path.rpartition(".")[2].lower() in CHOICES
+        yield Notice("ParameterIgnored" if is_choice else HELD_BACK, fault)
 
 
 def _replaced(path: str, name: str, value: str) -> Fault | None:

@@ -85,25 +85,27 @@ vacuum_cost_limit vacuum_cost_page_dirty vacuum_cost_page_hit vacuum_cost_page_m
 vacuum_failsafe_age vacuum_freeze_min_age vacuum_freeze_table_age vacuum_max_eager_freeze_failure_rate
 vacuum_multixact_failsafe_age vacuum_multixact_freeze_min_age vacuum_multixact_freeze_table_age wal_keep_segments
 """
+_CHOICES = """
+archive_mode backslash_quote bytea_output client_min_messages compute_query_id constraint_exclusion
+debug_logical_replication_streaming debug_parallel_query default_toast_compression default_transaction_isolation
+dynamic_shared_memory_type file_copy_method file_extend_method force_parallel_mode huge_pages icu_validation_level
+IntervalStyle io_method log_error_verbosity log_min_error_statement log_min_messages log_statement password_encryption
+plan_cache_mode recovery_init_sync_method recovery_prefetch session_replication_role shared_memory_type
+ssl_max_protocol_version ssl_min_protocol_version stats_fetch_consistency synchronous_commit syslog_facility
+trace_recovery_messages track_functions wal_compression wal_sync_method xmlbinary xmloption
+"""
 _OTHERS = """
-application_name archive_command archive_library archive_mode backslash_quote backtrace_functions bonjour_name
-bytea_output client_encoding client_min_messages cluster_name composite_type_mismatch compute_query_id config_file
-constraint_exclusion createrole_self_grant data_directory DateStyle debug_io_direct debug_logical_replication_streaming
-debug_parallel_query default_table_access_method default_tablespace default_text_search_config default_toast_compression
-default_transaction_isolation dynamic_library_path dynamic_shared_memory_type event_source extension_control_path
-extension_destdir external_pid_file file_copy_method file_extend_method force_parallel_mode hba_file hosts_file
-huge_pages icu_validation_level ident_file IntervalStyle io_method jit_provider krb_server_keyfile lc_messages
-lc_monetary lc_numeric lc_time listen_addresses local_preload_libraries log_connections log_destination log_directory
-log_error_verbosity log_filename log_line_prefix log_min_error_statement log_min_messages log_statement log_timezone
-logical_replication_mode oauth_validator_libraries output_plugin_libraries password_encryption plan_cache_mode
-recovery_init_sync_method recovery_prefetch restrict_nonsystem_relation_kind search_path session_preload_libraries
-session_replication_role shared_memory_type shared_preload_libraries ssl_ca_file ssl_cert_file ssl_ciphers ssl_crl_dir
-ssl_crl_file ssl_dh_params_file ssl_ecdh_curve ssl_groups ssl_key_file ssl_max_protocol_version ssl_min_protocol_version
-ssl_passphrase_command ssl_tls13_ciphers stats_fetch_consistency stats_temp_directory synchronized_standby_slots
-synchronous_commit synchronous_standby_names syslog_facility syslog_ident temp_tablespaces TimeZone
-timezone_abbreviations timing_clock_source trace_recovery_messages track_functions transaction_isolation
-unix_socket_directories unix_socket_group wal_compression wal_consistency_checking wal_level wal_sync_method xmlbinary
-xmloption
+application_name archive_command archive_library backtrace_functions bonjour_name client_encoding cluster_name
+composite_type_mismatch config_file createrole_self_grant data_directory DateStyle debug_io_direct
+default_table_access_method default_tablespace default_text_search_config dynamic_library_path event_source
+extension_control_path extension_destdir external_pid_file hba_file hosts_file ident_file jit_provider
+krb_server_keyfile lc_messages lc_monetary lc_numeric lc_time listen_addresses local_preload_libraries log_connections
+log_destination log_directory log_filename log_line_prefix log_timezone logical_replication_mode
+oauth_validator_libraries output_plugin_libraries restrict_nonsystem_relation_kind search_path session_preload_libraries
+shared_preload_libraries ssl_ca_file ssl_cert_file ssl_ciphers ssl_crl_dir ssl_crl_file ssl_dh_params_file
+ssl_ecdh_curve ssl_groups ssl_key_file ssl_passphrase_command ssl_tls13_ciphers stats_temp_directory
+synchronized_standby_slots synchronous_standby_names syslog_ident temp_tablespaces TimeZone timezone_abbreviations
+timing_clock_source transaction_isolation unix_socket_directories unix_socket_group wal_consistency_checking wal_level
 """
 _OF_RECOVERY = """
 archive_cleanup_command pause_at_recovery_target primary_conninfo primary_slot_name promote_trigger_file
@@ -115,10 +117,18 @@ restore_command standby_mode trigger_file
 SWITCH, SIZE, TIME, NUMBER, OTHER = "a switch", "an amount of memory or storage", "a time", "a number", "a text"
 KINDS: Mapping[str, str] = {
     name.lower(): kind
-    for kind, names in ((SWITCH, _SWITCHES), (SIZE, _SIZES), (TIME, _TIMES), (NUMBER, _NUMBERS), (OTHER, _OTHERS))
+    for kind, names in (
+        (SWITCH, _SWITCHES),
+        (SIZE, _SIZES),
+        (TIME, _TIMES),
+        (NUMBER, _NUMBERS),
+        (OTHER, _CHOICES + _OTHERS),
+    )
     for name in names.split()
 }
 """Value type by lower-case name."""
+CHOICES = frozenset(_CHOICES.lower().split())
+"""Parameters that take one of several words. The words depend on the version and the build."""
 OF_RECOVERY = frozenset(_OF_RECOVERY.split())
 """Recovery parameters, which Patroni sets regardless of the manifest."""
 
