@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Container, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
 from pgherd.api.configuration.options import all_options
 from pgherd.client.manifests.yaml_text import dump
+from pgherd.client.views.parameters import RunningValue
 from pgherd.desired.patroni.image_defaults import IMAGE_PARAMETERS
 from pgherd.desired.patroni.server_parameters import RESTART_PARAMETERS
 from pgherd.fields.costs import Cost
@@ -17,6 +19,15 @@ from pgherd.fields.paths import SENSITIVE
 HIDDEN = "********"
 PARAMETERS = "postgresql.parameters"
 MANIFEST = "manifest"
+_UNCHANGED, _ABSENT = ("default", "override"), "absent"
+_ORIGINS = {
+    **dict.fromkeys(_UNCHANGED, "PostgreSQL's default"),
+    **dict.fromkeys(("user", "database user", "global"), "ALTER ROLE"),
+    "database": "ALTER DATABASE postgres",
+    "ALTER SYSTEM": "ALTER SYSTEM",
+    _ABSENT: "manifest; the server does not list it",
+}
+_MAY_HOLD_SECRETS = re.compile(r"conninfo|_command$|\..*(password|secret|key|token)")
 
 
 @dataclass(frozen=True)
@@ -112,6 +123,18 @@ def of_parameters(written: Mapping[str, Any], dynamic: Mapping[str, Any]) -> Ite
         differs = name in written and name in dynamic and str(dynamic[name]) != value
         about = f"the servers still have {dynamic[name]}" if differs else ""
         yield Setting(name, value, origin, parameter_cost(name), name in written, about)
+
+
+def of_server(written: Mapping[str, Any], running: Mapping[str, RunningValue]) -> Iterator[Setting]:
+    """Yield the server's values of the manifest's parameters, and of all others that are not at their default."""
+    declared = {name.lower(): str(value) for name, value in written.items()}
+    changed = (name for name, one in running.items() if one.source not in _UNCHANGED)
+    for name in sorted({*declared, *changed}):
+        value, source = running.get(name) or (declared[name], _ABSENT)
+        origin = _ORIGINS.get(source, MANIFEST if name in declared else "image or Patroni")
+        about = f"The manifest says {declared[name]}." if declared.get(name, value) != value else ""
+        is_hidden = name not in declared and _MAY_HOLD_SECRETS.search(name)
+        yield Setting(name, HIDDEN if is_hidden else value, origin, parameter_cost(name), name in declared, about)
 
 
 def parameter_cost(name: str) -> str:

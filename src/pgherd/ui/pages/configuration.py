@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from typing import Any
+
 from pgherd.api.reference.fields import option_defaults
-from pgherd.client.objects import controller_id
+from pgherd.client.objects import conditions_of, controller_id
 from pgherd.client.settings import of_cluster
-from pgherd.client.views.members import dynamic_configuration, read_members
+from pgherd.client.views.members import Members, dynamic_configuration, read_members
 from pgherd.client.views.overview import find
+from pgherd.client.views.parameters import running_parameters
 from pgherd.facts.unknown import Unknown
-from pgherd.ui.configuration_table import of_manifest, of_parameters
+from pgherd.ui.configuration_table import Setting, of_manifest, of_parameters, of_server
 from pgherd.ui.page_request import Page, PageRequest
 
 
@@ -20,18 +24,18 @@ async def configuration(request: PageRequest) -> Page:
     spec = resource["spec"]
     fields = list(of_manifest(spec, option_defaults(settings.config)))
     written = (spec.get("postgresql") or {}).get("parameters") or {}
-    dynamic = await dynamic_configuration(request.session, request.key.name)
-    unread = dynamic.reason if isinstance(dynamic, Unknown) else ""
-    told = {} if isinstance(dynamic, Unknown) else (dynamic.get("postgresql") or {}).get("parameters") or {}
-    parameters = of_parameters(written, told)
+    parameters, unread = await _parameters(request, members, written)
     text, everything = request.query("q"), bool(request.query("all") or request.query("q"))
     shown = [field for field in fields if (everything or field.decided) and field.fits(text)]
+    in_sync = conditions_of(resource).get("InSync", {})
     content = {
         "key": request.key,
         "fields": fields,
         "shown": shown,
         "parameters": [parameter for parameter in parameters if parameter.fits(text)],
         "unread": unread,
+        "leader": members.leader,
+        "differences": in_sync.get("message") if in_sync.get("status") == "False" else "",
         "pending": [row.name for row in members.rows if row.pending_restart],
         "query": text,
         "everything": everything,
@@ -39,3 +43,16 @@ async def configuration(request: PageRequest) -> Page:
         "offers": await request.offers(),
     }
     return Page("configuration.html", content, request.key)
+
+
+async def _parameters(request: PageRequest, members: Members, written: Mapping[str, Any]) -> tuple[list[Setting], str]:
+    """Return the leader's parameters. If they cannot be read, return the configured ones and the reason."""
+    right = (await request.offers()).missing.get("sessions")
+    running = (
+        Unknown(f"that needs the right to {right}") if right else await running_parameters(request.session, members)
+    )
+    if not isinstance(running, Unknown):
+        return list(of_server(written, running)), ""
+    dynamic = await dynamic_configuration(request.session, request.key.name)
+    told = {} if isinstance(dynamic, Unknown) else (dynamic.get("postgresql") or {}).get("parameters") or {}
+    return list(of_parameters(written, told)), running.reason
