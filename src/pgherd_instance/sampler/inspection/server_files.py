@@ -16,11 +16,12 @@ FROM pg_hba_file_rules WHERE error IS NOT NULL
 """
 _NO_START = "PostgreSQL would not start again"
 _REWRITE = "run patronictl reload $SCOPE in the pod, which writes the file again"
-_ESSENTIAL = (
-    ".", "PG_VERSION", "base", "global/pg_control", "global/pg_filenode.map", "pg_commit_ts", "pg_logical/mappings",
+_WRITTEN = (
+    ".", "base", "global/pg_control", "global/pg_filenode.map", "pg_commit_ts", "pg_logical/mappings",
     "pg_logical/snapshots", "pg_multixact/members", "pg_multixact/offsets", "pg_notify", "pg_replslot", "pg_snapshots",
-    "pg_subtrans", "pg_tblspc", "pg_twophase", "pg_wal", "pg_xact",
+    "pg_subtrans", "pg_twophase", "pg_wal", "pg_xact",
 )  # fmt: skip
+_ESSENTIAL = {**dict.fromkeys(_WRITTEN, os.R_OK | os.W_OK), "PG_VERSION": os.R_OK, "pg_tblspc": os.R_OK}
 _TOO_OPEN = stat.S_IWGRP | stat.S_IRWXO
 
 
@@ -46,9 +47,9 @@ def data_directory(data: Path) -> Iterator[str]:
     mode = stat.S_IMODE(data.stat().st_mode)
     if mode & _TOO_OPEN:
         yield f"{_NO_START}: the data directory has the permissions {mode:o}. To fix: chmod 700 {data}"
-    if unusable := [name for name in _ESSENTIAL if not os.access(data / name, os.R_OK | os.W_OK)]:
+    if unusable := [name for name, access in _ESSENTIAL.items() if not os.access(data / name, access)]:
         fix = "restore the permissions or the mount. If files are lost, switch over and reinitialize the member"
-        yield f"{_NO_START}: {data / unusable[0]} is missing or not writable. To fix: {fix}"
+        yield f"{_NO_START}: {data / unusable[0]} is missing or not accessible. To fix: {fix}"
 
 
 def certificate(data: Path, values: Mapping[str, str]) -> Iterator[str]:
