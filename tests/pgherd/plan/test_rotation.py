@@ -9,6 +9,7 @@ from typing import Any
 import msgspec
 import pytest
 
+from pgherd.desired.databases.pooler_lookup import desired_lookup
 from pgherd.facts.catalogs import Catalogs, Membership, RoleFacts
 from pgherd.facts.config_and_storage import SecretObject
 from pgherd.facts.secret import Secret
@@ -276,4 +277,4 @@ def test_a_required_certificate_ends_all_passwords_of_the_role() -> None:
     has(world, previous("app260201"))
     assert {"alter role/app260201: NOLOGIN", "alter role/app260301: NOLOGIN"} <= set(happens(world))
     assert secret(world)["username"] == "app"
-    assert "NOT IN ('app')" in world.observed.catalogs.contents["postgres"].lookup.function.source
+    assert "NOT IN ('app')" in desired_lookup(world.cluster.context).source

@@ -13,10 +13,10 @@ async def test_each_parameter_has_its_running_value_and_origin(conn: Connection)
     ((values,),) = await cursor.fetchall()
     running = {name: RunningValue(*row) for name, row in values.items()}
     running["primary_conninfo"] = RunningValue("password=s3cret", "ALTER SYSTEM")
-    listed = {one.path: (one.value, one.origin) for one in of_server({"Work_Mem": "64M", "ssl": "on"}, running)}
+    listed = {one.path: (one.value, one.origin) for one in of_server({"Work_Mem": "64M", "fsync": "false"}, running)}
     assert listed["shared_preload_libraries"] == ("pg_stat_statements", "image or Patroni")
     assert listed["shared_buffers"][0].endswith("MB")
-    assert listed["ssl"] == ("on", "manifest")
+    assert listed["fsync"] == ("off", "manifest")
     assert listed["work_mem"] == ("4MB", "PostgreSQL's default")
     assert listed["primary_conninfo"] == (HIDDEN, "ALTER SYSTEM")
     assert "geqo" not in listed

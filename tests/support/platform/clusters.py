@@ -130,6 +130,13 @@ class Cluster:
         if self.pods():
             self.wait_routed()
 
+    def wait_for_evidence(self) -> None:
+        """Wait for the members' first reports, which follow a settled status and change it once more."""
+        eventually(
+            lambda: all(one["reason"] != "Unknown" for one in self.resource["status"]["conditions"]),
+            f"each condition of {self.name} has its evidence",
+        )
+
     def replicates(self) -> bool:
         """True if each member says that it holds the leader lock or streams. The status and the store can be older."""
         answers = [self.patroni(pod, "patroni") or {} for pod in self.pods()]

@@ -54,6 +54,7 @@ def running(machine: Platform, cluster: Cluster) -> Mapping[str, Any]:
 
 @pytest.mark.long  # the next test covers more
 def test_operator_and_control_plane_die_at_rest(machine: Platform, pair: Cluster) -> None:
+    pair.wait_for_evidence()
     before, written = running(machine, pair), versions(pair)
     primary = str(before["primary"])
     address = pair.pods()[primary]["status"]["podIP"]
@@ -145,6 +146,7 @@ def test_standby_operator_takes_over(machine: LocalkubePlatform, pair: Cluster) 
     """One operator leads. The other takes over when the first is dead and its Lease has expired."""
     other = machine.another_operator("operator-2")
     first = machine.lease_holder()
+    pair.wait_for_evidence()
     written = versions(pair)
     machine.clear_faults()
     other.start()
