@@ -97,3 +97,4 @@ async def _database(session: Session, servers: tuple[Server, Server], options: R
     output.say(f"database {name} is in {live.cluster}, as it was at {local_time(timestamp)}")
     if name != database.name:
         output.say("to swap them, disconnect all clients from both and use ALTER DATABASE … RENAME TO …")
+        output.say("rename both in one transaction, because the operator recreates a missing database of the manifest")

@@ -77,6 +77,19 @@ class _Settled:
     position: int | None
 
 
+@dataclass(frozen=True)
+class _Census:
+    """The databases at the last reading that a digest alone did not cause.
+
+    A later one that the manifest does not name is left alone ``until`` the next such reading. A dump may be loading
+    into it, and would fail on the schema of the lookup function.
+    """
+
+    expected: _Expected
+    until: float
+    databases: frozenset[str]
+
+
 class Databases:
     """``access`` is the option ``enable_database_access``."""
 
@@ -85,6 +98,7 @@ class Databases:
         self._settled: dict[Key, _Settled] = {}
         self._creations: dict[Key, Mapping[str, Creation]] = {}
         self._last: dict[Key, Catalogs] = {}
+        self._censuses: dict[Key, _Census] = {}
         self._passwords = PasswordChecks()
 
     async def observe(self, observed: Observed, context: Context, addresses: Sequence[Address]) -> Catalogs | Unknown:
@@ -115,10 +129,11 @@ class Databases:
         optioned = context.postgresql.spec.database_options or ()
         self._creations[observed.key] = {name: one for name, one in catalogs.creations.items() if name in optioned}
         catalogs = await self._passwords.checked(observed.key, catalogs, expected.roles)
+        managed = self._managed(observed.key, context, expected, catalogs)
         entered = [
             database.name
             for database in catalogs.databases.values()
-            if database.is_entered and expected.contents.asks_for(database.name)
+            if database.is_entered and database.name in managed and expected.contents.asks_for(database.name)
         ]
         return replace(catalogs, contents={name: await _inside(address, name, expected.contents) for name in entered})
 
@@ -144,7 +159,17 @@ class Databases:
         self.read_again(key)
         self._creations.pop(key, None)
         self._last.pop(key, None)
+        self._censuses.pop(key, None)
         self._passwords.evict(key)
+
+    def _managed(self, key: Key, context: Context, expected: _Expected, catalogs: Catalogs) -> frozenset[str]:
+        """Return the databases whose contents may be changed now."""
+        census, now = self._censuses.get(key), asyncio.get_running_loop().time()
+        asked = replace(expected, digest="")
+        if census is None or not expected.digest or census.expected != asked or now >= census.until:
+            census = self._censuses[key] = _Census(asked, now + _believed(context), frozenset(catalogs.databases))
+        declared = (database.name for database in expected.databases.databases)
+        return census.databases.union(declared, expected.contents.grants, expected.contents.publications or ())
 
     def _question(
         self, observed: Observed, context: Context, now: float
@@ -159,10 +184,16 @@ class Databases:
         settled = self._settled.get(observed.key)
         if settled is None or settled.expected != expected:
             return False
+        census, last = self._censuses.get(observed.key), self._last.get(observed.key)
+        if census and last and now >= census.until and not census.databases.issuperset(last.databases):
+            return False
         if settled.position is not None and settled.position == _position(observed.leader):
             return True
-        believed = LISTED if context.postgresql.spec.grants else CACHE_TTL
-        return now < settled.since + believed
+        return now < settled.since + _believed(context)
+
+
+def _believed(context: Context) -> float:
+    return LISTED if context.postgresql.spec.grants else CACHE_TTL
 
 
 def _position(leader: Instance | None) -> int | None:

@@ -74,6 +74,23 @@ async def test_the_catalogs_are_read_when_the_leader_reports_a_change(server: Se
     assert isinstance(await observe(databases, after, server), Catalogs)
 
 
+async def test_a_new_database_is_left_alone_while_a_dump_may_be_loaded(server: Server, conn: Connection) -> None:
+    """The dump would fail if the schema of the lookup function already existed."""
+    databases = Databases()
+
+    async def entered(digest: str, **spec: Any) -> set[str]:
+        cluster = make_cluster([LEADER.but(tags={"inspection": {"catalogs": digest}})], spec=POOLER | spec)
+        return set((await observe(databases, cluster, server)).contents)
+
+    assert await entered("a") == {"postgres"}
+    await conn.execute("CREATE DATABASE loading")
+    try:
+        assert await entered("b") == {"postgres"}
+        assert await entered("b", users={"other": []}) == {"postgres", "loading"}
+    finally:
+        await conn.execute("DROP DATABASE loading")
+
+
 @pytest.mark.looptime
 async def test_a_server_that_wrote_nothing_is_not_asked_again() -> None:
     """This holds at any age of the last read. Listed privileges are cached for a minute, others for half an hour."""
