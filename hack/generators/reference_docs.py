@@ -14,6 +14,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).parent))
 
 from change_costs import change_costs
+from condition_reference import conditions_page
 from restart_causes import restarts_page
 
 from pgherd.api.reference.docs import annotated_example, compatibility_page, json_schema, reference_page, start_page
@@ -33,6 +34,7 @@ def documents() -> dict[str, str]:
         "docs/zalando/compatibility.md": compatibility_page(),
         "docs/reference/start.md": start_page(),
         "docs/reference/restarts.md": restarts_page(),
+        "docs/reference/conditions.md": conditions_page(),
     }
     for kind in schemas():
         name = kind.lower()
