@@ -41,7 +41,7 @@ class Policy:
 
     ``wait`` is the time in seconds for the backup's WAL to reach the archive. A backup of a replica uses the conninfo
     ``primary`` to request a starting checkpoint and a final WAL switch. ``replication`` lists conninfo strings to try
-    for an incremental backup; the default is the backup's own.
+    for a replication connection; the default is the backup's own.
     """
 
     increments: int = 6
@@ -100,7 +100,10 @@ def back_up(archive: Archive, data: Path, conninfo: str, policy: Policy) -> Back
     else:
         logger.info("full backup: %s", made)
         was_due = isinstance(parent, Backup)
-        backup = full.back_up(archive, data, conninfo, replace(policy.copy, no_increment=made if was_due else ""))
+        options = replace(policy.copy, no_increment=made if was_due else "")
+        backup = full.back_up(archive, data, conninfo, options, policy.replication)
+    if backup.corrupt_pages:
+        logger.error("%s has corrupt pages: %s", backup.name, ", ".join(backup.corrupt_pages))
     logger.info("%s: %d bytes, %d in the archive", backup.name, backup.uncompressed_size, backup.compressed_size)
     if identity.in_recovery:
         # This covers an increment, and a segment that was being dropped when a full backup began.
@@ -168,6 +171,8 @@ def parent_of(
     chain = Contents(stored).chain(newest)
     if chain is None:
         return f"a backup that {newest.name} is based on is gone"
+    if newest.corrupt_pages:
+        return f"{newest.name} has corrupt pages"
     if len(chain) > policy.increments or now - chain[0].started > policy.age:
         return f"{chain[0].name} has {len(chain) - 1} increments and dates from {chain[0].started:%Y-%m-%d}"
     return newest

@@ -71,10 +71,13 @@ def is_left_out(file: str) -> bool:
     return file in _LEFT_OUT or (bool(separator) and directory in EMPTY_DIRECTORIES)
 
 
-def walk(root: Path) -> Iterator[Found]:
-    """Yield directories before their contents, starting with the root (empty name). Skip files that vanish."""
+def walk(root: Path, *, by_name: bool = True) -> Iterator[Found]:
+    """Yield directories before their contents, starting with the root (empty name). Skip files that vanish.
+
+    Without ``by_name``, the order is the file system's, as in the server's own base backup.
+    """
     yield Found("", str(root), root.stat())
-    yield from _below(str(root), "")
+    yield from _below(str(root), "", by_name=by_name)
 
 
 def selected(prefix: str, names: Collection[str]) -> set[str]:
@@ -90,11 +93,13 @@ def selected(prefix: str, names: Collection[str]) -> set[str]:
     }
 
 
-def _below(directory: str, prefix: str) -> Iterator[Found]:
+def _below(directory: str, prefix: str, *, by_name: bool) -> Iterator[Found]:
     try:
-        entries = sorted(os.scandir(directory), key=lambda entry: entry.name)
+        entries = list(os.scandir(directory))
     except FileNotFoundError:
         return
+    if by_name:
+        entries.sort(key=lambda entry: entry.name)
     wanted = selected(prefix, [entry.name for entry in entries])
     for entry in (entry for entry in entries if entry.name in wanted):
         name = prefix + entry.name
@@ -105,4 +110,4 @@ def _below(directory: str, prefix: str) -> Iterator[Found]:
             continue
         yield Found(name, path, state)
         if entry.is_dir() and name not in EMPTY_DIRECTORIES:
-            yield from _below(path, f"{name}/")
+            yield from _below(path, f"{name}/", by_name=by_name)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 import socket
 import threading
-from collections.abc import Collection, Generator, Iterator
+from collections.abc import Collection, Generator, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from dataclasses import dataclass
@@ -30,6 +30,7 @@ from pgarchive.draft import Draft
 from pgarchive.ledger import Packed
 from pgarchive.memory import CONTAINER, PATIENCE, Budget, Memory
 from pgarchive.names import BackupName
+from pgarchive.page_check import PageCheck
 from pgarchive.processors import usable_cores
 from pgarchive.progress import Progress
 from pgarchive.sentinel import Backup
@@ -55,8 +56,10 @@ class Options:
         return Budget(self.memory, self.patience)
 
 
-def back_up(archive: Archive, data: Path, conninfo: str, options: Options) -> Backup:
+def back_up(archive: Archive, data: Path, conninfo: str, options: Options, places: Sequence[str] = ()) -> Backup:
     """Take a full backup. Its WAL may not be archived yet: see ``backup.await_wal``.
+
+    ``places`` are the replication connections to try for the check of the pages; the default is ``conninfo``.
 
     :raises ServerError: the server refuses, or the session with it ended.
     :raises AlreadyStored: a replica that replayed no checkpoint since its last backup would start at the same place.
@@ -64,7 +67,10 @@ def back_up(archive: Archive, data: Path, conninfo: str, options: Options) -> Ba
     :raises Unavailable: the upload failed. Whatever was stored is removed.
     """
     started = datetime.now(UTC)
-    with closing(server.connect(conninfo)) as connection:
+    with (
+        closing(server.connect(conninfo)) as connection,
+        PageCheck((places or [conninfo]) if server.has_checksums(connection) else ()) as check,
+    ):
         identity = server.identify(connection)
         start = server.start(connection, identity, "pgarchive")
         known = server.tablespace_links(connection)
@@ -73,7 +79,9 @@ def back_up(archive: Archive, data: Path, conninfo: str, options: Options) -> Ba
                 # The next restartpoint would remove these segments.
                 recall_wal(archive.wal, WalDirectory(data, ""), start.segment, server.received(connection))
             progress = Progress(f"storing {draft.name}", server.size(connection))
-            _store_files(draft, _Queue(_without_new_tablespaces(walk(data), known)), options, progress)
+            files = _without_new_tablespaces(walk(data, by_name=False), known)
+            _store_files(draft, _Queue(files), options, progress, check)
+            corrupt_pages = check.corrupt_pages()
             control = _read_control(data)
             stopped = server.stop(connection, identity, start)
             backup = Backup(
@@ -87,6 +95,8 @@ def back_up(archive: Archive, data: Path, conninfo: str, options: Options) -> Ba
                 data_directory=str(data),
                 hostname=socket.gethostname(),
                 tablespaces=server.tablespaces(stopped.tablespace_map),
+                corrupt_pages=corrupt_pages,
+                unchecked=check.unchecked,
                 permanent=options.permanent,
                 user_data=options.user_data,
                 no_increment=options.no_increment,
@@ -117,9 +127,9 @@ class _Queue:
             self._files = iter(())
 
 
-def _store_files(draft: Draft, queue: _Queue, options: Options, progress: Progress) -> None:
+def _store_files(draft: Draft, queue: _Queue, options: Options, progress: Progress, check: PageCheck) -> None:
     def tar_of(share: _Share, packed: list[Packed]) -> Iterator[Piece]:
-        return progress.counted(_tar(share, options.part_size, packed))
+        return progress.counted(_tar(share, options.part_size, packed, check))
 
     def fill_parts() -> None:
         try:
@@ -147,21 +157,21 @@ class _Share:
         return found
 
 
-def _tar(share: _Share, size: int, packed: list[Packed]) -> Iterator[Piece]:
+def _tar(share: _Share, size: int, packed: list[Packed], check: PageCheck) -> Iterator[Piece]:
     """Generate a tar archive until it reaches ``size`` bytes or no file is left.
 
     A retry includes all files of the first attempt, even if they have grown.
     """
     buffer, total = _Buffer(), 0
     for found in tuple(share.files):
-        total += yield from _pack(found, buffer, packed)
+        total += yield from _pack(found, buffer, packed, check)
     while total < size and (following := share.take()):
-        total += yield from _pack(following, buffer, packed)
+        total += yield from _pack(following, buffer, packed, check)
     yield buffer.take()
     yield tar.END
 
 
-def _pack(found: Found, buffer: _Buffer, packed: list[Packed]) -> Generator[Piece, None, int]:
+def _pack(found: Found, buffer: _Buffer, packed: list[Packed], check: PageCheck) -> Generator[Piece, None, int]:
     """Returns the size of the entry. A file that was removed since the walk is left out."""
     name = f"/{found.name}"
     if found.is_directory:
@@ -179,6 +189,7 @@ def _pack(found: Found, buffer: _Buffer, packed: list[Packed]) -> Generator[Piec
         while left:
             piece = buffer.read(descriptor, left)
             checksum = crc32c(checksum, piece)
+            check.inspect(found.name, state.st_size - left, piece)
             left -= len(piece)
             if buffer.is_full:
                 yield buffer.take()

@@ -68,6 +68,7 @@ def back_up(
                 data_directory=str(data),
                 hostname=socket.gethostname(),
                 parent=_parent(parent),
+                corrupt_pages=tuple(connection.corrupt_pages()),
                 tablespaces=tablespaces(stopped.tablespace_map),
                 permanent=options.permanent,
                 user_data=options.user_data,

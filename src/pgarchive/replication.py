@@ -7,14 +7,28 @@ protocol, its wrapper of libpq does.
 
 from __future__ import annotations
 
+import logging
+import os
+import re
+import select
+import socket
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 
+import psycopg
 from psycopg import pq
 from psycopg.conninfo import make_conninfo
 
 from pgarchive.names import parse_lsn
 from pgarchive.server import ServerError, refusal
 
+logger = logging.getLogger(__name__)
+
+NAMED_PAGES = 5
+"""Maximum number of corrupt pages that a backup names. The server's log has more."""
+_CORRUPT_PAGE = re.compile(r'checksum verification failed in file "(?:\./)?(.+)", block (\d+)')
+_DATA_CORRUPTED = b"XX001"
+_BLACKHOLE_SINCE = 150000
 _NEW_ARCHIVE, _DATA, _MANIFEST = b"n", b"d", b"m"
 _OPTIONS = (
     "LABEL 'pgarchive', CHECKPOINT 'fast', WAIT false, TABLESPACE_MAP true, MANIFEST 'yes', MANIFEST_CHECKSUMS 'CRC32C'"
@@ -26,10 +40,12 @@ class ReplicationConnection:
     allow replication through one of them only. Raises ServerError."""
 
     def __init__(self, places: Sequence[str]) -> None:
+        self._pages: list[str] = []
         refusals = []
         for conninfo in places:
             self._connection = pq.PGconn.connect(make_conninfo(conninfo, replication="true").encode())
             if self._connection.status == pq.ConnStatus.OK:
+                self._connection.notice_handler = self._notice
                 return
             refusals.append(self._connection.get_error_message().strip())
             self._connection.finish()
@@ -37,6 +53,59 @@ class ReplicationConnection:
 
     def close(self) -> None:
         self._connection.finish()
+
+    def interrupt(self) -> None:
+        """End the wait of another thread. The server stops when it next sends something."""
+        with suppress(OSError, psycopg.Error), socket.socket(fileno=os.dup(self._connection.socket)) as shared:
+            shared.shutdown(socket.SHUT_RDWR)
+
+    def _notice(self, notice: pq.abc.PGresult) -> None:
+        if notice.error_field(pq.DiagnosticField.SEVERITY_NONLOCALIZED) != b"WARNING":
+            return
+        message = notice.get_error_message()
+        logger.warning("the server reports: %s", message)
+        if (page := _CORRUPT_PAGE.search(message)) and len(self._pages) < NAMED_PAGES:
+            self._pages.append(f"block {page[2]} of {page[1]}")
+
+    @refusal("cannot start the verification")
+    def start_verification(self) -> None:
+        """Start a base backup that only verifies checksums, and wait for its checkpoint. Raises ServerError."""
+        if self._connection.server_version >= _BLACKHOLE_SINCE:
+            self._connection.send_query(b"BASE_BACKUP (CHECKPOINT 'fast', WAIT false, TARGET 'blackhole')")
+        else:
+            self._connection.send_query(b"BASE_BACKUP FAST NOWAIT")
+        self.result()
+
+    @refusal("the server aborted the base backup")
+    def corrupt_pages(self) -> Sequence[str]:
+        """Discard the rest of the base backup, and name the pages that it found corrupt. Raises ServerError.
+
+        The server fails the command for them only after it has sent a complete backup.
+        """
+        while result := self._next_result():
+            if result.status == pq.ExecStatus.COPY_OUT:
+                self._discard_copy()
+            elif result.error_field(pq.DiagnosticField.SQLSTATE) == _DATA_CORRUPTED:
+                # The warnings may be suppressed or translated.
+                return self._pages or ["pages that the server's log names"]
+            elif result.status == pq.ExecStatus.FATAL_ERROR and not self._pages:
+                raise ServerError(f"the base backup failed: {result.get_error_message()}")
+        return self._pages
+
+    def _discard_copy(self) -> None:
+        while (size := self._connection.get_copy_data(1)[0]) >= 0:
+            if not size:
+                self._receive()
+
+    def _next_result(self) -> pq.abc.PGresult | None:
+        while self._connection.is_busy():
+            self._receive()
+        return self._connection.get_result()
+
+    def _receive(self) -> None:
+        """Wait here, because psycopg holds the GIL while libpq waits."""
+        select.select([self._connection.socket], [], [])
+        self._connection.consume_input()
 
     @refusal("the server rejected the manifest of the earlier backup")
     def upload_manifest(self, pieces: Iterable[bytes]) -> None:

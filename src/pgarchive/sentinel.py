@@ -70,6 +70,10 @@ class Backup:
     catalog_size: int = 0
     permanent: bool = False
     lists_files: bool = True
+    corrupt_pages: tuple[str, ...] = ()
+    """The first few pages that were corrupt on the server."""
+    unchecked: str = ""
+    """Reason why the server's page checksums could not be verified."""
     version: int = 2
     user_data: Any = None
     no_increment: str = ""
@@ -137,6 +141,8 @@ def parse(name: str, sentinel: bytes, metadata: bytes | None, stored: datetime) 
             # `backup-mark` of WAL-G changes metadata.json only.
             permanent=bool(details.get("is_permanent", document.get("IsPermanent", False))),
             lists_files=not document.get("FilesMetadataDisabled", False),
+            corrupt_pages=tuple(map(str, document.get("CorruptPages") or ())),
+            unchecked=str(document.get("PagesUnchecked") or ""),
             version=int(document.get("Version") or 1),
             user_data=document.get("UserData"),
             no_increment=str(document.get("NoIncrement") or ""),
@@ -213,6 +219,10 @@ def sentinel(backup: Backup) -> bytes:
         "CompressedSize": backup.compressed_size,
         "DataCatalogSize": backup.catalog_size,
     }
+    if backup.corrupt_pages:
+        document["CorruptPages"] = backup.corrupt_pages
+    if backup.unchecked:
+        document["PagesUnchecked"] = backup.unchecked
     if backup.tablespaces:
         document["Spec"] = {
             "base_prefix": backup.data_directory,

@@ -90,6 +90,13 @@ def summarizes_wal(connection: psycopg.Connection[tuple[object, ...]]) -> bool:
     return row == ("on",)
 
 
+@refusal("cannot read data_checksums")
+def has_checksums(connection: psycopg.Connection[tuple[object, ...]]) -> bool:
+    """True if the server's pages have checksums and the usual size."""
+    row = connection.execute("SELECT current_setting('data_checksums'), current_setting('block_size')").fetchone()
+    return row == ("on", "8192")
+
+
 @refusal("cannot read the server's timeline")
 def timeline(connection: psycopg.Connection[tuple[object, ...]]) -> Timeline:
     """Return the server's timeline with its history."""

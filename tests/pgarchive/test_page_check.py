@@ -1,0 +1,66 @@
+"""Backups name the corrupt pages of a real server, and no page that is only being written."""
+
+from __future__ import annotations
+
+import os
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+
+import pytest
+
+from pgarchive import backup
+from pgarchive.archive import backups
+from pgarchive.sentinel import Backup
+from tests.pgarchive.databases import Source, source
+
+pytestmark = pytest.mark.system
+
+PAGE = 8192
+CHAIN, FULL = backup.Policy(), backup.Policy(increments=0)
+
+
+def back_up(original: Source, policy: backup.Policy) -> Backup:
+    """Return the new backup as the archive lists it."""
+    backup.back_up(original.archive, original.database.data, original.database.conninfo, policy)
+    return backups(original.archive)[-1]
+
+
+@pytest.mark.parametrize("major", [pytest.param(13, marks=pytest.mark.long), 18])
+def test_corrupt_pages_are_named_and_carry_no_increment(major: int) -> None:
+    settings = {"summarize_wal": "on"} if major >= 17 else {}
+    with (
+        source(major, "--wal-segsize=1") as original,
+        original.database.running(**original.archiving, **settings) as session,
+    ):
+        sound = back_up(original, FULL)
+        session.execute("CREATE TABLE event AS SELECT generate_series(1, 2000) n")
+        session.execute("CHECKPOINT")
+        ((file,),) = session.execute("SELECT pg_relation_filepath('event')")
+
+        def overwrite(offset: int, content: bytes) -> None:
+            with (original.database.data / file).open("r+b") as table:
+                os.pwrite(table.fileno(), content, offset)
+
+        overwrite(3 * PAGE + 5000, b"oops")
+        first = back_up(original, CHAIN)
+        # The server skips this page, because its LSN seems to be from after the backup's start.
+        overwrite(5 * PAGE, b"\x7f" * 512)
+        second = back_up(original, CHAIN)
+        unchecked = back_up(original, replace(FULL, replication=(f"{original.database.conninfo} user=unknown",)))
+    assert (sound.corrupt_pages, sound.unchecked) == ((), "")
+    assert (first.corrupt_pages, bool(first.parent)) == ((f"block 3 of {file}",), major >= 17)
+    assert (second.corrupt_pages, second.parent) == ((f"block 3 of {file}", f"block 5 of {file}"), None)
+    assert "cannot open a replication connection" in unchecked.unchecked
+
+
+@pytest.mark.long
+def test_pages_that_are_being_written_raise_no_alarm() -> None:
+    with source(18) as original, original.database.running(**original.archiving, shared_buffers="1MB"):
+        database, made = original.database, []
+        assert database.program("pgbench", "-i", database.conninfo).returncode == 0
+        with ThreadPoolExecutor() as threads:
+            load = threads.submit(database.program, "pgbench", "-N", "-c", 2, "-t", 5000, database.conninfo)
+            while not load.done():
+                made.append(back_up(original, FULL))
+    assert load.result().returncode == 0
+    assert {(one.corrupt_pages, one.unchecked) for one in made} == {((), "")}
