@@ -41,6 +41,9 @@ FILES = {
         # Version 3 writes signatures that older verifiers cannot read.
         "cosign": "cosign=2",
         "kube-apiserver": "kubernetes-server=1.34 etcd coredns",
+        "minio": "minio-server",
+        "garage": "garage",
+        "rclone": "rclone",
     },
 }
 PUBLIC = "https://conda.anaconda.org"

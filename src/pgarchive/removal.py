@@ -9,24 +9,42 @@ from pgarchive import tails
 from pgarchive.archive import Archive
 from pgarchive.codec import split_name
 from pgarchive.contents import Contents
+from pgarchive.errors import Refused
 from pgarchive.names import BACKUP_DIRECTORY, WAL_DIRECTORY, BackupName, Segment, is_segment
-from pgarchive.retention import Deletion, garbage
+from pgarchive.retention import Deletion, garbage, sparing
 
 logger = logging.getLogger(__name__)
 
 
 def remove(archive: Archive, contents: Contents, deletion: Deletion) -> None:
-    """Carry out a deletion. Raises Unavailable; a retry deletes the rest."""
+    """Carry out a deletion. Raises Unavailable; a retry deletes the rest.
+
+    If the store protects a backup, its chain and its WAL stay too. Refused is raised after all else is deleted.
+    """
     wal = list(_wal_objects(archive, contents, deletion))
-    for name in map(BackupName.parse, deletion.backups):
-        files = [stored.name for stored in archive.store.tree(name.directory)]
-        # Delete the sentinel first, so that an error never leaves a partial backup listed.
-        archive.store.delete([name.sentinel])
-        archive.store.delete(files)
-        logger.info("deleted %s", name)
+    refusal = None
+    selected = deletion.backups
+    for name in selected:
+        try:
+            if name in deletion.backups:  # not the parent of a protected one
+                _remove_backup(archive, BackupName.parse(name))
+        except Refused as error:
+            refusal, deletion = error, sparing(contents, deletion, contents.by_name[name])
+    if refusal:
+        wal = list(_wal_objects(archive, contents, deletion))
     archive.store.delete(wal)
     if wal:
         logger.info("deleted %d WAL files", len(wal))
+    if refusal:
+        raise refusal
+
+
+def _remove_backup(archive: Archive, name: BackupName) -> None:
+    files = [stored.name for stored in archive.store.tree(name.directory)]
+    # Delete the sentinel first, so that an error never leaves a partial backup listed.
+    archive.store.delete([name.sentinel])
+    archive.store.delete(files)
+    logger.info("deleted %s", name)
 
 
 def _wal_objects(archive: Archive, contents: Contents, deletion: Deletion) -> Iterator[str]:

@@ -59,6 +59,13 @@ def expire(contents: Contents, policy: Policy, now: datetime, unsound: Collectio
     return keep(contents, [backup for backup in contents.backups if backup.finished >= anchor.finished])
 
 
+def sparing(contents: Contents, deletion: Deletion, backup: Backup) -> Deletion:
+    """Return the deletion without this backup, its chain and its WAL."""
+    chain = _with_chains(contents, [backup])
+    segments = tuple(one for one in deletion.segments if one.timeline < backup.timeline or one.end <= backup.start_lsn)
+    return Deletion(tuple(name for name in deletion.backups if name not in chain), segments)
+
+
 def remaining(contents: Contents, deletion: Deletion) -> Contents:
     """Return the contents after the deletion."""
     gone = set(deletion.segments)

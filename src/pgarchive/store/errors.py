@@ -42,6 +42,8 @@ _STATUS = re.compile(r"status code: (\d{3})|\(code: (\d{3})\)")
 _CODE = re.compile(r"<Code>(\w+)</Code>|\(code: ([A-Za-z]\w*)\)")
 _BLOB_NOT_FOUND = "The specified blob does not exist"
 """Azure's message for BlobNotFound. For a bulk delete, obstore reports only the message."""
+_IMMUTABLE = "blob is immutable"
+"""Part of Azure's message if a policy or a legal hold protects an object. Its status, 409, is otherwise transient."""
 _NODE_IDENTITY = "//169.254.169.254/"
 """The address at which a store's client asks for credentials if it was given none."""
 _MESSAGE = re.compile(r"<Message>([^<]*)</Message>")
@@ -89,7 +91,8 @@ def meaning(error: Exception, name: str, store: object) -> ArchiveError:
         return Transient(message)
     if isinstance(error, (NotSupportedError, NotImplementedError)) or status == 501:
         return NotSupported(message)
-    if isinstance(error, (PermissionDeniedError, UnauthenticatedError)) or status in (401, 403) or code == DENIED:
+    is_denied = status in (401, 403) or code == DENIED or _IMMUTABLE in text
+    if is_denied or isinstance(error, (PermissionDeniedError, UnauthenticatedError)):
         return Refused(message)
     if not isinstance(error, (BaseError, OSError)) or _is_final(text, code, status):
         return Unavailable(message)

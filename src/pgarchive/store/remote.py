@@ -48,6 +48,8 @@ MAX_CLOCK_SKEW = timedelta(minutes=15)
 """Maximum clock skew. S3 rejects requests beyond it."""
 PROBE = ".pgarchive-create"
 """An empty object that tests whether the store supports conditional writes."""
+SHORT_LIVED = ("wal_tails/", "owner/")
+"""Directories whose objects are deleted or replaced within hours."""
 
 T = TypeVar("T")
 
@@ -57,10 +59,7 @@ class RemoteStore:
 
     def __init__(self, location: Location, patience: float = PATIENCE) -> None:
         self._name = str(location)
-        self._labels: dict[str, Any] = {
-            "attributes": dict(location.attributes) or None,
-            "tags": dict(location.tags) or None,
-        }
+        self._location = location
         self._patience = patience
         self._clients = Clients(location, patience)
         self._answered = False
@@ -69,6 +68,11 @@ class RemoteStore:
 
     def __str__(self) -> str:
         return self._name
+
+    def _labels(self, name: str) -> dict[str, Any]:
+        """Short-lived objects get no storage class, because the cheap classes bill a minimum size and duration."""
+        attributes = {} if name.startswith(SHORT_LIVED) else dict(self._location.attributes)
+        return {"attributes": attributes or None, "tags": dict(self._location.tags) or None}
 
     def write(self, name: str, content: Iterable[bytes], expected: int = 0) -> None:
         patience, furthest = Backoff(self._patience), 0
@@ -97,7 +101,7 @@ class RemoteStore:
         options: dict[str, Any] = {"chunk_size": part, "max_concurrency": max(1, at_once // part)}
         try:
             with self._errors(name):
-                obstore.put(self._clients.parts, name, pieces, **self._labels, **options)
+                obstore.put(self._clients.parts, name, pieces, **self._labels(name), **options)
         except ArchiveError as error:
             if pieces.error is not None:
                 raise pieces.error from None
@@ -129,7 +133,7 @@ class RemoteStore:
         def put() -> None:
             nonlocal uncertain
             client = self._clients.upload
-            options = {"mode": mode, **self._labels, "use_multipart": False}
+            options = {"mode": mode, **self._labels(name), "use_multipart": False}
             try:
                 with self._errors(name):
                     obstore.put(client, name, content, **options)
