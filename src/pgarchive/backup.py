@@ -94,7 +94,7 @@ def back_up(archive: Archive, data: Path, conninfo: str, policy: Policy) -> Back
     elif not summarizes:
         made = "summarize_wal is off"
     else:
-        made = _increment(archive, data, conninfo, identity, parent, policy)
+        made = objection(archive, stored, parent) or _increment(archive, data, conninfo, identity, parent, policy)
     if isinstance(made, Backup):
         backup = made
     else:
@@ -145,8 +145,6 @@ def _increment(
     archive: Archive, data: Path, conninfo: str, identity: Identity, parent: Backup, policy: Policy
 ) -> Backup | str:
     """Take an incremental backup, or return the reason why that is impossible."""
-    if not has_one_key(archive, parent):
-        return f"{parent.name} was encrypted otherwise, or not at all"
     try:
         return incremental.back_up(archive, data, policy.replication or (conninfo,), identity, parent, policy.copy)
     except (ServerError, Missing) as error:
@@ -171,17 +169,16 @@ def parent_of(
     chain = Contents(stored).chain(newest)
     if chain is None:
         return f"a backup that {newest.name} is based on is gone"
-    if newest.corrupt_pages:
-        return f"{newest.name} has corrupt pages"
     if len(chain) > policy.increments or now - chain[0].started > policy.age:
         return f"{chain[0].name} has {len(chain) - 1} increments and dates from {chain[0].started:%Y-%m-%d}"
     return newest
 
 
-def has_one_key(archive: Archive, parent: Backup) -> bool:
-    """True if the parent is encrypted in the same way as a new increment would be. Raises Unavailable."""
-    surveyed = survey_backups(archive, Contents((parent,)))
-    return not surveyed.flaws and not surveyed.earlier_key
+def objection(archive: Archive, stored: tuple[Backup, ...], parent: Backup) -> str:
+    """Return why the parent's chain is too unsound for an increment, or ''. Raises Unavailable."""
+    chain = survey_backups(archive, Contents(Contents(stored).chain(parent) or (parent,)))
+    key = f"{parent.name} was encrypted otherwise, or not at all" if chain.earlier_key else ""
+    return chain.flaw_of(parent) or chain.doubt_of(parent) or key
 
 
 def await_wal(archive: Archive, backup: Backup, segment_size: int, seconds: float) -> None:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Collection, Iterable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Any
@@ -80,10 +81,14 @@ def write_not_tested(archive: Archive, backup: str, reason: str) -> None:
     archive.store.write(f"{BackupName.parse(backup).directory}/{NOT_TESTED}", [reason.encode()])
 
 
-def unsound(archive: Archive, backups: Iterable[Backup]) -> Collection[str]:
-    """Return the names of the backups whose last restore test failed. Raises Damaged, Unavailable."""
-    proofs = {backup.name: read(archive, backup.name) for backup in backups}
-    return [name for name, proof in proofs.items() if proof and proof.problem]
+def passed(archive: Archive, backups: Iterable[Backup]) -> Collection[str]:
+    """Return the names of the backups whose last restore test passed. Raises Unavailable."""
+    names = set()
+    for backup in backups:
+        with suppress(Damaged):
+            if (proof := read(archive, backup.name)) and not proof.problem:
+                names.add(backup.name)
+    return names
 
 
 def write(archive: Archive, backup: str, proof: Proof) -> None:

@@ -75,6 +75,8 @@ def remove_garbage(archive: Archive, contents: Contents) -> None:
     for directory in archive.store.listing(BACKUP_DIRECTORY).directories:
         if times := [stored.modified for stored in archive.store.tree(directory)]:
             newest[directory.removeprefix(f"{BACKUP_DIRECTORY}/")] = max(times)
-    for name in garbage(newest, contents.by_name.keys()):
+    # A backup whose sentinel is damaged or lost may still be repaired.
+    parents = {backup.parent.name for backup in contents.backups if backup.parent}
+    for name in garbage(newest, {*contents.by_name, *contents.unreadable, *parents}):
         archive.store.delete([stored.name for stored in archive.store.tree(f"{BACKUP_DIRECTORY}/{name}")])
         logger.info("deleted the unfinished %s", name)

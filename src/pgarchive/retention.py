@@ -44,19 +44,23 @@ class Deletion:
     segments: tuple[Segment, ...] = ()
 
 
-def expire(contents: Contents, policy: Policy, now: datetime, unsound: Collection[str] = ()) -> Deletion:
+def expire(contents: Contents, policy: Policy, now: datetime, proved: Collection[str] = ()) -> Deletion:
     """Select what the policy no longer needs. Nothing expires until a backup predates the window.
 
-    Backups named in ``unsound`` failed their restore test (``pgarchive.proof``) and do not count.
+    ``contents`` is surveyed. A backup in doubt does not count. While one of those to keep is in doubt, untested ones
+    may have the same damage, so the newest of the ``proved`` backups stays too.
 
     The window ends no later than the store's timestamp of the newest WAL, so a fast local clock expires nothing early.
     """
     start = min(now, max(contents.segments.values(), default=now)) - policy.window
-    counted = [backup for backup in restorable(contents) if backup.name not in unsound]
+    counted = [backup for backup in restorable(contents) if not contents.doubt_of(backup)]
     anchor = next((backup for backup in counted[policy.backups - 1 :] if backup.finished <= start), None)
     if anchor is None:
         return Deletion()
-    return keep(contents, [backup for backup in contents.backups if backup.finished >= anchor.finished])
+    since = anchor.finished
+    if any(backup.name in contents.doubts and backup.finished >= since for backup in contents.backups):
+        since = min(since, next((backup.finished for backup in counted if backup.name in proved), since))
+    return keep(contents, [backup for backup in contents.backups if backup.finished >= since])
 
 
 def sparing(contents: Contents, deletion: Deletion, backup: Backup) -> Deletion:

@@ -86,6 +86,8 @@ def _examine(archive: Archive, backup: Backup) -> _Finding:
     except (Damaged, Missing, Refused) as error:
         return _Finding(flaw=error)
     doubt = _failed_proof(archive, backup) if proof.DOCUMENT in objects else ""
+    if backup.corrupt_pages:
+        doubt = f"{backup.name} has corrupt pages: {', '.join(backup.corrupt_pages)}"
     return _Finding(doubt=doubt, key=key, lists_files=backup.version < 2 or "files_metadata.json" in objects)
 
 

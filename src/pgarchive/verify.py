@@ -21,17 +21,22 @@ from pgarchive.errors import Damaged, Missing
 from pgarchive.listed_parts import ListedParts
 from pgarchive.names import BackupName
 from pgarchive.sentinel import Backup
+from pgarchive.survey import survey_backups
 
 
 def problems(archive: Archive, contents: Contents, backup: Backup, threads: int) -> Sequence[str]:
     """Return one sentence for each problem that would prevent a restore. Raises Unavailable."""
-    return [*_around(contents, backup), *_inside(archive, backup, threads)]
+    return [*_around(archive, contents, backup), *_inside(archive, backup, threads)]
 
 
-def _around(contents: Contents, backup: Backup) -> Iterator[str]:
+def _around(archive: Archive, contents: Contents, backup: Backup) -> Iterator[str]:
     """Check the backup's chain and WAL."""
-    if contents.chain(backup) is None:
+    chain = contents.chain(backup)
+    if chain is None:
         yield f"{backup.name}: a backup that it is based on is gone"
+    else:
+        yield from survey_backups(archive, Contents(chain[:-1])).flaws.values()
+    yield from (f"{backup.name}: corrupt on the server: {page}" for page in backup.corrupt_pages)
     timeline = contents.timeline(backup.timeline)
     for segment in timeline.segments(backup.start_lsn, backup.finish_lsn, contents.segment_size):
         if segment not in contents.segments:

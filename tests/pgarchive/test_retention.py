@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from datetime import timedelta
 
 from hypothesis import given, settings
@@ -101,10 +102,18 @@ def test_a_clock_that_is_ahead_makes_no_backup_older() -> None:
 
 def test_unrestorable_backups_do_not_displace_restorable_ones() -> None:
     """A disk went bad on the fifth day, and the alerts were ignored."""
-    unsound = [backup.name for backup in FULL[5:]]
-    assert expire(DAILY, Policy(2, timedelta(days=2)), NOW, unsound).backups == tuple(
+    unsound = replace(DAILY, doubts={backup.name: "corrupt" for backup in FULL[5:]})
+    assert expire(unsound, Policy(2, timedelta(days=2)), NOW).backups == tuple(
         backup.name for backup in reversed(FULL[:3])
     )
+
+
+def test_the_last_proved_backup_stays_while_proofs_fail() -> None:
+    """The backups that were not tested may have the same damage."""
+    policy, failing = Policy(2, timedelta(days=2)), replace(DAILY, doubts={FULL[-2].name: "corrupt"})
+    assert expire(failing, policy, NOW, proved=[FULL[1].name]).backups == (FULL[0].name,)
+    assert FULL[1].name in expire(failing, policy, NOW, proved=[FULL[1].name, FULL[-1].name]).backups
+    assert FULL[1].name in expire(DAILY, policy, NOW, proved=[FULL[1].name]).backups
 
 
 def test_nothing_is_deleted_before_the_window_is_full() -> None:

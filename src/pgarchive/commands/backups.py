@@ -276,7 +276,7 @@ def verify(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
 
 
 def expire(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
-    from pgarchive import numbers, proof, removal, retention
+    from pgarchive import numbers, proof, removal, retention, survey
     from pgarchive.archive import open_archive, read_contents
 
     archive = open_archive(variables)
@@ -284,8 +284,8 @@ def expire(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
     policy = retention.Policy.of_number_to_retain(number)
     if options.days is not None:
         policy = replace(policy, window=timedelta(days=options.days))
-    contents = read_contents(archive)
-    deletion = retention.expire(contents, policy, datetime.now(UTC), proof.unsound(archive, contents.backups))
+    contents = survey.survey(archive, read_contents(archive))
+    deletion = retention.expire(contents, policy, datetime.now(UTC), proof.passed(archive, contents.backups))
     show_deletion(deletion, done=options.confirm)
     if options.confirm:
         removal.remove(archive, contents, deletion)

@@ -132,6 +132,8 @@ class Reason(StrEnum):
     ARCHIVE_SHARED = "ArchiveShared"
     NO_BACKUP = "NoBackup"
     BACKUP_FAILED = "BackupFailed"
+    NOT_RESTORABLE = "NotRestorable"
+    CORRUPT_PAGES = "CorruptPages"
     PROVED = "Proved"
     NOT_PROVED = "NotProved"
     DUMP_COMPLETE = "DumpComplete"
@@ -238,15 +240,17 @@ REASONS: Mapping[ConditionType, Mapping[Reason, str]] = {
         Reason.ARCHIVE_OFF: "the parameter archive_mode is off, so nothing is archived",
         Reason.ARCHIVE_CONFLICT: "the archive belongs to another cluster, so nothing is archived",
         Reason.ARCHIVE_SHARED: "WAL reaches the archive, but another cluster can write there too",
-        Reason.UNKNOWN: "Patroni is unreachable",
+        Reason.UNKNOWN: "Patroni is unreachable, or no leader has reached the archive in 90 seconds",
     },
     ConditionType.BACKED_UP: {
         Reason.RESTORABLE: "the message gives the earliest point in time that can be restored",
         Reason.NO_BACKUP: "the first base backup is not finished",
         Reason.BACKUP_FAILED: "the last base backup failed",
+        Reason.NOT_RESTORABLE: "no backup leads to the latest data with the present credentials and keys",
+        Reason.CORRUPT_PAGES: "the newest base backup has corrupt pages; the message names them",
         Reason.ARCHIVE_OFF: "the parameter archive_mode is off, so no base backup is taken",
         Reason.ARCHIVE_CONFLICT: "the archive belongs to another cluster, so no base backup is taken",
-        Reason.UNKNOWN: "Patroni is unreachable",
+        Reason.UNKNOWN: "Patroni is unreachable, or no member has checked the backups in three hours",
     },
     ConditionType.BACKUP_PROVED: {
         Reason.PROVED: "the message says which base backup was restored and verified",

@@ -22,6 +22,16 @@ class Archive:
     """Earliest point in time that can be restored."""
     gaps: tuple[tuple[str, str], ...] = ()
     """Spans since then that cannot be restored. The oldest may stand for several."""
+    broken: str = ""
+    """Reason why no backup leads to the latest data."""
+    corrupt: str = ""
+    """Corrupt pages of the newest backup, and their member."""
+    unverified: str = ""
+    """Reason why the newest backup's page checksums were not verified."""
+    kept: str = ""
+    """Reason why expired backups were not deleted."""
+    overdue: bool = False
+    """True if no member has checked the backups recently."""
     off: bool = False
     """The parameter ``archive_mode`` of the leader is off."""
     backup: str = ""
@@ -71,18 +81,27 @@ def archive_of(members: Iterable[Member]) -> Archive | None:
     said = [(leads, tag) for leads, tag in tags if isinstance(tag, Mapping)]
     if not said:
         return None
+    reports = [tag for _, tag in said]
     # A member that saw the newest backup before its WAL was archived reports nothing as restorable.
-    newest = max((tag for _, tag in said), key=lambda tag: (_text(tag, "backup"), _text(tag, "tried"), "since" in tag))
+    newest = max(reports, key=lambda tag: (_found(tag), _text(tag, "backup"), "since" in tag))
+    current = [tag for tag in reports if _text(tag, "backup") == _text(newest, "backup")]
+    attempt = max(current, key=lambda tag: _text(tag, "tried"))
     leader: Mapping[str, Any] = next((tag for leads, tag in said if leads), {})
     return Archive(
         since=_text(newest, "since"),
         gaps=_gaps(newest),
+        # Only the leader notices missing WAL.
+        broken=_text(newest, "broken") or (_text(leader, "broken") if leader in current else ""),
+        corrupt=_text(newest, "corrupt"),
+        unverified=_text(newest, "unverified"),
+        kept=max(_text(tag, "kept") for tag in current),
+        overdue=all(tag.get("overdue") is True for tag in reports),
         off=leader.get("off") is True,
         backup=_text(newest, "backup"),
         restore=restore if isinstance(restore := newest.get("restore"), int) else 0,
         progress=next(filter(None, (_text(tag, "progress") for _, tag in said)), ""),
         settings=_text(newest, "settings"),
-        unsaved=_text(newest, "unsaved"),
+        unsaved=_text(attempt, "unsaved"),
         tried=max(_text(tag, "tried") for _, tag in said),
         full_because=_text(newest, "full_because"),
         backup_pending=any(tag.get("wanted") is True for _, tag in said),
@@ -98,6 +117,11 @@ def archive_of(members: Iterable[Member]) -> Archive | None:
         conflict=_text(leader, "conflict"),
         warning=_text(leader, "warning"),
     )
+
+
+def _found(tag: Mapping[str, Any]) -> str:
+    """Return the time of a member's findings. Older images report only that of the newest backup."""
+    return max(_text(tag, "found"), _text(tag, "backup"))
 
 
 def _gaps(tag: Mapping[str, Any]) -> tuple[tuple[str, str], ...]:

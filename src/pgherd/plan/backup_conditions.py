@@ -19,6 +19,9 @@ from pgherd.plan.volumes.disk_space import is_shared
 
 OFF = "the parameter archive_mode is off, so no WAL is archived"
 DISCARDED = "Until then, WAL is discarded before it fills the volume"
+CORRUPT_FIX = (
+    "Sound backups are kept. To fix: reinitialize that member from a sound one, or restore; then take a backup"
+)
 StoredStatus = Mapping[str, Any]
 """The status currently stored in the resource."""
 
@@ -85,16 +88,32 @@ def _backed_up(archive: Archive) -> DerivedCondition:
         return DerivedCondition(kind, False, Reason.ARCHIVE_OFF, "; ".join(filter(None, (message, restorable))))
     if archive.conflict:
         return DerivedCondition(kind, False, Reason.ARCHIVE_CONFLICT, archive.conflict)
+    if archive.broken:
+        failure = f"; the last base backup failed: {archive.unsaved}" if archive.unsaved else ""
+        message = f"the latest data cannot be restored: {archive.broken}{failure}"
+        return DerivedCondition(kind, False, Reason.NOT_RESTORABLE, message)
+    if archive.corrupt:
+        message = f"the newest base backup has corrupt pages: {archive.corrupt}. {CORRUPT_FIX}"
+        return DerivedCondition(kind, False, Reason.CORRUPT_PAGES, message)
+    return _sound_backups(archive)
+
+
+def _sound_backups(archive: Archive) -> DerivedCondition:
+    """Return BackedUp for an archive of this cluster in which no damage is known."""
+    kind, restorable = ConditionType.BACKED_UP, _restorable(archive)
     if archive.unsaved:
         message = "; ".join(filter(None, (archive.unsaved, restorable)))
         return DerivedCondition(kind, False, Reason.BACKUP_FAILED, message)
     if not restorable:
         return DerivedCondition(kind, False, Reason.NO_BACKUP, "the first base backup is not finished")
+    if archive.overdue:
+        return DerivedCondition(kind, None, Reason.UNKNOWN, "no member has checked the backups recently")
     message = f"{restorable}; the newest base backup is from {archive.backup}"
     if archive.full_because:
         message += f". It is a full backup because an incremental one was not possible: {archive.full_because}"
-    if archive.settings:
-        message += f". {archive.settings}"
+    if archive.unverified:
+        message += f". Its page checksums were not verified: {archive.unverified}"
+    message = ". ".join(filter(None, (message, archive.settings, archive.kept)))
     return DerivedCondition(kind, True, Reason.RESTORABLE, message)
 
 

@@ -71,6 +71,26 @@ def test_base_backups_that_fail() -> None:
     )
 
 
+def test_the_latest_finding_counts_even_if_it_has_fewer_backups() -> None:
+    stale = REPLICA.but(tags={"archive": BACKUPS})
+    broken = LEADER.but(tags={"archive": {"broken": "base_1 lacks part_001", "found": "2026-03-02T09:00:00Z"}})
+    assert archive_conditions(broken, stale)["BackedUp"] == (
+        "False NotRestorable: the latest data cannot be restored: base_1 lacks part_001"
+    )
+    replaced = REPLICA.but(tags={"archive": {**BACKUPS, "backup": "2026-03-02T09:05:00Z"}})
+    assert archive_conditions(broken, replaced)["BackedUp"].startswith("True Restorable")
+
+
+def test_backups_with_corrupt_pages_or_without_a_recent_check_are_not_good() -> None:
+    corrupt = LEADER.but(tags={"archive": {**BACKUPS, "corrupt": "block 3 of base/5/16384 on acid-demo-1"}})
+    assert archive_conditions(corrupt)["BackedUp"].startswith(
+        "False CorruptPages: the newest base backup has corrupt pages: block 3 of base/5/16384 on acid-demo-1"
+    )
+    overdue = LEADER.but(tags={"archive": {**BACKUPS, "overdue": True}})
+    assert archive_conditions(overdue)["BackedUp"] == "Unknown Unknown: no member has checked the backups recently"
+    assert archive_conditions(overdue, REPLICA.but(tags={"archive": BACKUPS}))["BackedUp"].startswith("True")
+
+
 def test_a_member_that_saw_a_backup_without_its_wal_does_not_hide_it() -> None:
     early, later = LEADER.but(tags={"archive": {"backup": BACKUPS["backup"]}}), REPLICA.but(tags={"archive": BACKUPS})
     assert archive_conditions(early, later)["BackedUp"].startswith("True Restorable")

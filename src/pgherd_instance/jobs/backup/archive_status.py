@@ -8,6 +8,14 @@
     the earliest point in time that can be restored
 ``gaps``
     the most recent ranges that cannot be restored, each as ``[begin, end]``
+``broken``, ``corrupt``, ``unverified``
+    why the latest data cannot be restored; the newest backup's corrupt pages, or why they were not checked
+``found``
+    when this member first found the facts above. A check that finds the same changes nothing
+``overdue``
+    true if this member has not checked them recently
+``kept``
+    why expired backups were not deleted
 ``off``
     true if ``archive_mode`` is off
 ``problem``, ``failing``, ``full``
@@ -40,8 +48,8 @@ from __future__ import annotations
 import json
 import time
 from collections.abc import Sequence
-from contextlib import AbstractContextManager
-from dataclasses import replace
+from contextlib import AbstractContextManager, suppress
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from itertools import pairwise
 from pathlib import Path
@@ -70,15 +78,39 @@ USUAL_LAG = 30
 """Seconds up to which the lag is not reported as a time. Each change of the tag is a write to the DCS."""
 QUICK_RESTORE = 10
 """Seconds up to which the duration of a restore is not reported."""
+OVERDUE = 3 * 3600
+"""Seconds after which the last hourly check no longer counts."""
+_OUTCOME = ("unsaved", "tried", "answered", "settings", "kept")
+"""The recorded facts that are about this member's last run, and not about the archive."""
 _TIME = "%Y-%m-%dT%H:%M:%SZ"
 
 switched_off = False
 """True if ``archive_mode`` is off. Set only in Patroni's process, which computes the parameters."""
 
 
+@dataclass(frozen=True)
+class Check:
+    """Surveyed ``contents``, and why the latest data is ``broken``. It may lack backups from after it ``began``."""
+
+    contents: Contents
+    broken: str = ""
+    began: datetime = field(default_factory=lambda: datetime.now(UTC))
+
+
 def tag(data: Path) -> dict[str, Any]:
     """Return the tag's value for a member that has an archive. It is never empty."""
-    return {**read(data), "unconfirmed": not has_recent_answer(data)}
+    return {**read(data), "unconfirmed": not has_recent_answer(data), "overdue": _is_overdue(data)}
+
+
+def _is_overdue(data: Path) -> bool:
+    """A long backup delays the next check."""
+    layout = VolumeLayout(data)
+    try:
+        return (
+            time.time() > (layout.archiver / BACKUPS).stat().st_mtime + OVERDUE and not layout.backup_attempt.exists()
+        )
+    except OSError:
+        return True
 
 
 def read(data: Path) -> dict[str, Any]:
@@ -119,10 +151,35 @@ def _backups(data: Path) -> dict[str, Any]:
     return facts if isinstance(facts, dict) else {}
 
 
-def record_backups(data: Path, contents: Contents, request: str = "", settings: str = "") -> None:
-    """Record the current contents of the archive, and mark ``request`` as answered."""
+def record_backups(data: Path, check: Check, request: str = "", *, settings: str = "", kept: str = "") -> None:
+    """Record the surveyed contents after a successful run, and mark ``request`` as answered."""
+    previous = _backups(data)
+    facts = _dated(check, previous)
+    if facts.get("backup") == previous.get("backup"):
+        kept = kept or previous.get("kept", "")
+    outcome = {"settings": settings, "kept": kept, **_answered(data, request)}
+    _write(data, facts | {key: value for key, value in outcome.items() if value})
+    _delete_request(data, request)
+
+
+def record_check(data: Path, check: Check) -> None:
+    """Record the surveyed contents before a backup, which can take hours. A full volume must not prevent it."""
+    previous = _backups(data)
+    outcome = {key: value for key, value in previous.items() if key in _OUTCOME}
+    with suppress(OSError):
+        _write(data, _dated(check, previous) | outcome)
+
+
+def _dated(check: Check, previous: dict[str, Any]) -> dict[str, Any]:
+    findings = _findings(check.contents, check.broken)
+    earlier = {key: value for key, value in previous.items() if key not in _OUTCOME}
+    is_unchanged = findings == {key: value for key, value in earlier.items() if key != "found"}
+    return earlier if is_unchanged else {**findings, "found": check.began.strftime(_TIME)}
+
+
+def _findings(contents: Contents, broken: str) -> dict[str, Any]:
     possible = all_windows(contents)
-    facts = _answered(data, request) | ({"settings": settings} if settings else {})
+    facts: dict[str, Any] = {"broken": broken} if broken else {}
     if contents.backups:
         newest = max(contents.backups, key=lambda backup: backup.finished)
         facts |= {"backup": newest.finished.strftime(_TIME)}
@@ -135,8 +192,9 @@ def record_backups(data: Path, contents: Contents, request: str = "", settings: 
         seconds = round(replace(choice, wal_size=0).seconds) if isinstance(choice, Choice) else 0
         facts |= {"restore": seconds} if seconds > QUICK_RESTORE else {}
         facts |= {"full_because": newest.no_increment} if newest.no_increment else {}
-    _write(data, facts)
-    _delete_request(data, request)
+        facts |= {"corrupt": f"{', '.join(newest.corrupt_pages)} on {newest.hostname}"} if newest.corrupt_pages else {}
+        facts |= {"unverified": newest.unchecked} if newest.unchecked else {}
+    return facts
 
 
 def record_failure(data: Path, problem: object, request: str = "") -> None:

@@ -2,7 +2,8 @@
 
 In every pod, the supervisor starts this program at the time that its last run scheduled. The program keeps no other
 state: a backup is due if the archive has none since the last scheduled time. This also covers new clusters and
-scheduled times at which no pod was running. The primary also takes one if the archive has a gap (``continuity``).
+scheduled times at which no pod was running. It runs at least every hour, and the leader takes a full backup if
+the newest one no longer restores the cluster (``soundness``).
 Each run also uploads the switches that its data has recorded, so that a rollback never waits for the archive.
 
 One member takes the backup. To spare the primary, this is a replica with little lag. Asynchronous replicas come first
@@ -19,8 +20,8 @@ import os
 import ssl
 import time
 import urllib.request
-from collections.abc import Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from enum import Enum
@@ -32,17 +33,18 @@ from cronsim import CronSim, CronSimError
 from psycopg import pq
 from psycopg.conninfo import make_conninfo
 
-from pgarchive import backup, environment, numbers, proof, removal, retention, server, switches
+from pgarchive import backup, environment, numbers, proof, removal, renewal, retention, server, switches
 from pgarchive.archive import Archive, open_archive, read_contents
 from pgarchive.archiver.disk import request_backup
 from pgarchive.backup import NotArchived
 from pgarchive.contents import Contents
-from pgarchive.errors import ArchiveError, ConfigurationError
+from pgarchive.errors import ArchiveError, ConfigurationError, Refused
 from pgarchive.names import BACKUP_DIRECTORY, SENTINEL_SUFFIX
 from pgarchive.ownership.guard import NotOwner, require_owner
+from pgarchive.survey import survey
 from pgherd_instance.config.environment import is_on
 from pgherd_instance.generations import history, released
-from pgherd_instance.jobs.backup import archive_status, continuity
+from pgherd_instance.jobs.backup import archive_status, soundness
 from pgherd_instance.jobs.backup.backup_attempts import Delayed, attempt
 from pgherd_instance.postgres import connection
 from pgherd_instance.system.volume import VolumeLayout
@@ -52,6 +54,7 @@ logger = logging.getLogger(__name__)
 GRACE_PERIOD = timedelta(minutes=15)
 """Time that the primary waits for a replica to start. A backup that uploads nothing for this long is abandoned."""
 SOON = timedelta(minutes=1)
+CHECK_INTERVAL = timedelta(hours=1)
 MAX_LAG = 64 << 20
 """Maximum lag of a replica that takes a backup, in bytes."""
 REPLICAS = ("replica", "sync_standby", "quorum_standby")
@@ -140,44 +143,56 @@ def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> dateti
 
     Returns the time of the next check. Raises ArchiveError, or ServerNotReady unless a user waits for the result.
     """
-    members = cluster_members()
+    data, name, members = connection.data(), connection.member_name(), cluster_members()
     archive = open_archive(variables)
     require_owner(archive.store)
     settings = settings_of(variables)
-    try:
-        unarchived, is_checked = continuity.unarchived_wal(connection.data()), True
-    except server.ServerError:
-        unarchived, is_checked = None, False
-    switches.upload(archive.stores, history.read(connection.data()))
-    released.upload_rollbacks(connection.data(), partial(switches.upload_unrecorded, archive.store))
-    contents = read_contents(archive)
-    duty = duty_of(
-        connection.member_name(), members, variables.get("WALG_BACKUP_FROM_REPLICA"), first=not contents.backups
-    )
-    plan = decide(contents, _last_write(archive), settings.schedule, duty, datetime.now(UTC))
-    marker = VolumeLayout(connection.data()).backup_needed
-    if contents.backups and unarchived and not marker.exists() and continuity.has_gap(contents, unarchived):
-        request_backup(connection.data(), "the archive lacks WAL between its backups and the current data")
-    at_once, began = now or bool(request) or marker.exists(), time.time()
+    switches.upload(archive.stores, history.read(data))
+    released.upload_rollbacks(data, partial(switches.upload_unrecorded, archive.store))
+    found = soundness.check(archive, data)
+    if found.wal or _is_leader(name, members):
+        renewal.renew_records(archive)
+        _request_if_unsound(data, found)
+    duty = duty_of(name, members, variables.get("WALG_BACKUP_FROM_REPLICA"), first=not found.contents.backups)
+    plan = decide(found.contents, _last_write(archive), settings.schedule, duty, datetime.now(UTC))
+    at_once = now or bool(request) or VolumeLayout(data).backup_needed.exists()
+    kept = ""
     if plan.make or at_once:
+        archive_status.record_check(data, found.for_status)
         if not (now or request or _server_accepts_connections()):
             raise ServerNotReady
-        try:
-            with attempt(connection.data(), request, now=now), archive_status.reporting_progress(connection.data()):
-                take_backup(archive, variables, members, full=at_once)
-        except NotArchived:
-            # The backup is stored. Another one would also have to wait for its WAL.
-            marker.unlink(missing_ok=True)
-            raise
-        with suppress(FileNotFoundError):
-            # This backup does not cover WAL that was lost after it began.
-            if marker.stat().st_mtime <= began:
-                marker.unlink()
+        with _closing_gap(data), attempt(data, request, now=now), archive_status.reporting_progress(data):
+            take_backup(archive, variables, members, full=at_once)
+        found = soundness.check(archive, data, found.contents)
+        soundness.note_backup(data, found)
         # Expire only after a successful backup. While backups fail, the old ones are the only ones.
-        contents = expire(archive, read_contents(archive, contents), settings.retained)
-    archive_status.record_backups(connection.data(), contents, request, settings.problem)
+        remaining, kept = expire(archive, found.contents, settings.retained)
+        found = replace(found, contents=remaining)
+    archive_status.record_backups(data, found.for_status, request, settings=settings.problem, kept=kept)
     # A primary that was restarting may still have a gap, and no promotion follows that would check it again.
-    return plan.next_check if is_checked else min(plan.next_check, datetime.now(UTC) + SOON)
+    return min(plan.next_check, datetime.now(UTC) + (SOON if found.is_down else CHECK_INTERVAL))
+
+
+def _request_if_unsound(data: Path, found: soundness.Soundness) -> None:
+    reason = found.why_full_backup
+    if reason and not VolumeLayout(data).backup_needed.exists() and not soundness.is_futile(data, found):
+        request_backup(data, reason)
+
+
+@contextmanager
+def _closing_gap(data: Path) -> Iterator[None]:
+    """Withdraw the request for a backup once this block has stored one."""
+    marker, began = VolumeLayout(data).backup_needed, time.time()
+    try:
+        yield
+    except NotArchived:
+        # The backup is stored. Another one would also have to wait for its WAL.
+        marker.unlink(missing_ok=True)
+        raise
+    with suppress(FileNotFoundError):
+        # This backup does not cover WAL that was lost after it began.
+        if marker.stat().st_mtime <= began:
+            marker.unlink()
 
 
 def _server_accepts_connections() -> bool:
@@ -237,22 +252,23 @@ def settings_of(variables: Mapping[str, str]) -> Settings:
     return Settings(schedule, retained, "; ".join(problems))
 
 
-def expire(archive: Archive, contents: Contents, number: int | None) -> Contents:
+def expire(archive: Archive, contents: Contents, number: int | None) -> tuple[Contents, str]:
     """Apply the retention, and return what is left. It keeps ``number`` backups and days, or everything for None.
 
-    If the store refuses, the error is logged and the backups stay.
+    If the store refuses, the backups stay, and the second result says why.
     """
     if number is None:
-        return contents
+        return contents, ""
     policy = retention.Policy.of_number_to_retain(number)
     try:
-        deletion = retention.expire(contents, policy, datetime.now(UTC), proof.unsound(archive, contents.backups))
+        deletion = retention.expire(contents, policy, datetime.now(UTC), proof.passed(archive, contents.backups))
+        with suppress(Refused):
+            removal.remove_garbage(archive, contents)
         removal.remove(archive, contents, deletion)
-        removal.remove_garbage(archive, contents)
     except ArchiveError as error:
         logger.error("cannot delete expired backups: %s", error)
-        return read_contents(archive)
-    return retention.remaining(contents, deletion)
+        return survey(archive, read_contents(archive)), f"Some expired backups cannot be deleted: {error}"
+    return retention.remaining(contents, deletion), ""
 
 
 def decide(contents: Contents, last_write: datetime | None, schedule: str, duty: Duty, now: datetime) -> Plan:
@@ -274,10 +290,14 @@ def duty_of(name: str, members: Sequence[Mapping[str, Any]], from_replica: str |
     ``first`` means that the archive has no backup yet. The primary takes that one, because replicas may come much
     later.
     """
-    is_leader = any(member["name"] == name and member["role"] in LEADERS for member in members)
+    is_leader = _is_leader(name, members)
     if first or choose_member(members, from_replica) == name:
         return Duty.YES if is_leader or not first else Duty.NO
     return Duty.FALLBACK if is_leader and not is_on(from_replica or "") else Duty.NO
+
+
+def _is_leader(name: str, members: Sequence[Mapping[str, Any]]) -> bool:
+    return any(member["name"] == name and member["role"] in LEADERS for member in members)
 
 
 def choose_member(members: Sequence[Mapping[str, Any]], from_replica: str | None) -> str:

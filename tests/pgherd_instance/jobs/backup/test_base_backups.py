@@ -13,7 +13,8 @@ import pytest
 from pgarchive.choose import Choice, Target, choose
 from pgarchive.names import Segment, Timeline
 from pgarchive.numbers import DEFAULT_SCHEDULE as SCHEDULE
-from pgherd_instance.jobs.backup import archive_status
+from pgherd_instance.jobs.backup import archive_status, soundness
+from pgherd_instance.jobs.backup.archive_status import Check
 from pgherd_instance.jobs.backup.base_backups import (
     GRACE_PERIOD,
     Duty,
@@ -25,6 +26,7 @@ from pgherd_instance.jobs.backup.base_backups import (
     settings_of,
 )
 from pgherd_instance.jobs.backup.continuity import UnarchivedWal, has_gap
+from pgherd_instance.jobs.backup.soundness import Soundness
 from pgherd_instance.jobs.copy.from_archive import Leader, too_far
 from pgherd_instance.system import supervision
 from tests.pgarchive.timelines import contents, full_backup, increment_on, time_of
@@ -131,14 +133,14 @@ def test_a_repeated_request_makes_no_second_backup(tmp_path: Path, monkeypatch: 
     monkeypatch.setenv(supervision.PATRONI_YML, str(file))
     archive_status.request_backup(["first"])
     assert archive_status.read(data) == {"wanted": True, "requested": "first"}
-    archive_status.record_backups(data, SINCE, "first")
+    archive_status.record_backups(data, Check(SINCE), "first")
     facts = archive_status.read(data)
     assert (facts["answered"], "wanted" in facts) == ("first", False)
     archive_status.request_backup(["first"])
     assert archive_status.requested(data) == ""
 
     archive_status.request_backup(["second"])
-    archive_status.record_backups(data, SINCE)
+    archive_status.record_backups(data, Check(SINCE))
     assert archive_status.requested(data) == "second", "a scheduled backup had begun before"
     archive_status.record_failure(data, "no room", "second")
     facts = archive_status.read(data)
@@ -149,14 +151,14 @@ def test_a_repeated_request_makes_no_second_backup(tmp_path: Path, monkeypatch: 
 
 def test_a_full_backup_in_place_of_an_increment_says_why(tmp_path: Path) -> None:
     full = replace(SINCE.backups[-1], no_increment="summarize_wal is off")
-    archive_status.record_backups(tmp_path / "data", replace(SINCE, backups=(full,)))
+    archive_status.record_backups(tmp_path / "data", Check(replace(SINCE, backups=(full,))))
     assert archive_status.read(tmp_path / "data")["full_because"] == "summarize_wal is off"
 
 
 def test_times_before_a_gap_can_still_be_restored(tmp_path: Path) -> None:
     """WAL is missing between the two backups."""
     backups = [full_backup(20), full_backup(40)]
-    archive_status.record_backups(tmp_path / "data", contents(backups, [*range(20, 30), *range(40, 50)]))
+    archive_status.record_backups(tmp_path / "data", Check(contents(backups, [*range(20, 30), *range(40, 50)])))
     facts = archive_status.read(tmp_path / "data")
     assert facts["since"] == backups[0].finished.strftime("%Y-%m-%dT%H:%M:%SZ")
     ((_, end),) = facts["gaps"]
@@ -166,7 +168,7 @@ def test_times_before_a_gap_can_still_be_restored(tmp_path: Path) -> None:
 def test_many_gaps_are_joined_instead_of_left_out(tmp_path: Path) -> None:
     starts = range(20, 140, 20)
     archive = contents([full_backup(start) for start in starts], [start + n for start in starts for n in range(5)])
-    archive_status.record_backups(tmp_path / "data", archive)
+    archive_status.record_backups(tmp_path / "data", Check(archive))
     gaps = archive_status.read(tmp_path / "data")["gaps"]
     assert len(gaps) == archive_status.GAPS
     for start in starts[:-1]:
@@ -184,3 +186,42 @@ def test_wal_that_is_neither_archived_nor_waiting_is_a_gap(
     archive = contents([full_backup(5)], range(5, 12), {2: archived})
     wal = UnarchivedWal(Timeline.parse(2, "1\t0/8000100"), Segment(2, 10), tuple(Segment(2, n) for n in waiting))
     assert has_gap(archive, wal) is is_gap
+
+
+@pytest.mark.parametrize(
+    ("field", "affected", "is_broken", "is_replaced"),
+    [
+        ("flaws", [0], False, False),
+        ("flaws", [1], False, True),
+        ("flaws", [0, 1], True, True),
+        ("doubts", [1], False, True),
+        ("earlier_key", [0, 1], False, True),
+    ],
+)
+def test_an_unsound_newest_backup_is_replaced(
+    field: str, affected: list[int], is_broken: bool, is_replaced: bool
+) -> None:
+    archive = contents([full_backup(2), full_backup(5)], range(10))
+    surveyed = replace(archive, **{field: {archive.backups[number].name: "damaged" for number in affected}})
+    for wal in (UnarchivedWal(Timeline(1), Segment(1, 10), ()), None):
+        found = Soundness(surveyed, time_of(10), wal)
+        assert (bool(found.broken), bool(found.why_full_backup)) == (is_broken, is_replaced)
+
+
+def test_a_backup_that_another_one_would_not_improve_is_not_repeated(tmp_path: Path) -> None:
+    corrupt = replace(full_backup(2), corrupt_pages=("block 0 of base/5/1",))
+    archive, data = contents([corrupt], range(10)), tmp_path / "data"
+    assert not Soundness(replace(archive, doubts={corrupt.name: "corrupt"}), time_of(10)).why_full_backup
+    unreadable = Soundness(replace(archive, flaws={corrupt.name: "403 AccessDenied"}), time_of(10))
+    assert not soundness.is_futile(data, unreadable)
+    soundness.note_backup(data, unreadable)
+    assert soundness.is_futile(data, unreadable)
+
+
+def test_a_check_that_finds_the_same_changes_no_tag(tmp_path: Path) -> None:
+    data = tmp_path / "data"
+    assert archive_status.tag(data) == {"unconfirmed": True, "overdue": True}
+    archive_status.record_backups(data, Check(contents([full_backup(2)], range(5)), began=time_of(5)))
+    before = archive_status.tag(data)
+    archive_status.record_backups(data, Check(contents([full_backup(2)], range(9)), began=time_of(9)))
+    assert (archive_status.tag(data), before["overdue"]) == (before, False)

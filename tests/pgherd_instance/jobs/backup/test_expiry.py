@@ -76,6 +76,7 @@ def test_a_pending_backup_waits_for_the_server_and_is_taken_once_even_if_nothing
             desired.touch()
             subprocess.run(command, env=environment, check=True)
             assert not desired.exists()
+            assert "expired backups cannot be deleted" in archive_status.read(database.data)["kept"]
         assert len(read_contents(open_archive(variables)).backups) == 3
         # No backup is due, but a server that is down cannot be checked for a gap in its archive.
         subprocess.run(command, env=environment, check=True)

@@ -165,7 +165,7 @@ def test_files_are_compared_without_the_program_for_it(tmp_path: Path, content: 
 def test_wrong_verdicts_of_earlier_versions_do_not_stop_retention(tmp_path: Path, problem: str, counts: bool) -> None:
     archive, backup = open_archive({"WALG_FILE_PREFIX": str(tmp_path)}), full_backup(2)
     proof.write(archive, backup.name, Proof(datetime.now(UTC), 1, problem))
-    assert (backup.name in proof.unsound(archive, [backup])) == counts
+    assert (proof.read(archive, backup.name) is not None) == counts
 
 
 @pytest.mark.parametrize(

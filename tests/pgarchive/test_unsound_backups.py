@@ -1,4 +1,4 @@
-"""Backups name the corrupt pages of a real server, and no page that is only being written."""
+"""Backups name the corrupt pages of a real server, and no increment builds on an unsound backup."""
 
 from __future__ import annotations
 
@@ -8,9 +8,10 @@ from dataclasses import replace
 
 import pytest
 
-from pgarchive import backup
-from pgarchive.archive import backups
+from pgarchive import backup, proof
+from pgarchive.archive import backups, read_contents
 from pgarchive.sentinel import Backup
+from pgarchive.verify import problems
 from tests.pgarchive.databases import Source, source
 
 pytestmark = pytest.mark.system
@@ -51,6 +52,18 @@ def test_corrupt_pages_are_named_and_carry_no_increment(major: int) -> None:
     assert (first.corrupt_pages, bool(first.parent)) == ((f"block 3 of {file}",), major >= 17)
     assert (second.corrupt_pages, second.parent) == ((f"block 3 of {file}", f"block 5 of {file}"), None)
     assert "cannot open a replication connection" in unchecked.unchecked
+
+
+def test_a_broken_chain_and_a_failed_proof_carry_no_increment() -> None:
+    with source(18, "--wal-segsize=1") as original, original.database.running(**original.archiving, summarize_wal="on"):
+        archive = original.archive
+        first, increment = back_up(original, CHAIN), back_up(original, CHAIN)
+        archive.store.delete([f"basebackups_005/{first.name}/tar_partitions/part_001.tar.lz4"])
+        second = back_up(original, CHAIN)
+        assert f"{first.name} lacks part_001" in second.no_increment
+        assert f"{first.name} lacks part_001" in problems(archive, read_contents(archive), increment, 1)[0]
+        proof.write(archive, second.name, proof.Proof(second.finished, 1, "an index is corrupt"))
+        assert "an index is corrupt" in back_up(original, CHAIN).no_increment
 
 
 @pytest.mark.long
