@@ -44,6 +44,7 @@ COMMANDS = {
     "logical-backup": "pgherd_instance.jobs.dumps.logical_backup:main",
     "ship-logs": "pgherd_instance.jobs.log_shipping.main:main",
     "sampler": "pgherd_instance.sampler.main:main",
+    "archive-offer": "pgherd_instance.sampler.replication.archive:main",
     "slow": "pgherd_instance.sampler.slow:main",
     "transfer": "pgherd_instance.jobs.released_commands:transfer",
 }

@@ -53,6 +53,8 @@ class ConditionType(StrEnum):
     """Patroni's maintenance mode is on: there is no automatic failover."""
     REPLICA_SERVICE = "ReplicaService"
     """The replica Service leads to at least one replica. Present once the cluster is created, while it has members."""
+    REPLICATING = "Replicating"
+    """Replicas and a standby leader keep up, and synchronous mode is in force. Absent for a single primary."""
     DISK_SPACE = "DiskSpace"
     """The members have enough disk space. Present only if the members report their disk usage."""
     RESPONSIVE = "Responsive"
@@ -118,6 +120,9 @@ class Reason(StrEnum):
     PRIMARY_SERVES = "PrimaryServes"
     NO_ENDPOINTS = "NoEndpoints"
     SINGLE_MEMBER = "SingleMember"
+    NOT_RECEIVING = "NotReceiving"
+    NOT_REPLAYING = "NotReplaying"
+    NOT_SYNCHRONOUS = "NotSynchronous"
     ENOUGH = "Enough"
     FILLING = "Filling"
     READ_ONLY = "ReadOnly"
@@ -223,6 +228,14 @@ REASONS: Mapping[ConditionType, Mapping[Reason, str]] = {
         Reason.PRIMARY_SERVES: "no replica is within spec.maxReplicaLag, so the Service leads to the primary",
         Reason.NO_ENDPOINTS: "the Service leads to no pod that serves, so connections to it fail",
         Reason.SINGLE_MEMBER: "the manifest asks for no replica",
+    },
+    ConditionType.REPLICATING: {
+        Reason.AS_WANTED: "each member has what its source offered a minute ago",
+        Reason.NOT_RECEIVING: "a member gets no current WAL; the message says since when, why, and how to fix it",
+        Reason.NOT_REPLAYING: "a member does not apply the WAL that it gets",
+        Reason.NOT_SYNCHRONOUS: "commits wait for fewer replicas than declared, or for one that is not connected",
+        Reason.NOT_CHECKED: "a member's image does not report; only its stream is checked",
+        Reason.UNKNOWN: "a member is down, or has no verdict yet",
     },
     ConditionType.DISK_SPACE: {
         Reason.ENOUGH: "every member has enough disk space",

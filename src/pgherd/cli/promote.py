@@ -6,6 +6,8 @@ interrupted command can be run again and resumes from the current state.
 
 from __future__ import annotations
 
+import contextlib
+from http import HTTPStatus
 from typing import Any
 
 from pgherd.cli import output
@@ -19,17 +21,37 @@ from pgherd.client.views.overview import find
 from pgherd.errors import KubernetesError, PgherdError, Unreachable
 from pgherd.kube.resources import POSTGRESQLS
 
+LAST_COMMIT = """SELECT to_char(pg_last_xact_replay_timestamp() AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"')"""
+
 
 async def promote(invocation: Invocation, name: str, *, force: bool, yes: bool) -> None:
     """Remove ``spec.standby`` and wait until the cluster accepts writes."""
     async with invocation.session() as session:
         await find(session, name)
         warning = " Its source is not checked, so both clusters may accept writes." if force else ""
-        confirm(f"Promote the standby cluster {session.namespace}/{name} on {session.server}?{warning}", yes=yes)
+        data = await _data_age(session, name)
+        confirm(f"Promote the standby cluster {session.namespace}/{name} on {session.server}? {data}{warning}", yes=yes)
+        if yes:
+            output.note(data, style="yellow")  # no question was shown
         await _set_source(session, name, None)
         if force:
             await perform(session, name, "Promote", {})
         await _wait(session, name, "f", "accepts writes")
+
+
+async def _data_age(session: Session, name: str) -> str:
+    """Say how old the data is. If the pod's report does not, its server knows the last commit."""
+    members = await read_members(session, name)
+    leader = members.leader
+    if leader is None:
+        return "Its data is of unknown age: no standby leader runs."
+    if not leader.data:
+        return f"{leader.name} is a primary already."
+    commit = ""
+    with contextlib.suppress(PgherdError):
+        for time in await rows(session, leader.name, members.superuser, LAST_COMMIT, timeout=10):
+            commit = f" Its last replayed commit is from {time}."
+    return f"Its data is {leader.data}.{commit}"
 
 
 async def demote(invocation: Invocation, name: str, source: str, *, force: bool, yes: bool) -> None:
@@ -109,11 +131,16 @@ async def _wait(session: Session, name: str, in_recovery: str, what: str) -> Non
 
 
 async def _is_in_recovery(session: Session, pod: str, user: str) -> str:
-    """Ask PostgreSQL itself, because Patroni reports a new role early. Empty if the server is unreachable."""
+    """Ask PostgreSQL itself, because Patroni reports a new role early. Empty if the server is unreachable.
+
+    A new role replaces the pod. Meanwhile Kubernetes answers with 400, 404 or 500, so only a denied access is final.
+    """
     try:
         (answer,) = await rows(session, pod, user, "SELECT pg_is_in_recovery()")
-    except KubernetesError:
-        raise
+    except KubernetesError as error:
+        if error.code in (HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN):
+            raise
+        return ""
     except PgherdError:
         return ""
     return answer

@@ -40,6 +40,7 @@ steps_logger = logging.getLogger("pgherd.controllers.postgresql")
 PATIENCE = 3
 _ALARMS = (
     "ReplicaService",
+    "Replicating",
     "DiskSpace",
     "InSync",
     "Responsive",

@@ -177,6 +177,5 @@ class Instance:
             self.is_healthy
             and member is not None
             and member.timeline == timeline
-            and isinstance(member.lag, int)
-            and member.lag <= max_lag
+            and (member.is_leader or (isinstance(member.lag, int) and member.lag <= max_lag))
         )

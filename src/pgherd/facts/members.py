@@ -57,7 +57,7 @@ class PendingChange:
 
 @dataclass(frozen=True)
 class Member:
-    """One Patroni member. ``lag`` is bytes of WAL behind the leader, always 0 for the leader itself."""
+    """One Patroni member. ``lag`` is bytes of WAL not received: 0 for a primary, unknown for a standby leader."""
 
     name: str
     role: MemberRole

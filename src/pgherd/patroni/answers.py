@@ -6,7 +6,8 @@ more, an older one less, and the cluster must stay operable with both.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
+from dataclasses import replace
 from typing import Any
 
 import msgspec
@@ -24,7 +25,7 @@ def cluster_view(answer: Mapping[str, Any]) -> PatroniCluster:
     """The body of ``GET /cluster``."""
     scheduled = answer.get("scheduled_switchover")
     return PatroniCluster(
-        members=tuple(_member(entry) for entry in answer.get("members", ()) if isinstance(entry, Mapping)),
+        members=_members(entry for entry in answer.get("members", ()) if isinstance(entry, Mapping)),
         scope=_text(answer.get("scope")),
         paused=answer.get("pause") is True,
         scheduled_switchover=ScheduledSwitchover(
@@ -50,7 +51,7 @@ def view_of_pods(annotations: Mapping[str, str]) -> PatroniCluster:
         for name, status in statuses.items()
         if status
     )
-    return PatroniCluster(members=tuple(map(_member, entries)))
+    return PatroniCluster(members=_members(entries))
 
 
 def _status_of_pod(text: str) -> dict[str, Any]:
@@ -97,19 +98,36 @@ def member_status(answer: Mapping[str, Any]) -> MemberStatus:
     )
 
 
+def _members(entries: Iterable[Mapping[str, Any]]) -> tuple[Member, ...]:
+    members = tuple(map(_member, entries))
+    leader = next((member for member in members if member.is_leader), None)
+    return tuple(replace(one, lag=Unknown(doubt)) if (doubt := _lag_doubt(one, leader)) else one for one in members)
+
+
+def _lag_doubt(member: Member, leader: Member | None) -> str:
+    """Return why a lag means nothing. Patroni says 0 whenever a position is not below the last one of a leader."""
+    if member.role is MemberRole.STANDBY_LEADER:
+        return "Patroni does not know the position of the source"
+    if member.lag != 0 or member.is_leader:
+        return ""
+    if leader is None:
+        return "there is no leader"
+    are_known = isinstance(member.timeline, int) and isinstance(leader.timeline, int)
+    return "it is not on the leader's timeline" if are_known and member.timeline != leader.timeline else ""
+
+
 def _member(entry: Mapping[str, Any]) -> Member:
     try:
         role = MemberRole(_text(entry.get("role")))
     except ValueError:
         role = MemberRole.OTHER
-    leads = role in _LEADING
     port = entry.get("port")
     return Member(
         name=_text(entry.get("name")),
         role=role,
         state=_text(entry.get("state")),
         timeline=_number(entry.get("timeline"), "timeline"),
-        lag=0 if leads else _number(entry.get("lag"), "lag"),
+        lag=0 if role is MemberRole.LEADER else _number(entry.get("lag"), "lag"),
         host=_text(entry.get("host")),
         port=port if isinstance(port, int) else 0,
         pending_restart=entry.get("pending_restart") is True,

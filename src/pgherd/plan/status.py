@@ -35,6 +35,7 @@ from pgherd.plan.leadership.stale_primaries import stale_primaries
 from pgherd.plan.log_conditions import log_conditions
 from pgherd.plan.plan import DerivedCondition, describe_blocked
 from pgherd.plan.replica_service import replica_service_conditions
+from pgherd.plan.replication import replication_conditions
 from pgherd.plan.responsiveness import responsiveness_conditions
 from pgherd.plan.slots import slot_conditions
 from pgherd.plan.status_facts import NOT_CREATED, StatusFacts
@@ -82,6 +83,7 @@ def derive_status(facts: StatusFacts, now: str) -> Status:
     if summary not in NOT_CREATED:
         verdicts += (*replica_service_conditions(facts.observed, facts.desired), *slot_conditions(facts.observed))
         verdicts += tuple(zone_conditions(facts.observed))
+        verdicts += tuple(replication_conditions(facts))
         verdicts += tuple(in_sync_conditions(facts))
     verdicts = tuple(proved(verdicts, facts, datetime.fromisoformat(now)))
     return {

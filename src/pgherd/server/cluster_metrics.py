@@ -121,6 +121,11 @@ _FIGURES: tuple[tuple[str, str, Callable[[Reading], float | None]], ...] = (
         lambda reading: seconds(reading.proved),
     ),
     (
+        "pgherd_cluster_standby_data_age_seconds",
+        "Age of a standby cluster's data: 0 while it keeps up with its source or archive, NaN if unknown.",
+        lambda reading: reading.standby_data_age,
+    ),
+    (
         "pgherd_cluster_timeline",
         "Timeline of the leader. Each promotion starts a new one.",
         lambda reading: reading.timeline,

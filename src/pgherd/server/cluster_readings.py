@@ -7,6 +7,7 @@ old, as in ``patronictl list``, and unavailable for Spilo with etcd.
 from __future__ import annotations
 
 import asyncio
+import math
 import time
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -28,7 +29,9 @@ from pgherd.facts.observed import Observed
 from pgherd.facts.pods import Pod
 from pgherd.facts.poolers import RunningPooler, running_poolers
 from pgherd.facts.postgresql import PostgresqlResource
+from pgherd.facts.replication_reports import data_age, shown_lag
 from pgherd.facts.slowness import slowness
+from pgherd.facts.view import fields
 from pgherd.history.ledger import Origin
 from pgherd.kube.caches import Caches
 from pgherd.kube.resources import CRON_JOBS, DEPLOYMENTS, PODS, POSTGRESQLS, STATEFUL_SETS
@@ -67,6 +70,7 @@ class Reading:
     """Members whose container was recently killed for its memory."""
     surveyed: Mapping[str, Figure] = field(default_factory=dict)
     """The results of :mod:`pgherd.controllers.surveys`, by kind."""
+    is_standby: bool = False
 
     def figure(self, kind: str) -> float | None:
         return self.surveyed[kind].value if kind in self.surveyed else None
@@ -97,7 +101,17 @@ class Reading:
     def lags(self) -> Mapping[str, int]:
         """Bytes of WAL that each replica is behind; empty unless exactly one member leads."""
         replicas = [member for member in self.patroni.members if not member.is_leader]
-        return {member.name: member.lag for member in replicas if isinstance(member.lag, int)}
+        return {member.name: lag for member in replicas if (lag := shown_lag(member)) is not None}
+
+    @property
+    def standby_data_age(self) -> float | None:
+        """Seconds of commits that a standby may lack, or NaN if that is unknown. None for other clusters."""
+        if not self.is_standby or not self.desired:
+            return None
+        age = data_age(self.patroni.leader, time.time())
+        # The last report of a dead leader stays on its pod.
+        is_stale = age == 0 and dict(self.conditions).get("Ready") != 1
+        return math.nan if age is None or is_stale else age
 
     @property
     def volumes(self) -> Mapping[str, float]:
@@ -170,6 +184,7 @@ def _read_cluster(controller: Controller, resource: PostgresqlResource) -> Readi
         found=counters.found.get(key, Found()),
         pauses=dict.fromkeys(PLANNED, 0.0) | controller.historian.pauses.seconds.get(key, {}),
         killed=len(recent_memory_kills(members, datetime.now(UTC))),
+        is_standby=fields(resource.spec).get("standby") is not None,
         surveyed=controller.surveys.figures.get(key, {}),
     )
 

@@ -46,7 +46,15 @@ FIX_MARKERS = ("To fix: ", "Cure: ")
 """Prefixes of advice in a message, which means that the user must act. Older pod images write the second one."""
 _FAILS_AGAIN = (START_FAILURE, "CrashLoopBackOff", "ImagePullBackOff")
 """Failures that are retried forever and do not go away by themselves."""
-_NEEDS_ATTENTION = NEEDS_ACTION | {Reason.FILLING, Reason.SLOW, Reason.NOT_PROVED, Reason.DUMP_FAILED}
+_NEEDS_ATTENTION = NEEDS_ACTION | {
+    Reason.FILLING,
+    Reason.SLOW,
+    Reason.NOT_PROVED,
+    Reason.DUMP_FAILED,
+    Reason.NOT_RECEIVING,
+    Reason.NOT_REPLAYING,
+    Reason.NOT_SYNCHRONOUS,
+}
 
 
 @dataclass(frozen=True)
@@ -145,6 +153,7 @@ def _health(conditions: Mapping[str, Mapping[str, Any]], *, deleting: bool) -> t
         ("Responsive", "False", Health.DEGRADED),
         ("ConfigurationValid", "False", Health.DEGRADED),
         ("Degraded", "True", Health.CHANGING if creating else Health.DEGRADED),
+        ("Replicating", "False", Health.DEGRADED),
         ("DiskSpace", "False", Health.DEGRADED),
         ("BackupProved", "False", Health.DEGRADED),
         ("Dumped", "False", Health.DEGRADED),

@@ -32,6 +32,7 @@ from pgherd_instance.system.patching import Original, wrap
 
 TAGS = (
     slowness.tags,
+    slowness.REPLICATION.tags,
     reinitialize.tags,
     failed_start.tags,
     archive.tags,

@@ -19,6 +19,9 @@ TAG = "slow"
 TAG_FILE, CLUSTER_FILE = "tag.json", "cluster.json"
 STALE = 120.0
 """Seconds after which the tag of a dead sampler is withdrawn."""
+REPLICATION_FILE = "replication.json"
+REPLICATION_STALE = 60.0
+"""The same for the report on the replication."""
 
 
 class Cluster(NamedTuple):
@@ -26,6 +29,13 @@ class Cluster(NamedTuple):
 
     members: int = 1
     leader: dict[str, str] | None = None
+    leads: bool = False
+    synchronous: int = 0
+    """The number of replicas for which a commit should wait."""
+    follows_archive: bool = False
+    """True for a standby leader that has an archive as a source."""
+    is_delayed: bool = False
+    """True for a standby leader that should replay late."""
 
 
 def is_enabled(feature: str) -> bool:
@@ -53,6 +63,14 @@ def read_tag(directory: Path, *, since: float) -> dict[str, Any]:
         if (directory / TAG_FILE).stat().st_mtime > max(since, time.time() - STALE):
             return dict(json.loads((directory / TAG_FILE).read_bytes()))
     return {"sessions": 0} if time.time() - since < STALE else {}
+
+
+def read_replication(directory: Path, *, since: float) -> dict[str, Any]:
+    """Return the tag of :mod:`pgjobs.replication` for a server that runs ``since`` then; empty without a sampler."""
+    with contextlib.suppress(OSError, ValueError):
+        if (directory / REPLICATION_FILE).stat().st_mtime > max(since, time.time() - REPLICATION_STALE):
+            return dict(json.loads((directory / REPLICATION_FILE).read_bytes()))
+    return {"mode": "checking"} if time.time() - since < REPLICATION_STALE else {}
 
 
 def write_cluster(directory: Path, cluster: Cluster) -> None:

@@ -28,6 +28,8 @@ MOST_LINES = 500
 """Lines per interval. Beyond that, only warnings, errors and slow statements are forwarded."""
 LONGEST_FIELD = 16_000
 MOST_CHANGES = 10
+RECENT_ERROR = 30.0
+"""Seconds for which an error of the WAL receiver counts. PostgreSQL tries again every five."""
 _IMPORTANT = ("WARNING", "ERROR", "FATAL", "PANIC")
 _TOO_MANY_CONNECTIONS = "53300"
 _FAILED_LOGINS = {
@@ -86,6 +88,7 @@ class LogForwarder:
     def __init__(self, log: LogFile, output: BinaryIO | None) -> None:
         self._log, self._output = log, output
         self._events, self._lock = Events(), threading.Lock()
+        self._stream_error = ("", 0.0)
 
     def run(self) -> NoReturn:
         while True:
@@ -98,6 +101,8 @@ class LogForwarder:
         with self._lock:
             for record in records:
                 self._events.note(record)
+        for record in filter(_ends_stream, records):
+            self._stream_error = (str(record.get("message", "")), _time(record))
         if self._output is not None and (records or self._log.skipped):
             self._output.write(b"".join(map(_line, self._limited(records))))
             self._output.flush()
@@ -109,6 +114,11 @@ class LogForwarder:
             events, self._events = self._events, Events()
         return events
 
+    def stream_error(self) -> str:
+        """Return why the last attempt to stream WAL failed; empty if none has failed recently."""
+        message, at = self._stream_error
+        return message if time.time() - at < RECENT_ERROR else ""
+
     def _limited(self, records: Sequence[Record]) -> list[Record]:
         kept = list(records) if len(records) <= MOST_LINES else list(filter(_is_important, records))[:MOST_LINES]
         omitted = [f"{len(records) - len(kept)} records"] if len(kept) < len(records) else []
@@ -119,6 +129,12 @@ class LogForwarder:
             message = f"{' and '.join(omitted)} were not forwarded, and are only in the files in pg_log"
             kept.append({"timestamp": f"{now} UTC", "error_severity": "WARNING", "message": message})
         return kept
+
+
+def _ends_stream(record: Record) -> bool:
+    """PostgreSQL 12 does not log the type of a process."""
+    is_fatal = record.get("backend_type", "walreceiver") == "walreceiver" and record.get("error_severity") == "FATAL"
+    return "user" not in record and (is_fatal or str(record.get("message")).startswith("new timeline "))
 
 
 def _failed_login(record: Record) -> str:

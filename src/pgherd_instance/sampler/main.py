@@ -23,6 +23,7 @@ from pgherd_instance.sampler.log_file import LogFile
 from pgherd_instance.sampler.log_forwarder import LogForwarder
 from pgherd_instance.sampler.memory_guard import MemoryGuard
 from pgherd_instance.sampler.recorder import Recorder
+from pgherd_instance.sampler.replication.watch import Watch
 from pgherd_instance.sampler.slow import own_store
 
 logger = logging.getLogger(__name__)
@@ -45,10 +46,14 @@ def main(_: Sequence[str]) -> NoReturn:
     if files.is_enabled("MEMORY_GUARD") and group.root:
         _start(MemoryGuard(data, group, lambda: recorder.active, recorder.changes.append).run)
     inspector = Inspector(recorder.server, data, CatalogDigest(data, connection.local()), store.recent)
-    record(recorder, forwarder, inspector)
+    # The directory is config.wal_environment's, whose imports the sampler does not need.
+    standby_archive = connection.patroni_file().parent / "etc/wal-e.d/env-standby"
+    replication = Watch(data, store.recent, standby_archive, forwarder.stream_error)
+    _start(replication.run)
+    record(recorder, forwarder, inspector, replication)
 
 
-def record(recorder: Recorder, forwarder: LogForwarder, inspector: Inspector) -> NoReturn:
+def record(recorder: Recorder, forwarder: LogForwarder, inspector: Inspector, replication: Watch) -> NoReturn:
     """Sample once a second. The first frame ends at once, so that there are metrics and counters to start from."""
     frame_ends = time.monotonic()
     while True:
@@ -58,6 +63,7 @@ def record(recorder: Recorder, forwarder: LogForwarder, inspector: Inspector) ->
             frame_ends = began + FRAME_SECONDS
             recorder.finish_frame(forwarder.take_events())
             inspector.inspect()
+            replication.read(recorder.server)
         time.sleep(max(0.1, began + 1 - time.monotonic()))
 
 

@@ -47,6 +47,7 @@ _LOCK_MODES = (
 _CHECKPOINTER = """(SELECT jsonb_build_object('checkpoints_timed', num_timed, 'checkpoints_req', num_requested,
     'checkpoint_write_time', write_time, 'checkpoint_sync_time', sync_time, 'buffers_checkpoint', buffers_written)
     FROM pg_stat_checkpointer)"""
+_STREAM = "SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming'"
 _WAL = "CASE WHEN pg_is_in_recovery() THEN pg_last_wal_receive_lsn() ELSE pg_current_wal_lsn() END"
 
 Row = dict[str, Any]
@@ -75,8 +76,10 @@ def query(major: int) -> str:
         'replication', json_build_object('is_replica', pg_is_in_recovery(),
             'last_replay_seconds', greatest(0, extract(epoch FROM now() - pg_last_xact_replay_timestamp())),
             'lag_seconds',
-            CASE WHEN NOT pg_is_in_recovery() OR pg_last_wal_receive_lsn() = pg_last_wal_replay_lsn() THEN 0
-            ELSE greatest(0, extract(epoch FROM now() - pg_last_xact_replay_timestamp())) END),
+            CASE WHEN NOT pg_is_in_recovery() THEN 0
+            WHEN pg_last_wal_receive_lsn() <= pg_last_wal_replay_lsn() AND EXISTS ({_STREAM}) THEN 0
+            WHEN pg_last_xact_replay_timestamp() IS NOT NULL
+            THEN greatest(0, extract(epoch FROM now() - pg_last_xact_replay_timestamp())) END),
         'senders', (SELECT coalesce(json_agg(r), '[]') FROM (
             SELECT application_name, coalesce(host(client_addr), '') AS client_addr, state,
                 max({_WAL} - replay_lsn) AS pg_wal_lsn_diff,

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
+from unittest.mock import ANY
 
 from pgherd.desired.replicas import replica_count
 from pgherd.plan.planner import plan_cluster
@@ -54,4 +55,5 @@ HEALTHY = {
     "ConfigurationValid": "True Valid",
     "Paused": "False Automatic",
     "ReplicaService": "True ReplicasServe: Service acid-demo-repl leads to acid-demo-1",
+    "Replicating": ANY,  # see test_replicating.py
 }

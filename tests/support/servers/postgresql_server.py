@@ -124,6 +124,23 @@ def running_server(
         shutil.rmtree(folder)
 
 
+@contextmanager
+def running_replica(source: Server, login: str, settings: dict[str, str]) -> Iterator[Server]:
+    """Run a copy of ``source`` that streams with the libpq keywords ``login``. Its socket is in its data directory."""
+    programs, folder = binaries(source.major) / "bin", scratch_folder("pgherd-replica-")
+    data, conninfo = folder / "data", f"host={source.host} port={source.port} {login}"
+    try:
+        if os.getuid() == 0:
+            os.chown(folder, UNPRIVILEGED_ID, UNPRIVILEGED_ID)
+        copy = [programs / "pg_basebackup", "-D", data, "-d", conninfo, "-R", "--checkpoint=fast", "--no-sync"]
+        subprocess.run(copy, check=True, cwd=folder, **unprivileged())  # type: ignore[call-overload]
+        server = Server(source.major, source.host, free_port(source.host), folder / "log")
+        with _postmaster(server, programs, data, {"unix_socket_directories": str(data), **settings}) as up:
+            yield up
+    finally:
+        shutil.rmtree(folder)
+
+
 def _certificate(data: Path) -> None:
     require("openssl")
     command = ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=self-signed", "-days", "9"]

@@ -391,6 +391,7 @@ def _comparable(kind: str, found: Object) -> Object:
         conditions = (found.get("status") or {}).get("conditions") or []
         told = {one["type"]: (one["status"], one["reason"]) for one in conditions}
         told.pop("ReplicaService", None)  # follows the role labels, which are not compared either
+        told.pop("Replicating", None)  # follows the members' streams
         return {"metadata": metadata, "spec": found["spec"], "conditions": told}
     if kind in ("statefulsets.apps", "deployments.apps"):
         shown.pop("status", None)

@@ -9,17 +9,20 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
 from pgherd.client.objects import Object
 from pgherd.client.session import ReadingSession
+from pgherd.client.views.standby_data import describe_data
 from pgherd.errors import Forbidden, NotFound, PgherdError
 from pgherd.facts.instances import PATRONI_STATUS, Instance
 from pgherd.facts.members import HEALTHY_STATES, Member, MemberRole, PatroniCluster
 from pgherd.facts.patroni_state import StateKey
 from pgherd.facts.pods import Pod
+from pgherd.facts.replication_reports import replication_fault, shown_lag
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import View
 from pgherd.kube.reader import Selection
@@ -28,6 +31,7 @@ from pgherd.observe.instances import instances
 from pgherd.observe.patroni_state import RESOURCES, object_name, read_patroni_state
 from pgherd.patroni.answers import view_of_pods
 from pgherd.patroni.reader import read_cluster, read_member
+from pgherd.plan.replication_faults import symptom
 
 REACHABLE_WITHIN = 1.5
 """Timeout for reaching pods, in seconds. They are often unreachable from outside Kubernetes."""
@@ -56,6 +60,8 @@ class MemberRow:
     trouble: str = ""
     copying: str = ""
     """Source and progress of a running data copy."""
+    data: str = ""
+    """The age of a standby leader's data, in words."""
 
     @property
     def leads(self) -> bool:
@@ -211,13 +217,16 @@ def _row(instance: Instance, on_pod: Member | None) -> MemberRow:
     )
     if member is None:
         return row
+    fault = replication_fault(member)
     return replace(
         row,
         role="" if member.role is MemberRole.OTHER else str(member.role),
         state="copying data" if member.copying else member.state,
         copying=member.copying,
         timeline=_number(member.timeline),
-        lag=_number(member.lag),
+        lag=shown_lag(member),
+        trouble=row.trouble or (symptom(fault) if fault else ""),
+        data=describe_data(member, time.time()) if member.role is MemberRole.STANDBY_LEADER else "",
         pending_restart=member.pending_restart,
     )
 

@@ -101,6 +101,7 @@ def _facts(resource: Mapping[str, Any], members: Members, runs: str) -> dict[str
         "cluster": {
             "status": "asleep" if conditions.get("Ready", {}).get("reason") == "Hibernated" else summary,
             "now": _trouble(members) or _slowness(conditions),
+            "data": members.leader.data if members.leader else "",
             "team": at_path(resource, ".spec.teamId") or "",
             "members": f"{len(members.rows)} of {at_path(resource, '.spec.numberOfInstances')} desired",
             "PostgreSQL": desired if runs in ("", desired) else f"{runs} (the manifest says {desired})",

@@ -4,7 +4,7 @@ Invariant: a candidate has every acknowledged row, and Patroni would accept it. 
 lag is known and within the limit, and its tags allow promotion. In synchronous mode it is a synchronous standby. If no
 member qualifies, the result has a reason for each one, and the primary stays.
 
-Members that Patroni reports as streaming rank first, then synchronous standbys, then the smallest lag, then the lowest
+Members that stream and report no fault rank first, then synchronous standbys, then the smallest lag, then the lowest
 ordinal.
 """
 
@@ -16,7 +16,10 @@ from dataclasses import dataclass
 from typing import Any
 
 from pgherd.facts.members import Member, MemberRole, PatroniCluster
+from pgherd.facts.replication_reports import replication_fault
 from pgherd.facts.unknown import Unknown
+from pgherd.plan.replication_faults import symptom
+from pgjobs.replication import Cause
 
 DEFAULT_MAXIMUM_LAG = 1048576
 """Bytes; Patroni's default of ``maximum_lag_on_failover``."""
@@ -79,6 +82,9 @@ def objection(member: Member, leader: Member, dynamic: Mapping[str, Any] | Unkno
         return "its tags forbid it"
     if isinstance(member.timeline, Unknown) or member.timeline != leader.timeline:
         return f"its timeline is {member.timeline}, the leader's is {leader.timeline}"
+    # A promotion ends a pause or a delay, but would wait for a stopped process forever.
+    if (fault := replication_fault(member)) and fault.cause == Cause.SUSPENDED:
+        return f"it {symptom(fault)}"
     # Patroni keeps no synchronous standbys in a standby cluster, whatever its configuration says.
     synchronous = leader.role is not MemberRole.STANDBY_LEADER and (
         isinstance(dynamic, Unknown) or is_synchronous(dynamic)
@@ -112,8 +118,15 @@ def _rank(member: Member) -> tuple[bool, bool, int, str, int]:
     ordinal = _ORDINAL.fullmatch(member.name)
     stem, number = (ordinal[1], int(ordinal[2])) if ordinal else (member.name, 0)
     silent = member.state == "running"  # see plan/leadership/handover.py
-    return (silent, member.role is MemberRole.REPLICA, _lag(member), stem, number)
+    return (
+        silent or replication_fault(member) is not None,
+        member.role is MemberRole.REPLICA,
+        _lag(member),
+        stem,
+        number,
+    )
 
 
 def _lag(member: Member) -> int:
-    return 0 if isinstance(member.lag, Unknown) else member.lag
+    assert isinstance(member.lag, int), "an unknown lag is an objection"
+    return member.lag

@@ -16,6 +16,8 @@ from pgherd.plan.operations.progress import Progress, failed, pending, succeeded
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step
 
+STANDBYS_NEED_PASSWORD = "Standby clusters of this one stop receiving WAL until you copy the password to their Secrets"
+
 
 def rotate(cluster: Cluster, operation: PostgresOperation) -> Progress:
     """Rotate the role ``role``, or else all roles that have rotation enabled."""
@@ -41,7 +43,9 @@ def rotate(cluster: Cluster, operation: PostgresOperation) -> Progress:
             draws.append(draw)
     if not waiting:
         logins = [f"{secret.role} as {cluster.context.credentials[secret.role].username}" for secret in secrets]
-        return succeeded(f"new passwords are in the Secrets: {', '.join(logins)}")
+        replication = cluster.config.users.replication_username
+        standbys = f". {STANDBYS_NEED_PASSWORD}" if any(secret.role == replication for secret in secrets) else ""
+        return succeeded(f"new passwords are in the Secrets: {', '.join(logins)}{standbys}")
     message = f"setting new passwords in the database: {', '.join(waiting)}"
     return Progress(Phase.RUNNING, message, tuple(begun), tuple(draws))
 

@@ -24,6 +24,7 @@ from pgarchive.progress import Progress, readable
 from pgarchive.server import ServerError
 from pgherd_instance.jobs.copy import copy_progress, new_data
 from pgherd_instance.postgres import connection, local_files
+from pgherd_instance.system import termination_log
 from pgherd_instance.system.errors import InstanceError
 
 logger = logging.getLogger(__name__)
@@ -90,6 +91,8 @@ def copy(data: Path, connstring: str, retries: int) -> bool:
             run(command)
         except InstanceError as error:
             logger.warning("%s (attempt %d of %d)", error, attempt + 1, retries + 1)
+            # A new standby's container exits after the last attempt. A server that starts clears the message.
+            termination_log.write(termination_log.one_line([f"cannot copy the source: {error}"]))
         else:
             # Patroni needs these files. Debian's servers keep them outside the data directory.
             for name in ("postgresql.conf", "pg_hba.conf", "pg_ident.conf"):
@@ -110,7 +113,7 @@ def run(command: Sequence[str], environment: Mapping[str, str] | None = None) ->
                     progress.reach(int(hit[1]) << 10, int(hit[2]) << 10)
                 else:
                     sys.stderr.write(line)
-                    messages = (messages + line)[-300:]
+                    messages = (messages + line)[-600:]
         except BaseException:
             # The caller may be giving up because the volume is almost full.
             program.kill()

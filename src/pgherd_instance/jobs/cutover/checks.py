@@ -77,7 +77,7 @@ def _require_cluster(store: Dcs, request: Journal, conninfo: str) -> None:
             "SELECT application_name, pg_catalog.pg_wal_lsn_diff(pg_catalog.pg_current_wal_lsn(), replay_lsn)"
             " FROM pg_catalog.pg_stat_replication WHERE state = 'streaming'"
         ).fetchall()
-    behind = {name: lag or 0 for name, lag in lags}
+    behind = {name: lag for name, lag in lags if lag is not None}
     for member in cluster.members:
         if member.name != store.name and behind.get(member.name, MAX_LAG + 1) > MAX_LAG:
             raise Refused(f"{member.name} is not streaming or lags too far behind")
