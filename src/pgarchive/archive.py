@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import cached_property, partial
+from itertools import groupby
 
 from pgarchive import sentinel, switches, tails
 from pgarchive.codec import Codec, codec_of, split_name
@@ -121,8 +122,7 @@ def list_contents(archive: Archive, earlier: Contents | None = None) -> Contents
     timelines = dict(known.timelines)
     histories = set(filter(is_history, known.unreadable))
     # Before the segments, because a tail is deleted once its segment is there.
-    pieces = list(tails.listed(archive.store))
-    newest = {name: Tail(last.end, last.covers) for name, (*_, last) in tails.joined(pieces).items()}
+    newest, broken = _list_tails(archive.store)
 
     def segments() -> Iterator[tuple[Segment, datetime]]:
         yield from known.segments.items()
@@ -141,8 +141,18 @@ def list_contents(archive: Archive, earlier: Contents | None = None) -> Contents
             timelines[number] = archive.wal.read_timeline(number)
         except (Damaged, Missing) as error:
             unreadable[name] = str(error)
-    for name, problem in tails.broken(pieces).items():
+    for name, problem in broken.items():
         with contextlib.suppress(ValueError):
             if Segment.parse(name, size) not in index:
                 unreadable[name] = problem
     return Contents(found, index, timelines, size, archive.major, tails=newest, unreadable=unreadable)
+
+
+def _list_tails(store: Store) -> tuple[dict[str, Tail], dict[str, str]]:
+    """Return the tails and their problems. A protected bucket keeps too many pieces to hold them all in memory."""
+    newest, broken = dict[str, Tail](), dict[str, str]()
+    for _, of_segment in groupby(tails.listed(store), lambda piece: piece.segment):
+        pieces = list(of_segment)
+        newest |= {name: Tail(last.end, last.covers) for name, (*_, last) in tails.joined(pieces).items()}
+        broken |= tails.broken(pieces)
+    return newest, broken
