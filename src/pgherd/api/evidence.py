@@ -50,7 +50,7 @@ EVIDENCE: Mapping[ConditionType, Evidence] = {
     ConditionType.REPLICA_SERVICE: Evidence(Witness.ANY_MEMBER, "The labels and the answers of the selected pods"),
     ConditionType.REPLICATING: Evidence(Witness.EACH_MEMBER, "Each member's positions, compared with its source's"),
     ConditionType.DISK_SPACE: Evidence(Witness.EACH_MEMBER, "Each member's measurement of its volume"),
-    ConditionType.RESPONSIVE: Evidence(Witness.EACH_MEMBER, "Each member's samples of its sessions", "3 min"),
+    ConditionType.RESPONSIVE: Evidence(Witness.EACH_MEMBER, "Each member's samples of its sessions"),
     ConditionType.ARCHIVING: Evidence(Witness.LEADER, "The store's answers to the leader", "3 min"),
     ConditionType.BACKED_UP: Evidence(Witness.LEADER, "A member's check of the archive", "3 h"),
     ConditionType.BACKUP_PROVED: Evidence(Witness.API_SERVER, "The Job that restored a backup", "its schedule"),

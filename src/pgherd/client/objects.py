@@ -52,7 +52,7 @@ def problem_messages(conditions: Mapping[str, Object]) -> list[str]:
         str(conditions[kind]["message"])
         for kind, good in good_statuses.items()
         if kind in conditions and conditions[kind].get("status") != good and conditions[kind].get("message")
-        if conditions[kind].get("reason") != "SingleMember"
+        if conditions[kind].get("reason") not in ("SingleMember", "NotChecked")
     ]
 
 

@@ -7,10 +7,12 @@ from datetime import datetime
 
 from pgherd.api.conditions import ConditionType, Reason
 from pgherd.facts.inspection import inspection
+from pgherd.facts.instances import Instance
 from pgherd.facts.memory_kills import recent_memory_kills
 from pgherd.facts.observed import Observed
 from pgherd.facts.slowness import slowness
 from pgherd.plan.plan import DerivedCondition
+from pgjobs.inspection import NO_REPORT
 
 
 def responsiveness_conditions(observed: Observed, now: datetime) -> Sequence[DerivedCondition]:
@@ -27,8 +29,13 @@ def responsiveness_conditions(observed: Observed, now: datetime) -> Sequence[Der
     if incidents:
         message = f"{'; '.join(incidents)}. For the fix, run pgherd slow {observed.key.name}"
         return (DerivedCondition(ConditionType.RESPONSIVE, False, Reason.SLOW, message),)
-    with_sampler = (instance.name for instance in observed.instances if inspection(instance.member))
-    if silent := [name for name in with_sampler if name not in reports]:
+    if silent := [instance.name for instance in observed.instances if _lacks_samples(instance)]:
         message = f"no recent samples from {', '.join(silent)}"
         return (DerivedCondition(ConditionType.RESPONSIVE, None, Reason.UNKNOWN, message),)
     return (DerivedCondition(ConditionType.RESPONSIVE, True, Reason.AS_USUAL),) if reports else ()
+
+
+def _lacks_samples(instance: Instance) -> bool:
+    """A member reports no incident even if its sampler has not started, or cannot reach the server."""
+    report = inspection(instance.member)
+    return report is not None and (report == NO_REPORT or slowness(instance.member) is None)

@@ -12,6 +12,7 @@ from pgherd.api.conditions import ConditionType
 from pgherd.api.evidence import EVIDENCE, GRACE
 from pgherd.plan.evidence import bridged
 from pgherd.plan.status import derive_status, same
+from pgjobs.inspection import NO_REPORT
 from tests.pgherd.plan import worlds
 from tests.pgherd.plan.statuses import NOW, THEN, account, conditions, told
 from tests.pgherd.plan.worlds import CRASHING, LEADER, REPLICA, One
@@ -39,8 +40,9 @@ def test_what_a_silent_member_has_published_proves_nothing() -> None:
     assert said["Ready"].startswith("True")
 
 
-def test_a_member_whose_sampler_has_stopped_is_not_responsive() -> None:
-    said = conditions(MEMBERS[0], REPLICA.but(tags={"inspection": {}}))
+@pytest.mark.parametrize("tags", [{"inspection": {}}, TAGS | {"inspection": NO_REPORT._asdict()}])
+def test_a_member_without_samples_is_not_known_to_be_responsive(tags: dict[str, Any]) -> None:
+    said = conditions(MEMBERS[0], REPLICA.but(tags=tags))
     assert said["Responsive"] == "Unknown Unknown: no recent samples from acid-demo-1"
 
 

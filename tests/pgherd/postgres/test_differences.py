@@ -13,6 +13,7 @@ from tests.pgherd.plan.worlds import LEADER, make_cluster
 
 SPEC = {
     "users": {"steward": ["createdb"], "till-1": []},
+    "patroni": {"synchronous_mode": True},
     "databases": {"tulips": "steward"},
     "postgresql": {"version": "18", "parameters": {"TimeZone": "UTC"}},
 }
@@ -28,6 +29,7 @@ CHANGES = {
     "ALTER ROLE steward SET default_transaction_read_only = on": "role steward is read-only by default",
     "ALTER DATABASE tulips SET timezone = 'UTC+3'": "database tulips overrides spec.postgresql.parameters.timezone",
     "ALTER ROLE steward IN DATABASE tulips SET timezone = 'UTC+3'": "role steward in database tulips overrides",
+    "ALTER DATABASE tulips SET synchronous_commit = local": "database tulips commits without the standby",
     "ALTER ROLE ALL SET timezone = 'UTC+3'": "every role overrides",
     "UPDATE pg_database SET datconnlimit = -2 WHERE datname = 'tulips'": "database tulips accepts no connections: it ",
 }

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import signal
 from collections.abc import Callable
 
 import psycopg
 import pytest
 
 from tests.support.platform.clusters import Cluster
-from tests.support.platform.platforms import eventually
+from tests.support.platform.platforms import Platform, eventually, signal_all
+from tests.system.e2e.commands import done
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long]
 
@@ -54,3 +56,29 @@ def test_differences_are_repaired_or_named(new_cluster: Callable[[], Cluster]) -
 
     cluster.change(users={"zalando": ["nosuperuser", "nocreatedb"]}, postgresql={"parameters": dict.fromkeys(ignored)})
     wait_for(cluster, "True")
+
+
+def test_evidence_outlasts_the_operator_but_not_a_member(machine: Platform, pair: Cluster) -> None:
+    pair.wait_for_evidence()
+    wait_for(pair, "True")
+    with pair.connect() as session:
+        session.execute("COPY (VALUES ('host all all all reject')) TO PROGRAM 'cat >> pg_hba.conf'")
+    wait_for(pair, "False", "pg_hba.conf was edited", "patronictl reload $SCOPE")
+
+    written = pair.resource["metadata"]["resourceVersion"]
+    machine.configure()
+    machine.wait_idle()
+    assert pair.resource["metadata"]["resourceVersion"] == written
+
+    done(machine, "psql", pair.name, "--", "-c", r"\! patronictl reload $SCOPE --force")
+    wait_for(pair, "True")
+
+    (replica,) = pair.replicas()
+    patroni = [pid for pid, line in machine.pids(replica).items() if "pgherd_instance.patroni" in line]
+    assert patroni
+    signal_all(patroni, signal.SIGSTOP)
+    try:
+        wait_for(pair, "Unknown", replica)
+    finally:
+        signal_all(patroni, signal.SIGCONT)
+    wait_for(pair, "True")

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pgdiagnosis.sql_text import identifier
-from pgherd.desired.advice.parameters import ON
+from pgherd.desired.advice.parameters import OFF, ON
 from pgherd.desired.context import Context
 from pgherd.desired.databases.connection_keys import default_database
 from pgherd.desired.databases.databases import desired_databases
@@ -100,6 +100,8 @@ def _connect_privileges(ctx: Context, owners: dict[str, str], catalogs: Catalogs
 def _overrides(ctx: Context, roles: DesiredRoles, owners: dict[str, str], catalogs: Catalogs) -> Iterator[str]:
     declared = {name.lower(): value for name, value in (ctx.postgresql.spec.postgresql.parameters or {}).items()}
     writers = {"", *owners.values()}
+    patroni = ctx.postgresql.spec.patroni
+    is_synchronous = patroni is not None and patroni.synchronous_mode
     for one in catalogs.overrides:
         if one.role and not _is_compared(one, roles):
             continue
@@ -107,6 +109,8 @@ def _overrides(ctx: Context, roles: DesiredRoles, owners: dict[str, str], catalo
         if one.name in declared:
             if setting_values(one.name, one.value) != setting_values(one.name, declared[one.name]):
                 yield f"{scope} overrides spec.postgresql.parameters.{one.name}. To fix: {reset}"
+        elif is_synchronous and one.name == "synchronous_commit" and one.value.lower() in {*OFF, "local"}:
+            yield f"{scope} commits without the standby of spec.patroni.synchronous_mode. To fix: {reset}"
         elif _makes_read_only(one) and one.role in writers and (not one.database or one.database in owners):
             yield f"{scope} is read-only by default. To fix, unless an import or export has set this: {reset}"
 

@@ -62,3 +62,6 @@ def certificate(data: Path, values: Mapping[str, str]) -> Iterator[str]:
     except OSError:
         fix = "correct their Secret. If the pod has created them, delete the pod"
         yield f"{_NO_START}: the TLS certificate {chain} or its key is missing or unusable. To fix: {fix}"
+        return
+    if key.stat().st_mode & _TOO_OPEN:
+        yield f"{_NO_START}: the permissions of the TLS key are too open. To fix: chmod 600 {key}"
