@@ -132,7 +132,11 @@ def note_failovers(ledger: Ledger, changes: Sequence[TimelineChange], now: datet
         for change in changes:
             if change.timeline <= ledger.timeline:
                 continue
-            if change.timeline not in explained and not _is_of_creation(ledger, change.at or now):
+            # Patroni dates a timeline only if one of this cluster's members has led on it.
+            is_inherited = change.at is None and any(
+                later.at and _is_of_creation(ledger, later.at) for later in changes if later.timeline > change.timeline
+            )
+            if change.timeline not in explained and not is_inherited and not _is_of_creation(ledger, change.at or now):
                 ledger = _add(ledger, change, previous or leaders.get(change.timeline - 1, ""), now)
             previous = change.leader
             ledger = msgspec.structs.replace(ledger, requested=None)

@@ -106,6 +106,12 @@ def test_the_first_timeline_of_a_clone_is_not_a_failover() -> None:
     assert notes(note_failovers(ledger, changes, NOW)) == ["demo-7 took over from demo-6 (timeline 8)"]
 
 
+def test_the_timelines_of_a_clones_source_are_not_failovers() -> None:
+    ledger = Ledger(number=2, entries=(Entry(number=1, began=NOW, causes=(Cause(Origin.CREATION),)),), timeline=1)
+    changes = read_changes(json.dumps([[1, 4000, "no target"], *json.loads(patronis((2, NOW)))]))
+    assert not notes(note_failovers(ledger, changes, NOW + timedelta(seconds=5)))
+
+
 def test_old_patroni_and_broken_annotations() -> None:
     assert read_changes('[[1, 5000, "no recovery target specified"]]')[0].leader == ""
     assert read_changes("") == read_changes("[[1]]") == read_changes("nonsense") == ()
