@@ -17,6 +17,7 @@ spec:
     destination: s3://shop-backups
     secretName: shop-backups
     retain: 14
+    recover: true
   enableBackupProof: true
   enableServerCertificate: true
   enableConnectionPooler: true

@@ -110,6 +110,14 @@ class WalArchive:
         """Store a piece of an incomplete segment. Raises Unavailable, NotOwner."""
         self._store.write(replace(piece, suffix=self._codec.suffix).name, self._codec.encode(content))
 
+    def tails_from(self, segment: str) -> list[tails.Piece]:
+        """Return the pieces of this segment and of all later names. Raises Unavailable."""
+        return list(tails.listed(self._store, segment))
+
+    def read_piece(self, piece: tails.Piece) -> bytes:
+        """Raises Missing, Damaged, Unavailable."""
+        return b"".join(self._codec.decode(piece.name, self._store.read(piece.name)))
+
     def delete_superseded_tails(self, since: str) -> None:
         """Delete the tails from the segment ``since`` on whose segment is archived. Raises Unavailable, NotOwner.
 

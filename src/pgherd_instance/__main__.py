@@ -30,6 +30,8 @@ COMMANDS = {
     "clone-from-archive": "pgherd_instance.jobs.copy.clone:from_archive",
     "clone-from-primary": "pgherd_instance.jobs.copy.clone:from_primary",
     "from-archive": "pgherd_instance.jobs.copy.from_archive:main",
+    "recover": "pgherd_instance.jobs.copy.recover:main",
+    "replay-tail": "pgherd_instance.jobs.promotion:main",
     "begin-timeline": "pgherd_instance.generations.timelines:main",
     "upgrade": "pgherd_instance.jobs.released_commands:upgrade",
     "finish-upgrade": "pgherd_instance.jobs.upgrade.finish:main",
@@ -50,6 +52,7 @@ COMMANDS = {
 }
 FATAL_COMMANDS = (
     "run", "clone-from-archive", "clone-from-primary", "from-archive", "post-init", "check-image", "check-extensions",
+    "recover",
 )  # fmt: skip
 """If one of these commands fails, the container exits, and the error becomes its termination message."""
 SESSION_OPTIONS = "-c search_path=pg_catalog -c statement_timeout=0 -c lock_timeout=0"

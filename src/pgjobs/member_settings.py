@@ -25,3 +25,7 @@ class StopState(StrEnum):
     REPLAYING = "replaying"
     STOPPED = "stopped"
     TOO_LATE = "too late"
+
+
+DATA_GONE = "pgherd.io/data-gone"
+"""Pod annotation: no volume has the cluster's data, so an empty member need not wait for another one."""

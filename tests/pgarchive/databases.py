@@ -24,7 +24,7 @@ from tests.support.servers.postgresql_server import binaries
 
 START_SECONDS = 240
 # PostgreSQL refuses to run as root. In a user namespace it runs as another user, with root's file access.
-_USER = ["unshare", "-U", "--map-user=65534", "--map-group=65534"] if os.getuid() == 0 else []
+AS_USER = ["unshare", "-U", "--map-user=65534", "--map-group=65534"] if os.getuid() == 0 else []
 _SETTINGS = {
     "listen_addresses": "",
     "fsync": "off",
@@ -50,7 +50,7 @@ class Database:
         return f"host={self.folder} user=postgres dbname=postgres"
 
     def program(self, name: str, *arguments: object) -> subprocess.CompletedProcess[str]:
-        command = [*_USER, str(binaries(self.major) / "bin" / name), *map(str, arguments)]
+        command = [*AS_USER, str(binaries(self.major) / "bin" / name), *map(str, arguments)]
         return subprocess.run(command, check=False, capture_output=True, text=True, cwd=self.folder)
 
     @contextmanager
@@ -68,7 +68,7 @@ class Database:
         options = " ".join(f"-c {name}={shlex.quote(value)}" for name, value in desired.items())
         log = self.folder / "log"
         # Pipes would stay open in the server.
-        command = [*_USER, str(binaries(self.major) / "bin" / "pg_ctl"), "-D", str(self.data), "-w"]
+        command = [*AS_USER, str(binaries(self.major) / "bin" / "pg_ctl"), "-D", str(self.data), "-w"]
         command += ["-t", str(START_SECONDS), "-l", str(log), "-o", options, "start"]
         status = subprocess.run(command, check=False, stdout=subprocess.DEVNULL, cwd=self.folder).returncode
         assert status == 0, log.read_text()[-3000:]

@@ -88,9 +88,10 @@ spec:
                   (`logical` replicates to the new version before switching), `wayBack` (`false` keeps no previous data for
                   a rollback), `check` (`true` only runs the checks). `Confirm`: `expired` (set by the operator when the rollback
                   period is over). `Rotate`: `role` (the role, by default all that have rotation enabled). `Restore`: `at`
-                  (required: the point in time, such as `2026-12-31T14:05:00Z`), `check` (`true` only runs the checks). `Migrate`:
-                  `database` (required: the database that is migrated). `Import`: `id` (set by the operator), `secretName`
-                  (set by the operator). `Export`: `id` (set by the operator), `secretName` (set by the operator).'
+                  (required: the point in time, such as `2026-12-31T14:05:00Z`, or `latest`), `backup` (the backup to start
+                  from), `check` (`true` only runs the checks). `Migrate`: `database` (required: the database that is migrated).
+                  `Import`: `id` (set by the operator), `secretName` (set by the operator). `Export`: `id` (set by the operator),
+                  `secretName` (set by the operator).'
               manifestGeneration:
                 type: integer
                 format: int64

@@ -300,6 +300,11 @@ spec:
                     minimum: 1
                     description: Keep this many base backups and this many days, with the WAL since the oldest backup. The
                       default is 5.
+                  recover:
+                    type: boolean
+                    description: '`true`: a new cluster continues the latest archive of its name and namespace. It starts
+                      empty, or from `clone`, only if the store has none. `false`: this cluster replaces those archives without
+                      their data. If unset, it warns about them. Needs pgherd''s image.'
                 description: Object store, schedule and retention of this cluster's backups.
               clientCertificates:
                 type: object
@@ -315,6 +320,11 @@ spec:
               clone:
                 type: object
                 properties:
+                  backup:
+                    type: string
+                    pattern: ^base_[0-9A-F]{24}[_0-9A-F]*$
+                    description: 'With `timestamp`: start from this backup of `pgherd backups`, not the newest sound one.
+                      Needs pgherd''s image.'
                   cluster:
                     type: string
                     description: 'Source cluster. With `timestamp` a name in the archive, otherwise a running cluster in the
@@ -336,9 +346,10 @@ spec:
                     description: 'Full WAL path: `CLONE_WALE_S3_PREFIX`.'
                   timestamp:
                     type: string
-                    pattern: ^([0-9]+)-(0[1-9]|1[012])-(0[1-9]|[12][0-9]|3[01])[Tt]([01][0-9]|2[0-3]):([0-5][0-9]):([0-5][0-9]|60)(\.[0-9]+)?(([+-]([01][0-9]|2[0-3]):[0-5][0-9]))$
+                    pattern: ^latest$|^([0-9]+)-(0[1-9]|1[012])-(0[1-9]|[12][0-9]|3[01])[Tt]([01][0-9]|2[0-3]):([0-5][0-9]):([0-5][0-9]|60)(\.[0-9]+)?(([+-]([01][0-9]|2[0-3]):[0-5][0-9]))$
                     description: 'Restore from the archive up to this point in time (exclusive), with a numeric UTC offset,
-                      e.g. `2026-05-04T10:00:00+00:00`. Absent: copy the running source.'
+                      e.g. `2026-05-04T10:00:00+00:00`. `latest` restores all of the archive, and needs no `uid`. Absent:
+                      copy the running source.'
                   uid:
                     type: string
                     format: uuid

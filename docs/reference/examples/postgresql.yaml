@@ -114,9 +114,16 @@ spec:
     # Keep this many base backups and this many days, with the WAL since the oldest backup. The
     # default is 5.
     retain: 14
+    # `true`: a new cluster continues the latest archive of its name and namespace. It starts empty,
+    # or from `clone`, only if the store has none. `false`: this cluster replaces those archives
+    # without their data. If unset, it warns about them. Needs pgherd's image.
+    recover: true
   # Bootstrap from another cluster. Only matters on first initialisation, but stays in the pod
   # environment. Ignored when `cluster` is an empty string.
   clone:
+    # With `timestamp`: start from this backup of `pgherd backups`, not the newest sound one. Needs
+    # pgherd's image.
+    backup: "base_000000010000000000000002"
     # Source cluster. With `timestamp` a name in the archive, otherwise a running cluster in the same
     # namespace (lower-case letters, digits and `-`, at most 63). Empty: no clone.
     cluster: ""
@@ -132,7 +139,8 @@ spec:
     # Full WAL path: `CLONE_WALE_S3_PREFIX`.
     s3_wal_path: "example"
     # Restore from the archive up to this point in time (exclusive), with a numeric UTC offset, e.g.
-    # `2026-05-04T10:00:00+00:00`. Absent: copy the running source.
+    # `2026-05-04T10:00:00+00:00`. `latest` restores all of the archive, and needs no `uid`. Absent:
+    # copy the running source.
     timestamp: "2026-12-19T12:40:33+01:00"
     # UID of the source object; becomes `CLONE_WAL_BUCKET_SCOPE_SUFFIX=/<uid>` when no `s3_wal_path`
     # is given.

@@ -22,11 +22,11 @@ def is_restoring() -> bool:
     return "recovery.signal" in files and "standby.signal" not in files
 
 
-def ask(socket: str, question: str) -> str:
+def ask(socket: str, question: str, seconds: float = PATIENCE) -> str:
     """Send a request. Return the response, or '' if there is none."""
     connection = _socket.socket(_socket.AF_UNIX, _socket.SOCK_STREAM)
     try:
-        connection.settimeout(PATIENCE)
+        connection.settimeout(seconds)
         connection.connect(socket)
         connection.send(question.encode())
         return connection.recv(LONGEST_ANSWER).decode(errors="replace")

@@ -13,7 +13,7 @@ from pgarchive.archiver.loader import Loader, threads_of
 from pgarchive.archiver.server import Server
 from pgarchive.archiver.service import PATIENCE, patient
 from pgarchive.errors import ArchiveError, Damaged, Unavailable
-from pgarchive.wal import open_archive
+from pgarchive.wal import WalArchive, open_archive
 
 POLL_INTERVAL = 0.05
 
@@ -36,14 +36,15 @@ class _Recovery:
 
 
 @contextlib.contextmanager
-def fetching(variables: Mapping[str, str], data: Path) -> Iterator[str]:
+def fetching(variables: Mapping[str, str], data: Path, archive: WalArchive | None = None) -> Iterator[str]:
     """Yield a ``restore_command`` for the server on ``data``. Raises ConfigurationError.
 
     The server should have the variables too. The command uses them if this process does not answer.
+    ``archive`` is read instead of the one that they configure.
 
     If the block fails after a file could not be fetched, it raises that Damaged or Unavailable instead.
     """
-    loader = Loader(open_archive(variables), data / "pg_wal" / "ahead", threads_of(variables))
+    loader = Loader(archive or open_archive(variables), data / "pg_wal" / "ahead", threads_of(variables))
     recovery = _Recovery(loader)
     with (
         contextlib.closing(loader),

@@ -1,7 +1,8 @@
 """The archiver's socket server, with one request per connection. ``ask`` is the client.
 
 A request is ``push NAME``, ``fetch NAME TARGET`` or ``restore NAME TARGET`` (a fetch with long retries). The response
-is a digit and a message: 0 for success, 1 if the archive has no such file, 2 for failure.
+is a digit and a message: 0 for success, 1 if the archive has no such file, 2 for failure. The request
+``compare`` gets 1 if the server may lack WAL of a tail.
 """
 
 from __future__ import annotations
@@ -84,6 +85,8 @@ def _answer(service: Requests, question: str) -> str:
             service.push(name)
         elif verb in ("fetch", "restore"):
             service.fetch(name, Path(target), patiently=verb == "restore")
+        elif verb == "compare" and isinstance(service, Service):
+            return "1" if service.may_lack_tail() else "0"
         else:
             return f"2unknown request {verb!r}"
     except Missing as error:

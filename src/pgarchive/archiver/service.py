@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 
-from pgarchive.archiver import trouble
+from pgarchive.archiver import promotion, trouble
 from pgarchive.archiver.archived_until import archived_until, note_answer, note_end_of_primary
 from pgarchive.archiver.disk import STATE, Volume
 from pgarchive.archiver.loader import Loader
@@ -156,6 +156,11 @@ class Service:
         if not patiently:
             self._require_answer()
         patient(lambda: self._loader.fetch(name, target, or_tail=patiently), PATIENCE if patiently else 0)
+
+    def may_lack_tail(self) -> bool:
+        """False if the standby has all WAL of the archive's tails. Raises ArchiveError or OSError."""
+        self._require_answer()
+        return promotion.may_lack_tail(self._archive, self._data)
 
     def _require_answer(self) -> None:
         if time.monotonic() > self._asked + PROBE_INTERVAL:

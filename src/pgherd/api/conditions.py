@@ -79,6 +79,8 @@ class ConditionType(StrEnum):
     """Each commit is in two zones. Present with ``spreadMembers``, and for synchronous clusters in several zones."""
     ISOLATED = "Isolated"
     """Copied subscriptions or scheduled jobs are off. Present only while they are, or should be."""
+    RECOVERED = "Recovered"
+    """The last recovery from an archive reached its target. Present only after one."""
 
 
 class Reason(StrEnum):
@@ -154,6 +156,8 @@ class Reason(StrEnum):
     SAME_ZONE = "SameZone"
     ASYNCHRONOUS = "Asynchronous"
     TURNED_OFF = "TurnedOff"
+    FROM_ARCHIVE = "FromArchive"
+    ARCHIVE_NOT_REPLAYED = "ArchiveNotReplayed"
     JOBS_RUN = "JobsRun"
     UNKNOWN = "Unknown"
 
@@ -302,6 +306,10 @@ REASONS: Mapping[ConditionType, Mapping[Reason, str]] = {
         Reason.SAME_ZONE: "members in the primary's zone can confirm a commit alone",
         Reason.ASYNCHRONOUS: "commits wait for no other member",
         Reason.UNKNOWN: "there is no primary, or its node has no zone",
+    },
+    ConditionType.RECOVERED: {
+        Reason.FROM_ARCHIVE: "the message names the source and the last commit",
+        Reason.ARCHIVE_NOT_REPLAYED: "a member was promoted although the archive may have later commits",
     },
     ConditionType.ISOLATED: {
         Reason.TURNED_OFF: "the message names what is off, and how to turn it on",

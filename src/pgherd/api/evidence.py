@@ -60,5 +60,6 @@ EVIDENCE: Mapping[ConditionType, Evidence] = {
     ConditionType.RECONCILING: _OF_OTHERS,
     ConditionType.STALLED: _OF_OTHERS,
     ConditionType.SURVIVES_ZONE_LOSS: Evidence(Witness.LEADER, "The synchronous standbys, and their nodes' labels"),
+    ConditionType.RECOVERED: Evidence(Witness.API_SERVER, "The report of the member that recovered", "that recovery"),
     ConditionType.ISOLATED: Evidence(Witness.LEADER, "The primary's `pg_subscription` and settings"),
 }

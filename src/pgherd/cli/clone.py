@@ -5,24 +5,26 @@ The operator creates the clone and deletes it when it expires, so the command ca
 
 from __future__ import annotations
 
-import asyncio
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from functools import partial
 
 from pgherd.api.conditions import ConditionType
 from pgherd.api.duration import parse_duration
+from pgherd.api.manifest.clone import LATEST
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
 from pgherd.cli.polling import is_ready, report_until
 from pgherd.cli.psql import primary
-from pgherd.cli.restore import say_what_is_off
+from pgherd.cli.restore import report_copy
 from pgherd.client.manifests.apply import as_new, change, send
 from pgherd.client.objects import Object, conditions_of
 from pgherd.client.queries import rows
 from pgherd.client.recovery.expiry import describe_clone, require_temporary
-from pgherd.client.recovery.restore import archive_to_restore, with_archived_version
+from pgherd.client.recovery.inherited import inherit
+from pgherd.client.recovery.newest_wal import resolve_time
+from pgherd.client.recovery.restore import archive_to_restore, with_archived_version, with_backup
 from pgherd.client.recovery.temporary_clone import (
     DEFAULT_TTL,
     READ_ONLY,
@@ -34,16 +36,13 @@ from pgherd.client.recovery.temporary_clone import (
     restore_cost,
     writable,
 )
-from pgherd.client.recovery.timestamps import read_time
+from pgherd.client.recovery.timestamps import RecoveryTime, read_recovery_time
 from pgherd.client.session import Session
 from pgherd.client.views.members import read_members, readable
 from pgherd.client.views.overview import find
 from pgherd.errors import Forbidden, PgherdError
 from pgherd.facts.temporary_clone import LIFETIME
 from pgherd.kube.resources import POSTGRESQLS
-
-LARGEST_SKEW = 5.0
-"""Seconds for which a clone of the latest data waits for this machine's clock."""
 
 
 @dataclass(frozen=True)
@@ -60,6 +59,7 @@ class CloneOptions:
     wait: bool = True
     dry_run: bool = False
     is_writable: bool = False
+    backup: str = ""
 
 
 @dataclass(frozen=True)
@@ -68,12 +68,15 @@ class NewClone:
 
     name: str
     until: datetime
-    timestamp: datetime | None = None
+    timestamp: RecoveryTime | None = None
     is_writable: bool = False
+    backup: str = ""
 
 
 async def clone(invocation: Invocation, name: str, options: CloneOptions) -> None:
     """Create the clone, or set its expiry. Raises PgherdError if the archive does not cover the time."""
+    if options.backup and not options.at:
+        raise PgherdError("--backup needs --at")
     until = datetime.now(UTC) + _parse_ttl(options.ttl)
     new = options.name or default_clone_name(name)
     async with invocation.session() as session:
@@ -81,8 +84,8 @@ async def clone(invocation: Invocation, name: str, options: CloneOptions) -> Non
         if not options.at and not options.is_writable:
             await _extend(session, name, new, present, until)
             return
-        timestamp = read_time(options.at) if options.at else None
-        manifest = await plan_clone(session, name, NewClone(new, until, timestamp, options.is_writable))
+        timestamp = read_recovery_time(options.at) if options.at else None
+        manifest = await plan_clone(session, name, NewClone(new, until, timestamp, options.is_writable, options.backup))
         if options.dry_run:
             output.data(manifest, Format.YAML)
             return
@@ -92,7 +95,7 @@ async def clone(invocation: Invocation, name: str, options: CloneOptions) -> Non
         if options.wait:
             output.note(f"the restore continues if you interrupt this command; details: pgherd logs {new} --follow")
         await create_clone(session, manifest, wait=options.wait)
-        await say_what_is_off(session, new)
+        await report_copy(session, new)
         _guide(name, await find(session, new))
 
 
@@ -100,17 +103,20 @@ async def plan_clone(session: Session, name: str, new: NewClone) -> Object:
     """Describe the clone, and return its manifest. The latest data comes from the archive, if there is a backup."""
     source, timestamp, cost = await find(session, name, for_backups=True), new.timestamp, None
     if timestamp is None and conditions_of(source).get(ConditionType.BACKED_UP, {}).get("status") == "True":
-        timestamp = await _server_time(session, name)
+        timestamp = LATEST
     if timestamp is None:
         await primary(session, name, await read_members(session, name, ask_patroni=False))
         output.note(f"{name} has no usable backup, so its primary is copied")
         manifest = clone_manifest(source, None, new.name, new.until)
     else:
+        timestamp = await resolve_time(session, name, timestamp)
         content = await archive_to_restore(session, name, timestamp)
         manifest = clone_manifest(
             with_archived_version(source, content), timestamp, new.name, new.until, content.location
         )
-        cost = restore_cost(content, timestamp)
+        manifest = with_backup(manifest, new.backup, content)
+        cost = restore_cost(content, timestamp) if isinstance(timestamp, datetime) and not new.backup else None
+    manifest = await inherit(session, manifest, source)
     manifest = writable(manifest) if new.is_writable else manifest
     _preview(manifest, cost)
     return manifest
@@ -122,16 +128,6 @@ async def create_clone(session: Session, manifest: Object, *, wait: bool = True)
     await send(session.kube, as_new(manifest))
     if wait:
         await report_until(session, new, partial(_is_open, session, new, is_writable(manifest)))
-
-
-async def _server_time(session: Session, name: str) -> datetime:
-    """Return a time after all commits so far, once it has also passed on this machine."""
-    members = await read_members(session, name)
-    leader = await primary(session, name, members)
-    (seconds,) = await rows(session, leader, members.superuser, "SELECT extract(epoch FROM clock_timestamp())")
-    now = datetime.fromtimestamp(float(seconds), UTC)
-    await asyncio.sleep(min(LARGEST_SKEW, max(0.0, (now - datetime.now(UTC)).total_seconds())))
-    return min(now, datetime.now(UTC))
 
 
 def _parse_ttl(text: str) -> timedelta:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from datetime import datetime
 from functools import partial
 
 from pgherd.api.conditions import ConditionType
@@ -17,13 +18,16 @@ from pgherd.cli.output import Format
 from pgherd.cli.polling import is_ready, on_interrupt, report_until
 from pgherd.client.manifests.apply import as_new, send
 from pgherd.client.objects import Object, conditions_of
+from pgherd.client.recovery.inherited import inherit
+from pgherd.client.recovery.newest_wal import resolve_time
 from pgherd.client.recovery.restore import (
     archive_to_restore,
     restore_manifest,
     with_archived_version,
+    with_backup,
     without_blamed,
 )
-from pgherd.client.recovery.timestamps import read_time
+from pgherd.client.recovery.timestamps import read_recovery_time
 from pgherd.client.session import Session
 from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
@@ -40,6 +44,7 @@ class Restore:
     wait: bool = True
     yes: bool = False
     dry_run: bool = False
+    backup: str = ""
 
 
 async def startable(session: Session, source: Object) -> tuple[Object, Sequence[str]]:
@@ -61,17 +66,22 @@ def what_is_off(name: str) -> str:
     )
 
 
-async def say_what_is_off(session: Session, name: str) -> None:
-    """Print what the operator found turned off in the copy, or else what a copy starts without."""
-    condition = conditions_of(await find(session, name)).get(ConditionType.ISOLATED, {})
+async def report_copy(session: Session, name: str) -> None:
+    """Print the last commit of the copy, and what the operator found turned off, or else what a copy starts without."""
+    conditions = conditions_of(await find(session, name))
+    if recovered := conditions.get(ConditionType.RECOVERED):
+        output.note(recovered["message"])
+    condition = conditions.get(ConditionType.ISOLATED, {})
     output.note(condition.get("message") or what_is_off(name))
 
 
 async def restore(invocation: Invocation, name: str, options: Restore) -> None:
     """Create the new cluster. Raises PgherdError if the archive does not cover the time."""
-    timestamp = read_time(options.at)
+    timestamp = read_recovery_time(options.at)
     async with invocation.session() as session:
         source = await find(session, name, for_backups=True)
+        timestamp = await resolve_time(session, name, timestamp)
+        when = f"{timestamp:%Y-%m-%d %H:%M:%S%z}" if isinstance(timestamp, datetime) else "the end of the archive"
         content = await archive_to_restore(session, name, timestamp)
         usable, _ = await startable(session, source)
         manifest = restore_manifest(
@@ -80,6 +90,7 @@ async def restore(invocation: Invocation, name: str, options: Restore) -> None:
             options.name or name_of_copy(name, "-then"),
             content.location,
         )
+        manifest = await inherit(session, with_backup(manifest, options.backup, content), source)
         if options.dry_run:
             output.data(manifest, Format.YAML)
             return
@@ -87,7 +98,7 @@ async def restore(invocation: Invocation, name: str, options: Restore) -> None:
         if new == name or await session.kube.find(POSTGRESQLS.of(manifest)) is not None:
             raise PgherdError(f"postgresql {session.namespace}/{new} exists. To fix: choose another name with --as")
         confirm(
-            f"Create {session.namespace}/{new} with the data of {name} at {timestamp:%Y-%m-%d %H:%M:%S%z}?",
+            f"Create {session.namespace}/{new} with the data of {name} at {when}?",
             yes=options.yes,
         )
         await send(session.kube, as_new(manifest))
@@ -95,9 +106,9 @@ async def restore(invocation: Invocation, name: str, options: Restore) -> None:
         if options.wait:
             with on_interrupt(f"the restore continues without this command; pgherd status {new} shows the progress"):
                 await report_until(session, new, partial(is_ready, session, new))
-        await say_what_is_off(session, new)
+        await report_copy(session, new)
     if options.wait:
-        output.say(f"{new} is restored to {timestamp:%Y-%m-%d %H:%M:%S%z} and accepts writes")
+        output.say(f"{new} is restored to {when} and accepts writes")
     else:
         output.say(f"watch    pgherd status {new}")
     output.say(f"connect  pgherd psql {new}")

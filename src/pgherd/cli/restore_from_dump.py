@@ -27,6 +27,7 @@ from pgherd.cli.polling import is_ready, on_interrupt, report_until
 from pgherd.cli.restore import what_is_off
 from pgherd.client.manifests.apply import as_new, send
 from pgherd.client.recovery.archive import archive_location
+from pgherd.client.recovery.inherited import inherit
 from pgherd.client.recovery.restore import beside
 from pgherd.client.session import Session
 from pgherd.client.views.overview import find
@@ -61,6 +62,7 @@ async def restore(invocation: Invocation, name: str, options: DumpRestore) -> No
         job = backup_job(jobs, name)
         new = options.name or name_of_copy(name, "-dump")
         manifest = beside(source, new, await archive_location(session, name))
+        manifest = await inherit(session, manifest, source)
         # The cluster is no clone, so it would run the restored jobs.
         manifest["spec"]["enableScheduledJobs"] = False
         if options.dry_run:

@@ -12,9 +12,9 @@ from pgherd.cli.operator_delay import reporting_delays
 from pgherd.cli.restore import startable
 from pgherd.client.recovery.archive import ArchiveContent, archive_content, locate_archive
 from pgherd.client.recovery.expiry import local_time
-from pgherd.client.recovery.newest_wal import restorable_with
+from pgherd.client.recovery.newest_wal import resolve_time, restorable_with
 from pgherd.client.recovery.restore import require
-from pgherd.client.recovery.timestamps import read_time
+from pgherd.client.recovery.timestamps import read_recovery_time
 from pgherd.client.session import Session
 from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
@@ -26,24 +26,27 @@ STARTS_WITHIN, PAUSE = 60.0, 1.0
 """Timeout and polling interval, in seconds, for members to start after bad parameters are removed."""
 
 
-async def restore(invocation: Invocation, name: str, at: str, *, yes: bool, dry_run: bool) -> None:
+async def restore(invocation: Invocation, name: str, at: str, *, yes: bool, dry_run: bool, backup: str = "") -> None:
     """Check the restore, ask for confirmation, and follow it. Raises PgherdError if it is not possible."""
-    timestamp = read_time(at)
+    timestamp = read_recovery_time(at)
     async with invocation.session() as session:
         source = await find(session, name, for_backups=True)
-        require_current_version(await archive_content(session, name), name, timestamp)
-        require(timestamp, await restorable_with(session, name, timestamp))
-        arguments = {"at": timestamp.astimezone(UTC).isoformat()}
+        timestamp = await resolve_time(session, name, timestamp)
+        when, arguments = "the end of the archive", {"at": at, **({"backup": backup} if backup else {})}
+        if isinstance(timestamp, datetime):
+            require_current_version(await archive_content(session, name), name, timestamp)
+            require(timestamp, await restorable_with(session, name, timestamp))
+            when, arguments["at"] = local_time(timestamp), timestamp.astimezone(UTC).isoformat()
         await perform(session, name, "Restore", {**arguments, "check": "true"})
         _, left_out = await startable(session, source)
-        output.note(f"Writes after {local_time(timestamp)} will not be in {name}. The replicas will be reinitialized.")
+        output.note(f"Writes after {when} will not be in {name}. The replicas will be reinitialized.")
         output.note(
             f"The primary keeps the current data: pgherd restore {name} --back rolls back to it, --confirm deletes it."
         )
         output.note(f"Subscriptions will be disabled; pgherd status {name} then lists them, and how to resume them.")
         if dry_run:
             return
-        question = f"Restore {session.namespace}/{name} on {session.server} to {local_time(timestamp)}?"
+        question = f"Restore {session.namespace}/{name} on {session.server} to {when}?"
         has_primary = await _has_primary(session, name)
         meanwhile = f"Clients can work until the restored data is ready. {PAUSE_IMPACT}" if has_primary else ""
         confirm(f"{question} {meanwhile}".strip(), yes=yes)

@@ -115,6 +115,11 @@ class Member:
         return "" if self.state in HEALTHY_STATES else str(self.tags.get("copying") or "")
 
     @property
+    def waits_to_recover(self) -> bool:
+        """True if :attr:`copying` is the reason why the copy has not begun."""
+        return self.copying.startswith("waits to recover: ")
+
+    @property
     def may_lead(self) -> bool:
         """False when its tags forbid Patroni to promote it (spec instance 2.7)."""
         if self.tags.get("nofailover"):

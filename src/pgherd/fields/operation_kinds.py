@@ -174,7 +174,11 @@ KINDS: Mapping[str, OperationKind] = {
     ),
     "Restore": OperationKind(
         "Point-in-time recovery in place.",
-        {"at": "the point in time, such as `2026-12-31T14:05:00Z`", **_CHECK},
+        {
+            "at": "the point in time, such as `2026-12-31T14:05:00Z`, or `latest`",
+            "backup": "the backup to start from",
+            **_CHECK,
+        },
         required=("at",),
         restarts="Restarts all members on the restored data.",
         disturbs=True,

@@ -47,6 +47,7 @@ def ignored_settings(observed: Observed, ctx: Context) -> Iterator[Notice]:
     is_synchronous = spec.patroni is not None and spec.patroni.synchronous_mode
     for path, is_set, lacking in (
         ("spec.clientCertificates", certificate_roles(ctx), "still admit these roles with a password"),
+        ("spec.backup.recover", spec.backup and spec.backup.recover, "would start empty after a disaster"),
         ("spec.spreadMembers", spec.spread_members and is_synchronous, "choose synchronous standbys in any zone"),
     ):
         if is_set and members:

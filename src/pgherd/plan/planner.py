@@ -65,6 +65,7 @@ from pgherd.plan.slots import naming_lost_slots
 from pgherd.plan.steps import Step
 from pgherd.plan.takeover import plan_marks, plan_takeover
 from pgherd.plan.volumes.claims import plan_claims
+from pgherd.plan.volumes.loss import plan_loss_marks
 from pgherd.plan.volumes.provider import plan_provider_volumes
 
 
@@ -127,6 +128,7 @@ CONCERNS = (
     Concern("template check", plan_template_check, needs=(account,), independent=True),
     dropped_annotations := Concern("dropped annotations", plan_dropped_annotations, independent=True),
     Concern("pod annotations", plan_new_annotations, independent=True),
+    Concern("lost data", plan_loss_marks, independent=True),
     previous_store := Concern("previous store", plan_previous_store),
     # - previous store: the StatefulSet loses the mark that asks for this cleanup.
     # - discovery: members with different settings cannot find each other.

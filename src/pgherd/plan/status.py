@@ -34,6 +34,7 @@ from pgherd.plan.leadership.replay_stop import replay_state
 from pgherd.plan.leadership.stale_primaries import stale_primaries
 from pgherd.plan.log_conditions import log_conditions
 from pgherd.plan.plan import DerivedCondition, describe_blocked
+from pgherd.plan.recovery_reports import recovery_conditions, recovery_wait
 from pgherd.plan.replica_service import replica_service_conditions
 from pgherd.plan.replication import replication_conditions
 from pgherd.plan.responsiveness import responsiveness_conditions
@@ -72,6 +73,7 @@ def derive_status(facts: StatusFacts, now: str) -> Status:
         *proof_conditions(facts.observed, facts.previous),
         *dump_conditions(facts.observed),
         *log_conditions(facts.observed),
+        *recovery_conditions(facts.observed, facts.previous),
         *isolation_conditions(facts.observed, facts.previous),
     )
     conditions = {verdict.type: verdict for verdict in verdicts}
@@ -219,6 +221,8 @@ def _missing_databases(facts: StatusFacts) -> str:
 
 def _copying(facts: StatusFacts) -> str:
     """Name the members that are copying the initial data. Their progress changes too often for a condition."""
+    if waiting := recovery_wait(facts.observed):
+        return waiting
     names = [one.name for one in facts.observed.instances if one.member is not None and one.member.copying]
     return "" if facts.created or not names else f"{', '.join(names)} copies the data"
 

@@ -55,6 +55,7 @@ from pgherd.plan.members.template_check import asks_for_needs
 from pgherd.plan.permissions import without_rights
 from pgherd.plan.plan import Plan, Section
 from pgherd.plan.planner import plan_cluster
+from pgherd.plan.recovery_reports import namesake_notices
 from pgherd.plan.status import StatusFacts
 from pgherd.plan.steps import Wait
 from pgherd.postgres.connection import Address
@@ -98,6 +99,7 @@ class PlannedPass:
         if isinstance(self.observed.named.certificate, Fault):
             complaints.append(Notice("CertificateNotVerified", self.observed.named.certificate))
         complaints += image_notices(self.observed, self.context)
+        complaints += namesake_notices(self.observed)
         complaints += load_balancer_notices(self.observed)
         complaints += creation_notices(self.observed, self.context)
         complaints += ignored_settings(self.observed, self.context)

@@ -18,7 +18,8 @@ backup#set-up-backups: schedule retention, how long kept, manual on-demand backu
 backup#recover-a-table-or-database: accidentally dropped deleted table rows, get data back, undo mistake, truncate, single table
 backup#restore-to-a-new-cluster: pitr point in time recovery, restore from backup, yesterday, timestamp
 backup#restore-in-place: rewind revert existing cluster, overwrite, go back in time
-backup#restore-a-stopped-or-deleted-cluster: accidentally deleted cluster namespace, lost kubernetes, recover everything
+backup#restore-a-stopped-or-deleted-cluster: accidentally deleted cluster namespace
+disaster: lost kubernetes, recover everything, region lost, all volumes gone
 backup#backup-proofs: verify test validate backups, know they actually work, restore test, corruption check
 backup#if-the-store-is-unavailable: wal piling up, backup failing, s3 outage
 backup#logical-backups: pg_dump pg_dumpall sql dump nightly, export data, pg_restore

@@ -29,6 +29,8 @@ switch", PostgreSQL commit 499d9eabb5698ff6)."""
 FROM_ARCHIVE = "wal_g"
 STANDBY_FROM_ARCHIVE = "bootstrap_standby_with_wale"
 """Fixed by the Spilo contract: the operator writes this name into Patroni's configuration."""
+RECOVER = "PGHERD_RECOVER"
+"""Variable with the value of ``spec.backup.recover``."""
 FROM_LEADER = "basebackup_fast_xlog"
 # All members share this command, but under localkube each has its own root. In a container the variable is empty.
 STANDBY_RESTORE = (
@@ -117,7 +119,24 @@ def clone(environment: Environment) -> dict[str, Any]:
         section["recovery-target-time"] = variables.get("CLONE_TARGET_TIME", "")
         section["recovery-target-timeline"] = variables.get("CLONE_TARGET_TIMELINE") or "latest"
         section["recovery-target-inclusive"] = str(is_on(variables.get("CLONE_TARGET_INCLUSIVE", "true"))).lower()
+        section |= {"backup": variables["CLONE_BACKUP"]} if variables.get("CLONE_BACKUP") else {}
     return {"method": method, method: section}
+
+
+def recovers(environment: Environment) -> bool:
+    """True if a new cluster continues its predecessor's archive. A standby cluster has its source's data."""
+    has_archive = bool(wal_environment.variables(environment, OWN, ""))
+    return environment.variables.get(RECOVER) == "true" and has_archive and not standby_cluster(environment, "")
+
+
+def recovery(environment: Environment, selection: str) -> dict[str, Any]:
+    """Return the keys for Patroni's section ``bootstrap`` that continue the predecessor's archive."""
+    section = {
+        "command": shlex.quote(f"{environment.paths.scripts}/recover.sh"),
+        "environment": str(wal_environment.directory(environment, OWN)),
+        "selection": selection,
+    }
+    return {"method": "recover", "recover": section}
 
 
 def clone_pgpass(environment: Environment) -> Path:

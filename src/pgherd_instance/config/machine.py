@@ -46,6 +46,10 @@ class Machine:
     locales: frozenset[str]
     ipv6: bool
     cluster_version: str = ""
+    has_no_predecessor: bool = False
+    """True if the store has answered that ``spec.backup.recover`` has nothing to continue."""
+    selection: str = ""
+    """The earlier archive of this name that ``spec.clone`` chooses, as ``UID@TIME``."""
 
 
 def observe(environment: Environment, locales: Iterable[str]) -> Machine:

@@ -15,6 +15,7 @@ from pgarchive.archiver.recovery import fetching
 from pgarchive.catalog import Found
 from pgarchive.choose import Choice, Target
 from pgarchive.names import Timeline, parse_lsn
+from pgarchive.succession.latest import Continued
 from pgherd_instance.postgres import postmaster
 from pgherd_instance.postgres.data_directory import control
 from pgherd_instance.postgres.programs import InstanceLayout
@@ -59,5 +60,7 @@ def _is_on(timeline: Timeline, state: Mapping[str, str]) -> bool:
 @contextlib.contextmanager
 def replaying(found: Found, data: Path) -> Iterator[Mapping[str, str]]:
     """Yield the parameters with which a server on ``data`` replays up to the target, and report its progress."""
-    with fetching(found.directory.variables, data) as command, reporting_progress(data, found.choice):
+    archive = found.directory.archive
+    joined = archive.wal if isinstance(archive.store, Continued) else None
+    with fetching(found.directory.variables, data, joined) as command, reporting_progress(data, found.choice):
         yield {**recovery.settings(found.choice, found.limit, command), "recovery_end_command": f"rm -f {REPLAYING}"}

@@ -154,22 +154,38 @@ def private_server(
         Path(directory, "hba").write_text("local all all trust\n")
         Path(directory, "ident").touch()
         own = {"config_file": str(configuration), "unix_socket_directories": directory, _origins(data): ORIGINS}
-        own["max_prepared_transactions"] = str(prepared_transactions(data, programs))
         if int(major_of(data) or 0) >= SYNCFS_SINCE and has_syncfs(data):
             own["recovery_init_sync_method"] = "syncfs"
-        parameters = {**own, **_ISOLATED, **settings}
-        options = [argument for name, value in parameters.items() for argument in ("-c", f"{name}={value}")]
-        command = [str(programs / "postgres"), "-D", str(data), *options]
-        # The server must exit if this program dies, because nothing else would stop it.
-        server = subprocess.Popen(command, env=environment, stderr=log, preexec_fn=bound_to_this())
-        try:
-            _await_recovery(server, data)
-            yield directory
-        finally:
-            if server.poll() is None:
-                # A fast shutdown.
-                server.send_signal(signal.SIGINT)
-                server.wait()
+        while True:
+            prepared = prepared_transactions(data, programs)
+            parameters = {**own, "max_prepared_transactions": str(prepared), **_ISOLATED, **settings}
+            with _running(data, programs, parameters, environment, log) as server:
+                try:
+                    _await_recovery(server, data)
+                except InstanceError:
+                    # The replayed WAL has raised the limit, which the server takes only at its start.
+                    if prepared_transactions(data, programs) > prepared:
+                        continue
+                    raise
+                yield directory
+                return
+
+
+@contextlib.contextmanager
+def _running(
+    data: Path, programs: Path, parameters: Mapping[str, str], environment: Mapping[str, str], log: int | None
+) -> Iterator[subprocess.Popen[bytes]]:
+    options = [argument for name, value in parameters.items() for argument in ("-c", f"{name}={value}")]
+    command = [str(programs / "postgres"), "-D", str(data), *options]
+    # The server must exit if this program dies, because nothing else would stop it.
+    server = subprocess.Popen(command, env=environment, stderr=log, preexec_fn=bound_to_this())
+    try:
+        yield server
+    finally:
+        if server.poll() is None:
+            # A fast shutdown.
+            server.send_signal(signal.SIGINT)
+            server.wait()
 
 
 def prepared_transactions(data: Path, programs: Path) -> int:

@@ -8,6 +8,8 @@ the REST API of the other members.
   template, so ``PGVERSION`` applies.
 * Otherwise the leader is asked first, then the others. If none answers, there is nothing to copy, so the member logs
   this and waits.
+* Once the operator reports that all volumes are lost, the archive decides. Before that, a member that is down may have
+  later commits.
 
 Runs in the entry point, with Patroni's environment, and only if the data directory is empty.
 """
@@ -16,6 +18,8 @@ from __future__ import annotations
 
 import json
 import logging
+import os
+import time
 from collections.abc import Iterable, Mapping
 from typing import Any
 
@@ -23,21 +27,26 @@ from patroni.dcs import Cluster, Member
 from patroni.exceptions import PatroniFatalException
 from patroni.request import PatroniRequest
 
+from pgarchive.errors import ArchiveError
 from pgherd_instance.dcs.client import Dcs, wait
+from pgherd_instance.dcs.kubernetes_api import Api, ApiError
+from pgjobs.member_settings import DATA_GONE
 
 logger = logging.getLogger(__name__)
 
-ANSWER = 3.0
+ANSWER, LOOK_AGAIN = 3.0, 5.0
 
 
-def data_version(configuration: Mapping[str, Any]) -> str:
+def data_version(configuration: Mapping[str, Any], archive: Mapping[str, str]) -> str:
     """Return the major version, or '' if there is no cluster or no DCS. Exits the process on a stop signal.
 
     ``configuration`` is the part of Patroni's configuration with the DCS, the member name and the REST API.
+    ``archive`` has the variables of the cluster's archive, if it has one.
     """
     dcs = Dcs(configuration, reports=True)
     request = PatroniRequest(dict(configuration), insecure=True)
-    waits = False
+    api = Api.of(configuration) if archive else None
+    waits, next_look = False, 0.0
     while True:
         try:
             cluster = dcs.read()
@@ -48,10 +57,30 @@ def data_version(configuration: Mapping[str, Any]) -> str:
         for member in _members(cluster, dcs.name):
             if version := _server_version(request, member):
                 return version
+        if api and time.monotonic() > next_look:
+            if version := _version_after_loss(api, archive, str(cluster.initialize)):
+                return version
+            next_look = time.monotonic() + LOOK_AGAIN
         if not waits:
             logger.warning("waiting for the version of the data that this member will copy: no member is running")
         waits = True
         wait()
+
+
+def _version_after_loss(api: Api, archive: Mapping[str, str], identifier: str) -> str:
+    """Return the version of the backups with this system identifier, or '' unless all volumes are lost."""
+    try:
+        if DATA_GONE not in (api.metadata(f"pods/{api.member}") or {}).get("annotations", {}):
+            return ""
+        # Imported on demand: it loads the clients of the object stores.
+        from pgarchive.catalog import directories_of, read_catalog
+
+        os.environ.update(archive)  # libraries read the proxy address from there
+        backups = [one for place in read_catalog(directories_of(archive)).directories for one in place.contents.backups]
+    except (ApiError, ArchiveError) as error:
+        logger.warning("cannot look for the data in the archive: %s", error)
+        return ""
+    return next((str(backup.major) for backup in backups if str(backup.system_identifier) == identifier), "")
 
 
 def _members(cluster: Cluster, own_name: str) -> Iterable[Member]:

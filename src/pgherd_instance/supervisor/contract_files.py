@@ -35,6 +35,7 @@ SCRIPTS: Mapping[str, str] = {
     "clone_with_wale.sh": "clone-from-archive",
     "clone_with_walg.sh": "clone-from-archive",
     "clone_with_basebackup.sh": "clone-from-primary",
+    "recover.sh": "recover",
     "wale_restore.sh": "from-archive",
     "walg_restore.sh": "from-archive",
     "postgres_backup.sh": "base-backup",

@@ -12,13 +12,14 @@ from typing import NoReturn
 
 import yaml
 
-from pgherd_instance.config import dcs, encoding, machine
-from pgherd_instance.config.configuration import Configured, configure, membership
+from pgherd_instance.config import archive_settings, dcs, encoding, machine, wal_environment
+from pgherd_instance.config.configuration import Configured, choose_version, configure, membership
 from pgherd_instance.config.environment import Environment, parse, with_secret_files
 from pgherd_instance.config.machine import Machine
 from pgherd_instance.config.patroni_environment import patroni_environment
 from pgherd_instance.dcs import reports
 from pgherd_instance.generations import journal
+from pgherd_instance.jobs.backup import own_archive
 from pgherd_instance.jobs.log_shipping import settings as log_settings
 from pgherd_instance.postgres import extended_installation, postmaster
 from pgherd_instance.postgres.data_directory import delete_new_data
@@ -54,7 +55,20 @@ def ask_the_cluster(environment: Environment, observed: Machine) -> Machine:
     with imports.fast():
         from pgherd_instance.supervisor import cluster_version
 
-    return replace(observed, cluster_version=cluster_version.data_version(membership(environment)))
+    archive = wal_environment.variables(environment, wal_environment.OWN, "")
+    return replace(observed, cluster_version=cluster_version.data_version(membership(environment), archive))
+
+
+def ask_the_store(environment: Environment, observed: Machine) -> Machine:
+    """Add what the archives say, if this member may have to create a cluster with ``spec.backup.recover``."""
+    if observed.data_version or observed.cluster_version or not archive_settings.recovers(environment):
+        return observed
+    # Imported on demand: it loads the clients of the object stores.
+    from pgherd_instance.jobs.copy import recover
+
+    major, _ = choose_version(environment, observed)
+    own_archive.prepare(environment, major)
+    return recover.ask_the_store(environment, observed, major)
 
 
 def show(_: Sequence[str]) -> int:
@@ -79,12 +93,15 @@ def main(_: Sequence[str]) -> NoReturn:
     # PostgreSQL's tools need a user name, including those that resume an upgrade.
     user.ensure()
     volume_lock.hold(paths.data)
+    VolumeLayout(paths.data).make_private()
     extended_installation.provide(os.environ, paths)
     environment, observed = prepare()
     postmaster.remove_stale_locks(environment.paths.data, environment.paths.sockets(environment.port))
     if settle(environment):
         observed = machine.observe(environment, encoding.candidates(environment))
-    become_supervisor(environment, configure(environment, ask_the_cluster(environment, observed)))
+    observed = ask_the_cluster(environment, observed)
+    observed = ask_the_store(environment, observed)
+    become_supervisor(environment, configure(environment, observed))
 
 
 def settle(environment: Environment) -> bool:

@@ -8,6 +8,7 @@ The supervisor imports this module, so it imports little.
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 
 from pgarchive.restored_parts import MARK
@@ -61,6 +62,15 @@ class VolumeLayout:
         directories = self.root.glob(f"{self.data.name}_*")
         return [directory for directory in directories if directory.name.rpartition("_")[2].isdigit()]
 
+    def make_private(self) -> None:
+        """Reset the mode of all data directories.
+
+        With ``fsGroup``, the kubelet makes them writable for the group in each new pod, and PostgreSQL refuses that.
+        """
+        for directory in (self.data, *self.root.glob(f"{self.data.name}_*")):
+            if directory.is_dir() and directory.stat().st_uid == os.getuid():
+                directory.chmod(0o700)
+
     def is_spare(self, directory: Path) -> bool:
         return directory.name.startswith(f"{self.data.name}_{SPARE}")
 
@@ -98,6 +108,16 @@ class VolumeLayout:
     def replay_stop(self) -> Path:
         """The file with the time before which a standby stops its replay."""
         return self.beside("replay-stop")
+
+    @property
+    def from_archive(self) -> Path:
+        """The file that makes the next promotion report its last commit. It names any problem with the archive."""
+        return self.beside("from-archive")
+
+    @property
+    def namesakes(self) -> Path:
+        """The file with the warning about other archives of this name."""
+        return self.archiver / "namesakes"
 
     @property
     def volume_lock(self) -> Path:

@@ -107,6 +107,7 @@ spec:
     secretName: keys
     schedule: 0 2 * * *
     retain: 7
+    recover: true
   additionalServices:
   - name: inside
     target: pooler
@@ -157,6 +158,7 @@ spec:
   masterServiceAnnotations: {c: d}
   replicaServiceAnnotations: {e: f}
   clone:
+    backup: base_000000010000000000000002
     cluster: acid-old
     uid: efd12e58-5786-11e8-b5a7-06148230260c
     timestamp: "2026-12-19T12:40:33+01:00"

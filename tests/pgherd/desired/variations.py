@@ -713,7 +713,8 @@ OWN_FIELDS = {
             },
         ],
     ),
-    "backup": _spec(backup={**_OWN_STORE, "schedule": "30 2 * * *", "retain": 14}),
+    "clone-latest": _spec(clone={"cluster": "old", "timestamp": "latest", "backup": "base_000000010000000000000002"}),
+    "backup": _spec(backup={**_OWN_STORE, "schedule": "30 2 * * *", "retain": 14, "recover": True}),
     "backup_endpoint": _spec(
         {"backup": {"destination": "s3://team"}}, backup={**_OWN_STORE, "destination": "s3://team"}
     ),

@@ -31,6 +31,7 @@ AREAS = {
         *(f"pgherd_instance/jobs/{job}/*" for job in ("backup", "copy", "dumps", "restore")),
         *_end_to_end("copies", "*standby*", "logical_backup", "lost_kubernetes", "recovery", "s3", "two_teams"),
     ],
+    "disasters": _end_to_end("disaster"),
     "upgrades": [
         "pgherd_instance/generations/*",
         "pgherd_instance/jobs/*upgrade/*",

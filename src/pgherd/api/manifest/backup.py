@@ -54,6 +54,11 @@ class Backup(ApiModel):
     """Cron schedule of base backups in UTC. The default is `0 1 * * *`."""
     retain: Annotated[Int32, Field(ge=1)] | None = None
     """Keep this many base backups and this many days, with the WAL since the oldest backup. The default is 5."""
+    recover: bool | None = None
+    """`true`: a new cluster continues the latest archive of its name and namespace. It starts empty, or from `clone`,
+    only if the store has none. `false`: this cluster replaces those archives without their data. If unset, it warns
+    about them. Needs pgherd's image.
+    """
 
     @property
     def scheme(self) -> str:

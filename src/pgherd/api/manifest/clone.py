@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Annotated, Any, ClassVar, Self
+from typing import Annotated, Any, ClassVar, Final, Self
 
 from pydantic import AfterValidator, model_validator
 
 from pgherd.api.base import ApiModel, Schema
 from pgherd.api.faults import DECODING, problem
-from pgherd.api.types import DNS_LABEL, SecretText, Timestamp, Uuid, matching
+from pgherd.api.types import DNS_LABEL, P_TIME, SecretText, Timestamp, Uuid, matching
 
 P_DELAY = r"^([1-9]\d{0,3}(s|min)|[1-9]\d?h|[1-9]d|1\dd)$"
 """PostgreSQL's notation. Its limit is 24 days."""
@@ -18,11 +18,32 @@ Delay = Annotated[
     AfterValidator(matching(P_DELAY, "a delay", "write it like 90s, 30min, 4h or 2d; at most 99h or 19d")),
     Schema({"pattern": P_DELAY}),
 ]
+P_BACKUP = r"^base_[0-9A-F]{24}[_0-9A-F]*$"
+BackupName = Annotated[
+    str,
+    AfterValidator(matching(P_BACKUP, "the name of a backup", "copy it from pgherd backups")),
+    Schema({"pattern": P_BACKUP}),
+]
+LATEST: Final = "latest"
+P_TARGET = f"^{LATEST}$|{P_TIME}"
+RecoveryTarget = Annotated[
+    str,
+    AfterValidator(
+        matching(
+            P_TARGET,
+            "a time with a numeric UTC offset",
+            "write for example 2026-05-04T10:00:00+00:00, or latest; a Z is refused",
+        )
+    ),
+    Schema({"pattern": P_TARGET}),
+]
 
 
 class Clone(ApiModel):
     """Bootstrap from another cluster, once, when the data directory is created."""
 
+    backup: BackupName | None = None
+    """With `timestamp`: start from this backup of `pgherd backups`, not the newest sound one. Needs pgherd's image."""
     cluster: str
     """Source cluster. With `timestamp` a name in the archive, otherwise a running cluster in the same namespace
     (lower-case letters, digits and `-`, at most 63). Empty: no clone.
@@ -37,9 +58,10 @@ class Clone(ApiModel):
     """`CLONE_AWS_SECRET_ACCESS_KEY`. Stored in clear text in the manifest; prefer `pod_environment_secret`."""
     s3_wal_path: str | None = None
     """Full WAL path: `CLONE_WALE_S3_PREFIX`."""
-    timestamp: Timestamp | None = None
+    timestamp: RecoveryTarget | None = None
     """Restore from the archive up to this point in time (exclusive), with a numeric UTC offset, e.g.
-    `2026-05-04T10:00:00+00:00`. Absent: copy the running source.
+    `2026-05-04T10:00:00+00:00`. `latest` restores all of the archive, and needs no `uid`. Absent: copy the running
+    source.
     """
     uid: Uuid | None = None
     """UID of the source object; becomes `CLONE_WAL_BUCKET_SCOPE_SUFFIX=/<uid>` when no `s3_wal_path` is given."""
@@ -47,6 +69,8 @@ class Clone(ApiModel):
     @model_validator(mode="after")
     def _source_can_be_reached(self) -> Self:
         """A live source is reached through its Service, so its name must be a Service name (spec api 2.3, layer 2)."""
+        if self.backup and not self.timestamp:
+            raise problem("has a backup, but no timestamp", "add a time or latest", kind=DECODING)
         is_running_cluster = self.timestamp is None and self.cluster != ""
         if is_running_cluster and not (len(self.cluster) <= 63 and DNS_LABEL.fullmatch(self.cluster)):
             raise problem(

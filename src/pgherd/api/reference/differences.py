@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from pgherd.api.manifest.clone import P_TARGET
 from pgherd.api.types import P_CPU_OR_EMPTY, P_MEMORY_ACCEPTED, P_MEMORY_OR_EMPTY, POSTGRES_VERSIONS
 from pgherd.columns import UNPROCESSED
 
@@ -182,6 +183,14 @@ SCHEMA_DIFFERENCES: tuple[Difference, ...] = (
         "users can add an extension and keep the standard image",
         {},
     ),
+    Difference(
+        r"spec\.clone\.timestamp",
+        "a restore needs a time",
+        "the time may be `latest`",
+        "after a disaster, the time of the last commit is unknown",
+        {"pattern": P_TARGET},
+    ),
+    Difference(r"spec\.clone\.backup", "not available", "available", "the newest backup may have damaged data"),
     Difference(
         r"spec\.enableScheduledJobs",
         "not available: a clone runs the jobs and subscriptions of its source",

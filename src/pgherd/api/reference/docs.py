@@ -50,6 +50,7 @@ EXAMPLES: Mapping[str, Any] = {
     "spec.backup.region": "eu-west-1",
     "spec.backup.retain": 14,
     "spec.backup.schedule": "30 2 * * *",
+    "spec.clone.backup": "base_000000010000000000000002",
     "spec.clone.cluster": "",
     "spec.connectionPooler.parameters": {"server_idle_timeout": "60"},
     "spec.databaseOptions.encoding": "UTF8",

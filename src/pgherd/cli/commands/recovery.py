@@ -10,10 +10,12 @@ from pgherd.cli.arguments import Name, Output, Yes, invocation_of
 from pgherd.cli.invocation import run
 from pgherd.cli.output import Format
 
+Backup = Annotated[str, typer.Option(help="With --at: start from this backup instead of the newest sound one.")]
 At = Annotated[
     str,
     typer.Option(
-        help="Point in time: 14:05 or 2026-12-31T14:05. Local time, unless followed by +01:00, Z or Europe/Berlin."
+        help="Point in time: latest, 14:05 or 2026-12-31T14:05. "
+        "Local time, unless followed by +01:00, Z or Europe/Berlin."
     ),
 ]
 
@@ -22,6 +24,7 @@ def restore(  # noqa: PLR0913 - the parameters of a command are its options
     context: typer.Context,
     name: Name,
     at: At = "",
+    backup: Backup = "",
     dump: Annotated[
         str, typer.Option("--from-dump", help="Restore a logical backup: latest, or the backup's number.")
     ] = "",
@@ -43,6 +46,8 @@ def restore(  # noqa: PLR0913 - the parameters of a command are its options
     """Restore a point in time or a logical backup, into a new cluster by default."""
     if sum(map(bool, (at, dump, back, keep))) != 1 or (in_place and not at):
         raise typer.BadParameter("pass exactly one of --at, --from-dump, --back and --confirm; --in-place needs --at")
+    if backup and not at:
+        raise typer.BadParameter("--backup needs --at")
     if back:
         from pgherd.cli import upgrade
 
@@ -57,7 +62,7 @@ def restore(  # noqa: PLR0913 - the parameters of a command are its options
     if in_place:
         from pgherd.cli import restore_in_place
 
-        run(restore_in_place.restore(invocation_of(context), name, at, yes=yes, dry_run=dry_run))
+        run(restore_in_place.restore(invocation_of(context), name, at, yes=yes, dry_run=dry_run, backup=backup))
         return
     if dump:
         from pgherd.cli import restore_from_dump
@@ -67,13 +72,14 @@ def restore(  # noqa: PLR0913 - the parameters of a command are its options
         return
     from pgherd.cli import restore as restore_
 
-    run(restore_.restore(invocation_of(context), name, restore_.Restore(at, new, wait, yes, dry_run)))
+    run(restore_.restore(invocation_of(context), name, restore_.Restore(at, new, wait, yes, dry_run, backup)))
 
 
 def clone(  # noqa: PLR0913 - the parameters of a command are its options
     context: typer.Context,
     name: Name,
     at: At = "",
+    backup: Backup = "",
     ttl: Annotated[str, typer.Option(help="Delete the clone this long from now, such as 30m or 2h.")] = "2h",
     ttl_alias: Annotated[str | None, typer.Option("--for", hidden=True)] = None,
     new: Annotated[str, typer.Option("--as", help="Name of the clone. Default: NAME-look.")] = "",
@@ -98,7 +104,7 @@ def clone(  # noqa: PLR0913 - the parameters of a command are its options
         clone_.clone(
             invocation_of(context),
             name,
-            clone_.CloneOptions(at, ttl if ttl_alias is None else ttl_alias, new, wait, dry_run, writable),
+            clone_.CloneOptions(at, ttl if ttl_alias is None else ttl_alias, new, wait, dry_run, writable, backup),
         )
     )
 

@@ -12,6 +12,7 @@ import secrets
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from pgherd.client.recovery.inherited import untracked
 from pgherd.client.session import Session
 from pgherd.client.views.members import CONTAINER
 from pgherd.errors import KubernetesError, NotFound, PgherdError
@@ -41,15 +42,16 @@ async def read_archives(session: Session, name: str, *, deleted: bool = False) -
 
     ``deleted``: those of all clusters that had this name. Raises PgherdError with the reason when they cannot be read.
     """
-    template = await _template(session, name, deleted=deleted)
+    members = await _statefulset_spec(session, name, deleted=deleted)
     reader = f"{name[:40]}-archive-{secrets.token_hex(3)}"
-    metadata: dict[str, Any] = {"name": reader, "namespace": session.namespace, "labels": {"application": "pgherd"}}
+    metadata: dict[str, Any] = {"name": reader, "namespace": session.namespace, **pod_metadata(members)}
     if not deleted:
         owner = await session.kube.get(POSTGRESQLS.at(session.namespace, name))
         owned = {"apiVersion": "acid.zalan.do/v1", "kind": POSTGRESQLS.kind, "name": name, "uid": owner.metadata.uid}
         metadata["ownerReferences"] = [owned]
     # A pod has no standard input, and its image may be of any release.
     command = released_queries.command(Request(kind=READ_ARCHIVE, arguments={"deleted": deleted}))
+    template = members["template"]["spec"]
     manifest = {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": pod_spec(template, command)}
     await session.kube.create(PODS, manifest)
     try:
@@ -62,6 +64,13 @@ async def read_archives(session: Session, name: str, *, deleted: bool = False) -
         raise PgherdError(f"the archive of {name} cannot be read: {reason}")
     archives: list[Archive] = json.loads(last)
     return archives
+
+
+def pod_metadata(members: Mapping[str, Any]) -> dict[str, Any]:
+    """Derive the reader's labels and annotations from the StatefulSet's spec. They can select a cloud identity."""
+    template, selector = members["template"].get("metadata") or {}, members["selector"]["matchLabels"]
+    labels = {key: value for key, value in untracked(template.get("labels")).items() if key not in selector}
+    return {"labels": {**labels, "application": "pgherd"}, "annotations": untracked(template.get("annotations"))}
 
 
 def pod_spec(template: Mapping[str, Any], command: Sequence[str]) -> dict[str, Any]:
@@ -95,15 +104,15 @@ def _optional(volume: Mapping[str, Any]) -> dict[str, Any]:
     }
 
 
-async def _template(session: Session, name: str, *, deleted: bool) -> Mapping[str, Any]:
-    """The StatefulSet's pod spec, or else the one that the operator would generate."""
+async def _statefulset_spec(session: Session, name: str, *, deleted: bool) -> Mapping[str, Any]:
+    """The StatefulSet's spec, or else the one that the operator would generate."""
     if not deleted:
         try:
             statefulset = await session.kube.get(STATEFUL_SETS.whole().at(session.namespace, name))
         except NotFound:
             pass
         else:
-            live: Mapping[str, Any] = statefulset["spec"]["template"]["spec"]
+            live: Mapping[str, Any] = statefulset["spec"]
             return live
     # Imported late: most commands need neither the configuration nor the planner.
     from pgherd.client.views.preview import Scenario, preview_cluster
@@ -113,7 +122,7 @@ async def _template(session: Session, name: str, *, deleted: bool) -> Mapping[st
     context = (await preview_cluster(session, name, "", scenario)).planned.context
     if context is None:
         raise PgherdError(f"the manifest of {name} cannot be used. To fix: pgherd status {name}")
-    made: Mapping[str, Any] = desired_statefulset(context)["spec"]["template"]["spec"]
+    made: Mapping[str, Any] = desired_statefulset(context)["spec"]
     return made
 
 

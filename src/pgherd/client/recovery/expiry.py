@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from datetime import datetime
 
+from pgherd.api.manifest.clone import LATEST
 from pgherd.client.objects import Object, at_path
 from pgherd.errors import PgherdError
 from pgherd.facts.temporary_clone import LIFETIME, UNTIL, expiry_of
@@ -20,9 +21,12 @@ def require_temporary(resource: Object) -> None:
 def clone_time(resource: Object) -> datetime:
     """The clone's point in time. That of a running cluster's copy is about its creation. Raises PgherdError."""
     require_temporary(resource)
-    return datetime.fromisoformat(
-        at_path(resource, ".spec.clone.timestamp") or resource["metadata"]["creationTimestamp"]
-    )
+    return _target_time(resource) or datetime.fromisoformat(resource["metadata"]["creationTimestamp"])
+
+
+def _target_time(resource: Object) -> datetime | None:
+    text = at_path(resource, ".spec.clone.timestamp")
+    return datetime.fromisoformat(text) if text and text != LATEST else None
 
 
 def describe_clone(resource: Object) -> str:
@@ -30,7 +34,7 @@ def describe_clone(resource: Object) -> str:
     until, source = expiry_of(resource["metadata"].get("annotations") or {}), at_path(resource, ".spec.clone") or {}
     if until is None:
         return ""
-    at = f" at {local_time(datetime.fromisoformat(source['timestamp']))}" if source.get("timestamp") else ""
+    at = f" at {local_time(time)}" if (time := _target_time(resource)) else ""
     later = ", plus the time of its restore" if LIFETIME in resource["metadata"]["annotations"] else ""
     return f"is a clone of {source.get('cluster', 'a cluster')}{at} and expires at {local_time(until)}{later}"
 

@@ -22,8 +22,10 @@ from pgherd.client.recovery.archive import (
 )
 from pgherd.client.recovery.location import Location, clone_sections, with_own_archive
 from pgherd.client.recovery.newest_wal import restorable_with
+from pgherd.client.recovery.timestamps import RecoveryTime, spelled
 from pgherd.client.session import Session
 from pgherd.errors import PgherdError
+from pgherd.facts.postgresql import CONTROLLER
 from pgherd.facts.template_check import record_in
 
 OMITTED_FIELDS = (
@@ -61,10 +63,16 @@ def beside(source: Object, name: str, location: Location | None = None) -> dict[
         # The copy's data already has the result, and a dump could not be restored over it.
         options = kept["databaseOptions"].items()
         kept["databaseOptions"] = {name: _without(one, "initSql") for name, one in options}
+    if kept.get("backup"):
+        # A copy must have the requested data, even if an earlier copy had its name.
+        kept["backup"] = _without(kept["backup"], "recover")
+    metadata = {"name": name, "namespace": source["metadata"]["namespace"]}
+    if controller := (source["metadata"].get("annotations") or {}).get(CONTROLLER):
+        metadata["annotations"] = {CONTROLLER: controller}
     return {
         "apiVersion": source["apiVersion"],
         "kind": source["kind"],
-        "metadata": {"name": name, "namespace": source["metadata"]["namespace"]},
+        "metadata": metadata,
         "spec": {**kept, "numberOfInstances": 1, **dict.fromkeys(LOAD_BALANCERS, False)},
     }
 
@@ -88,15 +96,23 @@ def without_blamed(source: Object, reason: str) -> tuple[Object, Sequence[str]]:
 
 
 def restore_manifest(
-    source: Object, timestamp: datetime, name: str, location: Location | None = None
+    source: Object, timestamp: RecoveryTime, name: str, location: Location | None = None
 ) -> dict[str, Any]:
     """Like :func:`beside`, but the cluster starts with the source's data at the given time."""
     metadata, location = source["metadata"], location or Location.of_manifest(source)
-    sections = clone_sections(metadata["name"], metadata["uid"], timestamp.isoformat(), location)
+    sections = clone_sections(metadata["name"], metadata["uid"], spelled(timestamp), location)
     manifest = beside(source, name, location)
     if "env" in sections:
         sections["env"] = [*manifest["spec"].get("env", ()), *sections["env"]]
     return {**manifest, "spec": {**manifest["spec"], **sections}}
+
+
+def with_backup(manifest: Object, backup: str, content: ArchiveContent) -> dict[str, Any]:
+    """Let a copy start from this backup, if one is named. Raises PgherdError if the archive lacks it."""
+    if backup and backup not in {one["name"] for one in content.backups}:
+        raise PgherdError(f"--backup: the archive of that time has no {backup}. To fix: see pgherd backups")
+    clone = {**manifest["spec"]["clone"], **({"backup": backup} if backup else {})}
+    return {**manifest, "spec": {**manifest["spec"], "clone": clone}}
 
 
 def with_archived_version(source: Object, content: ArchiveContent) -> Object:
@@ -118,16 +134,17 @@ def with_newest(windows: Sequence[Window], now: datetime) -> Sequence[Window]:
     return (*windows[:-1], replace(windows[-1], end=max(windows[-1].end, now))) if windows else ()
 
 
-async def archive_to_restore(session: Session, name: str, timestamp: datetime) -> ArchiveContent:
+async def archive_to_restore(session: Session, name: str, timestamp: RecoveryTime) -> ArchiveContent:
     """Read the archive that covers the time, of whichever major version. Raises PgherdError if none does.
 
     It also raises if the archive is another cluster's: the restore would succeed, with that cluster's data.
     """
     await require_no_conflict(session, name)
-    await restorable_with(session, name, timestamp)
+    if isinstance(timestamp, datetime):
+        await restorable_with(session, name, timestamp)
     current = await archive_content(session, name)
     require(timestamp, with_other_versions(current.windows or (), current))
-    content = locate_archive(current, timestamp)
+    content = locate_archive(current, timestamp if isinstance(timestamp, datetime) else datetime.now(UTC))
     return replace(content, location=await archive_location(session, name) or content.location)
 
 
@@ -136,11 +153,11 @@ def with_other_versions(windows: Sequence[Window], content: ArchiveContent) -> S
     return (*windows, *(window for other in content.others for window in other.windows or ()))
 
 
-def require(timestamp: datetime, windows: Sequence[Window]) -> None:
+def require(timestamp: RecoveryTime, windows: Sequence[Window]) -> None:
     """Raise PgherdError with the nearest restorable time if no window covers the target."""
     if not windows:
         raise PgherdError("nothing can be restored yet: there is no base backup. To fix: pgherd backup")
-    if _covers(windows, timestamp):
+    if not isinstance(timestamp, datetime) or _covers(windows, timestamp):
         return
     edges = [edge for window in windows for edge in (window.start, window.end)]
     nearest = min(edges, key=lambda edge: abs(edge - timestamp)).astimezone(UTC)
@@ -153,6 +170,7 @@ def require(timestamp: datetime, windows: Sequence[Window]) -> None:
         reason = f"the archive lacks the WAL file {before.missing}"
     elif timestamp > max(edges):
         reason = "that is after the last archived WAL"
+        fix += ", and --at latest includes the last commit"
     else:
         reason = "that is before the oldest backup" if timestamp < min(edges) else "the archive has a gap there"
     asked = timestamp.astimezone(UTC).isoformat().replace("+00:00", "Z")

@@ -16,6 +16,7 @@ from pgherd.client.recovery import sizes
 from pgherd.client.recovery.archive import ArchiveContent
 from pgherd.client.recovery.location import Location
 from pgherd.client.recovery.restore import beside, restore_manifest
+from pgherd.client.recovery.timestamps import RecoveryTime
 from pgherd.facts.temporary_clone import LIFETIME, UNTIL
 
 DEFAULT_TTL = timedelta(hours=2)
@@ -61,7 +62,7 @@ def default_clone_name(cluster: str) -> str:
 
 
 def clone_manifest(
-    source: Object, timestamp: datetime | None, name: str, until: datetime, location: Location | None = None
+    source: Object, timestamp: RecoveryTime | None, name: str, until: datetime, location: Location | None = None
 ) -> dict[str, Any]:
     """Build the manifest of a clone that expires at ``until``, plus the time that its restore takes.
 
@@ -72,7 +73,7 @@ def clone_manifest(
     else:
         manifest = beside(source, name, location)
         manifest["spec"]["clone"] = {"cluster": source["metadata"]["name"]}
-    manifest["metadata"]["annotations"] = expiry_annotations(until, is_ready=False)
+    manifest["metadata"].setdefault("annotations", {}).update(expiry_annotations(until, is_ready=False))
     spec = {key: value for key, value in manifest["spec"].items() if key not in OMITTED_FIELDS}
     server = spec["postgresql"]
     spec["postgresql"] = {**server, "parameters": {**(server.get("parameters") or {}), READ_ONLY: "on"}}

@@ -3,9 +3,23 @@
 from __future__ import annotations
 
 from datetime import datetime, time, tzinfo
+from typing import Literal
 from zoneinfo import ZoneInfo
 
 from pgherd.errors import PgherdError
+
+RecoveryTime = datetime | Literal["latest"]
+"""A point in time, or the end of the archive."""
+
+
+def spelled(timestamp: RecoveryTime) -> str:
+    """Return the value for a manifest."""
+    return timestamp.isoformat() if isinstance(timestamp, datetime) else timestamp
+
+
+def read_recovery_time(text: str) -> RecoveryTime:
+    """Like :func:`read_time`, but also accept "latest"."""
+    return "latest" if text == "latest" else read_time(text)
 
 
 def read_time(text: str, now: datetime | None = None) -> datetime:

@@ -221,7 +221,7 @@ def _row(instance: Instance, on_pod: Member | None) -> MemberRow:
     return replace(
         row,
         role="" if member.role is MemberRole.OTHER else str(member.role),
-        state="copying data" if member.copying else member.state,
+        state="waiting" if member.waits_to_recover else "copying data" if member.copying else member.state,
         copying=member.copying,
         timeline=_number(member.timeline),
         lag=shown_lag(member),

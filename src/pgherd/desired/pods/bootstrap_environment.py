@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 
-from pgherd.api.manifest.clone import Clone
+from pgherd.api.manifest.clone import LATEST, Clone
 from pgherd.desired.context import Context
 from pgherd.desired.names import secret_name
 from pgherd.desired.pods.archive_environment import bucket_environment
@@ -95,9 +95,11 @@ def _from_archive(ctx: Context, clone: Clone) -> Environment:
         variables = [*_configured_archive(ctx), variable("CLONE_WAL_BUCKET_SCOPE_SUFFIX", suffix)]
     variables += [
         variable("CLONE_METHOD", "CLONE_WITH_WALE"),
-        variable("CLONE_TARGET_TIME", clone.timestamp),
+        variable("CLONE_TARGET_TIME", "" if clone.timestamp == LATEST else clone.timestamp),
         variable("CLONE_WAL_BUCKET_SCOPE_PREFIX", ""),
     ]
+    if clone.backup:
+        variables.append(variable("CLONE_BACKUP", clone.backup))
     if clone.s3_endpoint:
         variables += [
             variable("CLONE_AWS_ENDPOINT", clone.s3_endpoint),

@@ -112,6 +112,9 @@ def _objection(cluster: Cluster, chosen: Instance, outdated_pods: Mapping[str, s
             return f"the state of the members is {observed.patroni}"
         if observed.patroni.paused:
             return "Patroni is paused and would not start PostgreSQL again; run patronictl resume"
+        if chosen.refuses_writes and not others:
+            # The new pod of a former standby cluster could not read the rest of its source's archive.
+            return f"{chosen.name} is still being promoted"
     if chosen.is_healthy:
         return _unsafe(cluster, others, desired)
     if chosen.is_leader and others:

@@ -21,6 +21,7 @@ from __future__ import annotations
 from datetime import datetime, timedelta
 from functools import partial
 
+from pgherd.api.manifest.clone import LATEST
 from pgherd.api.operation import Phase
 from pgherd.facts.instances import Instance
 from pgherd.facts.jobs import job_report
@@ -81,6 +82,7 @@ def _start(cluster: Cluster, operation: PostgresOperation, member: Instance, goa
         "time": operation.spec.arguments["at"],
         "version": cluster.postgresql.spec.postgresql.version if goal else member.server_version,
         "members": len(cluster.observed.instances),
+        **({"backup": backup} if (backup := operation.spec.arguments.get("backup")) else {}),
         "no_server": goal is not None,
     }
     goal = goal or (Goal.CHECK if only_checks(operation) else Goal.PAUSE)
@@ -90,7 +92,7 @@ def _start(cluster: Cluster, operation: PostgresOperation, member: Instance, goa
 
 def _begin(cluster: Cluster, operation: PostgresOperation) -> Progress:
     target_time, leader = operation.spec.arguments.get("at", ""), cluster.observed.leader
-    if not _has_zone(target_time):
+    if target_time != LATEST and not _has_zone(target_time):
         return failed("arguments.at must be a time with a time zone, such as 2026-12-31T14:05:00Z")
     if cluster.context.is_standby:
         return failed("a standby cluster has the data of its source; restore that, or promote this one first")

@@ -6,9 +6,15 @@ healthy, and the data is gone once no claim is bound to any of them.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
+from pgherd.api.conditions import ConditionType, Reason
 from pgherd.facts.observed import Observed
+from pgherd.plan.cluster import Cluster
 from pgherd.plan.status_facts import StatusFacts
+from pgherd.plan.steps import PatchObject
 from pgherd.plan.volumes.last_copy import CLAIM, cure, volumes_at_risk
+from pgjobs.member_settings import DATA_GONE
 
 DATA_VOLUMES = "dataVolumes"
 """Field of the status."""
@@ -33,9 +39,28 @@ def describe_loss(facts: StatusFacts) -> str:
     if not volumes or not is_visible or is_mounted or not _bound(observed).isdisjoint(volumes):
         return ""
     return (
-        f"{GONE}: the claims of all volumes that held it were deleted (PersistentVolume {', '.join(volumes)}). To fix: "
+        f"{GONE}: the claims of all volumes that held it were deleted (PersistentVolume {', '.join(volumes)}). "
+        "Members restore themselves from the archive if they can. To fix it otherwise: "
         f"bind such a volume again if it was retained, or clone a backup (pgherd backups {observed.key.name})"
     )
+
+
+def plan_loss_marks(cluster: Cluster) -> Iterator[PatchObject]:
+    """Tell the empty members of a reported loss. They cannot distinguish it from a member that is only down."""
+    observed = cluster.observed
+    degraded = observed.resource.condition(ConditionType.DEGRADED) if observed.resource else None
+    is_gone = degraded is not None and degraded.get("reason") == Reason.DATA_LOST
+    for instance in observed.instances:
+        if (DATA_GONE in instance.annotations) != is_gone and not instance.terminating:
+            yield PatchObject(
+                reason=GONE if is_gone else "the cluster has data again",
+                kind="Pod",
+                namespace=observed.key.namespace,
+                name=instance.name,
+                uid=instance.uid,
+                patch={"metadata": {"annotations": {DATA_GONE: "true" if is_gone else None}}},
+                what="allow a recovery from the archive" if is_gone else f"remove annotation {DATA_GONE}",
+            )
 
 
 def describe_risk(facts: StatusFacts) -> str:

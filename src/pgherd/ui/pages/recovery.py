@@ -10,6 +10,7 @@ from typing import Any
 from pgherd.api.manifest.names import name_of_copy
 from pgherd.client.manifests.yaml_text import dump
 from pgherd.client.recovery.archive import ArchiveContent, Window, locate_archive
+from pgherd.client.recovery.inherited import inherit
 from pgherd.client.recovery.restore import (
     archive_to_restore,
     require,
@@ -129,6 +130,7 @@ async def restore(request: PageRequest) -> Page:
         manifest = clone_manifest(resource, target_time, chosen, request.clock.now + DEFAULT_TTL, content.location)
     else:
         manifest = restore_manifest(resource, target_time, name or usual, content.location)
+    manifest = await inherit(request.session, manifest, resource)
     draft = Draft(dump(manifest), manifest)
     return await creation(request, Key(request.key.namespace, manifest["metadata"]["name"]), manifest, draft)
 

@@ -46,6 +46,7 @@ from pgherd_instance.config.environment import is_on
 from pgherd_instance.generations import history, released
 from pgherd_instance.jobs.backup import archive_status, soundness
 from pgherd_instance.jobs.backup.backup_attempts import Delayed, attempt
+from pgherd_instance.jobs.copy import predecessor
 from pgherd_instance.postgres import connection
 from pgherd_instance.system.volume import VolumeLayout
 
@@ -146,6 +147,7 @@ def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> dateti
     data, name, members = connection.data(), connection.member_name(), cluster_members()
     archive = open_archive(variables)
     require_owner(archive.store)
+    predecessor.check(variables, connection.data())
     settings = settings_of(variables)
     switches.upload(archive.stores, history.read(data))
     released.upload_rollbacks(data, partial(switches.upload_unrecorded, archive.store))

@@ -23,11 +23,15 @@ from pgarchive.catalog import Found, directories_of, read_catalog
 from pgarchive.choose import Impossible, Target
 from pgarchive.errors import ArchiveError
 from pgarchive.ownership.record import version_in
+from pgarchive.succession.candidates import Origin
+from pgarchive.succession.latest import find_latest
+from pgarchive.succession.namesakes import Namesakes
+from pgherd_instance.config.archive_settings import FROM_ARCHIVE
 from pgherd_instance.generations import timelines
-from pgherd_instance.jobs.copy import basebackup, copy_progress
-from pgherd_instance.jobs.copy.clone_source import refuse_other_namespace
+from pgherd_instance.jobs.copy import basebackup, copy_progress, predecessor
+from pgherd_instance.jobs.copy.clone_source import latest_namesake, refuse_other_namespace
 from pgherd_instance.jobs.copy.copied_data import Copy
-from pgherd_instance.postgres import archive_copy, connection
+from pgherd_instance.postgres import archive_copy, connection, recovery_report
 from pgherd_instance.system.errors import ConfigurationError, InstanceError
 from pgherd_instance.system.volume import major_of
 
@@ -50,6 +54,7 @@ def from_primary(arguments: Sequence[str]) -> int:
             return 1
     # A copy of a standby has this file, and would wait for more WAL forever.
     (copy.layout.data / "standby.signal").unlink(missing_ok=True)
+    (copy.layout.data / recovery_report.FILE).unlink(missing_ok=True)
     if major_of(copy.layout.data) != copy.target or timelines.unused(copy.target):
         # The copy includes all the WAL that it needs.
         copy.end_recovery({"restore_command": "false"}, without_archives(os.environ))
@@ -83,6 +88,7 @@ def from_archive(arguments: Sequence[str]) -> int:
     parser.add_argument("--recovery-target-time", default="")
     parser.add_argument("--recovery-target-timeline", default="latest")
     parser.add_argument("--recovery-target-inclusive", choices=("true", "false"), default="true")
+    parser.add_argument("--backup", default="", help="start from this backup")
     parser.add_argument("--dry-run", action="store_true", help="show what would be restored")
     options, _ = parser.parse_known_args(arguments)
     timeline = options.recovery_target_timeline
@@ -90,6 +96,7 @@ def from_archive(arguments: Sequence[str]) -> int:
         time=_time(options.recovery_target_time),
         timeline=None if timeline == "latest" else int(timeline),
         inclusive=options.recovery_target_inclusive == "true",
+        backup=options.backup,
     )
     try:
         given = environment.enter(options.environment)
@@ -105,19 +112,35 @@ def from_archive(arguments: Sequence[str]) -> int:
                 found = archive_copy.restore_files(copy.layout, copy.layout.data, target, found, how)
                 progress.say(f"replaying the WAL up to {limit}")
                 _replay(found, copy)
+            recovery_report.write(
+                copy.layout.data, f"restored from {found.directory.archive.store}: {found.choice.report}"
+            )
+            _record_succession(given, options.recovery_target_time)
             copy.complete()
     except ArchiveError as error:
         raise InstanceError(f"cannot create the clone: {error}") from None
     return 0
 
 
+def _record_succession(source: Mapping[str, str], time: str) -> None:
+    """Record that a clone of an earlier cluster with the same name replaces it. A failure is only logged."""
+    section = connection.patroni()["postgresql"].get(FROM_ARCHIVE)
+    own = environment.read(Path(section["environment"])) if section else {}
+    if selection := predecessor.selection_of(own, source, time):
+        namesakes = Namesakes(own)
+        try:
+            namesakes.succeed(namesakes.read(predecessor.namespace_of(own)), Origin(selection=selection))
+        except ArchiveError as error:
+            logger.warning("cannot record that this cluster replaces its source: %s", error)
+
+
 def _replay(found: Found, copy: Copy) -> None:
     with archive_copy.replaying(found, copy.layout.data) as target:
-        settings = {**_resources(connection.patroni()), **target}
+        settings = {**resources(connection.patroni()), **target}
         copy.end_recovery(settings, {**without_archives(os.environ), **found.directory.variables})
 
 
-def _resources(patroni: Mapping[str, Any]) -> dict[str, str]:
+def resources(patroni: Mapping[str, Any]) -> dict[str, str]:
     """Return the memory and the space for WAL that the cluster's own server will have."""
     initial = patroni.get("bootstrap", {}).get("dcs", {}).get("postgresql", {}).get("parameters", {})
     parameters = {**initial, **patroni["postgresql"].get("parameters", {})}
@@ -144,11 +167,20 @@ def _time(text: str) -> datetime | None:
 def _find_source(variables: Mapping[str, str], target: Target) -> Found:
     """Raise InstanceError if the target cannot be restored, or only with a higher major version than this pod's."""
     major = int(connection.major())
+    if target == Target(backup=target.backup):
+        variables = latest_namesake(variables)
     places = directories_of(variables, major)
     if target.timeline is not None and not version_in(variables):
         # Each version numbers its own timelines.
         places = [place for place in places if version_in(place) <= major]
     found = read_catalog(places).within(variables).find(target)
+    if (
+        isinstance(found, Impossible)
+        and target == Target()
+        and (namesakes := Namesakes(variables)).uid
+        and not version_in(variables)
+    ):
+        found = find_latest(namesakes, namesakes.uid)
     if isinstance(found, Impossible):
         raise InstanceError(f"cannot create the clone: {found}")
     if (source := found.choice.chain[-1].major) > major:

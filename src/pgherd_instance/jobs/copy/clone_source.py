@@ -1,4 +1,4 @@
-"""Keeps a clone that names neither a uid nor a path from restoring another namespace's data."""
+"""Finds the source of a clone that names neither a uid nor a path, but never in another namespace."""
 
 from __future__ import annotations
 
@@ -8,7 +8,9 @@ from collections.abc import Mapping
 from pgarchive.errors import Refused
 from pgarchive.ownership import record
 from pgarchive.store import open_store
+from pgarchive.succession.namesakes import Namesakes
 from pgherd_instance.config.wal_environment import SOURCE_NAMESPACE, has_directory
+from pgherd_instance.jobs.copy import predecessor
 from pgherd_instance.system.errors import ConfigurationError
 
 logger = logging.getLogger(__name__)
@@ -31,3 +33,17 @@ def refuse_other_namespace(variables: Mapping[str, str]) -> None:
         setting = "spec.clone.s3_wal_path" if name == "WALG_S3_PREFIX" else f"CLONE_{name} in spec.env"
         problem = f"leads to the archive of {stored.owner}, in another namespace"
         raise ConfigurationError("spec.clone.cluster", problem, f"to restore that data, set {setting} to {root}")
+
+
+def latest_namesake(variables: Mapping[str, str]) -> Mapping[str, str]:
+    """Return the archive with the latest data, if only a name selects the source. Raises ArchiveError."""
+    namespace = variables.get(SOURCE_NAMESPACE)
+    if not namespace or record.version_in(variables):
+        return variables
+    namesakes = Namesakes(variables)
+    try:
+        chosen = predecessor.choose(namesakes.read(namespace), namesakes.uid)
+    except Refused as error:
+        logger.warning("cannot look for archives with a uid: %s", error)
+        return variables
+    return namesakes.variables(chosen.uid) if chosen else variables

@@ -106,6 +106,9 @@ class Copy:
         """
         libraries = new_cluster.loadable(self.layout, self.target, self.libraries)
         subscriptions.disable_in(self.layout, self.layout.data, libraries=libraries)
+        self.move_into_place()
+
+    def move_into_place(self) -> None:
         # If the pod restarted now, Patroni would take the source's configuration from this file, including its slots.
         (self.layout.data / "patroni.dynamic.json").unlink(missing_ok=True)
         new_data.complete(self.data)

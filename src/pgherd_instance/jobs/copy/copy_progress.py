@@ -15,6 +15,8 @@ from pgherd_instance.system import progress_file
 from pgherd_instance.system.volume import VolumeLayout
 
 TAG = "copying"
+WAITS = "waits to recover: "
+"""Begins a line that gives a reason instead of progress. The operator copies such a line into the status."""
 _LOADED = time.time()
 """Start time of Patroni's process. An older file was left by a killed program."""
 

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import psycopg
 
-from pgarchive import data_size, environment, restore
+from pgarchive import data_size, environment, fallback, restore
 from pgarchive.archive import open_archive, read_contents
 from pgarchive.choose import Choice, Impossible, Target, choose
 from pgarchive.contents import Contents
@@ -21,7 +21,9 @@ from pgarchive.errors import ArchiveError
 from pgarchive.names import parse_lsn
 from pgarchive.ownership.guard import is_own
 from pgarchive.store import PATIENCE, SHORT_PATIENCE
+from pgarchive.survey import survey
 from pgherd_instance.jobs.copy import basebackup, copy_progress, new_data
+from pgherd_instance.system.volume import VolumeLayout
 
 logger = logging.getLogger(__name__)
 
@@ -62,7 +64,9 @@ def main(arguments: Sequence[str]) -> int:
             logger.info("not restoring from the archive: it is not recorded as this cluster's")
             return 1
         contents = read_contents(archive)
-        choice = choose(contents, Target(timeline=leader.timeline if leader else None))
+        target = Target(timeline=leader.timeline if leader else None)
+        # Without a leader, the archive is the only source, so the restore goes around damage.
+        choice = choose(contents if leader else survey(archive, contents), target)
         reason = choice.reason if isinstance(choice, Impossible) else ""
         if leader and isinstance(choice, Choice):
             share = options.threshold_backup_size_percentage / 100
@@ -77,7 +81,11 @@ def main(arguments: Sequence[str]) -> int:
             (directory / restore.MARK).touch()
         with copy_progress.reporting(options.datadir, f"restoring {choice.chain[-1].name}"):
             how = restore.Options(threads=restore.threads_of(variables))
-            restore.restore(open_archive(variables), choice.chain, directory, how)
+            if leader:
+                restore.restore(open_archive(variables), choice.chain, directory, how)
+            else:
+                fallback.restore(archive, contents, target, (choice, target), directory, how)
+                VolumeLayout(options.datadir).from_archive.write_text("")
         new_data.complete(options.datadir)
     except ArchiveError as error:
         logger.warning("not restoring from the archive: %s", error)

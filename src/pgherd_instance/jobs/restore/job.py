@@ -1,4 +1,4 @@
-"""The job ``restore``. Its arguments are the target ``time``, the number of ``members``, and ``no_server``."""
+"""The job ``restore``. Its arguments are the ``time``, a ``backup``, the number of ``members``, and ``no_server``."""
 
 from __future__ import annotations
 
@@ -25,14 +25,15 @@ def _restore(job: Job, entry: Journal) -> None:
         without_server.prepare(job, entry)
         return
     checks.require_leader(job.dcs)
-    found = restore_in_place.check(job.layout, entry.target_time)
+    backup = job.request.arguments.get("backup", "")
+    found = restore_in_place.check(job.layout, entry.target_time, backup)
     if job.only_checks:
         job.say(Phase.DONE, f"all checks passed: {found}")
         return
     beside = "restoring next to the current data, which stays available"
     job.say(Phase.CHECK, beside)
     with listening(lambda line: job.say(Phase.CHECK, f"{beside}: {line}")):
-        timeline = restore_in_place.restore_data(job.layout, entry.target_time)
+        timeline = restore_in_place.restore_data(job.layout, entry.target_time, backup)
     checks.require_leader(job.dcs)
     stop_the_server(job, replace(entry, timeline=timeline))
 

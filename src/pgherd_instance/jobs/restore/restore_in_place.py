@@ -27,7 +27,7 @@ from pgherd_instance.config.archive_settings import FROM_ARCHIVE
 from pgherd_instance.generations import history, previous, timelines
 from pgherd_instance.generations.journal import Journal
 from pgherd_instance.generations.switch import Steps
-from pgherd_instance.postgres import archive_copy, connection, passwords
+from pgherd_instance.postgres import archive_copy, connection, passwords, recovery_report
 from pgherd_instance.postgres.data_directory import CONTROL, control, delete_data
 from pgherd_instance.postgres.headroom import Headroom, NoHeadroom
 from pgherd_instance.postgres.programs import InstanceLayout
@@ -47,23 +47,23 @@ SMALLEST, LARGEST = 200, 600
 NO_TABLESPACES = "an in-place restore does not support tablespaces. To fix: restore into a new cluster"
 
 
-def check(layout: InstanceLayout, target_time: str) -> str:
+def check(layout: InstanceLayout, target_time: str, backup: str = "") -> str:
     """Describe what would be restored. Raises InstanceError if the restore is impossible."""
-    choice = _find(layout, target_time).choice
+    choice = _find(layout, target_time, backup).choice
     found = f"{choice.chain[-1].name} and the WAL after it reach that time, and the volume has enough space"
     return f"{found}; restoring the copy takes about {duration(choice.seconds + STARTS)}"
 
 
-def restore_data(layout: InstanceLayout, target_time: str) -> int:
+def restore_data(layout: InstanceLayout, target_time: str, backup: str = "") -> int:
     """Restore into ``layout.new``, shut it down cleanly, and return the timeline on which it can continue.
 
     Raises InstanceError, in which case the current data is unchanged. After an outage of the store, the copy stays.
     """
-    found = _find(layout, target_time)
+    found = _find(layout, target_time, backup)
     if not layout.has_unfinished_restore():
         delete_data(layout.new)
     try:
-        _restore(layout, _target(target_time), found)
+        _restore(layout, _target(target_time, backup), found)
     except Unavailable as error:
         fix = "To fix: repeat the command within an hour, and it continues where it stopped"
         raise InstanceError(f"the archive is unavailable: {error}. {fix}") from None
@@ -94,6 +94,7 @@ def _restore(layout: InstanceLayout, target: Target, found: Found) -> None:
         ):
             settings = {**headroom.server_settings(), **recovery}
             replay(layout.new, connection.programs(), settings, {**os.environ, **variables}, log)
+        recovery_report.write(layout.new, f"restored in place: {found.choice.report}")
     except Exception as error:
         if not isinstance(error, Unavailable):
             delete_data(layout.new)
@@ -121,13 +122,13 @@ def finish(entry: Journal) -> str:
     return f"restored to {entry.target_time}"
 
 
-def _find(layout: InstanceLayout, target_time: str) -> Found:
+def _find(layout: InstanceLayout, target_time: str, backup: str = "") -> Found:
     """Return the backups and the recovery target. Raises InstanceError if this cluster cannot be restored to them."""
     section = connection.patroni()["postgresql"].get(FROM_ARCHIVE)
     if section is None:
         raise InstanceError("this cluster has no archive")
     previous.require_none(layout)
-    target = _target(target_time)
+    target = _target(target_time, backup)
     try:
         variables = dict(environment.read(Path(section["environment"])))
         require_owner(open_archive(variables).store)
@@ -149,8 +150,8 @@ def _find(layout: InstanceLayout, target_time: str) -> Found:
     return found
 
 
-def _target(target_time: str) -> Target:
-    return Target(time=datetime.fromisoformat(target_time))
+def _target(target_time: str, backup: str = "") -> Target:
+    return Target(time=None if target_time == "latest" else datetime.fromisoformat(target_time), backup=backup)
 
 
 def _require_current_version(located: Generation | Refusal) -> None:

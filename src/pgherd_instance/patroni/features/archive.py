@@ -1,4 +1,4 @@
-"""Makes standbys keep WAL until it is archived, and adds the tags ``archive``, ``copying`` and ``logs``.
+"""Makes standbys keep WAL until it is archived, and adds the tags about archives and copies.
 
 With ``archive_mode = on``, a standby removes unarchived WAL, at the latest when it is promoted. WAL that a failed
 primary had not archived is then lost, and no restore can cross the gap. With ``always``, a standby also calls the
@@ -11,6 +11,7 @@ The tags come from :mod:`pgherd_instance.jobs.backup.archive_status`, :mod:`pghe
 
 from __future__ import annotations
 
+import contextlib
 import os
 from collections.abc import Mapping
 from pathlib import Path
@@ -18,7 +19,9 @@ from typing import Any
 
 from pgherd_instance.jobs.backup import archive_status
 from pgherd_instance.jobs.copy import copy_progress
+from pgherd_instance.postgres import recovery_report
 from pgherd_instance.system.supervision import LOG_ENVIRONMENT, WAL_ENVIRONMENT
+from pgherd_instance.system.volume import VolumeLayout
 
 
 def archive_on_standbys(parameters: dict[str, Any], _section: Mapping[str, Any]) -> None:
@@ -31,6 +34,9 @@ def tags(ha: Any) -> dict[str, Any]:
     data = Path(ha.state_handler.data_dir)
     facts = archive_status.tag(data) if os.environ.get(WAL_ENVIRONMENT) else {}
     own: dict[str, Any] = {archive_status.TAG: facts, copy_progress.TAG: copy_progress.read(data)}
+    own[recovery_report.TAG] = recovery_report.read(data)
+    with contextlib.suppress(OSError):
+        own["namesakes"] = VolumeLayout(data).namesakes.read_text() if facts else ""
     if logs := os.environ.get(LOG_ENVIRONMENT):
         # Imported on demand, because most pods ship no logs.
         from pgherd_instance.jobs.log_shipping import report

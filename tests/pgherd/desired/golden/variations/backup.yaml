@@ -36,6 +36,9 @@ StatefulSet/acid-demo:
               BACKUP_SCHEDULE:
                 name: BACKUP_SCHEDULE
                 value: 30 2 * * *
+              PGHERD_RECOVER:
+                name: PGHERD_RECOVER
+                value: 'true'
               WAL_BUCKET_SCOPE_PREFIX:
                 name: WAL_BUCKET_SCOPE_PREFIX
               WAL_BUCKET_SCOPE_SUFFIX:

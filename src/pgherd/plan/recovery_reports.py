@@ -1,0 +1,48 @@
+"""Reports the last recovery from an archive, and other archives of the same name. Both come from members' tags."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from pgherd.api.conditions import ConditionType, Reason
+from pgherd.desired.advice.notice import Notice
+from pgherd.errors import Fault
+from pgherd.facts.observed import Observed
+from pgherd.plan.backup_conditions import StoredStatus
+from pgherd.plan.plan import DerivedCondition
+
+RECOVERED, NAMESAKES = "recovered", "namesakes"
+
+
+def recovery_conditions(observed: Observed, previous: StoredStatus) -> Iterator[DerivedCondition]:
+    """Yield ``Recovered`` with the newest report. It describes a past event, so it outlasts the member that made it."""
+    kind = ConditionType.RECOVERED
+    tags = (one.member.tags.get(RECOVERED) for one in observed.instances if one.member is not None)
+    reports = [
+        (str(tag.get("at")), tag.get("complete") is True, str(tag.get("message")))
+        for tag in tags
+        if isinstance(tag, Mapping)
+    ]
+    reports += [
+        (known["lastTransitionTime"], known["status"] == "True", known["message"])
+        for known in previous.get("conditions") or ()
+        if known.get("type") == kind
+    ]
+    if reports:
+        at, is_complete, message = max(reports)
+        reason = Reason.FROM_ARCHIVE if is_complete else Reason.ARCHIVE_NOT_REPLAYED
+        yield DerivedCondition(kind, is_complete, reason, message, at)
+
+
+def namesake_notices(observed: Observed) -> Iterator[Notice]:
+    """Warn if the store has data under this name that the cluster lacks."""
+    member = observed.leader.member if observed.leader is not None else None
+    if member is not None and (found := member.tags.get(NAMESAKES)):
+        fix = 'see "Recover from a disaster" in the manual; if this cluster has the right data, set the field to false'
+        yield Notice("OtherArchive", Fault("spec.backup.recover", str(found), fix))
+
+
+def recovery_wait(observed: Observed) -> str:
+    """Say why a new cluster does not continue its archive yet; empty if it does not wait."""
+    members = (one.member for one in observed.instances if one.member is not None)
+    return next((f"{member.name} {member.copying}" for member in members if member.waits_to_recover), "")

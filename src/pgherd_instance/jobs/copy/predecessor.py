@@ -1,0 +1,85 @@
+"""Chooses the archive that a new cluster with ``spec.backup.recover`` continues, and warns of unclear choices."""
+
+from __future__ import annotations
+
+import logging
+import os
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+
+from pgarchive.errors import ArchiveError
+from pgarchive.ownership.record import CLUSTER
+from pgarchive.succession.candidates import Namesake, candidates, selected
+from pgarchive.succession.namesakes import Namesakes
+from pgherd_instance.config.archive_settings import RECOVER
+from pgherd_instance.system import whole_files
+from pgherd_instance.system.volume import VolumeLayout
+
+logger = logging.getLogger(__name__)
+
+LISTED = 5
+
+
+class Undecided(ArchiveError):
+    """The recovery must wait for the old cluster or for the user."""
+
+
+def namespace_of(variables: Mapping[str, str]) -> str:
+    """Return the namespace in the variables of the cluster's own archive."""
+    return variables.get(CLUSTER, "").partition("/")[0]
+
+
+def selection_of(own: Mapping[str, str], source: Mapping[str, str], time: str) -> str:
+    """Return ``UID@TIME`` if the source of a clone is an earlier cluster of the same name, or else ''."""
+    ours, theirs = Namesakes(own), Namesakes(source)
+    return f"{theirs.uid}@{time}" if ours.parent == theirs.parent and ours.uid != theirs.uid else ""
+
+
+def choose(archives: Sequence[Namesake], own_uid: str, selection: str = "") -> Namesake | None:
+    """Return the archive to continue, or None if the cluster starts as without the field. Pure. Raises Undecided."""
+    by_uid = {one.uid: one for one in archives}
+    if own_uid in by_uid:
+        return by_uid[own_uid]
+    if (uid := selected(archives, selection)) is not None:
+        is_point_in_time = not selection.endswith("@")
+        return None if is_point_in_time else by_uid[uid]
+    found = candidates(archives)
+    fix = "To fix: choose with spec.clone, giving cluster, uid and timestamp: latest"
+    if len(found) > 1:
+        dated = [f"{one} (last used {one.last_sign:%Y-%m-%dT%H:%MZ})" for one in found[:LISTED]]
+        raise Undecided(f"{len(found)} archives have different data: {', '.join(dated)}. {fix}")
+    if found and found[0].owned_since is None:
+        raise Undecided(f"the archive {found[0]} names no owner, so it may be another namespace's. {fix}")
+    return found[0] if found else None
+
+
+def warning(archives: Sequence[Namesake], own_uid: str) -> str:
+    """Describe the archives that have commits which this running cluster lacks; empty if there are none. Pure."""
+    others = [one for one in candidates(archives) if one.uid != own_uid]
+    if successors := [one for one in others if own_uid in one.origin.replaces]:
+        return f"has the archive {successors[0]} of a cluster that has replaced this one"
+    listed = ", ".join(map(str, others[:LISTED]))
+    return listed and f"has the archive {listed} of another cluster with this name, whose latest data this one lacks"
+
+
+def check(variables: Mapping[str, str], data: Path) -> None:
+    """Store the :func:`warning` for the status. Only a primary checks. Errors of the store are logged."""
+    note, setting = VolumeLayout(data).namesakes, os.environ.get(RECOVER)
+    if (data / "standby.signal").exists():
+        note.unlink(missing_ok=True)
+        return
+    namesakes = Namesakes(variables)
+    try:
+        archives = namesakes.read(namespace_of(variables), with_unowned=bool(setting))
+        if setting == "false":
+            namesakes.succeed(archives, namesakes.origin(namesakes.uid))
+        # The cluster's own archive may have no sign of life yet.
+        replaced = namesakes.origin(namesakes.uid).replaces
+        found = warning([one for one in archives if replaced.get(one.uid) != one.heartbeat], namesakes.uid)
+    except ArchiveError as error:
+        logger.warning("cannot look for other archives of this name: %s", error)
+        found = f"cannot be searched, so a recovery would wait: {error}" if setting == "true" else ""
+    if found:
+        whole_files.write(note, f"{namesakes.parent} {found}")
+    else:
+        note.unlink(missing_ok=True)

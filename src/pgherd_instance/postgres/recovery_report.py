@@ -1,0 +1,33 @@
+"""The report of the last recovery from an archive, which members publish in the tag ``recovered``.
+
+It is a file in the data directory, so it reaches new replicas, and a rollback takes it away with the restored data.
+"""
+
+from __future__ import annotations
+
+import json
+import logging
+from datetime import UTC, datetime
+from pathlib import Path
+
+from pgherd_instance.system import whole_files
+
+logger = logging.getLogger(__name__)
+
+TAG, FILE = "recovered", "pgherd.recovered"
+_TIME = "%Y-%m-%dT%H:%M:%SZ"
+
+
+def write(data: Path, message: str, *, is_complete: bool = True) -> None:
+    """Log and store the report. Without ``is_complete``, the archive may have later commits."""
+    logger.info("%s", message)
+    report = {"at": f"{datetime.now(UTC):{_TIME}}", "message": message, "complete": is_complete}
+    whole_files.write_durably(data / FILE, json.dumps(report))
+
+
+def read(data: Path) -> dict[str, object]:
+    """Return the report; empty if there is none."""
+    try:
+        return dict(json.loads((data / FILE).read_text()))
+    except (OSError, ValueError):
+        return {}

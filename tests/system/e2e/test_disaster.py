@@ -1,0 +1,198 @@
+"""One unchanged manifest brings a lost cluster back, and promotions replay the archive's tail."""
+
+from __future__ import annotations
+
+import json
+import os
+import shutil
+import signal
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from pgarchive import tails
+from pgarchive.ownership import heartbeat
+from pgarchive.store import open_store
+from pgarchive.store.directory import DirectoryStore
+from tests.support.host.system_processes import signal_all
+from tests.support.platform.clusters import Cluster, Writer
+from tests.support.platform.platforms import Platform, broken_invariants, eventually, platform
+from tests.support.stores.object_stores import Servers
+from tests.system.e2e.commands import command, done
+
+pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.needs("folders", "processes")]
+
+SPEC = {"numberOfInstances": 1, "backup": {"recover": True}, "spiloFSGroup": 103}
+
+
+@pytest.fixture
+def place() -> Iterator[Platform]:
+    with platform({"aws_or_gcp": {"wal_s3_bucket": "on-this-machine"}}) as made:
+        made.operator.start()
+        yield made
+
+
+def archive_of(place: Platform, cluster: Cluster) -> Path:
+    return place.home / "archives/spilo" / cluster.name / cluster.resource["metadata"]["uid"] / "wal"
+
+
+def wait_for(cluster: Cluster, condition: str, text: str) -> None:
+    eventually(lambda: text in cluster.condition(condition).get("message", ""), f"{condition} says {text!r}")
+
+
+def write_into_tail(place: Platform, cluster: Cluster) -> set[int]:
+    """Return rows that the archive has only in a tail."""
+    eventually(lambda: cluster.condition("BackedUp").get("status") == "True", "it has a backup")
+    store = DirectoryStore(archive_of(place, cluster) / cluster.ask("SHOW server_version_num")[:2])
+    with Writer(cluster) as writer:
+        writer.progress()
+        written, at = set(writer.acknowledged), cluster.ask("SELECT clock_timestamp()")
+        eventually(lambda: any(piece.covers > at for piece in tails.listed(store)), "a tail has these rows")
+    return written
+
+
+def rows(cluster: Cluster) -> set[int]:
+    return set(cluster.ask("SELECT array_agg(number) FROM written"))
+
+
+def lose(place: Platform, cluster: Cluster) -> Path:
+    """Kill and delete the cluster, and return its archive."""
+    archive, pod = archive_of(place, cluster), cluster.primary()
+    with place.staying_dead(pod):
+        place.kill_pod(pod)
+        done(place, "delete", cluster.name, "--yes")
+        eventually(
+            lambda: not any(map(cluster.children, ("persistentvolumeclaims", "services", "secrets"))), "all is gone"
+        )
+    return archive
+
+
+def silence(archive: Path) -> None:
+    """Spare the test the wait for the old site."""
+    for file in (archive / heartbeat.DIRECTORY).iterdir():
+        then = file.stat().st_mtime - heartbeat.SILENT_AFTER
+        os.utime(file, (then, then))
+
+
+def test_the_same_manifest_survives_an_upgrade_and_two_disasters(place):
+    spec = {**SPEC, "postgresql": {"version": "17"}}
+    cluster = Cluster(place.api, "acid-lost").create(**spec)
+    cluster.wait_settled(members=1)
+    assert not cluster.condition("Recovered")
+    written = write_into_tail(place, cluster)
+    command(place, "upgrade", cluster.name, "--to", "18")
+    cluster.wait_settled(members=1)
+    command(place, "backup", cluster.name)
+    written |= write_into_tail(place, cluster)
+    first = lose(place, cluster)
+
+    cluster.create(**spec)
+    wait_for(cluster, "Ready", f"may still write to {first}")
+    silence(first)
+    wait_for(cluster, "Recovered", f"continues the archive {first}: backup base_")
+    written |= write_into_tail(place, cluster)
+    second = lose(place, cluster)
+
+    # As if the successor's first backup had not been complete.
+    shutil.rmtree(second / "18/basebackups_005")
+    silence(second)
+    cluster.create(**spec)
+    wait_for(cluster, "Recovered", f"continues the archive {second}")
+    eventually(lambda: cluster.condition("BackedUp").get("status") == "True", "it has a backup")
+    assert rows(cluster) >= written
+    assert "archive" not in cluster.condition("ConfigurationValid")["message"]
+    assert not any(entry.failed_over for entry in cluster.history())
+
+
+def test_an_empty_cluster_in_between_hides_nothing(place):
+    cluster = Cluster(place.api, "acid-lost").create(numberOfInstances=1)
+    written = write_into_tail(place, cluster)
+    silence(real := lose(place, cluster))
+
+    copy = Cluster(place.api, "acid-copy").create(
+        numberOfInstances=1, clone={"cluster": cluster.name, "timestamp": "latest"}
+    )
+    wait_for(copy, "Recovered", "last commit at")
+    copy.wait_settled(members=1)
+    assert rows(copy) >= written
+    lose(place, copy)
+
+    cluster.create(numberOfInstances=1)
+    wait_for(cluster, "ConfigurationValid", f"has the archive {real.parent.name}")
+    eventually(lambda: cluster.condition("BackedUp").get("status") == "True", "it has a backup")
+    silence(lose(place, cluster))
+
+    cluster.create(**SPEC)
+    wait_for(cluster, "Ready", "2 archives have different data")
+    cluster.change(clone={"cluster": cluster.name, "uid": real.parent.name, "timestamp": "latest"})
+    wait_for(cluster, "Recovered", f"continues the archive {real}")
+    cluster.wait_settled(members=1)
+    assert rows(cluster) >= written
+
+
+def test_restores_are_not_undone_by_the_next_disaster(place):
+    cluster = Cluster(place.api, "acid-lost").create(**SPEC)
+    written, at = write_into_tail(place, cluster), cluster.ask("SELECT to_json(clock_timestamp())")
+    mistakes = write_into_tail(place, cluster)
+    silence(first := lose(place, cluster))
+
+    spec = {**SPEC, "clone": {"cluster": cluster.name, "uid": first.parent.name, "timestamp": at}}
+    cluster.create(**spec).wait_settled(members=1)
+    assert rows(cluster).isdisjoint(mistakes)
+    written |= write_into_tail(place, cluster)
+    backup = json.loads(done(place, "backups", cluster.name, "-o", "json"))["backups"][0]["name"]
+    command(place, "restore", cluster.name, "--at", "latest", "--backup", backup, "--in-place")
+    wait_for(cluster, "Recovered", f"restored in place: backup {backup}, last commit at")
+    command(place, "backup", cluster.name)
+    written |= write_into_tail(place, cluster)
+    silence(lose(place, cluster))
+
+    cluster.create(**spec).wait_settled(members=1)
+    assert rows(cluster) >= written
+
+
+def test_a_lagging_last_replica_gets_the_tail(place):
+    cluster = Cluster(place.api, "acid-lost").create()
+    cluster.wait_settled(members=2)
+    primary, (replica,) = cluster.primary(), cluster.replicas()
+    eventually(lambda: cluster.condition("BackedUp").get("status") == "True", "it has a backup")
+    signal_all([pid for pid, title in place.pids(primary).items() if "walsender" in title], signal.SIGSTOP)
+    written = write_into_tail(place, cluster)
+    with place.staying_dead(primary):
+        place.kill_pod(primary)
+        wait_for(cluster, "Recovered", f"{replica} was promoted at the end of the archive: last commit at")
+        cluster.wait_routed()
+        assert rows(cluster) >= written
+
+
+def test_a_member_that_lost_its_volume_gets_the_tail(place):
+    cluster = Cluster(place.api, "acid-lost").create(**SPEC)
+    written, pod = write_into_tail(place, cluster), cluster.primary()
+    with place.staying_dead(pod):
+        place.kill_pod(pod)
+        place.api.call("DELETE", f"{cluster.core}/persistentvolumeclaims/pgdata-{pod}")
+        place.api.call("DELETE", f"{cluster.core}/pods/{pod}?gracePeriodSeconds=0")
+    wait_for(cluster, "Recovered", "was promoted at the end of the archive")
+    cluster.wait_settled(members=1)
+    assert rows(cluster) >= written
+    assert broken_invariants() <= {f"{cluster.name}: the volume of {pod}, which leads, was deleted"}
+
+
+def test_a_standby_of_an_archive_gets_the_tail(place):
+    source = Cluster(place.api, "acid-lost").create(numberOfInstances=1)
+    written = write_into_tail(place, source)
+    archive = DirectoryStore(lose(place, source))
+    with Servers(place.own_address) as servers:
+        variables = servers.variables("s3", "far")
+        bucket = open_store(variables)
+        for stored in archive.tree("18"):
+            bucket.write(stored.name.removeprefix("18/"), archive.read(stored.name))
+        section = {"s3_wal_path": variables.pop("WALG_S3_PREFIX")}
+        env = [{"name": f"STANDBY_{name}", "value": value} for name, value in variables.items()]
+        standby = Cluster(place.api, "acid-far").create(numberOfInstances=1, standby=section, env=env)
+        wait_for(standby, "Ready", "is the standby leader")
+        command(place, "promote", standby.name)
+        wait_for(standby, "Recovered", "was promoted at the end of the archive")
+        standby.wait_settled(members=1)
+        assert rows(standby) >= written
