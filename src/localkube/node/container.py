@@ -232,6 +232,7 @@ class Container:
             packages.fetch_later(packages.newer_than(major), context.cache)
         if image.pgbouncer:
             link_program(self.root / "usr/sbin/pgbouncer", ensure_pgbouncer(context.cache))
+        context.volumes.share_with_group()
         context.volumes.mount(self.spec, self.root)
         context.record_event("Pulled", f'Container image "{self.spec["image"]}" already present on machine')
         python = context.sandbox.python

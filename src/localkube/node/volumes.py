@@ -8,8 +8,10 @@ home.
 
 from __future__ import annotations
 
+import contextlib
 import os
 import shutil
+import stat
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -84,6 +86,21 @@ class Volumes:
             elif link.is_dir():
                 shutil.rmtree(link)
             link.symlink_to(target)
+
+    def share_with_group(self) -> None:
+        """Make all files of the claims writable for the group, as the kubelet does for a new pod with ``fsGroup``."""
+        security, done = self.sources.pod["spec"].get("securityContext") or {}, self.directory / ".shared"
+        if security.get("fsGroup") is None or done.exists():
+            return
+        for claim in self.claims():
+            if security.get("fsGroupChangePolicy") == "OnRootMismatch" and claim.stat().st_mode & stat.S_ISGID:
+                continue
+            for path in (claim, *claim.rglob("*")):
+                # Another pod may be using the claim.
+                with contextlib.suppress(FileNotFoundError):
+                    if not path.is_symlink():
+                        path.chmod(path.stat().st_mode | (0o2770 if path.is_dir() else 0o660))
+        done.touch()
 
     def claims(self) -> list[Path]:
         """The directories of the pod's claims."""
