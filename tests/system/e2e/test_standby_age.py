@@ -8,8 +8,9 @@ from collections.abc import Callable
 import pytest
 
 from tests.support.host.addresses import free_port
-from tests.support.platform.clusters import Cluster
+from tests.support.platform.clusters import Cluster, Writer
 from tests.support.platform.platforms import Platform, eventually
+from tests.support.stores.object_stores import Servers
 from tests.system.e2e.commands import command, done, pgherd
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long]
@@ -52,3 +53,22 @@ def test_a_standby_that_never_reaches_its_source(shared: Platform, new_cluster: 
         numberOfInstances=1, standby={"standby_host": "127.0.0.1", "standby_port": str(free_port())}
     )
     wait_for(standby, "Connection refused", "Ready")
+
+
+def test_the_source_of_an_archive_is_restored_in_place(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
+    with Servers(shared.own_address) as servers:
+        variables = servers.variables("s3", "source")
+        own = [{"name": name, "value": value} for name, value in variables.items()]
+        section = {"s3_wal_path": variables.pop("WALG_S3_PREFIX")}
+        env = [{"name": f"STANDBY_{name}", "value": value} for name, value in variables.items()]
+        standby = new_cluster().create(numberOfInstances=1, standby=section, env=env)
+        wait_for(standby, "cannot restore the archive of spec.standby", "Ready")
+
+        source = new_cluster().create(numberOfInstances=1, env=own)
+        wait_for(standby, "keeps up with the archive")
+        with Writer(source) as writer:
+            writer.progress()
+            before = source.ask("SELECT clock_timestamp()").isoformat()
+            writer.progress()
+        command(shared, "restore", source.name, "--at", before, "--in-place")
+        wait_for(standby, "its source was restored, upgraded or replaced")

@@ -23,6 +23,7 @@ from pgarchive.ownership.guard import is_own
 from pgarchive.store import PATIENCE, SHORT_PATIENCE
 from pgarchive.survey import survey
 from pgherd_instance.jobs.copy import basebackup, copy_progress, new_data
+from pgherd_instance.system import termination_log
 from pgherd_instance.system.volume import VolumeLayout
 
 logger = logging.getLogger(__name__)
@@ -72,8 +73,7 @@ def main(arguments: Sequence[str]) -> int:
             share = options.threshold_backup_size_percentage / 100
             reason = too_far(contents, choice, leader, options.threshold_megabytes * MEBIBYTE, share)
         if reason or isinstance(choice, Impossible):
-            logger.info("not restoring from the archive: %s", reason)
-            return 1
+            return _give_up(logging.INFO, reason, options.environment)
         logger.info("restoring %s", ", ".join(backup.name for backup in choice.chain))
         directory = new_data.staging(options.datadir)
         if directory.exists():
@@ -88,9 +88,16 @@ def main(arguments: Sequence[str]) -> int:
                 VolumeLayout(options.datadir).from_archive.write_text("")
         new_data.complete(options.datadir)
     except ArchiveError as error:
-        logger.warning("not restoring from the archive: %s", error)
-        return 1
+        return _give_up(logging.WARNING, str(error), options.environment)
     return 0
+
+
+def _give_up(level: int, reason: str, variables: Path) -> int:
+    """Return the exit status. A new standby's container exits next, and Kubernetes then reports the reason."""
+    logger.log(level, "not restoring from the archive: %s", reason)
+    if variables.name == "env-standby":
+        termination_log.write(termination_log.one_line([f"cannot restore the archive of spec.standby: {reason}"]))
+    return 1
 
 
 def query_leader(connstring: str) -> Leader | None:
