@@ -76,9 +76,10 @@ and patch. Caching it needs list and watch.
   resources: [networkpolicies]
   verbs: [create, get, list, watch, patch, delete]
 {{- end }}
+# Only events say why Kubernetes refuses a pod or a volume.
 - apiGroups: [""]
   resources: [events]
-  verbs: [create, get, patch]
+  verbs: [create, get, list, patch]
 - apiGroups: [""]
   resources: [serviceaccounts]
   verbs: [get]

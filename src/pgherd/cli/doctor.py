@@ -8,7 +8,7 @@ from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, default_home
 from pgherd.cli.output import Format
 from pgherd.client.views.checks import Check, CheckState
-from pgherd.client.views.cluster_checks import installation, operator_settings, rights
+from pgherd.client.views.cluster_checks import installation, operator_settings, refused_objects, rights
 from pgherd.errors import PgherdError
 
 
@@ -51,6 +51,6 @@ async def _cluster(invocation: Invocation) -> list[Check]:
     try:
         async with invocation.session() as session:
             checks = [check async for check in installation(session)]
-            return [*checks, await rights(session), await operator_settings(session)]
+            return [*checks, await rights(session), await operator_settings(session), *await refused_objects(session)]
     except PgherdError as error:
         return [Check("API server", CheckState.MISSING, str(error), "check the kubeconfig, or run pgherd up")]

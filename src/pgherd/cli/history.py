@@ -18,6 +18,7 @@ from pgherd.client.session import ReadingSession
 from pgherd.client.views.overview import find
 from pgherd.errors import ManifestError
 from pgherd.facts.key import Key
+from pgherd.facts.refusals import REFUSES
 from pgherd.history import sentences
 from pgherd.history.ledger import Entry
 from pgherd.history.timeline import in_order
@@ -141,15 +142,18 @@ async def _held_back(invocation: Invocation, name: str) -> list[str]:
 
     async with invocation.session() as session:
         result = await preview_cluster(session, name, "")
-    plan, manifest = result.planned.plan, result.planned.observed.manifest
+    plan, observed = result.planned.plan, result.planned.observed
+    manifest = observed.manifest
     if isinstance(manifest, ManifestError):
         return [f"manifest rejected: {fault}" for fault in manifest.faults]
     faults = dict.fromkeys(str(fault) for error in plan.faults for fault in error.faults)
     return [
+        *observed.refusals.quotes.values(),
+        *(pooler.problem for pooler in observed.poolers if REFUSES in pooler.problem and not pooler.rolling),
         *(f"not applied: {fault}" for fault in faults),
         *(f"{blocked.what} is held back: {blocked.because}" for blocked in plan.blocked),
         *dict.fromkeys(f"waiting: {step.reason}" for step in plan.steps if isinstance(step, Wait)),
-        *(f"not seen: {sentence}" for sentence in result.blind),
+        *(f"not seen: {sentence}" for sentence in (*result.blind, observed.refusals.unread) if sentence),
     ]
 
 

@@ -63,7 +63,11 @@ def schedule(queue: Queue[Key], planned: PlannedPass, end: PassEnd) -> None:
     if pause is None and planned.unsettled:
         pause = UNHEALTHY_INTERVAL
     if pause is None or pause > UNHEALTHY_INTERVAL:
-        pause = UNHEALTHY_INTERVAL if end.has_gaps or _may_stall(end.resource) else pause
+        pause = (
+            UNHEALTHY_INTERVAL
+            if end.has_gaps or _may_stall(end.resource) or planned.observed.refusals.is_waiting
+            else pause
+        )
     has_grants = planned.context is not None and planned.context.postgresql.spec.grants
     if pause is None and (has_grants or planned.observed.recipients):
         pause = LISTED

@@ -27,6 +27,7 @@ from pgherd.facts.patroni_state import PatroniState
 from pgherd.facts.pods import Pod
 from pgherd.facts.poolers import LABEL, Gate, RunningPooler, gates_of, running_poolers
 from pgherd.facts.postgresql import PostgresqlResource
+from pgherd.facts.refusals import Refusals
 from pgherd.facts.replication import Replication
 from pgherd.facts.secret_owner import Recipient
 from pgherd.facts.source import SourceCluster, SourceServer
@@ -105,6 +106,11 @@ class Observed:
     needs: Needs | Unknown = NOT_ASKED
     gates: tuple[Gate, ...] = ()
     uncached_claims: Mapping[str, PersistentVolumeClaim] = field(default_factory=dict)
+    refusals: Refusals = field(default_factory=Refusals)
+
+    def refusal_of(self, child: View | None) -> str:
+        """Quote why Kubernetes gives this child no pod or volume; empty if no refusal is known."""
+        return self.refusals.quotes.get(child.metadata.uid, "") if child is not None else ""
 
     def child(self, kind: str, name: str, namespace: str = "") -> View | None:
         """The child of that kind and name; ``namespace`` empty is that of the cluster."""

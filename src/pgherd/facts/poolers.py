@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
 from pgherd.facts.pods import Pod, troubles
+from pgherd.facts.refusals import quote
 from pgherd.facts.workloads import Deployment
 
 LABEL = "connection-pooler"
@@ -103,7 +104,7 @@ def running_poolers(deployments: Iterable[Deployment], pods: Iterable[Pod]) -> t
         if LABEL not in deployment.spec.selector.match_labels:
             continue
         own = [pod for pod in everything if pod.metadata.labels.get(LABEL) == name and not pod.metadata.deleting]
-        sentences = dict.fromkeys(text for pod in own for text in troubles(pod))
+        sentences = dict.fromkeys(text for pod in own for text in troubles(pod)) or _refusals(deployment)
         progress = _progress(deployment)
         poolers.append(
             RunningPooler(
@@ -117,6 +118,11 @@ def running_poolers(deployments: Iterable[Deployment], pods: Iterable[Pod]) -> t
             )
         )
     return tuple(poolers)
+
+
+def _refusals(deployment: Deployment) -> list[str]:
+    failures = (one for one in deployment.status.conditions if (one.type, one.status) == ("ReplicaFailure", "True"))
+    return [quote("a pooler pod", failure.message) for failure in failures if failure.reason == "FailedCreate"]
 
 
 def _progress(deployment: Deployment) -> str:

@@ -93,6 +93,12 @@ class Event(View, frozen=True, kw_only=True):
     message: str = ""
     type: str = "Normal"
     count: int = 0
+    last_timestamp: str | None = None
+
+    @property
+    def time(self) -> str:
+        """When it last happened, in UTC."""
+        return self.last_timestamp or self.metadata.creation_timestamp or ""
 
 
 class CustomResourceDefinition(View, frozen=True, kw_only=True):

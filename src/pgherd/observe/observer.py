@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Container, Mapping
 from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime
 
 import aiohttp
 
@@ -51,6 +52,7 @@ from pgherd.observe.patroni_state import read_patroni_state
 from pgherd.observe.poolers import answering_gates
 from pgherd.observe.previous_secrets import claimed_elsewhere, clone_secret, previous_names
 from pgherd.observe.recipients import read_recipients
+from pgherd.observe.refusals import read_refusals
 from pgherd.observe.source import source_cluster
 from pgherd.observe.surroundings import Surroundings
 from pgherd.observe.teams import TeamsReader
@@ -137,6 +139,7 @@ class Observer:
             },
         )
         observed = await self._with_uncached_claims(observed)
+        observed = replace(observed, refusals=await read_refusals(self.surroundings.kube, observed, datetime.now(UTC)))
         return await self._with_store_secrets(observed, config)
 
     async def _with_uncached_claims(self, observed: Observed) -> Observed:

@@ -136,6 +136,8 @@ def proof_conditions(observed: Observed, previous: StoredStatus) -> Sequence[Der
     job = observed.child("CronJob", proof_job_name(observed.key.name))
     if not isinstance(job, CronJob):
         return ()
+    if refusal := observed.refusal_of(job):
+        return (DerivedCondition(kind, False, Reason.NOT_PROVED, refusal),)
     archive = archive_of(observed.patroni.members) if isinstance(observed.patroni, PatroniCluster) else None
     tried, succeeded = job.status.last_schedule_time, job.status.last_successful_time
     if archive and archive.backup and tried >= archive.backup:
@@ -163,7 +165,9 @@ def dump_conditions(observed: Observed) -> Iterator[DerivedCondition]:
             continue
         began, last = job.status.last_schedule_time, job.status.last_successful_time
         made = f"the last logical backup was finished at {last}" if last else ""
-        if began > last and not job.status.active:
+        if refusal := observed.refusal_of(job):
+            yield DerivedCondition(kind, False, Reason.DUMP_FAILED, "; ".join(filter(None, (refusal, made))))
+        elif began > last and not job.status.active:
             log = f"kubectl logs -n {job.metadata.namespace} -l job-name --prefix names the reason"
             message = "; ".join(filter(None, (f"the logical backup of {began} failed", made, log)))
             yield DerivedCondition(kind, False, Reason.DUMP_FAILED, message)

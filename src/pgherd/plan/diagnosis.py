@@ -8,7 +8,8 @@ from pgherd.facts.observed import Observed
 
 def cause(observed: Observed, instance: Instance) -> str:
     """Return why the member is unhealthy; empty if unknown, which is normal during start-up."""
-    return instance.start_failure or instance.trouble or _missing_volume(observed, instance)
+    refusal = observed.refusal_of(observed.volumes.claim_of(instance.name))
+    return refusal or instance.start_failure or instance.trouble or _missing_volume(observed, instance)
 
 
 def state(observed: Observed, instance: Instance) -> str:
@@ -40,7 +41,14 @@ def causes_of_all(observed: Observed) -> str:
     """Why no member runs, each cause once; empty if one runs, or if the cause of none is known."""
     if any(instance.is_healthy for instance in observed.instances):
         return ""
-    return "; ".join(dict.fromkeys(filter(None, (cause(observed, instance) for instance in observed.instances))))
+    causes = (*(cause(observed, instance) for instance in observed.instances), why_missing(observed))
+    return "; ".join(dict.fromkeys(filter(None, causes)))
+
+
+def why_missing(observed: Observed) -> str:
+    """Return why members have no pod, or where to read that; empty if nothing is known to be wrong."""
+    refusal, unread = observed.refusal_of(observed.statefulset), observed.refusals.unread
+    return refusal or (unread and f"{unread}; kubectl get events -n {observed.key.namespace} may show the cause")
 
 
 def _missing_volume(observed: Observed, instance: Instance) -> str:

@@ -14,6 +14,7 @@ from datetime import datetime, timedelta
 from pgherd.api.conditions import ConditionType, Reason
 from pgherd.desired.advice.parameters import HELD_BACK
 from pgherd.facts.instances import Instance
+from pgherd.facts.refusals import REFUSES
 from pgherd.plan.plan import Blocked, DerivedCondition, describe_blocked
 from pgherd.plan.status_facts import StatusFacts
 
@@ -143,7 +144,7 @@ def _error_of(instance: Instance) -> str:
 
 
 def _is_error(trouble: str) -> bool:
-    return bool(trouble) and not trouble.startswith(_UNSCHEDULED)
+    return bool(trouble) and not trouble.startswith((_UNSCHEDULED, REFUSES))
 
 
 def _loads(instance: Instance) -> bool:

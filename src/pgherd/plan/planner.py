@@ -54,6 +54,7 @@ from pgherd.plan.leadership.stale_primaries import plan_stale_primaries
 from pgherd.plan.members.bootstrap import plan_bootstrap
 from pgherd.plan.members.discovery import plan_discovery
 from pgherd.plan.members.pod_annotations import plan_dropped_annotations, plan_new_annotations
+from pgherd.plan.members.refused_pods import plan_refused_pods
 from pgherd.plan.members.store_move import plan_previous_store
 from pgherd.plan.members.template_check import plan_template_check
 from pgherd.plan.operations.transfer import plan_transfers
@@ -62,7 +63,7 @@ from pgherd.plan.plan import Blocked, Plan, Section
 from pgherd.plan.releases import objection
 from pgherd.plan.replica_reads import plan_replica_reads
 from pgherd.plan.slots import naming_lost_slots
-from pgherd.plan.steps import Step
+from pgherd.plan.steps import Step, Wait
 from pgherd.plan.takeover import plan_marks, plan_takeover
 from pgherd.plan.volumes.claims import plan_claims
 from pgherd.plan.volumes.loss import plan_loss_marks
@@ -82,6 +83,10 @@ class Concern:
     needs: tuple[Concern, ...] = ()
     independent: bool = False
     gate: bool = False
+
+
+def _writes(items: Iterable[Step | Blocked]) -> bool:
+    return any(not isinstance(item, Blocked | Wait) for item in items)
 
 
 # Dependencies are variables bound in this list, so a misspelled or forward reference is a NameError at import.
@@ -141,6 +146,8 @@ CONCERNS = (
         lambda this: this.pods,
         needs=(discovery, marks, dropped_annotations, account, pod_secrets, sidecar_users, endpoints, previous_store),
     ),
+    # A write to the StatefulSet wakes its controller too.
+    Concern("refused pods", lambda this: () if _writes(this.pods) else plan_refused_pods(this), needs=(pods,)),
     # Before the claims: the AWS request includes the new size, because AWS allows only a few changes per day.
     Concern("volumes of the provider", plan_provider_volumes, independent=True),
     Concern("volumes", plan_claims, independent=True),

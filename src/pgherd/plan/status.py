@@ -25,7 +25,7 @@ from pgherd.facts.unknown import Unknown
 from pgherd.plan.backup_conditions import archive_conditions, dump_conditions, proof_conditions
 from pgherd.plan.databases.initialization import InitializeDatabase
 from pgherd.plan.databases.sql_steps import SqlStep
-from pgherd.plan.diagnosis import cause, causes_of_all, state
+from pgherd.plan.diagnosis import cause, causes_of_all, state, why_missing
 from pgherd.plan.evidence import proved
 from pgherd.plan.health import Conditions, reconciling, stalled
 from pgherd.plan.in_sync import in_sync_conditions
@@ -299,12 +299,14 @@ def _malfunctions(facts: StatusFacts) -> DerivedCondition:
         and (cause(facts.observed, instance) or not isinstance(facts.observed.patroni, Unknown))
     ]
     # Problems that Kubernetes reports, such as a failed image pull, are known even if Patroni is unreachable.
-    troubled = any(cause(facts.observed, instance) for instance in facts.observed.instances)
+    is_refused = bool(facts.observed.refusal_of(facts.observed.statefulset))
+    troubled = is_refused or any(cause(facts.observed, instance) for instance in facts.observed.instances)
     if isinstance(facts.observed.patroni, Unknown) and facts.observed.instances and not troubled:
         return DerivedCondition(kind, None, Reason.UNKNOWN, f"the state of the members is {facts.observed.patroni}")
     unhealthy += filter(None, (_several_primaries(facts.observed),))
     if facts.missing:
         unhealthy.append(f"{facts.missing} of {facts.desired} members do not exist")
+        unhealthy += filter(None, (why_missing(facts.observed),))
     poolers = [pooler.problem for pooler in facts.observed.poolers if pooler.problem]
     if unhealthy and (facts.created or troubled):
         return DerivedCondition(kind, True, Reason.MEMBERS_UNHEALTHY, "; ".join([*unhealthy, *poolers]))

@@ -63,7 +63,7 @@ class Step:
 
     @property
     def is_routine(self) -> bool:
-        """True if the step only completes a pod's start or resize. Status, history and forecast omit it."""
+        """True if the step only advances a pod's start or resize. Status, history and forecast omit it."""
         return False
 
     @property

@@ -18,6 +18,7 @@ from pgherd.api.conditions import NEEDS_ACTION, Reason
 from pgherd.client.objects import age, at_path
 from pgherd.facts.instances import START_FAILURE
 from pgherd.facts.postgresql import PostgresqlResource
+from pgherd.facts.refusals import REFUSES
 from pgherd.facts.view import fields
 
 
@@ -44,7 +45,7 @@ HEALTHY = Health.HEALTHY
 NOT_SAVED, UNKNOWN, SAFE = 0, 1, 2
 FIX_MARKERS = ("To fix: ", "Cure: ")
 """Prefixes of advice in a message, which means that the user must act. Older pod images write the second one."""
-_FAILS_AGAIN = (START_FAILURE, "CrashLoopBackOff", "ImagePullBackOff")
+_FAILS_AGAIN = (START_FAILURE, REFUSES, "CrashLoopBackOff", "ImagePullBackOff")
 """Failures that are retried forever and do not go away by themselves."""
 _NEEDS_ATTENTION = NEEDS_ACTION | {
     Reason.FILLING,

@@ -287,8 +287,8 @@ def kube(request: pytest.FixtureRequest) -> KubeServer:
     return server
 
 
-def start_kube_controller_manager(server: KubeServer, folder: Path) -> subprocess.Popen[bytes]:
-    """Start the workload controllers of Kubernetes for a real API server."""
+def start_kube_controller_manager(server: KubeServer, folder: Path, *others: str) -> subprocess.Popen[bytes]:
+    """Start the workload controllers of Kubernetes for a real API server, and the ``others``."""
     controllers = "deployment-controller,replicaset-controller,job-controller,cronjob-controller"
     controllers += ",ttl-after-finished-controller,garbage-collector-controller"
     command = [
@@ -297,6 +297,6 @@ def start_kube_controller_manager(server: KubeServer, folder: Path) -> subproces
         "--leader-elect=false",
         f"--cert-dir={folder}",
     ]
-    command += [f"--controllers={controllers}", "--secure-port=0"]
+    command += [f"--controllers={','.join((controllers, *others))}", "--secure-port=0"]
     with (folder / "log").open("w") as log:
         return subprocess.Popen(command, stdout=log, stderr=log)

@@ -25,6 +25,7 @@ NOT_SEEN_HERE = {
     "delete deployments.apps": "the same",
     "create customresourcedefinitions.apiextensions.k8s.io": "Helm made them",
     "get events": "an event that was said by a previous process",
+    "list events": "a pod that is overdue",
     "patch events": "an event that comes again",
     "get secrets": "a Secret that was there before its cluster",
     "patch secrets": "labels and annotations that change",

@@ -7,9 +7,11 @@ from collections.abc import AsyncIterator, Sequence
 from dataclasses import replace
 from typing import Any
 
+from pgherd.api.conditions import ConditionType
 from pgherd.api.crd import crds
 from pgherd.api.release import released
 from pgherd.api.types import KUBERNETES_VERSIONS
+from pgherd.client.objects import conditions_of
 from pgherd.client.permissions import Right, is_served, may
 from pgherd.client.refusals import USER_ROLES
 from pgherd.client.session import Session, Unread
@@ -17,6 +19,8 @@ from pgherd.client.settings import UnknownSettings, of_cluster
 from pgherd.client.views.checks import Check, CheckState
 from pgherd.errors import Forbidden, KubernetesError, NotFound, PgherdError
 from pgherd.facts import fingerprint
+from pgherd.facts.refusals import REFUSES
+from pgherd.kube.reader import Selection
 from pgherd.kube.resources import (
     CHILDREN,
     CONFIG_MAPS,
@@ -34,6 +38,7 @@ from pgherd.kube.resources import (
 
 LISTED = 3
 """Number of missing permissions that a check names."""
+_QUOTING = (ConditionType.DEGRADED, ConditionType.DUMPED, ConditionType.BACKUP_PROVED)
 
 
 async def installation(session: Session) -> AsyncIterator[Check]:
@@ -137,3 +142,18 @@ async def operator_settings(session: Session) -> Check:
         found, _, fix = str(error).partition(". To fix: ")
         return Check("settings", CheckState.WARNING, found, fix)
     return Check("settings", CheckState.OK, settings.source)
+
+
+async def refused_objects(session: Session) -> list[Check]:
+    """Repeat the refusals of pods and volumes that the clusters of the session's namespace report."""
+    try:
+        clusters = await session.kube.list(POSTGRESQLS.whole(), Selection(session.namespace))
+    except KubernetesError:
+        return []  # the other checks name a missing definition or permission
+    fix = "change the quota, policy or StorageClass that it names, or the manifest"
+    return [
+        Check(f"cluster {cluster['metadata']['name']}", CheckState.WARNING, message, fix)
+        for cluster in clusters
+        for kind, condition in conditions_of(cluster).items()
+        if kind in _QUOTING and REFUSES in (message := condition.get("message", ""))
+    ]
