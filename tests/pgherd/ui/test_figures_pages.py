@@ -116,3 +116,12 @@ async def test_figures_name_the_right_that_they_need(kubernetes_server: KubeServ
             assert "3 GB" not in await page_with(browser, "/", "size and load: they need the right to list pods")
     finally:
         await kube.close()
+
+
+async def test_a_standby_shows_the_age_of_its_data(server: Server) -> None:
+    report = {"mode": "stream", "completeUntil": 1, "fault": {"stage": "receive", "cause": "password", "since": 2}}
+    await create(server.kube, "acid-spare", {"role": "standby_leader", "tags": {"replication": report}})
+    async with browsing(server.kube) as browser:
+        page = await page_with(browser, "/clusters/default/acid-spare", "The data is")
+    assert re.search(r"The data is \d+ days old, from .*its source rejects the password", page)
+    assert 'data-label="Lag">-<' in page
