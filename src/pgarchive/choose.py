@@ -78,6 +78,8 @@ class Choice:
     """The problem of the chosen backup, if it was named or there is no better one."""
     last_commit: datetime | None = None
     """The last commit that recovery replays. A recovery to the end also gets what is archived meanwhile."""
+    beyond: int | None = None
+    """The LSN of the first record that is known to be after the target."""
     last_needed: str = ""
     """The last WAL file that recovery needs. Empty for the end of the archive."""
     substitutes: Mapping[str, bytes] = field(default_factory=dict, repr=False)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import contextlib
 from bisect import bisect_right
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import cached_property
 
@@ -210,6 +210,12 @@ class Contents:
             or any(number > after for number in self._numbers_on(timeline, self.tails))
             or any(number >= after for number in self._numbers_on(timeline, self.unreadable))
         )
+
+    def up_to(self, timeline: int) -> Contents:
+        """Return the contents without the backups and the history files of later timelines."""
+        backups = tuple(backup for backup in self.backups if backup.timeline <= timeline)
+        timelines = {number: one for number, one in self.timelines.items() if number <= timeline}
+        return replace(self, backups=backups, timelines=timelines)
 
     def lost_history(self, timeline: Timeline) -> str:
         """Return the history file without which recovery cannot follow a later promotion, or ''."""

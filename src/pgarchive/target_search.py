@@ -17,7 +17,7 @@ from pgarchive.archive import Archive
 from pgarchive.choose import Choice, Impossible, Target, choose
 from pgarchive.contents import Contents
 from pgarchive.errors import Refused
-from pgarchive.names import is_history
+from pgarchive.names import Timeline, is_history
 from pgarchive.sentinel import Backup
 from pgarchive.survey import survey, with_ends
 from pgarchive.wal_reader import UnreadableWal, WalReader
@@ -55,12 +55,50 @@ def find(archive: Archive, contents: Contents, target: Target) -> Answer | Impos
 
 def find_in_surveyed(archive: Archive, contents: Contents, target: Target) -> Answer | Impossible:
     """Like :func:`find`, for the result of a survey."""
+    contents, answer = _find_in_readable(archive, contents, target)
+    if target.timeline is not None:
+        return answer
+    if not isinstance(answer, Impossible):
+        return answer if answer[1].is_limited else _end_of_old_primary(archive, contents, target, answer)
+    for timeline in contents.latest_timelines if target.time else ():
+        for ancestor, fork in _lost_forks(contents, timeline):
+            _, other = _find_in_readable(archive, with_ends(archive, contents.up_to(ancestor)), target)
+            if not isinstance(other, Impossible) and _ends_before(other[0], ancestor, fork):
+                return other
+    return answer
+
+
+def _lost_forks(contents: Contents, timeline: Timeline) -> Iterator[tuple[int, int]]:
+    """Yield the ancestors whose successor's first segment is lost, with the LSN of the promotion, newest first.
+
+    That segment begins with the last WAL of the old primary, which may have archived it too.
+    """
+    missing = {run.missing.number for run in contents.runs(timeline)}
+    return (fork for fork in reversed(timeline.ancestors) if fork[1] // contents.segment_size in missing)
+
+
+def _ends_before(choice: Choice, timeline: int, fork: int) -> bool:
+    return choice.timeline.number == timeline and choice.beyond is not None and choice.beyond < fork
+
+
+def _end_of_old_primary(archive: Archive, contents: Contents, target: Target, answer: Answer) -> Answer | Impossible:
+    """Return ``answer``, unless its timeline has no WAL yet. PostgreSQL would read the previous one's in its place."""
+    timeline = answer[0].timeline
+    run = contents.runs(timeline)[-1]
+    if run.tail or run.last.timeline == run.missing.timeline:
+        return answer
+    previous = max(number for number in timeline.numbers if number < run.missing.timeline)
+    return find_in_surveyed(archive, with_ends(archive, contents.up_to(previous)), target)
+
+
+def _find_in_readable(archive: Archive, contents: Contents, target: Target) -> tuple[Contents, Answer | Impossible]:
+    """Search again after each file that turns out to be unreadable. Also return the contents without these."""
     while True:
         try:
-            return _find(archive, contents, target)
+            return contents, _find(archive, contents, target)
         except UnreadableWal as error:
             if archive.codec.is_write_only:
-                return Impossible(str(error), fix="set WALG_PGP_KEY to the secret key")
+                return contents, Impossible(str(error), fix="set WALG_PGP_KEY to the secret key")
             contents = with_ends(archive, error.contents, target.timeline)
 
 
@@ -91,6 +129,7 @@ def _locate(reader: WalReader, choice: Choice, target: Target) -> Answer:
         choice,
         wal_size=len(backwards) * size,
         last_commit=commit.time if commit else None,
+        beyond=beyond.lsn if beyond else None,
         last_needed=str(reader.segment(needed)) if target.is_limited else "",
         substitutes=dict(_substitutes(reader, backup, needed)),
     )
