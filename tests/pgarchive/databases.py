@@ -49,9 +49,9 @@ class Database:
     def conninfo(self) -> str:
         return f"host={self.folder} user=postgres dbname=postgres"
 
-    def program(self, name: str, *arguments: object) -> subprocess.CompletedProcess[str]:
+    def program(self, name: str, *arguments: object, stdin: str = "") -> subprocess.CompletedProcess[str]:
         command = [*AS_USER, str(binaries(self.major) / "bin" / name), *map(str, arguments)]
-        return subprocess.run(command, check=False, capture_output=True, text=True, cwd=self.folder)
+        return subprocess.run(command, check=False, input=stdin, capture_output=True, text=True, cwd=self.folder)
 
     @contextmanager
     def running(self, **settings: str) -> Iterator[psycopg.Connection[Any]]:

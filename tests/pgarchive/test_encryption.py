@@ -3,19 +3,24 @@
 from __future__ import annotations
 
 import base64
+import random
 import shutil
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from hypothesis import given
+from hypothesis import strategies as st
 
 from pgarchive import backup, tar
 from pgarchive.archive import open_archive, read_contents
 from pgarchive.codec import codec_of
-from pgarchive.encryption import MESSAGE, Libsodium
+from pgarchive.compression import METHODS
+from pgarchive.encryption import HEAD, MESSAGE, Libsodium
 from pgarchive.errors import ConfigurationError, Damaged, ForeignContent
 from pgarchive.store import open_store
+from pgarchive.survey import first_failing
 from tests.pgarchive.databases import source
 from tests.pgarchive.timelines import full_backup
 from tests.support.host.tools import require
@@ -159,3 +164,41 @@ def test_no_chain_is_partly_encrypted() -> None:
                 archive = open_archive({"WALG_FILE_PREFIX": str(original.root), **keys})
                 parents.append(backup.back_up(archive, database.data, database.conninfo, backup.Policy()).parent)
     assert [parent is not None for parent in parents] == [False, False, True]
+
+
+@pytest.mark.parametrize("method", ["lz4", "brotli", "none"])
+def test_an_earlier_key_reads_and_never_writes(keys: dict[str, str], method: str) -> None:
+    old = codec_of({**keys, "WALG_COMPRESSION_METHOD": method})
+    name, stored = f"part{old.suffix}", b"".join(old.encode(CONTENT))
+    earlier = dict(zip(("PGARCHIVE_EARLIER_KEY_1", "PGARCHIVE_EARLIER_KEY_1_PASSPHRASE"), keys.values(), strict=False))
+    for present in (OTHER, {}):
+        codec = codec_of({**present, **earlier, "PGARCHIVE_EARLIER_KEY_0": "invalid"})
+        assert b"".join(codec.decode(name, [stored])) == b"".join(CONTENT)
+        assert codec.key_of(name, stored[:HEAD]) == old.fingerprint != codec.fingerprint
+        assert b"".join(codec_of(present).decode("new.lz4", codec.encode([b"new"]))) == b"new"
+        with pytest.raises(Damaged, match=f"encrypted with the key {old.fingerprint}.*PGARCHIVE_EARLIER_KEY"):
+            codec_of(present).key_of(name, stored[:HEAD], old.fingerprint)
+
+
+def test_an_earlier_key_needs_no_transform() -> None:
+    for transform, key in (("hex", bytes(range(32)).hex()), ("base64", base64.b64encode(bytes(range(32))).decode())):
+        stored = codec_of({"WALG_LIBSODIUM_KEY": key, "WALG_LIBSODIUM_KEY_TRANSFORM": transform}).encode([b"1"])
+        assert b"".join(codec_of({"PGARCHIVE_EARLIER_KEY_1": key}).decode("part.lz4", stored)) == b"1"
+
+
+@pytest.mark.parametrize("method", METHODS)
+def test_with_a_key_unencrypted_objects_are_read_only_on_request(method: str) -> None:
+    plain = codec_of({"WALG_COMPRESSION_METHOD": method})
+    name, content = f"part{plain.suffix}", tar.small_file("noise", random.Random(0).randbytes(100_000))
+    with pytest.raises(Damaged, match="PGARCHIVE_EARLIER_KEY_0=none"):
+        list(codec_of(SODIUM).decode(name, plain.encode([content])))
+    allowing = codec_of({**SODIUM, "PGARCHIVE_EARLIER_KEY_0": "none"})
+    assert b"".join(allowing.decode(name, plain.encode([content]))) == content
+
+
+@given(st.integers(1, 10**6), st.integers(0, 10**6))
+def test_a_change_of_the_key_is_found_with_few_reads(count: int, change: int) -> None:
+    reads: list[int] = []
+    found = first_failing(range(count), lambda number: reads.append(number) or number >= change)
+    assert found == (change if change < count else None)
+    assert len(reads) < 30
