@@ -60,10 +60,11 @@ IRSA = {"AWS_ROLE_ARN": "arn:role", "AWS_WEB_IDENTITY_TOKEN_FILE": "/var/run/tok
 def test_a_source_in_the_same_bucket_keeps_region_and_encryption(archive: str) -> None:
     """The operator gives each source a role of its own where pods have one."""
     pod = {**A, **IRSA, "AWS_REGION": "eu-north-1", "WALG_LIBSODIUM_KEY": "k", "WAL_S3_BUCKET": "wal"}
+    pod["PGARCHIVE_EARLIER_KEY_1"] = "old"
     given = {"WALE_S3_PREFIX": "s3://wal/spilo/old/wal/17", **IRSA, "AWS_ROLE_ARN": "arn:other"}
     source = variables(parse({**pod, **{f"{archive}{name}": value for name, value in given.items()}}), archive, "17")
     assert source["AWS_REGION"] == "eu-north-1"
-    assert source["WALG_LIBSODIUM_KEY"] == "k"
+    assert (source["WALG_LIBSODIUM_KEY"], source["PGARCHIVE_EARLIER_KEY_1"]) == ("k", "old")
     assert source["AWS_ROLE_ARN"] == "arn:other"
 
 
