@@ -177,6 +177,8 @@ def _is_alarm(status: Status, kind: str) -> bool:
         return True
     if kind not in _ALARMS or condition.get("status") != "False" or condition.get("reason") == Reason.SINGLE_MEMBER:
         return False
+    if kind == "InSync":
+        return not _condition(status, "Reconciling")  # during a change, a parameter may wait for its restart
     if kind != "ReplicaService":
         return True
     # Each switchover or restart leaves a cluster of two without a replica for a moment.

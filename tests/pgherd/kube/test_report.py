@@ -107,3 +107,12 @@ async def test_a_missing_replica_is_a_warning_only_if_it_fails(local_kube: Kube,
     await recorder.flush()
     events = await local_kube.list(EVENTS.whole(), Selection(KEY.namespace))
     assert [(event["type"], event["reason"], event["count"]) for event in events] == [("Warning", "NoEndpoints", 1)]
+
+
+async def test_a_difference_is_one_event_after_the_rollout(local_kube: Kube, resource: PostgresqlResource) -> None:
+    recorder = Recorder(local_kube)
+    reporter, edited = Reporter(local_kube, recorder), LEADER.but(tags={"inspection": {"differences": ["edited"]}})
+    warning = "Warning Differs acid-demo-0: edited"
+    for members, count in (([LEADER, REPLICA], 0), ([edited, STARTING], 0), ([edited, REPLICA], 1)):
+        resource = await reporter.report(looked(resource, members), Outcome(), 0) or resource
+        assert (await told(local_kube, recorder)).count(warning) == count

@@ -63,6 +63,7 @@ def delete(cluster: Cluster) -> None:
 
 def seen_by(cluster: Cluster, archive: Path) -> dict[str, Any]:
     """Everything by which a team could notice the other one. Its own WAL is all on timeline 1."""
+    cluster.wait_for_evidence()
     secrets = cluster.children("secrets").items()
     conditions = cluster.resource["status"]["conditions"]
     return {
