@@ -135,7 +135,8 @@ def _news(
         return None, [], {}  # it will be gone in a moment
     previous = read_status(resource)
     status = derive_status(planned.account(failures), datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ"))
-    status, gaps = bridged(status, previous, gaps, time.monotonic())
+    only_waits = not planned.plan.effects and not planned.plan.blocked
+    status, gaps = bridged(status, previous, gaps, time.monotonic(), only_waits=only_waits)
     if same(previous, status):
         return None, [], gaps
     return status, list(islice(_events(planned, previous, status), BURST)), gaps

@@ -62,10 +62,13 @@ def _has_live_leader(observed: Observed, now: datetime) -> bool:
     return any(lock.renewed is not None and now - lock.renewed < FRESH_LOCK for lock in observed.known_state.locks)
 
 
-def bridged(status: dict[str, Any], stored: Mapping[str, Any], gaps: Gaps, now: float) -> tuple[dict[str, Any], Gaps]:
+def bridged(
+    status: dict[str, Any], stored: Mapping[str, Any], gaps: Gaps, now: float, *, only_waits: bool = False
+) -> tuple[dict[str, Any], Gaps]:
     """Keep the stored conditions whose evidence ended less than :data:`GRACE` ago. Returns the gaps for the next call.
 
-    Nothing is kept for a new generation, or when the database is known to be down.
+    Nothing is kept for a new generation, or when the database is known to be down. ``only_waits`` is true if the
+    plan changes nothing and holds nothing back. Waiting for the evidence is then no progress.
     """
     new, old = _by_type(status), _by_type(stored)
     if status["observedGeneration"] != stored.get("observedGeneration") or new["Ready"]["status"] == "False":
@@ -75,7 +78,12 @@ def bridged(status: dict[str, Any], stored: Mapping[str, Any], gaps: Gaps, now: 
     kept = {kind: old[kind] for kind, since in gaps.items() if now < since + GRACE}
     if ConditionType.DEGRADED in kept:
         return dict(stored), gaps  # no member answers, so the rest of the status is no news either
-    return {**status, "conditions": list((new | kept).values())}, gaps
+    if not kept:
+        return status, gaps
+    if only_waits and old.get(ConditionType.PROGRESSING, {}).get("status") == "False":
+        kept[ConditionType.PROGRESSING] = old[ConditionType.PROGRESSING]
+    version = status["runningVersion"] or stored.get("runningVersion", "")
+    return {**status, "runningVersion": version, "conditions": list((new | kept).values())}, gaps
 
 
 def _by_type(status: Mapping[str, Any]) -> dict[str, Mapping[str, Any]]:

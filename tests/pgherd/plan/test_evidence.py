@@ -10,6 +10,7 @@ import pytest
 
 from pgherd.api.conditions import ConditionType
 from pgherd.api.evidence import EVIDENCE, GRACE
+from pgherd.facts.unknown import Unknown
 from pgherd.plan.evidence import bridged
 from pgherd.plan.status import derive_status, same
 from pgjobs.inspection import NO_REPORT
@@ -20,7 +21,11 @@ from tests.pgherd.plan.worlds import CRASHING, LEADER, REPLICA, One
 TAGS = {"volume": {"size": 1024, "used": 9}, "slow": {"sessions": 0}, "logs": {"newest": "x"}, "inspection": {}}
 MEMBERS = [LEADER.but(tags=TAGS), REPLICA.but(tags=TAGS)]
 SILENT = [member.but(answers=False) for member in MEMBERS]
-GAPS = {"one member": ([MEMBERS[0], SILENT[1]], {}), "all": (SILENT, {"patroni": "no route to host"})}
+GAPS = {
+    "one member": ([MEMBERS[0], SILENT[1]], {}),
+    "both": (SILENT, {}),
+    "all": (SILENT, {"patroni": "no route to host"}),
+}
 
 
 @pytest.fixture(scope="module")
@@ -72,6 +77,14 @@ def test_a_short_gap_writes_nothing(good: dict[str, Any], members: list[One], ar
     assert bridged(unknown, good, gaps, 100 + GRACE)[0] == unknown != good
     assert bridged(good, good, gaps, 101) == (good, {})
     assert bridged(unknown, unknown, gaps, 200) == (unknown, {})
+
+
+def test_one_failed_reading_of_the_catalogs_writes_nothing() -> None:
+    context = worlds.make_cluster(MEMBERS).context
+    good = derive_status(replace(account(MEMBERS), context=context), THEN)
+    unread = derive_status(replace(account(MEMBERS, previous=good, catalogs=Unknown("timeout")), context=context), NOW)
+    assert not same(unread, good)
+    assert same(bridged(unread, good, {}, 0, only_waits=True)[0], good)
 
 
 def test_an_outage_and_a_new_manifest_are_reported_at_once(good: dict[str, Any]) -> None:
