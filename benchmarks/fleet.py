@@ -4,7 +4,11 @@ localkube (API only) and the operator run as separate processes. The pods have n
 and only the operator's own work is measured. Figures are printed as measured and relative to a calibration loop,
 because machines differ.
 
-    .venv/bin/python benchmarks/fleet.py [--clusters 1000] [--workers 8]
+With ``--running``, each cluster instead has two simulated members that answer as Patroni does, and renew their lock.
+This measures an idle fleet with the operator's roll call. There are no databases, so the logins at a start and the
+half-hourly surveys are missing.
+
+    .venv/bin/python benchmarks/fleet.py [--clusters 1000] [--workers 8] [--running]
 """
 
 from __future__ import annotations
@@ -25,13 +29,22 @@ from typing import Any
 import aiohttp
 import yaml
 
+sys.path.insert(0, str(Path(__file__).parents[1]))
+
+from fleet_members import LOOP_WAIT, Members, lock
+
 from pgherd.api.crd import crds
+from pgherd.controllers.roll_call import PERIOD
+from tests.support.host.addresses import free_network
 
 NAMESPACE = "default"
 IMAGE = "pgherd/postgres:bench"
 CONFIGURATION = "bench"
 CORE = f"/api/v1/namespaces/{NAMESPACE}"
 RESOURCES = f"/apis/acid.zalan.do/v1/namespaces/{NAMESPACE}/postgresqls"
+STATEFUL_SETS = f"/apis/apps/v1/namespaces/{NAMESPACE}/statefulsets"
+MERGE = "application/merge-patch+json"
+WITH_MEMBERS = {"kubernetes_use_configmaps": True, "debug": {"enable_database_access": False}}
 SERVER = """
 import asyncio, sys
 from pathlib import Path
@@ -95,7 +108,7 @@ class Api:
         )
 
 
-def cluster_manifest(number: int) -> dict[str, Any]:
+def cluster_manifest(number: int, members: int = 0) -> dict[str, Any]:
     return {
         "apiVersion": "acid.zalan.do/v1",
         "kind": "postgresql",
@@ -104,7 +117,7 @@ def cluster_manifest(number: int) -> dict[str, Any]:
             "teamId": "acid",
             "dockerImage": IMAGE,
             "volume": {"size": "1Gi"},
-            "numberOfInstances": 0,
+            "numberOfInstances": members,
             "users": {"zalando": ["superuser"], "app": []},
             "databases": {"app": "zalando"},
             "postgresql": {"version": "18"},
@@ -142,12 +155,12 @@ async def gather(limit: int, work: list[Any]) -> None:
     await asyncio.gather(*(one(task) for task in work))
 
 
-async def until(check: Any, seconds: float = 900) -> None:
+async def until(check: Any, seconds: float = 900, pause: float = 0.5) -> None:
     end = time.monotonic() + seconds
     while time.monotonic() < end:
         if await check():
             return
-        await asyncio.sleep(0.5)
+        await asyncio.sleep(pause)
     raise RuntimeError("not within the deadline")
 
 
@@ -172,7 +185,7 @@ def stop(process: Process) -> None:
     process.running.wait(60)
 
 
-async def measure(home: Path, clusters: int, workers: int) -> dict[str, float]:
+async def measure(home: Path, clusters: int, workers: int, *, running: bool) -> dict[str, float]:
     access = yaml.safe_load((home / "kubeconfig").read_text())
     headers = {"Authorization": f"Bearer {access['users'][0]['user']['token']}"}
     async with aiohttp.ClientSession(headers=headers) as session:
@@ -181,8 +194,11 @@ async def measure(home: Path, clusters: int, workers: int) -> dict[str, float]:
             await api.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", definition)
         await asyncio.sleep(1)
         configuration = {"kind": "OperatorConfiguration", "metadata": {"name": CONFIGURATION}}
-        configuration |= {"apiVersion": "acid.zalan.do/v1", "configuration": {"workers": workers}}
+        options = {"workers": workers, **(WITH_MEMBERS if running else {})}
+        configuration |= {"apiVersion": "acid.zalan.do/v1", "configuration": options}
         await api.call("POST", RESOURCES.replace("postgresqls", "operatorconfigurations"), configuration)
+        if running:
+            return await with_members(api, home, clusters)
         await gather(16, [api.call("POST", RESOURCES, cluster_manifest(number)) for number in range(clusters)])
         pods = [(number, ordinal) for number in range(clusters) for ordinal in (0, 1)]
         await gather(16, [api.call("POST", f"{CORE}/pods", pod_manifest(*pod)) for pod in pods])
@@ -200,8 +216,63 @@ async def measure(home: Path, clusters: int, workers: int) -> dict[str, float]:
         return figures
 
 
+async def with_members(api: Api, home: Path, clusters: int) -> dict[str, float]:
+    """Let the operator create the clusters, add their members, and measure once all are running."""
+    await gather(16, [api.call("POST", RESOURCES, cluster_manifest(number, 2)) for number in range(clusters)])
+    operator, members = start_operator(home), Members(free_network())
+    try:
+        await until(lambda: all_made(api, clusters), pause=10)
+    finally:
+        stop(operator)
+    statefulsets = (await api.call("GET", STATEFUL_SETS))["items"]
+    await gather(16, [add_members(api, members, statefulset) for statefulset in statefulsets])
+    await members.start()
+    operator = start_operator(home)
+    try:
+        await until(lambda: all_running(api), pause=10)
+        await until(lambda: quiet(api))
+        return await idle(api, operator, members, statefulsets)
+    finally:
+        stop(operator)
+        await members.stop()
+
+
+async def add_members(api: Api, members: Members, statefulset: dict[str, Any]) -> None:
+    metadata = statefulset["metadata"]
+    for pod in (members.pod(statefulset, 0), members.pod(statefulset, 1)):
+        await api.call("POST", f"{CORE}/pods", pod)
+        await api.call("PATCH", f"{CORE}/pods/{pod['metadata']['name']}/status", {"status": pod["status"]}, MERGE)
+    await api.call("POST", f"{CORE}/configmaps", lock(statefulset))
+    seen = {"status": {"observedGeneration": metadata["generation"], "replicas": 2}}
+    await api.call("PATCH", f"{STATEFUL_SETS}/{metadata['name']}/status", seen, MERGE)
+
+
+async def all_running(api: Api) -> bool:
+    found = await api.call("GET", RESOURCES)
+    return all(one.get("status", {}).get("PostgresClusterStatus") == "Running" for one in found["items"])
+
+
+async def idle(api: Api, operator: Process, members: Members, statefulsets: list[dict[str, Any]]) -> dict[str, float]:
+    """Measure two roll calls. The renewals are spread evenly, because events in a burst cost less."""
+    seconds = 2 * PERIOD
+    renewals = statefulsets * int(seconds / LOOP_WAIT)
+    writes, questions, cpu, start = await api.writes(), members.questions, operator.cpu(), time.monotonic()
+    for number, renewed in enumerate(map(lock, renewals), 1):
+        await api.call("PATCH", f"{CORE}/configmaps/{renewed['metadata']['name']}", renewed, MERGE)
+        await asyncio.sleep(start + seconds * number / len(renewals) - time.monotonic())
+    return {
+        # If the API server is too slow, there are more roll calls, and this errs on the high side.
+        "idle CPU, % of a core": (operator.cpu() - cpu) / seconds * 100,
+        "duration, s": time.monotonic() - start,
+        "renewals of locks": len(renewals),
+        "questions to members": members.questions - questions,
+        "writes of the operator": await api.writes() - writes - len(renewals),
+        "memory, MiB": operator.memory(),
+    }
+
+
 async def all_made(api: Api, clusters: int) -> bool:
-    found = await api.call("GET", f"/apis/apps/v1/namespaces/{NAMESPACE}/statefulsets")
+    found = await api.call("GET", STATEFUL_SETS)
     return len(found["items"]) == clusters
 
 
@@ -263,7 +334,7 @@ async def positions(api: Api, pods: list[tuple[int, int]], position: int) -> Non
     status = f'{{"state":"running","xlog_location":{position}}}'
     patch = {"metadata": {"annotations": {"status": status}}}
     paths = [f"{CORE}/pods/{pod_name(cluster, ordinal)}" for cluster, ordinal in pods]
-    await gather(16, [api.call("PATCH", path, patch, "application/merge-patch+json") for path in paths])
+    await gather(16, [api.call("PATCH", path, patch, MERGE) for path in paths])
 
 
 async def change(api: Api, number: int) -> float:
@@ -273,7 +344,7 @@ async def change(api: Api, number: int) -> float:
     generation = (await api.call("GET", path))["metadata"]["generation"]
     start = time.monotonic()
     patch = {"spec": {"resources": {"requests": {"cpu": "37m"}}}}
-    await api.call("PATCH", f"{RESOURCES}/{name}", patch, "application/merge-patch+json")
+    await api.call("PATCH", f"{RESOURCES}/{name}", patch, MERGE)
     while (await api.call("GET", path))["metadata"]["generation"] == generation:  # noqa: ASYNC110 - as a person would look
         await asyncio.sleep(0.005)
     return time.monotonic() - start
@@ -283,6 +354,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--clusters", type=int, default=1000)
     parser.add_argument("--workers", type=int, default=8, help="passes that begin at once")
+    parser.add_argument("--running", action="store_true", help="measure an idle fleet with simulated members")
     arguments = parser.parse_args()
     unit = calibration()
     with tempfile.TemporaryDirectory(prefix="pgherd-bench-") as folder:
@@ -291,7 +363,7 @@ def main() -> None:
         try:
             while not (home / "kubeconfig").is_file():
                 time.sleep(0.05)
-            figures = asyncio.run(measure(home, arguments.clusters, arguments.workers))
+            figures = asyncio.run(measure(home, arguments.clusters, arguments.workers, running=arguments.running))
         finally:
             server.terminate()
             server.wait(60)
