@@ -105,6 +105,7 @@ def pgbackrest(program: str, more: Mapping[str, object], place: Place) -> Iterat
         "compress-type": "lz4",
         "process-max": PROCESSES,
         "start-fast": "y",
+        "checksum-page": "y",
         "expire-auto": "n",
         **more,
     }

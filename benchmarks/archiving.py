@@ -9,8 +9,8 @@ One PostgreSQL holds pgbench's tables. In each round, every tool starts with an 
 The order of the tools rotates between rounds. A step is one command that a user or PostgreSQL would run.
 
 The output has the median times, and the median of each round's ratio to pgarchive. A ratio above 1 is slower than
-pgarchive. CPU covers the command and its children, not the server. It is omitted for WAL, which pgarchive sends from a
-long-running process.
+pgarchive. CPU covers the command and its children, and its sessions in the server, which verify the page checksums for
+pgarchive. It is omitted for WAL, which pgarchive sends from a long-running process.
 """
 
 from __future__ import annotations
@@ -30,6 +30,7 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
+import psutil
 from archive_tools import OURS, PROCESSES, Place, Start, Tool, run, tools
 from psycopg import sql
 
@@ -59,13 +60,14 @@ class Cost:
 class Results:
     """The cost of each step, by tool and round."""
 
+    database: Database
     costs: dict[str, dict[str, list[Cost]]] = field(default_factory=lambda: defaultdict(lambda: defaultdict(list)))
 
     @contextmanager
     def measured(self, step: str, tool: str) -> Iterator[None]:
-        clock, cpu = time.monotonic(), _cpu_of_children()
+        clock, cpu = time.monotonic(), _cpu(self.database)
         yield
-        self.costs[step][tool].append(Cost(time.monotonic() - clock, _cpu_of_children() - cpu))
+        self.costs[step][tool].append(Cost(time.monotonic() - clock, _cpu(self.database) - cpu))
 
     def show(self) -> None:
         for step in STEPS:
@@ -78,13 +80,16 @@ class Results:
                 spread = f"({min(times):.2f} to {max(times):.2f})"
                 line = f"  {tool:38} {seconds:7.3f} s   {statistics.median(times):5.2f} {spread}"
                 if step not in WAL:
-                    line += f"   CPU {statistics.median(theirs.cpu / mine.cpu for theirs, mine in pairs):5.2f}"
+                    line += f"   CPU {statistics.median(cost.cpu for cost in costs):5.2f} s"
+                    line += f" {statistics.median(theirs.cpu / mine.cpu for theirs, mine in pairs):5.2f}"
                 print(line)
 
 
-def _cpu_of_children() -> float:
+def _cpu(database: Database) -> float:
+    """Return the CPU seconds of all commands and server processes that have ended."""
     usage = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return usage.ru_utime + usage.ru_stime
+    server = psutil.Process(int((database.data / "postmaster.pid").read_text().split()[0])).cpu_times()
+    return usage.ru_utime + usage.ru_stime + server.children_user + server.children_system
 
 
 class Bench:
@@ -198,11 +203,12 @@ def main() -> None:
     parser.add_argument("--segments", type=int, default=32)
     parser.add_argument("--rounds", type=int, default=3)
     options = parser.parse_args()
-    starts, results = tools(remote=options.store == "s3"), Results()
+    starts = tools(remote=options.store == "s3")
     with place(MAJOR) as database, ExitStack() as stack:
         servers = stack.enter_context(Servers()) if options.store == "s3" else None
         if servers:
             wait_for_bucket(servers)
+        results = Results(database)
         bench = Bench(database, results)
         bench.fill(options.megabytes)
         stack.callback(database.stop, "immediate")

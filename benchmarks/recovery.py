@@ -191,7 +191,7 @@ def archives(database: Database, latency: float) -> Iterator[tuple[Mapping[str, 
         own, local = stack.enter_context(ours(places[0])), places[2].folder
         peer = stack.enter_context(pgbackrest(program, BEST, places[1]))
         commands = f"({own.archive}) && ({peer.archive}) && cp %p {shlex.quote(str(local))}/%f"
-        Bench(database, Results()).archive_with(commands)
+        Bench(database, Results(database)).archive_with(commands)
         for tool in (own, peer):
             run(tool.full, tool.variables)
         database.program("pg_basebackup", "-D", local / "base", "-d", database.conninfo, "-c", "fast", "-X", "none")
@@ -203,7 +203,7 @@ def compare_estimate(case: str, latency: float) -> None:
     databases, tables = map(int, case.split("x"))
     with place(MAJOR) as database, place(MAJOR) as copy, Servers() as servers, ExitStack() as stack:
         stack.callback(lambda: [server.stop("immediate") for server in (database, copy)])
-        (bench := Bench(database, Results())).fill(50)
+        (bench := Bench(database, Results(database))).fill(50)
         for name in (f"d{number}" for number in range(databases)):
             with database.connect() as server:
                 server.execute(f"CREATE DATABASE {name} STRATEGY file_copy")
@@ -237,7 +237,7 @@ def main() -> None:
         return
     with place(MAJOR) as database, place(MAJOR) as copy, ExitStack() as stack:
         stack.callback(lambda: [server.stop("immediate") for server in (database, copy)])
-        Bench(database, Results()).fill(options.megabytes)
+        Bench(database, Results(database)).fill(options.megabytes)
         variables, peer, local = stack.enter_context(archives(database, options.latency / 1000))
         repair(database, peer, copy)
         expected, times = write_wal(database, options.segments), dict[str, float]()
