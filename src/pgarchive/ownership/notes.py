@@ -90,8 +90,8 @@ def read_verdict(data: Path) -> dict[str, str]:
 
 
 def note_tenure(data: Path, cluster: Cluster, location: str, tenure: Tenure) -> None:
-    """Store the tenure if it has changed. Like :func:`note_verdict`, it never fails."""
-    if tenure != read_tenure(data, cluster, location):
+    """Store the tenure of a volume with data. Like :func:`note_verdict`, it never fails."""
+    if (data / "PG_VERSION").exists() and tenure != read_tenure(data, cluster, location):
         with suppress(OSError):
             (data.parent / STATE).mkdir(exist_ok=True)
             _write(data.parent / STATE / TENURE, json.dumps({_origin(cluster, location): asdict(tenure)}))

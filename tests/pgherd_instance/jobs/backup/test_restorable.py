@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import shutil
 import signal
 import subprocess
@@ -11,6 +12,7 @@ from typing import Any
 import pytest
 
 from pgarchive.archive import backups, open_archive
+from pgarchive.archiver.archived_until import last_known_end
 from pgarchive.sentinel import Backup
 from tests.pgherd_instance import api_server
 from tests.pgherd_instance.pods import Pod, running, wait
@@ -77,3 +79,26 @@ def test_a_lost_part_an_emptied_bucket_and_a_new_key_each_cause_one_full_backup(
         assert len(list(folder.glob("basebackups_005/*.json"))) == 2
         assert not status(pod)["unconfirmed"]
         assert "as it was written" in pod.run("pgarchive", "verify")
+
+
+def test_a_failover_during_an_outage_keeps_the_end_of_the_archive(api: api_server.ApiServer) -> None:
+    with running(api) as pods:
+        (folder := pods.folder / "archive").mkdir()
+        pods.sandbox.own(folder)
+        primary, replica = (pods.make(f"outage-{number}", 18, WALG_FILE_PREFIX=str(folder)) for number in range(2))
+        primary.start()
+        replaces(primary, folder, None)
+        assert json.loads((folder / "owner/record.json").read_text())["site"]
+        replica.start()
+        wait("the replica streams", replica.is_streaming, replica)
+        wait("the replica knows the end of the archive", lambda: last_known_end(replica.data), replica)
+
+        folder.rename(unmounted := folder.with_name("unmounted"))
+        primary.sql("CREATE TABLE unarchived ()")
+        end = wait("the primary reports the lag", lambda: status(primary).get("behind"), primary)
+        primary.signal(signal.SIGTERM)
+        wait("the new primary reports the outage", lambda: status(replica).keys() >= {"problem", "behind"}, replica)
+        assert status(replica)["behind"] <= end
+
+        unmounted.rename(folder)
+        wait("the archive has caught up", lambda: status(replica).get("within"), replica)
