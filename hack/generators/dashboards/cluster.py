@@ -19,12 +19,13 @@ from dashboards.panels import (
     variable,
     words,
 )
+from dashboards.volumes import free_ratio
 
 THIS = 'namespace="$namespace", postgresql="$postgresql"'
 PODS = 'namespace="$namespace", pod=~"$postgresql-[0-9]+"'
 CONTAINER = f'{PODS}, container="postgres"'
 CLAIMS = 'namespace="$namespace", persistentvolumeclaim=~"pgdata-$postgresql-[0-9]+"'
-FREE = f"kubelet_volume_stats_available_bytes{{{CLAIMS}}}"
+FREE = free_ratio(THIS, CLAIMS)
 POOLERS = 'namespace="$namespace", pod=~"$postgresql-(pooler-.+|[0-9]+)"'
 FROM_PODS = "Needs the chart value podMonitors.enabled (docs/monitoring.md)."
 
@@ -111,7 +112,7 @@ def _reserves() -> list[Json]:
         ),
         stat(
             "Fullest volume, free",
-            f"min({FREE} / kubelet_volume_stats_capacity_bytes{{{CLAIMS}}})",
+            f"min({FREE})",
             6,
             unit="percentunit",
             thresholds=FREE_SPACE,
@@ -183,13 +184,14 @@ def _volumes() -> list[Json]:
         graph(
             "Free disk space",
             [
-                (f"max by (persistentvolumeclaim) ({FREE})", "{{persistentvolumeclaim}}"),
+                (FREE, "{{persistentvolumeclaim}}"),
                 (
-                    f"clamp_min(min(predict_linear({FREE}[3h], 6 * 3600)), 0)",
+                    f"clamp_min(min(predict_linear({FREE}[3h:30s], 6 * 3600)), 0)",
                     "fullest volume, predicted in six hours",
                 ),
             ],
-            unit="bytes",
+            unit="percentunit",
+            max=1,
         ),
         graph(
             "Planned write pauses",
@@ -201,12 +203,18 @@ def _volumes() -> list[Json]:
 
 
 def _load() -> list[Json]:
+    cores = _usage(f"rate(container_cpu_usage_seconds_total{{{CONTAINER}}}[5m])", "pgherd_sessions_cpu_cores")
+    memory = _usage(f"container_memory_working_set_bytes{{{CONTAINER}}}", "pgherd_sessions_memory_bytes")
+    about = "The whole container if Prometheus scrapes cAdvisor, otherwise only the sessions."
     return [
-        graph("CPU cores", [(f"sum by (pod) (rate(container_cpu_usage_seconds_total{{{CONTAINER}}}[5m]))", "{{pod}}")]),
-        graph(
-            "Memory", [(f"sum by (pod) (container_memory_working_set_bytes{{{CONTAINER}}})", "{{pod}}")], unit="bytes"
-        ),
+        graph("CPU cores", [(cores, "{{pod}}")], about=about),
+        graph("Memory", [(memory, "{{pod}}")], unit="bytes", about=about),
     ]
+
+
+def _usage(of_container: str, of_sessions: str) -> str:
+    sessions = f'label_replace({of_sessions}{{{PODS}}}, "pod", "sessions of $1", "pod", "(.+)")'
+    return f"sum by (pod) ({of_container} or on (namespace) {sessions})"
 
 
 def _sessions() -> list[Json]:

@@ -20,10 +20,11 @@ from dashboards.panels import (
     variable,
     words,
 )
+from dashboards.volumes import free_ratio
 
 ALL = 'namespace=~"$namespace"'
 CLAIMS = f'{ALL}, persistentvolumeclaim=~"pgdata-.+"'
-FREE = f"kubelet_volume_stats_available_bytes{{{CLAIMS}}} / kubelet_volume_stats_capacity_bytes{{{CLAIMS}}}"
+FREE = free_ratio(ALL, CLAIMS)
 # pgdata-acid-shop-0 → acid-shop
 FREE_OF_CLUSTER = f'label_replace({FREE}, "postgresql", "$1", "persistentvolumeclaim", "pgdata-(.+)-[0-9]+")'
 RUNBOOKS = "https://github.com/pgherd/pgherd/blob/main/docs/runbooks"

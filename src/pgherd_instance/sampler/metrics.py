@@ -120,6 +120,10 @@ class Snapshot:
     wal_files: Row
     statements: Sequence[tuple[Statement, Counters]]
     waits: Mapping[str, float]
+    cores: float
+    """CPU cores that the sessions used during the frame."""
+    memory: int
+    """Private bytes of the sessions."""
 
 
 def exposition(snapshot: Snapshot | None, archived_until: float | None = None) -> bytes:
@@ -172,6 +176,8 @@ def _samples(snapshot: Snapshot) -> Iterator[Sample]:
         yield "pg_stat_statements_seconds_total", labels, total.milliseconds / 1000
         yield "pg_stat_statements_rows_total", labels, total.rows
     yield from (("pgherd_sessions", {"wait": wait}, sessions) for wait, sessions in snapshot.waits.items())
+    yield "pgherd_sessions_cpu_cores", {}, snapshot.cores
+    yield "pgherd_sessions_memory_bytes", {}, snapshot.memory
 
 
 def _columns(prefix: str, rows: Iterable[Row], *labels: str) -> Iterator[Sample]:

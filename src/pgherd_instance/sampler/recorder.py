@@ -23,7 +23,7 @@ from pgdiagnosis.withholding import withhold_texts
 from pgherd_instance.sampler import crowding, files, metrics, settings
 from pgherd_instance.sampler.examination import Examiner
 from pgherd_instance.sampler.history import History
-from pgherd_instance.sampler.host import ControlGroup, ProcessorTimes
+from pgherd_instance.sampler.host import ControlGroup, ProcessorTimes, private_memory
 from pgherd_instance.sampler.log_forwarder import Events
 from pgherd_instance.sampler.planner import Subject
 from pgherd_instance.sampler.server import Connection, Unavailable
@@ -134,10 +134,17 @@ class Recorder:
             with contextlib.suppress(Unavailable):
                 self._wal_files = self._server.read(metrics.WAL_FILES, metrics.Row)
                 self._sizes = self._server.read(metrics.SIZES, dict[str, int])
-        waits = {wait.value: frame.waiting(wait) for wait in Wait}
-        heaviest = list(self._statements.heaviest())
         self.snapshot = metrics.Snapshot(
-            frame.end, server.started, statistics, self._settings, self._sizes, self._wal_files, heaviest, waits
+            at=frame.end,
+            started=server.started,
+            statistics=statistics,
+            settings=self._settings,
+            sizes=self._sizes,
+            wal_files=self._wal_files,
+            statements=list(self._statements.heaviest()),
+            waits={wait.value: frame.waiting(wait) for wait in Wait},
+            cores=frame.rate("cpu"),
+            memory=sum(private_memory(pid) for pid, _, _ in server.clients),
         )
 
     def _add_changes(self, frame: Frame, server: queries.Server) -> None:

@@ -124,6 +124,8 @@ def test_statements_plans_changes_and_metrics(major: int) -> None:
         values = {sample.name: sample.value for sample in samples if sample.labels.get("datname") in (None, "shop")}
         assert (values["pg_up"], values["pg_settings_max_connections"]) == (1, 30)
         assert (values["pg_settings_work_mem_bytes"], values["pg_settings_statement_timeout_seconds"]) == (65536, 0)
+        assert values["pgherd_sessions_memory_bytes"] > 2**20
+        assert values["pgherd_sessions_cpu_cores"] > 0
         assert values["pg_database_size_bytes"] > 2**20
         assert {"pg_stat_database_xact_commit", "pg_stat_bgwriter_checkpoints_req_total", "pg_locks_count"} <= {*values}
         assert values["pg_wal_size_bytes"] == values["pg_wal_segments"] * 2**24
