@@ -40,6 +40,8 @@ FILES = {
         "actionlint": "actionlint",
         # Version 3 writes signatures that older verifiers cannot read.
         "cosign": "cosign=2",
+        # Debian's build cannot discover pods.
+        "prometheus": "prometheus",
         "kube-apiserver": "kubernetes-server=1.34 etcd coredns",
         "minio": "minio-server",
         "garage": "garage",

@@ -227,6 +227,7 @@ async def _lead(
     live: LiveConfiguration,
     following_definitions: Callable[[], Coroutine[Any, Any, None]],
 ) -> None:
+    controller.queue.reset_waits()  # the time as a standby was no wait for a worker
     await controller.observer.caches.synced()
     logger.info("%d clusters", len(controller.observer.caches.clusters()))
     # Exempt long-lived objects from garbage collection. Each full collection would otherwise take 0.1 s.

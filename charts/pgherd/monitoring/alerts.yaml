@@ -2,22 +2,214 @@
 #
 # A critical alert should page. A warning can wait until morning. Each alert has a runbook in docs/runbooks.
 #
-# When the operator's leader changes, cluster metrics come from another pod. `without (instance, pod)` keeps an alert
-# firing across that change.
+# The rules build on each other, so they must stay in one group and in this order:
+#
+# 1. `pgherd:symptom` is a fault that the leading operator reports now. The thresholds are here.
+# 2. `pgherd:problem` keeps the symptoms while no operator reports, and drops those of stopped clusters.
+# 3. An alert fires when its problem has lasted.
+#
+# The label `cluster` is the Kubernetes cluster, if Prometheus serves several.
 groups:
 - name: pgherd
+  interval: 30s
   rules:
-  - alert: PostgresTakesNoWrites
-    # Excludes hibernated and new clusters.
+
+  # 1. Symptoms
+
+  - record: pgherd:symptom
+    labels: {alertname: PostgresTakesNoWrites}
+    # Ready is unknown if the leader neither answers nor renews its lock. Poolers count only while there is a primary.
     expr: |
-      max without (instance, pod, condition) (
-        pgherd_cluster_condition{condition="Ready"} == 0
-        and ignoring (condition) pgherd_cluster_members_wanted > 0
-        unless ignoring (condition, status) pgherd_cluster_status{status=~"Creating|CreateFailed"}
+      (
+        group without (condition, status, reason) (
+          pgherd_cluster_condition{condition="Ready"} == 0
+          or pgherd_cluster_problem_timestamp_seconds{condition="Ready", status="Unknown"}
+        )
+        or on (cluster, namespace, postgresql)
+          (pgherd_cluster_pooler_pods_ready == 0 and pgherd_cluster_pooler_pods_wanted > 0)
       )
-      or max without (instance, pod) (
-        pgherd_cluster_pooler_pods_ready == 0 and pgherd_cluster_pooler_pods_wanted > 0
+      unless on (cluster, namespace, postgresql) pgherd_cluster_status{status=~"Creating|CreateFailed|Invalid"}
+      unless on (cluster, namespace, postgresql)
+        pgherd_cluster_problem_timestamp_seconds{reason=~"Hibernated|NoInstances"}
+
+  - record: pgherd:symptom
+    labels: {alertname: PostgresArchiveStands}
+    # Nothing is recoverable before the first backup, so the condition counts too. Only a primary can report the cure.
+    expr: |
+      time() - pgherd_cluster_recoverable_until_timestamp_seconds > 900
+      or time() - min without (condition, status, reason) (
+        pgherd_cluster_problem_timestamp_seconds{condition="Archiving", status="False", reason!="ArchiveOff"}
+      ) > 900
+      or on (cluster, namespace, postgresql) (
+        pgherd:problem{alertname="PostgresArchiveStands"}
+        and on (cluster, namespace, postgresql)
+          pgherd_cluster_problem_timestamp_seconds{condition=~"Ready|Archiving", reason=~"NoPrimary|Unknown"}
       )
+
+  - record: pgherd:volume_free_ratio
+    expr: |
+      min without (instance, pod, node, member) (
+        label_replace(1 - pgherd_cluster_volume_used_ratio, "persistentvolumeclaim", "pgdata-$1", "member", "(.+)")
+      )
+
+  - record: pgherd:symptom
+    labels: {alertname: PostgresVolumeFillsUp}
+    # The volume is nearly full, or the trend of three hours fills it within six.
+    expr: |
+      (
+        pgherd:volume_free_ratio < 0.05
+        or (pgherd:volume_free_ratio < 0.25 and predict_linear(pgherd:volume_free_ratio[3h], 6 * 3600) < 0)
+      )
+      unless on (cluster, namespace, persistentvolumeclaim) kubelet_volume_stats_capacity_bytes
+
+  - record: pgherd:symptom
+    labels: {alertname: PostgresTransactionIdsRunOut}
+    # PostgreSQL rejects writes at about 2.1e9. Autovacuum is forced at 2e8, so it has been failing for a long time.
+    expr: pgherd_cluster_transaction_id_age > 1.2e9
+
+  - record: pgherd:symptom
+    labels: {alertname: PostgresClaimDeleted}
+    # The reason ClaimDeleted is not used, because a failing step hides it.
+    expr: pgherd_cluster_deleted_claims > 0
+
+  - record: pgherd:symptom
+    labels: {alertname: PostgresNotRestorable}
+    expr: |
+      max without (status, reason) (
+        pgherd_cluster_problem_timestamp_seconds{condition="BackedUp", reason=~"NotRestorable|CorruptPages"}
+      )
+
+  - record: pgherd:symptom
+    labels: {alertname: PostgresWithoutSpare}
+    expr: |
+      (pgherd_cluster_members_wanted > 1 and pgherd_cluster_members_ready < 2)
+      or pgherd_cluster_condition{condition="Paused"} == 1
+
+  - record: pgherd:symptom
+    labels: {alertname: PostgresBackupTooOld}
+    expr: |
+      time() - pgherd_cluster_base_backup_timestamp_seconds > 36 * 3600
+      or (
+        pgherd_cluster_condition{condition=~"BackedUp|BackupProved|Dumped"} == 0
+        unless ignoring (alertname) pgherd:symptom{alertname="PostgresNotRestorable"}
+      )
+
+  - record: pgherd:symptom
+    labels: {alertname: PostgresSlow}
+    # The cause is dropped, because it can change during an incident.
+    expr: max without (cause) (pgherd_cluster_held_up_sessions) > 0
+
+  - record: pgherd:symptom
+    labels: {alertname: PostgresStandbyStale}
+    # If the age is unknown (NaN), the condition decides.
+    expr: |
+      pgherd_cluster_standby_data_age_seconds > 300
+      or (
+        pgherd_cluster_condition{condition="Replicating"} == 0
+        and on (cluster, namespace, postgresql) pgherd_cluster_standby_data_age_seconds
+        unless on (cluster, namespace, postgresql) pgherd_cluster_standby_data_age_seconds >= 0
+      )
+
+  - record: pgherd:symptom
+    labels: {alertname: PostgresReplicaLags}
+    expr: |
+      pgherd_cluster_replica_lag_bytes > 1e9
+      or on (cluster, namespace, postgresql) (
+        pgherd_cluster_condition{condition="Replicating"} == 0
+        unless on (cluster, namespace, postgresql)
+          pgherd:symptom{alertname=~"PostgresWithoutSpare|PostgresStandbyStale", condition!="Paused"}
+      )
+
+  - record: pgherd:symptom
+    labels: {alertname: PostgresSlotStalls}
+    # Excludes members, upgrades and running imports. The label `kind` marks slots that could not be read.
+    expr: pgherd_cluster_stalled_slot_bytes > 0 or pgherd_cluster_unread_seconds{kind="slots"} > 6 * 3600
+
+  - record: pgherd:symptom
+    labels: {alertname: PostgresSequenceRunsOut}
+    # The label `kind` marks sequences that could not be read.
+    expr: pgherd_cluster_sequence_used_ratio > 0.8 or pgherd_cluster_unread_seconds{kind="sequences"} > 6 * 3600
+
+  - record: pgherd:symptom
+    labels: {alertname: PostgresChangeStuck}
+    # An unprocessed or invalid manifest, a failing step, or a cluster that does not start or end.
+    expr: |
+      max without (condition, status) (
+        pgherd_cluster_generation != pgherd_cluster_observed_generation
+        or pgherd_cluster_steps_pending > 0
+        or pgherd_cluster_status{status=~"Creating|CreateFailed"}
+        or pgherd_cluster_deleting
+        or pgherd_cluster_condition{condition="ConfigurationValid"} == 0
+        or (
+          pgherd_cluster_condition{condition="Degraded"} == 1
+          unless on (cluster, namespace, postgresql)
+            pgherd:symptom{alertname=~"PostgresWithoutSpare|PostgresClaimDeleted", condition!="Paused"}
+        )
+      )
+
+  - record: pgherd:symptom
+    labels: {alertname: PostgresCertificateExpires}
+    expr: pgherd_cluster_certificate_expiry_timestamp_seconds - time() < 7 * 86400
+
+  - record: pgherd:symptom
+    labels: {alertname: PostgresDiffersFromManifest}
+    # A change can wait days for its maintenance window.
+    expr: |
+      pgherd_cluster_condition{condition="InSync"} == 0
+      unless on (cluster, namespace, postgresql) pgherd_cluster_condition{condition="Reconciling"} == 1
+
+  - record: pgherd:symptom
+    labels: {alertname: PostgresStateUnknown}
+    # Known causes have their own alerts. SurvivesZoneLoss stays unknown on nodes without zones.
+    expr: |
+      count without (condition, status, reason) (
+        pgherd_cluster_problem_timestamp_seconds{status="Unknown", reason="Unknown", condition!="SurvivesZoneLoss"}
+        or pgherd_cluster_unobserved
+      )
+      unless on (cluster, namespace, postgresql) (
+        pgherd_cluster_problem_timestamp_seconds{condition=~"Ready|ConfigurationValid"}
+        or pgherd_cluster_condition{condition="Degraded"} == 1
+      )
+
+  # 2. Problems
+
+  - record: pgherd:silent_installation
+    # Only a leader with complete caches exports pgherd_clusters.
+    expr: |
+      group by (cluster, namespace, job) (last_over_time(pgherd_clusters[1h]))
+      unless on (cluster, namespace) pgherd_clusters
+
+  - record: pgherd:unreported
+    # A cluster that disappears while its operator reports was deleted.
+    expr: |
+      group by (cluster, namespace, postgresql) (
+        (
+          last_over_time(pgherd_cluster_generation[1h])
+          and on (cluster, job) pgherd:silent_installation
+          unless on (cluster, namespace, postgresql) pgherd_cluster_generation
+        )
+        or pgherd_cluster_unobserved
+      )
+
+  - record: pgherd:problem
+    # A problem ends on evidence, so this rule reads its own last result. The range covers two evaluations, because a
+    # scrape can arrive between two rules.
+    expr: |
+      (
+        max without (instance, pod, node) (pgherd:symptom)
+        or (pgherd:problem and on (cluster, namespace, postgresql) last_over_time(pgherd:unreported[45s]))
+        or (
+          pgherd:problem
+          and on (cluster, namespace, postgresql, condition) pgherd_cluster_problem_timestamp_seconds{reason="Unknown"}
+        )
+      )
+      unless on (cluster, namespace, postgresql) (pgherd_cluster_members_wanted == 0 or pgherd_cluster_deleting)
+      or max without (instance, pod, node) (pgherd:symptom{alertname="PostgresChangeStuck"})
+
+  # 3. Alerts
+
+  - alert: PostgresTakesNoWrites
+    expr: pgherd:problem{alertname="PostgresTakesNoWrites"}
     for: 2m
     labels: {severity: critical}
     annotations:
@@ -28,7 +220,7 @@ groups:
       runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PostgresTakesNoWrites.md
 
   - alert: PostgresArchiveStands
-    expr: time() - max without (instance, pod) (pgherd_cluster_recoverable_until_timestamp_seconds) > 900
+    expr: pgherd:problem{alertname="PostgresArchiveStands"}
     for: 5m
     labels: {severity: critical}
     annotations:
@@ -39,13 +231,14 @@ groups:
       runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PostgresArchiveStands.md
 
   - alert: PostgresVolumeFillsUp
-    # Uses kubelet metrics. The volume is nearly full, or the trend of three hours fills it within six.
+    # The kubelet's figures also cover Spilo, and need no operator.
     expr: |
       kubelet_volume_stats_available_bytes{persistentvolumeclaim=~"pgdata-.+"} / kubelet_volume_stats_capacity_bytes < 0.05
       or (
         kubelet_volume_stats_available_bytes{persistentvolumeclaim=~"pgdata-.+"} / kubelet_volume_stats_capacity_bytes < 0.25
         and predict_linear(kubelet_volume_stats_available_bytes[3h], 6 * 3600) < 0
       )
+      or on (cluster, namespace, persistentvolumeclaim) pgherd:problem{alertname="PostgresVolumeFillsUp"}
     for: 15m
     labels: {severity: critical}
     annotations:
@@ -56,8 +249,7 @@ groups:
       runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PostgresVolumeFillsUp.md
 
   - alert: PostgresTransactionIdsRunOut
-    # PostgreSQL rejects writes at about 2.1e9. Autovacuum is forced at 2e8, so it has been failing for a long time.
-    expr: max without (instance, pod) (pgherd_cluster_transaction_id_age) > 1.2e9
+    expr: pgherd:problem{alertname="PostgresTransactionIdsRunOut"}
     for: 5m
     labels: {severity: critical}
     annotations:
@@ -69,11 +261,12 @@ groups:
 
   - alert: PgherdDoesNotWork
     # No leader, two leaders, a stalled queue, an invalid configuration, or no successful pass. Pod and node labels
-    # are dropped because any replica can be the leader. `cluster` is the Kubernetes cluster.
+    # are dropped because any replica can be the leader.
     expr: |
       absent(pgherd_leader)
+      or (pgherd:silent_installation and on () pgherd_leader)
       or sum by (cluster, namespace, job) (pgherd_leader) != 1
-      or max by (cluster, namespace, job) (pgherd_queue_oldest_waiting_seconds) > 300
+      or max by (cluster, namespace, job) (pgherd_queue_oldest_waiting_seconds and pgherd_leader == 1) > 300
       or max by (cluster, namespace, job) (pgherd_configuration_refused) == 1
       or (
         sum by (cluster, namespace, job) (increase(pgherd_passes_total{outcome=~"failed|unexpected"}[15m])) > 0
@@ -86,12 +279,28 @@ groups:
       description: "Check the operator's pods and the leader's log"
       runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PgherdDoesNotWork.md
 
+  - alert: PostgresClaimDeleted
+    expr: pgherd:problem{alertname="PostgresClaimDeleted"}
+    for: 2m
+    labels: {severity: critical}
+    annotations:
+      summary: >-
+        A claim of {{ $labels.namespace }}/{{ $labels.postgresql }} was deleted; its volume is lost when its pod ends
+      description: "Run: pgherd status -n {{ $labels.namespace }} {{ $labels.postgresql }}"
+      runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PostgresClaimDeleted.md
+
+  - alert: PostgresNotRestorable
+    expr: pgherd:problem{alertname="PostgresNotRestorable"}
+    for: 30m
+    labels: {severity: critical}
+    annotations:
+      summary: >-
+        The backups of {{ $labels.namespace }}/{{ $labels.postgresql }} are incomplete or damaged
+      description: "Run: pgherd backups -n {{ $labels.namespace }} {{ $labels.postgresql }}"
+      runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PostgresNotRestorable.md
+
   - alert: PostgresWithoutSpare
-    expr: |
-      max without (instance, pod) (
-        (pgherd_cluster_members_wanted > 1 and pgherd_cluster_members_ready < 2)
-        or pgherd_cluster_condition{condition="Paused"} == 1
-      )
+    expr: pgherd:problem{alertname="PostgresWithoutSpare"}
     for: 15m
     labels: {severity: warning}
     annotations:
@@ -102,9 +311,7 @@ groups:
       runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PostgresWithoutSpare.md
 
   - alert: PostgresBackupTooOld
-    expr: |
-      time() - max without (instance, pod) (pgherd_cluster_base_backup_timestamp_seconds) > 36 * 3600
-      or max without (instance, pod) (pgherd_cluster_condition{condition=~"BackedUp|BackupProved|Dumped"}) == 0
+    expr: pgherd:problem{alertname="PostgresBackupTooOld"}
     for: 1h
     labels: {severity: warning}
     annotations:
@@ -117,8 +324,7 @@ groups:
       runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PostgresBackupTooOld.md
 
   - alert: PostgresSlow
-    # The cause is dropped, because it can change during an incident.
-    expr: max without (instance, pod, cause) (pgherd_cluster_held_up_sessions) > 0
+    expr: pgherd:problem{alertname="PostgresSlow"}
     for: 2m
     labels: {severity: warning}
     annotations:
@@ -127,21 +333,18 @@ groups:
       runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PostgresSlow.md
 
   - alert: PostgresReplicaLags
-    expr: max without (instance, pod) (pgherd_cluster_replica_lag_bytes) > 1e9
+    expr: pgherd:problem{alertname="PostgresReplicaLags"}
     for: 10m
     labels: {severity: warning}
     annotations:
       summary: >-
-        {{ $labels.member }} in {{ $labels.namespace }} is {{ $value | humanize1024 }}B behind its primary and returns
-        old data
+        {{ if $labels.condition }}Replication in {{ $labels.namespace }}/{{ $labels.postgresql }} does not work as configured
+        {{- else }}{{ $labels.member }} in {{ $labels.namespace }} is {{ $value | humanize1024 }}B behind its primary and returns old data{{ end }}
       description: "Run: pgherd status -n {{ $labels.namespace }} {{ $labels.postgresql }}"
       runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PostgresReplicaLags.md
 
   - alert: PostgresSlotStalls
-    # Excludes members, upgrades and running imports. The label `kind` marks slots that could not be read.
-    expr: |
-      max without (instance, pod) (pgherd_cluster_stalled_slot_bytes) > 0
-      or max without (instance, pod) (pgherd_cluster_unread_seconds{kind="slots"}) > 6 * 3600
+    expr: pgherd:problem{alertname="PostgresSlotStalls"}
     for: 5m
     labels: {severity: warning}
     annotations:
@@ -152,10 +355,7 @@ groups:
       runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PostgresSlotStalls.md
 
   - alert: PostgresSequenceRunsOut
-    # The label `kind` marks sequences that could not be read.
-    expr: |
-      max without (instance, pod) (pgherd_cluster_sequence_used_ratio) > 0.8
-      or max without (instance, pod) (pgherd_cluster_unread_seconds{kind="sequences"}) > 6 * 3600
+    expr: pgherd:problem{alertname="PostgresSequenceRunsOut"}
     for: 5m
     labels: {severity: warning}
     annotations:
@@ -166,19 +366,7 @@ groups:
       runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PostgresSequenceRunsOut.md
 
   - alert: PostgresChangeStuck
-    # An unprocessed or invalid manifest, a failing step, or a cluster that does not start. A missing replica
-    # raises PostgresWithoutSpare instead.
-    expr: |
-      max without (instance, pod, condition, status) (
-        pgherd_cluster_generation != pgherd_cluster_observed_generation
-        or pgherd_cluster_steps_pending > 0
-        or pgherd_cluster_status{status=~"Creating|CreateFailed"}
-        or pgherd_cluster_condition{condition="ConfigurationValid"} == 0
-        or (
-          pgherd_cluster_condition{condition="Degraded"} == 1
-          unless ignoring (condition) (pgherd_cluster_members_wanted > 1 and pgherd_cluster_members_ready < 2)
-        )
-      )
+    expr: pgherd:problem{alertname="PostgresChangeStuck"}
     for: 30m
     labels: {severity: warning}
     annotations:
@@ -201,7 +389,7 @@ groups:
       runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PostgresConnectionsRunOut.md
 
   - alert: PostgresCertificateExpires
-    expr: max without (instance, pod) (pgherd_cluster_certificate_expiry_timestamp_seconds) - time() < 7 * 86400
+    expr: pgherd:problem{alertname="PostgresCertificateExpires"}
     for: 1h
     labels: {severity: warning}
     annotations:
@@ -211,3 +399,35 @@ groups:
         it cannot connect after expiry
       description: "Check the Secret in spec.tls.secretName and the tool that renews it"
       runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PostgresCertificateExpires.md
+
+  - alert: PostgresStandbyStale
+    expr: pgherd:problem{alertname="PostgresStandbyStale"}
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: >-
+        The standby {{ $labels.namespace }}/{{ $labels.postgresql }}
+        {{ if $labels.condition }}does not replicate{{ else }}has data that is {{ $value | humanizeDuration }} old{{ end }};
+        a promotion can lose commits
+      description: "Run: pgherd status -n {{ $labels.namespace }} {{ $labels.postgresql }}"
+      runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PostgresStandbyStale.md
+
+  - alert: PostgresDiffersFromManifest
+    expr: pgherd:problem{alertname="PostgresDiffersFromManifest"}
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: >-
+        The running servers of {{ $labels.namespace }}/{{ $labels.postgresql }} differ from its manifest
+      description: "Run: pgherd status -n {{ $labels.namespace }} {{ $labels.postgresql }}"
+      runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PostgresDiffersFromManifest.md
+
+  - alert: PostgresStateUnknown
+    expr: pgherd:problem{alertname="PostgresStateUnknown"}
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: >-
+        The state of {{ $labels.namespace }}/{{ $labels.postgresql }} cannot be read, so other alerts may be missing
+      description: "Run: pgherd status -n {{ $labels.namespace }} {{ $labels.postgresql }}"
+      runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PostgresStateUnknown.md

@@ -80,6 +80,10 @@ and patch. Caching it needs list and watch.
 - apiGroups: [""]
   resources: [events]
   verbs: [create, get, list, patch]
+# The clusters of a namespace that is being deleted raise no alerts. A Role grants this for its own namespace.
+- apiGroups: [""]
+  resources: [namespaces]
+  verbs: [get]
 - apiGroups: [""]
   resources: [serviceaccounts]
   verbs: [get]

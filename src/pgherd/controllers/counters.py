@@ -17,6 +17,7 @@ from pgherd.facts.key import Key
 from pgherd.facts.members import MemberRole
 from pgherd.facts.observed import Observed
 from pgherd.plan.plan import Plan
+from pgherd.plan.volumes.loss import deleted_claims
 
 BOUNDS = (0.01, 0.05, 0.25, 1.0, 5.0, 30.0)
 """Upper bounds of the buckets of durations, in seconds; one more bucket has none."""
@@ -52,12 +53,14 @@ class Found(NamedTuple):
 
     transaction_id_age: int | None = None
     certificate_ends: float | None = None
+    deleted_claims: int = 0
 
 
 class PassCounters:
     """Counts ``passes`` by result, ``steps`` by kind and outcome, and ``durations`` by bucket.
 
-    ``resynced_at`` is the Unix time of the last resync, or of the start.
+    ``resynced_at`` is the Unix time of the last resync, or of the start. ``aborted`` holds the clusters whose last
+    pass ended with an error before it could update the status.
     """
 
     def __init__(self) -> None:
@@ -67,6 +70,7 @@ class PassCounters:
         self.seconds = 0.0
         self.last_passes: dict[Key, LastPass] = {}
         self.found: dict[Key, Found] = {}
+        self.aborted: set[Key] = set()
         self.resynced_at = time.time()
 
     def passed(self, result: PassResult, seconds: float) -> None:
@@ -99,9 +103,10 @@ class PassCounters:
             age = None
         else:
             age = self.found.get(observed.key, Found()).transaction_id_age
-        self.found[observed.key] = Found(age, observed.named.certificate_ends)
+        self.found[observed.key] = Found(age, observed.named.certificate_ends, len(deleted_claims(observed)))
 
     def evict(self, key: Key) -> None:
         """The cluster is gone, or another operator's."""
         self.last_passes.pop(key, None)
         self.found.pop(key, None)
+        self.aborted.discard(key)

@@ -124,8 +124,10 @@ class Controller:
                 self.unfinished.note(key, resource.metadata.generation if resource else 0, moved=False)
             else:
                 self.unfinished.evict(key)
+            self.counters.aborted.add(key)
             result = PassResult.FAILED
         except Exception:
+            self.counters.aborted.add(key)
             self.counters.passed(PassResult.UNEXPECTED, time.monotonic() - started)
             raise
         if result is not None:
@@ -178,9 +180,11 @@ class Controller:
         errors = [failure.error for failures in outcome.failed.values() for failure in failures]
         try:
             target = await self.reporter.report(planned, outcome, self.queue.failures(key)) or target
+            self.counters.aborted.discard(key)
         except Fenced:
             raise
         except PgherdError as refusal:
+            self.counters.aborted.add(key)
             errors.append(refusal)
             result = PassResult.FAILED
         if (unwritten := self.historian.trouble(key)) is not None:

@@ -71,6 +71,10 @@ class Surveys:
             self.targets[observed.key] = target
             self.queue.add(observed.key)
 
+    def is_first_due(self, key: Key) -> bool:
+        """True until the cluster's first survey has ended."""
+        return key in self.targets and key not in self.figures
+
     def evict(self, key: Key) -> None:
         """The cluster is gone, hibernated, or another operator's."""
         self.targets.pop(key, None)

@@ -102,6 +102,10 @@ class Queue(Generic[K]):
         changes = {key for key, (_, priority) in self._due.items() if priority is Priority.CHANGE}
         return {*self._busy, *self._waiting, *changes}
 
+    def reset_waits(self) -> None:
+        """Count the waiting times from now. For monitoring only."""
+        self._since = dict.fromkeys(self._since, time.monotonic())
+
     def is_busy(self, key: K) -> bool:
         """True if a worker is processing the key."""
         return key in self._busy

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import logging
 from dataclasses import dataclass
 from urllib.parse import urlsplit
@@ -10,6 +11,7 @@ from pgherd.controllers.live_configuration import LiveConfiguration
 from pgherd.controllers.postgresql import Controller
 from pgherd.kube.client import Kube
 from pgherd.kube.election import Election
+from pgherd.server.deleted_namespaces import DeletedNamespaces
 from pgherd.server.exposition import Exposition
 from pgherd.server.health import Health
 from pgherd.server.listener import Binding, listen, reachable
@@ -37,13 +39,17 @@ class Served:
         """Serve until cancelled; without a ``binding`` nothing. ``silence`` as in :class:`.health.Health`."""
         if binding is None:
             return
+        namespaces = DeletedNamespaces(self.kube)
         with LogLines() as lines:
-            await listen(binding, self._pages(silence, lines), announce=self._announce)
+            async with asyncio.TaskGroup() as group:
+                group.create_task(namespaces.run())
+                await listen(binding, self._pages(silence, lines, namespaces), announce=self._announce)
 
-    def _pages(self, silence: float, lines: LogLines) -> Pages:
+    def _pages(self, silence: float, lines: LogLines, namespaces: DeletedNamespaces) -> Pages:
         fence, workers = self.election.fence, self.configuration.current.workers
         health = Health(self.controller.observer.caches, silence)
-        exposition = Exposition(self.controller, self.configuration, fence, health, self.kube.connection.counts)
+        requests = self.kube.connection.counts
+        exposition = Exposition(self.controller, self.configuration, fence, health, requests, namespaces)
         zalando = ZalandoApi(
             clusters=Clusters(self.controller, self.kube),
             workers=Workers(self.controller, self.kube, workers),

@@ -65,9 +65,22 @@ def cluster_families(readings: Sequence[Reading]) -> Iterator[Metric]:
             "pooler",
             ((reading.key, [(pooler.name, count(pooler)) for pooler in reading.poolers]) for reading in readings),
         )
+    yield _problems(readings)
     yield _pauses(readings)
     for name, help_, value in _FIGURES:
         yield _figure(name, help_, readings, value)
+
+
+def _problems(readings: Sequence[Reading]) -> Metric:
+    problems = GaugeMetricFamily(
+        "pgherd_cluster_problem_timestamp_seconds",
+        "Time since which a condition has been bad or Unknown.",
+        labels=(*CLUSTER, "condition", "status", "reason"),
+    )
+    for reading in readings:
+        for labels, since in reading.problems:
+            problems.add_metric((*reading.key, *labels), since)
+    return problems
 
 
 def _pauses(readings: Sequence[Reading]) -> Metric:
@@ -96,6 +109,21 @@ _FIGURES: tuple[tuple[str, str, Callable[[Reading], float | None]], ...] = (
         "pgherd_cluster_observed_generation",
         "Generation that the status describes.",
         lambda reading: reading.observed_generation,
+    ),
+    (
+        "pgherd_cluster_unobserved",
+        "1 until this operator has read the cluster, and while it cannot update the status; otherwise no series.",
+        lambda reading: reading.unobserved or None,
+    ),
+    (
+        "pgherd_cluster_deleting",
+        "1 while the cluster or its namespace is being deleted; otherwise no series.",
+        lambda reading: reading.deleting or None,
+    ),
+    (
+        "pgherd_cluster_deleted_claims",
+        "Deleted claims whose volumes exist only as long as their pods; no series if there is none.",
+        lambda reading: reading.found.deleted_claims or None,
     ),
     ("pgherd_cluster_members", "Database pods.", lambda reading: reading.members),
     ("pgherd_cluster_members_ready", "Database pods that are ready.", lambda reading: reading.ready),

@@ -1,4 +1,4 @@
-"""Collects each cluster's metric values from the operator's memory, without any request.
+"""Collects each cluster's metric values from the operator's memory, without waiting for a request.
 
 Replica lag is the difference between the WAL positions that Patroni writes to its pods. It is up to one ``loop_wait``
 old, as in ``patronictl list``, and unavailable for Spilo with etcd.
@@ -11,10 +11,11 @@ import math
 import time
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from typing import Any
 
+from pgherd.api.conditions import ConditionType
 from pgherd.controllers.counters import Found, LastPass
 from pgherd.controllers.postgresql import Controller
 from pgherd.controllers.surveys import Figure
@@ -37,6 +38,7 @@ from pgherd.kube.caches import Caches
 from pgherd.kube.resources import CRON_JOBS, DEPLOYMENTS, PODS, POSTGRESQLS, STATEFUL_SETS
 from pgherd.observe.manifest import read_status
 from pgherd.patroni.answers import view_of_pods
+from pgherd.server.deleted_namespaces import DeletedNamespaces
 
 AT_ONCE = 20
 """Clusters to read before yielding to the event loop."""
@@ -46,6 +48,8 @@ PLANNED = (Origin.MANIFEST, Origin.CONFIGURATION, Origin.OPERATION, Origin.OBSER
 Their counters start at zero, because ``increase()`` misses the first value of a new series.
 """
 _STATES = {"True": 1, "False": 0}
+_GOOD_IF_FALSE = (ConditionType.DEGRADED, ConditionType.PAUSED)
+_ABOUT_PROGRESS = (ConditionType.PROGRESSING, ConditionType.RECONCILING, ConditionType.STALLED)
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,6 +75,12 @@ class Reading:
     surveyed: Mapping[str, Figure] = field(default_factory=dict)
     """The results of :mod:`pgherd.controllers.surveys`, by kind."""
     is_standby: bool = False
+    unobserved: bool = False
+    """True if this operator has not read the cluster yet, or if its last pass could not update the status."""
+    podless: bool = False
+    """True if the cluster should have database pods, and all are gone or ending."""
+    deleting: bool = False
+    """True if the cluster or its namespace is being deleted. A deletion that is held back does not count."""
 
     def figure(self, kind: str) -> float | None:
         return self.surveyed[kind].value if kind in self.surveyed else None
@@ -96,6 +106,16 @@ class Reading:
         for condition in self.status.get("conditions") or ():
             if condition.get("status") in _STATES:
                 yield str(condition.get("type", "")), _STATES[condition["status"]]
+
+    @property
+    def problems(self) -> Iterator[tuple[tuple[str, str, str], float]]:
+        """Type, status and reason of each condition that is bad or unknown, with the Unix time of its last change."""
+        for condition in self.status.get("conditions") or ():
+            kind, status = str(condition.get("type", "")), str(condition.get("status", ""))
+            good = "False" if kind in _GOOD_IF_FALSE else "True"
+            if status != good and kind not in _ABOUT_PROGRESS:
+                since = seconds(str(condition.get("lastTransitionTime"))) or 0.0
+                yield (kind, status, str(condition.get("reason", ""))), since
 
     @property
     def lags(self) -> Mapping[str, int]:
@@ -145,15 +165,17 @@ class Reading:
 
     @property
     def recoverable_until(self) -> float | None:
-        """Now if archiving works, otherwise the time when it fell behind. None if no leader reports an archive."""
+        """Now if archiving works, otherwise the time when it fell behind. None if neither is known."""
         leader, archive = self.patroni.leader, self.archive
-        if leader is None or archive is None or not archive.since:
+        if leader is None or archive is None or not archive.since or archive.off or archive.conflict:
             return None
         stalled = archive.behind or (archive.failing if archive.problem else "")
-        return seconds(stalled) if stalled else time.time()
+        if stalled:
+            return seconds(stalled)
+        return None if archive.unconfirmed else time.time()
 
 
-async def read_clusters(controller: Controller) -> list[Reading]:
+async def read_clusters(controller: Controller, namespaces: DeletedNamespaces) -> list[Reading]:
     """All clusters of this operator."""
     caches, readings = controller.observer.caches, list[Reading]()
     for number, key in enumerate(caches.clusters()):
@@ -162,7 +184,8 @@ async def read_clusters(controller: Controller) -> list[Reading]:
             readings.append(_read_cluster(controller, resource))
         if number % AT_ONCE == AT_ONCE - 1:
             await asyncio.sleep(0)
-    return readings
+    deleted = namespaces.among({reading.key.namespace for reading in readings if reading.podless})
+    return [replace(reading, deleting=True) if reading.key.namespace in deleted else reading for reading in readings]
 
 
 def _read_cluster(controller: Controller, resource: PostgresqlResource) -> Reading:
@@ -170,22 +193,27 @@ def _read_cluster(controller: Controller, resource: PostgresqlResource) -> Readi
     members = _members(caches, resource)
     statefulset = caches.get(STATEFUL_SETS, *key)
     proofs = caches.get(CRON_JOBS, key.namespace, proof_job_name(key.name))
+    desired = statefulset.spec.replicas if statefulset is not None else None
+    standing = counters.last_passes.get(key)
     return Reading(
         key=key,
         generation=resource.metadata.generation,
         status=read_status(resource),
         members=len(members),
         ready=sum(pod.ready for pod in members),
-        desired=statefulset.spec.replicas if statefulset is not None else None,
+        desired=desired,
         patroni=by_their_pods(members),
         poolers=running_poolers(caches.children(DEPLOYMENTS, key), ()),
         proved=proofs.status.last_successful_time if proofs is not None else "",
-        standing=counters.last_passes.get(key),
+        standing=standing,
         found=counters.found.get(key, Found()),
         pauses=dict.fromkeys(PLANNED, 0.0) | controller.historian.pauses.seconds.get(key, {}),
         killed=len(recent_memory_kills(members, datetime.now(UTC))),
         is_standby=fields(resource.spec).get("standby") is not None,
         surveyed=controller.surveys.figures.get(key, {}),
+        unobserved=standing is None or key in counters.aborted or controller.surveys.is_first_due(key),
+        podless=desired != 0 and all(pod.metadata.deleting for pod in members),
+        deleting=resource.metadata.deleting and standing is not None and not standing.blocked,
     )
 
 

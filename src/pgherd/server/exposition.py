@@ -20,8 +20,9 @@ from pgherd.controllers.postgresql import Controller
 from pgherd.kube.fence import Fence
 from pgherd.server.cluster_metrics import cluster_families
 from pgherd.server.cluster_readings import read_clusters
+from pgherd.server.deleted_namespaces import DeletedNamespaces
 from pgherd.server.health import Health
-from pgherd.server.operator_metrics import cache_families, loop_families, own_families
+from pgherd.server.operator_metrics import cache_families, loop_families, own_families, queue_families
 
 AT_ONCE = 500
 """Series that are rendered in one go: a few milliseconds."""
@@ -36,6 +37,7 @@ class Exposition:
     fence: Fence
     health: Health
     requests: Counter[tuple[str, int]]
+    namespaces: DeletedNamespaces
 
     async def texts(self) -> AsyncIterator[bytes]:
         """Render the metrics in Prometheus' text format."""
@@ -43,8 +45,9 @@ class Exposition:
             for piece in pieces(family):
                 yield piece
         await asyncio.sleep(0)
-        if self.fence.holds:
-            readings = await read_clusters(self.controller)
+        # With incomplete caches, the missing clusters would look deleted, and their alerts would resolve.
+        if self.fence.holds and not self.health.why_unready():
+            readings = await read_clusters(self.controller, self.namespaces)
             for family in cluster_families(readings):
                 for piece in pieces(family):
                     yield piece
@@ -52,6 +55,7 @@ class Exposition:
 
     def _operator(self) -> Iterator[Metric]:
         yield from own_families(self.configuration, leads=self.fence.holds)
+        yield from queue_families(self.controller.queue, leads=self.fence.holds)
         yield from loop_families(self.controller, self.requests)
         yield from cache_families(self.controller.observer.caches, self.health)
         yield from PROCESS_COLLECTOR.collect()

@@ -18,7 +18,9 @@ from pgherd import __version__
 from pgherd.controllers.counters import BOUNDS, PassCounters, PassResult
 from pgherd.controllers.live_configuration import LiveConfiguration
 from pgherd.controllers.postgresql import Controller
+from pgherd.facts.key import Key
 from pgherd.kube.caches import Caches
+from pgherd.kube.queue import Queue
 from pgherd.server.health import Health
 
 NO_ANSWER = "none"
@@ -41,13 +43,21 @@ def own_families(configuration: LiveConfiguration, *, leads: bool) -> Iterator[M
     )
 
 
+def queue_families(queue: Queue[Key], *, leads: bool) -> Iterator[Metric]:
+    """Yield the queue's metrics. They are 0 for a standby, which only collects work for the time when it leads."""
+    figures = (
+        ("pgherd_queue_depth", "Clusters that wait for a worker.", len(queue)),
+        ("pgherd_queue_busy", "Clusters being reconciled.", queue.busy),
+        ("pgherd_queue_scheduled", "Clusters scheduled for a later pass.", queue.later),
+        ("pgherd_queue_oldest_waiting_seconds", "Longest current wait in the queue.", queue.oldest),
+    )
+    for name, help_, value in figures:
+        yield GaugeMetricFamily(name, help_, value if leads else 0)
+
+
 def loop_families(controller: Controller, requests: Counter[tuple[str, int]]) -> Iterator[Metric]:
-    """Yield the queue, pass, step and API request metrics."""
-    queue, counters = controller.queue, controller.counters
-    yield GaugeMetricFamily("pgherd_queue_depth", "Clusters that wait for a worker.", len(queue))
-    yield GaugeMetricFamily("pgherd_queue_busy", "Clusters being reconciled.", queue.busy)
-    yield GaugeMetricFamily("pgherd_queue_scheduled", "Clusters scheduled for a later pass.", queue.later)
-    yield GaugeMetricFamily("pgherd_queue_oldest_waiting_seconds", "Longest current wait in the queue.", queue.oldest)
+    """Yield the pass, step and API request metrics."""
+    counters = controller.counters
     passes = CounterMetricFamily("pgherd_passes", "Reconciliation passes, by outcome.", labels=["outcome"])
     for result in PassResult:
         passes.add_metric([result], counters.passes[result])

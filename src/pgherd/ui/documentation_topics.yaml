@@ -92,6 +92,11 @@ runbooks/PostgresTakesNoWrites: database is down, no primary leader master, outa
 runbooks/PostgresWithoutSpare: replica down not streaming, requested wal segment has already been removed
 runbooks/PostgresArchiveStands: archive command failed, wal archiving stuck
 runbooks/PostgresBackupTooOld: backup failed, last backup old missing
+runbooks/PostgresClaimDeleted: pvc terminating
+runbooks/PostgresNotRestorable: notrestorable corruptpages
+runbooks/PostgresStandbyStale: stale standby
+runbooks/PostgresDiffersFromManifest: drift, insync
+runbooks/PostgresStateUnknown: condition unknown
 runbooks/PostgresChangeStuck: manifest yaml changed but not applied, no effect, nothing happens, stuck updating, updatefailed syncfailed
 runbooks/PostgresCertificateExpires: certificate has expired, renew
 runbooks/PostgresTransactionIdsRunOut: xid wraparound, not accepting commands, must be vacuumed, freeze

@@ -14,7 +14,7 @@ from prometheus_client.metrics_core import GaugeMetricFamily
 from prometheus_client.registry import Collector
 
 from pgherd.act.outcome import Failure, Outcome
-from pgherd.controllers.counters import BOUNDS, PassCounters, PassResult
+from pgherd.controllers.counters import BOUNDS, Found, PassCounters, PassResult
 from pgherd.errors import Conflict
 from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.key import Key
@@ -27,7 +27,7 @@ from pgherd.plan.steps import Delete, Step, Wait
 from pgherd.server.cluster_metrics import cluster_families
 from pgherd.server.cluster_readings import Reading, by_their_pods
 from pgherd.server.exposition import AT_ONCE, pieces
-from pgherd.server.operator_metrics import durations
+from pgherd.server.operator_metrics import durations, queue_families
 from tests.pgherd.plan.worlds import LEADER, STANDBY_LEADER, make_cluster
 
 
@@ -118,8 +118,11 @@ def test_unknown_values_have_no_series() -> None:
         ({"since": "2026-01-01T00:00:00Z", "problem": "refused", "failing": "2026-02-01T00:00:00Z"}, 1769904000),
         ({"problem": "refused", "failing": "2026-02-01T00:00:00Z"}, None),  # there is no base backup yet
         (None, None),
+        ({"since": "2026-01-01T00:00:00Z", "off": True}, None),
+        ({"since": "2026-01-01T00:00:00Z", "conflict": "another cluster"}, None),
+        ({"since": "2026-01-01T00:00:00Z", "unconfirmed": True}, None),
     ],
-    ids=["archived", "refused", "no backup", "no archive"],
+    ids=["archived", "refused", "no backup", "no archive", "off", "conflict", "unconfirmed"],
 )
 def test_the_latest_recoverable_time_is_exported(archive: Any, expected: float | str | None) -> None:
     status = json.dumps({"role": "primary", "timeline": 7, "tags": {"archive": archive}})
@@ -137,11 +140,11 @@ def test_catalog_values_are_kept_until_they_are_read_again() -> None:
     counters, seen = PassCounters(), make_cluster([LEADER]).observed
     ends = replace(seen.named, certificate_ends=5.0)
     counters.observe(replace(seen, catalogs=Catalogs(180000, transaction_id_age=1000), named=ends))
-    assert counters.found[seen.key] == (1000, 5.0)
+    assert counters.found[seen.key] == Found(1000, 5.0)
     counters.observe(replace(seen, catalogs=NOT_ASKED))
-    assert counters.found[seen.key] == (1000, None)
+    assert counters.found[seen.key] == Found(1000, None)
     counters.observe(make_cluster([STANDBY_LEADER]).observed)
-    assert counters.found[seen.key] == (None, None)
+    assert counters.found[seen.key] == Found(None, None)
 
 
 @pytest.mark.parametrize("count", [0, 1, AT_ONCE, AT_ONCE + 1, 3 * AT_ONCE])
@@ -173,6 +176,28 @@ async def test_the_oldest_waiting_key_is_the_one_added_first() -> None:
     assert queue.oldest == 0  # it is worked on
     queue.done("a")
     assert 0 < queue.oldest < since + 60
+
+
+def test_the_time_as_a_standby_is_no_wait() -> None:
+    queue = Queue[Key]()
+    queue.add(KEY)
+    assert {family.samples[0].value for family in queue_families(queue, leads=False)} == {0}
+    assert next(queue_families(queue, leads=True)).samples[0].value == 1
+    elected = time.monotonic()
+    queue.reset_waits()
+    assert queue.oldest <= time.monotonic() - elected
+
+
+def test_only_bad_and_unknown_conditions_are_problems() -> None:
+    states = {"Ready": "True", "Paused": "False", "Stalled": "Unknown", "Degraded": "True", "Archiving": "Unknown"}
+    conditions = [
+        {"type": kind, "status": status, "reason": "Why", "lastTransitionTime": "1970-01-01T00:01:00Z"}
+        for kind, status in states.items()
+    ]
+    assert families(status={"conditions": conditions})["pgherd_cluster_problem_timestamp_seconds"] == {
+        (*KEY, "Degraded", "True", "Why"): 60,
+        (*KEY, "Archiving", "Unknown", "Why"): 60,
+    }
 
 
 def test_each_length_falls_into_its_bucket() -> None:

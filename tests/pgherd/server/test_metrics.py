@@ -17,7 +17,7 @@ from tests.support.host.polling import until
 pytestmark = pytest.mark.system
 
 DOCUMENTATION = Path(__file__).resolve().parents[3] / "docs/monitoring.md"
-SERIES_PER_CLUSTER = 23
+SERIES_PER_CLUSTER = 25
 """What an operator with 1,000 clusters can afford (docs/monitoring.md). Four are about slots and sequences."""
 A = {"namespace": NAMESPACE, "postgresql": "acid-a"}
 
@@ -63,7 +63,7 @@ async def test_every_family_follows_the_conventions_and_exposes_no_secret(world:
             "pgherd_cluster_write_pause_seconds",
         }
         labels = {label for (name, found) in seen.values if name.startswith("pgherd") for label, _ in found}
-        of_clusters = {"namespace", "postgresql", "status", "condition", "member", "cause", "pooler"}
+        of_clusters = {"namespace", "postgresql", "status", "condition", "reason", "member", "cause", "pooler"}
         assert labels <= {"version", "outcome", "step", "method", "code", "kind", "le", *of_clusters}
         assert seen.get("pgherd_build_info", version=__version__) == 1
         assert seen.get("pgherd_clusters") == 1
@@ -170,6 +170,28 @@ async def test_a_cluster_has_series_as_long_as_it_exists(world: World) -> None:
         left = await operator.scrape()
         assert not [labels for _, labels in left.values if ("postgresql", "acid-a") in labels]
         assert left.get("pgherd_cluster_status", namespace=NAMESPACE, postgresql="acid-b", status="Creating") == 1
+
+
+async def test_a_cluster_in_a_deleted_namespace_is_marked(world: World) -> None:
+    """Kubernetes deletes the pods long before the resource."""
+    world.create_cluster("acid-a")
+    async with world.serving() as operator:
+        await until(lambda: operator.shows("pgherd_cluster_members_wanted", 2, **A), "it lacks its pods")
+        assert not (await operator.scrape()).all("pgherd_cluster_deleting")
+        world.cluster.api.delete("namespaces", "", NAMESPACE)
+        await until(lambda: operator.shows("pgherd_cluster_deleting", 1, **A), "it is marked")
+        assert "deletionTimestamp" not in world.cluster.api.get(RESOURCES, NAMESPACE, "acid-a")["metadata"]
+
+
+async def test_a_status_that_cannot_be_written_is_marked(world: World) -> None:
+    world.cluster.faults.add("status", verb="patch", resource=RESOURCES, subresource="status", code=403, times=0)
+    world.create_cluster("acid-a")
+    async with world.serving() as operator:
+        await until(lambda: _counted(operator, "pgherd_passes_total", outcome="failed"), "a pass that failed")
+        await until(lambda: _counted(operator, "pgherd_cluster_unread_seconds", kind="slots", **A), "it is surveyed")
+        assert await operator.shows("pgherd_cluster_unobserved", 1, **A)
+        world.cluster.faults.clear()
+        await until(lambda: operator.shows("pgherd_cluster_unobserved", None, **A), "the status is current")
 
 
 async def test_the_clusters_of_another_operator_are_not_ours(world: World) -> None:

@@ -15,9 +15,6 @@ import pytest
 
 from tests.support.host.tools import require, unavailable
 
-PROMETHEUS = "prometheus"
-"""Debian's package has the server and promtool, and needs no library but the C library."""
-
 
 def fetched(name: str, install: Callable[[Path], None]) -> Path:
     """A folder that ``install`` fills once."""
@@ -90,29 +87,29 @@ def from_go(package: str) -> Path:
         pytest.fail(f"go does not build {package}: {str(error.stderr).strip()[-500:]}")
 
 
-def prometheus(program: str) -> Path:
-    """``promtool`` or ``prometheus``: the machine's own, else unpacked from Debian's package. Skips without either."""
+def from_debian(package: str, program: str) -> Path:
+    """A program that needs only the C library: the machine's own, else from Debian's package. Skips without either."""
     if found := shutil.which(program):
         return Path(found)
     try:
-        return fetched(PROMETHEUS, _unpack_prometheus) / "usr/bin" / program
+        return fetched(package, lambda folder: _unpack(package, folder)) / "usr/bin" / program
     except (OSError, subprocess.CalledProcessError) as error:
         reason = getattr(error, "stderr", "") or error
-        unavailable(f"no {program}, and apt-get does not give the package {PROMETHEUS}: {str(reason).strip()[-200:]}")
+        unavailable(f"no {program}, and apt-get does not give the package {package}: {str(reason).strip()[-200:]}")
 
 
-def _unpack_prometheus(folder: Path) -> None:
+def _unpack(package: str, folder: Path) -> None:
     """By the machine's package lists, else by lists of our own: a fresh machine has none."""
-    state, package = folder / "state", ["download", PROMETHEUS]
+    state = folder / "state"
     (state / "lists/partial").mkdir(parents=True)
     (state / "status").touch()
     own = [f"-oDir::State={state}", f"-oDir::State::status={state}/status", f"-oDir::Cache={state}"]
     own += ["-oDebug::NoLocking=true", "-oAcquire::Languages=none"]
     try:
-        _run(folder, "apt-get", *package)
+        _run(folder, "apt-get", "download", package)
     except subprocess.CalledProcessError:
         _run(folder, "apt-get", *own, "update")
-        _run(folder, "apt-get", *own, *package)
+        _run(folder, "apt-get", *own, "download", package)
     (archive,) = folder.glob("*.deb")
     _run(folder, "dpkg", "-x", str(archive), str(folder))
     archive.unlink()

@@ -28,6 +28,7 @@ from tests.support.platform.platforms import CONFIGURATION, Platform, install_de
 from tests.support.servers.postgresql_server import binaries
 
 IMAGE = f"{local_home.IMAGE}:test"
+OPERATOR_IMAGE = "pgherd/operator:test"
 USUAL = {
     "docker_image": IMAGE,
     "patroni": {"enable_patroni_failsafe_mode": True},
@@ -171,12 +172,13 @@ def _account(
 
 
 def _images() -> dict[str, Any]:
-    """Return the images of ``pgherd up``, plus common tools for use in pods."""
+    """Return the images of ``pgherd up``, plus the operator and common tools for use in pods."""
     patronictl = {"programs": {"patronictl": ["{python}", "-c", "from patroni.ctl import ctl; ctl()"]}}
     images = merged(local_home.IMAGES, {local_home.IMAGE: patronictl})
     whole = images[local_home.IMAGE]
     smaller = {**whole, "packages": [{**package, "lacks": [13]} for package in whole["packages"]]}
-    return {**images, f"{local_home.IMAGE}:without-13": smaller}
+    operator = {"command": ["{python}", "-m", "pgherd.cli"]}
+    return {**images, f"{local_home.IMAGE}:without-13": smaller, OPERATOR_IMAGE: operator}
 
 
 def _end_leftovers(home: Path) -> None:

@@ -47,6 +47,7 @@ AREAS = {
         *_end_to_end("certificates", "credentials", "logins", "namespace_user", "people", "pod_security"),
     ],
     "installation": ["system/chart/*", *_end_to_end("examples", "gitops", "operator_pods", "reference_*")],
+    "alerts": ["system/e2e/alerts/*", "system/monitoring/*"],
     "random-user": ["system/random_user/*"],
     "lifecycle": ["system/e2e/*"],
     "rest": ["*"],

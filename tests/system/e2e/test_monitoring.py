@@ -12,7 +12,7 @@ from datetime import timedelta
 
 import pytest
 
-from pgherd.api.conditions import ClusterStatus, ConditionType
+from pgherd.api.conditions import ClusterStatus, ConditionType, Reason
 from pgherd.certificates import make_pair, server_extensions
 from tests.pgherd.server.conftest import Scrape
 from tests.support.kube.operation_objects import ask
@@ -22,19 +22,25 @@ from tests.system.monitoring.expressions import Required, required
 
 pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("e2e-life")]
 
-OF_TARGETS = {"cluster", "instance", "job", "namespace", "pod"}
+OF_TARGETS = {"cluster", "instance", "job", "namespace", "node", "pod"}
 """Labels that Prometheus adds to all series of a pod. ``cluster`` is added if it serves several Kubernetes."""
-FOREIGN: Mapping[str, set[str]] = {
+ELSEWHERE: Mapping[str, set[str]] = {
     "ALERTS": {"alertname", "alertstate", "severity"},
     "container_cpu_usage_seconds_total": {"container"},
     "container_memory_working_set_bytes": {"container"},
     "kubelet_volume_stats_available_bytes": {"persistentvolumeclaim"},
     "kubelet_volume_stats_capacity_bytes": {"persistentvolumeclaim"},
+    "pgherd_cluster_deleted_claims": set(),
+    "pgherd_cluster_deleting": set(),
+    "pgherd_cluster_problem_timestamp_seconds": {"condition", "status", "reason"},
+    "pgherd_cluster_standby_data_age_seconds": set(),
+    "pgherd_cluster_unobserved": set(),
 }
-"""Series from Prometheus itself, kubelets and cAdvisor."""
+"""Series from Prometheus itself, kubelets and cAdvisor, and those that a healthy primary cluster lacks."""
 NOT_HERE = {
     "condition": {str(kind) for kind in ConditionType},
-    "status": {str(word) for word in ClusterStatus},
+    "status": {str(word) for word in ClusterStatus} | {"False", "Unknown"},
+    "reason": {str(reason) for reason in Reason},
     "outcome": {"failed"},
 }
 """Values that no healthy cluster shows."""
@@ -90,10 +96,10 @@ def _missing(needed: Required, scrape: Scrape) -> list[str]:
         values: dict[str, set[str]] = {}
         for label, value in (pair for (found, labels) in scrape.values if found == name for pair in labels):
             values.setdefault(label, set()).add(value)
-        if name not in FOREIGN and not any(found == name for found, _ in scrape.values):
+        if name not in ELSEWHERE and not any(found == name for found, _ in scrape.values):
             missing.append(name)
             continue
-        labels = values.keys() | FOREIGN.get(name, set())
+        labels = values.keys() | ELSEWHERE.get(name, set())
         known |= labels
         missing += [f"{name}{{{label}}}" for label in matchers.keys() - labels - OF_TARGETS]
         for label, words in matchers.items():

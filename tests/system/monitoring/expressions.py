@@ -16,10 +16,10 @@ from tests.pgherd.api.scripts import ROOT
 RULES = ROOT / "charts/pgherd/monitoring/alerts.yaml"
 DASHBOARDS = sorted((ROOT / "charts/pgherd/monitoring/dashboards").glob("*.json"))
 
-# A series name has an underscore and is not a function. `ALERTS` is the series of the alerts themselves.
-_SERIES = re.compile(r"\b([a-z]+_[a-z0-9_]+|ALERTS)\b(?!\s*\()(?:\{([^}]*)\})?")
+# A series name has an underscore and is neither recorded nor a function. `ALERTS` is the series of the alerts.
+_SERIES = re.compile(r"(?<!:)\b([a-z]+_[a-z0-9_]+|ALERTS)\b(?!\s*\()(?:\{([^}]*)\})?")
 _MATCHER = re.compile(r'(\w+)\s*(=~|=|!=|!~)\s*"([^"]*)"')
-_GROUPED = re.compile(r"\b(?:by|on|ignoring|without) \(([\w, ]*)\)")
+_GROUPED = re.compile(r"\b(?:by|on|ignoring|without) \(([\w, ]+)\)")
 _NAMED = re.compile(r"(?:\$labels\.|\{\{)(\w+)")
 
 
@@ -43,9 +43,13 @@ class Required:
 
 
 @functools.cache
+def rules() -> list[dict[str, Any]]:
+    return yaml.safe_load(RULES.read_text())["groups"][0]["rules"]
+
+
 def alerts() -> Mapping[str, Any]:
-    """The rules by name."""
-    return {rule["alert"]: rule for rule in yaml.safe_load(RULES.read_text())["groups"][0]["rules"]}
+    """The alerting rules by name."""
+    return {rule["alert"]: rule for rule in rules() if "alert" in rule}
 
 
 def dashboards() -> Iterator[dict[str, Any]]:
@@ -54,8 +58,13 @@ def dashboards() -> Iterator[dict[str, Any]]:
 
 def expressions() -> Iterator[tuple[str, str]]:
     """Return all expressions with their accompanying texts."""
-    for alert in alerts().values():
-        yield alert["expr"], alert["annotations"]["summary"]
+    for rule in rules():
+        yield rule["expr"], rule.get("annotations", {}).get("summary", "")
+    yield from dashboard_expressions()
+
+
+def dashboard_expressions() -> Iterator[tuple[str, str]]:
+    """Return the queries of all panels, annotations and variables, with their legends."""
     for page in dashboards():
         yield from ((target["expr"], target["legendFormat"]) for panel in page["panels"] for target in panel["targets"])
         yield from ((one["expr"], "") for one in page["annotations"]["list"])

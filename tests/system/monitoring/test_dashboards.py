@@ -14,7 +14,7 @@ from grafana_foundation_sdk.cog.encoder import JSONEncoder
 from grafana_foundation_sdk.cog.plugins import register_default_plugins
 from grafana_foundation_sdk.models.dashboard import Dashboard
 
-from tests.support.host.fetched import prometheus
+from tests.support.host.fetched import from_debian
 from tests.system.monitoring.expressions import dashboards, expressions
 
 OF_PROMETHEUS = {"step", "titleFormat", "textFormat"}
@@ -46,7 +46,7 @@ def test_prometheus_reads_every_expression(tmp_path: Path) -> None:
     rules = [{"record": f"expression:{number}", "expr": expr} for number, (expr, _) in enumerate(expressions())]
     file = tmp_path / "rules.yaml"
     file.write_text(yaml.safe_dump({"groups": [{"name": "all", "rules": rules}]}))
-    command = [prometheus("promtool"), "check", "rules", "--lint=none", file]
+    command = [from_debian("prometheus", "promtool"), "check", "rules", "--lint=none", file]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
 

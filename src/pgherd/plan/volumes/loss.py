@@ -66,16 +66,21 @@ def plan_loss_marks(cluster: Cluster) -> Iterator[PatchObject]:
 def describe_risk(facts: StatusFacts) -> str:
     """Warn of deleted claims that only their pods keep; empty if there are none."""
     observed = facts.observed
-    if facts.deleting or CLAIM in observed.unread:
-        return ""
-    ending = {instance.name for instance in observed.instances if instance.terminating}
-    risks = [risk for member, risk in volumes_at_risk(observed).items() if member not in ending]
-    if not risks:
+    risks = deleted_claims(observed)
+    if facts.deleting or not risks:
         return ""
     return (
         f"{'; '.join(risks)}. Such a volume is lost when its pod ends, so do not delete or evict that pod. "
         f"To fix: {cure(observed)}"
     )
+
+
+def deleted_claims(observed: Observed) -> list[str]:
+    """Describe each deleted claim whose pod is not ending yet."""
+    if CLAIM in observed.unread:
+        return []
+    ending = {instance.name for instance in observed.instances if instance.terminating}
+    return [risk for member, risk in volumes_at_risk(observed).items() if member not in ending]
 
 
 def _bound(observed: Observed) -> set[str]:

@@ -1,0 +1,1 @@
+"""Real faults, from the cluster to the pager."""
