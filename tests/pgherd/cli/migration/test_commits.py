@@ -108,7 +108,13 @@ UNSAFE = {
 }
 
 
-@pytest.fixture(scope="module", params=[*(pytest.param(major, marks=pytest.mark.long) for major in range(12, 18)), 18])
+OLDER = [
+    pytest.param(major, marks=[pytest.mark.long, pytest.mark.xdist_group(f"commits-{major}")])
+    for major in range(12, 18)
+]
+
+
+@pytest.fixture(scope="module", params=[*OLDER, 18])
 def database(request):
     """Keywords of a connection to the server. It has no SCRAM, which would take most of the tests' time."""
     with running_server(request.param, {"max_prepared_transactions": "1", "search_path": "s"}, login="trust") as server:
