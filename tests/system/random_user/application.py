@@ -13,6 +13,7 @@ import urllib3
 
 from tests.support.platform.clusters import IMPATIENT, Cluster
 from tests.support.platform.platforms import ApiRefusal, eventually
+from tests.system.random_user import auditor
 from tests.system.random_user.ledger import Ledger, Write
 
 ROLE = DATABASE = "shop"
@@ -21,6 +22,7 @@ SCHEMA = f"""
 CREATE TABLE orders (id bigserial PRIMARY KEY, number bigint NOT NULL);
 CREATE TABLE prices (id serial PRIMARY KEY, amount int);
 INSERT INTO prices (amount) SELECT generate_series(1, {PRICES});
+{auditor.TABLE};
 """
 """The sequence of ``orders`` causes a duplicate key if an operation leaves it behind the table."""
 PAUSE = 0.1
@@ -35,11 +37,14 @@ class Route:
     service: str = ""
     role: str = ROLE
 
-    def login(self) -> dict[str, str]:
-        name = self.secret_template.format(
+    @property
+    def secret(self) -> str:
+        return self.secret_template.format(
             username=self.role, cluster=self.cluster.name, tprkind="postgresql", tprgroup="acid.zalan.do"
         )
-        data = self.cluster.api.get(f"{self.cluster.core}/secrets/{name}")["data"]
+
+    def login(self) -> dict[str, str]:
+        data = self.cluster.api.get(f"{self.cluster.core}/secrets/{self.secret}")["data"]
         user, password = (base64.b64decode(data[key]).decode() for key in ("username", "password"))
         return {"user": user, "password": password}
 

@@ -233,7 +233,7 @@ def unstartable_parameter(team: Team) -> None:
 # --- poolers ----------------------------------------------------------------------------------------------------------
 
 
-def _pooler(team: Team) -> str:
+def pooler_of(team: Team) -> str:
     spec = team.spec
     if not spec.get("enableConnectionPooler"):
         return "off"
@@ -246,17 +246,17 @@ def _start_pooler(team: Team, *, sidecar: bool) -> None:
     team.reroute(service="-pooler")
 
 
-@operation(lambda team: _pooler(team) != "pods")
+@operation(lambda team: pooler_of(team) != "pods")
 def pooler_on(team: Team) -> None:
     _start_pooler(team, sidecar=False)
 
 
-@operation(lambda team: _pooler(team) != "sidecar", weight=0.7)
+@operation(lambda team: pooler_of(team) != "sidecar", weight=0.7)
 def pooler_sidecar(team: Team) -> None:
     _start_pooler(team, sidecar=True)
 
 
-@operation(lambda team: _pooler(team) != "off", weight=0.7)
+@operation(lambda team: pooler_of(team) != "off", weight=0.7)
 def pooler_off(team: Team) -> None:
     team.reroute(service="")
     if running(team):

@@ -11,7 +11,9 @@ from typing import Any
 
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.platforms import broken_invariants, eventually
+from tests.system.random_user.judge import wait_until_sound
 from tests.system.random_user.team import Team
+from tests.system.random_user.versions import CHECKOUT
 
 PAUSES_WRITES = re.compile(r"switchover|primary|only standby|is away")
 """Impacts in a forecast that permit a restart or a change of the primary."""
@@ -34,6 +36,8 @@ def check_step(team: Team) -> None:
     ledger.check_current(ledger.expected(), team.rows())
     _check_standby(team)
     _check_archive(team)
+    if team.source == CHECKOUT:
+        wait_until_sound(team)
     assert not team.application.defects, f"the application failed: {team.application.defects[0]}"
     assert not (broken := broken_invariants()), "; ".join(broken)
     second = math.ceil(time.time())

@@ -15,11 +15,14 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
+import psycopg
+
 from pgherd.facts.upgrades import PreviousData, read_previous_data
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.localkube_platform import LocalkubePlatform
 from tests.support.platform.platforms import broken_invariants, eventually
 from tests.system.random_user.application import ROLE, Application, Route
+from tests.system.random_user.auditor import Auditor
 from tests.system.random_user.command_line import CommandLine
 from tests.system.random_user.ledger import Snapshot
 from tests.system.random_user.versions import CHECKOUT
@@ -92,6 +95,24 @@ class Team:
     @property
     def is_hibernated(self) -> bool:
         return bool(self.spec.get("hibernated"))
+
+    @property
+    def auditor(self) -> Auditor:
+        standby = self.standby.name if self.standby else ""
+        return Auditor(self.machine.api, self.name, self.secret_of, self.data_of, standby)
+
+    def secret_of(self, role: str) -> str:
+        return replace(self.route, role=role).secret
+
+    def data_of(self, pod: str) -> Path:
+        return self.machine.volume(pod) / "pgroot/data"
+
+    def address_of(self, pod: str) -> str:
+        return self.machine.api.get(f"{self.machine.core}/pods/{pod}")["status"]["podIP"]
+
+    def superuser_on(self, pod: str, database: str = "postgres") -> psycopg.Connection[Any]:
+        login = replace(self.route, role="postgres").login()
+        return psycopg.connect(host=self.address_of(pod), dbname=database, autocommit=True, **login)
 
     def previous_data(self) -> PreviousData | None:
         """Return the data that a member keeps for ``--back``."""

@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import subprocess
+import sys
+
 import pytest
 
+from tests.system.random_user.judge import complaints
 from tests.system.random_user.ledger import Ledger, Write, ranges
 from tests.system.random_user.trial import shortest
 
@@ -54,3 +58,16 @@ def test_rows_are_printed_as_ranges() -> None:
 @pytest.mark.parametrize("needed", ["z", "yz", "az", "cmz"])
 def test_a_failing_sequence_is_shortened_to_the_steps_that_matter(needed: str) -> None:
     assert shortest(list("abcdefmnxyz"), lambda steps: set(needed) <= set(steps)) == list(needed)
+
+
+def test_the_auditor_imports_nothing_of_pgherd(pytestconfig: pytest.Config) -> None:
+    code = "import sys, tests.system.random_user.auditor; print(*sys.modules)"
+    modules = subprocess.check_output([sys.executable, "-c", code], cwd=pytestconfig.rootpath, text=True).split()
+    assert not [name for name in modules if name.startswith(("pg", "localkube"))]
+
+
+@pytest.mark.parametrize(("kind", "good"), [("Ready", "True"), ("Degraded", "False"), ("AddedLater", "True")])
+@pytest.mark.parametrize("status", ["True", "False", "Unknown"])
+def test_an_unknown_condition_is_not_good(kind: str, good: str, status: str) -> None:
+    condition = {"type": kind, "status": status, "reason": "", "message": ""}
+    assert any(complaints({"conditions": [condition]})) == (status != good)

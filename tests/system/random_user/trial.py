@@ -18,13 +18,16 @@ from tests.support.platform.clusters import Cluster
 from tests.support.platform.localkube_platform import LocalkubePlatform
 from tests.support.platform.platforms import broken_invariants, platform
 from tests.support.servers.etcd_server import etcd_server
-from tests.system.random_user import changes, recovery, versions
+from tests.system.random_user import changes, damage, recovery, versions
 from tests.system.random_user.application import DATABASE, ROLE, Application, Route
 from tests.system.random_user.catalog import OPERATIONS, Operation
 from tests.system.random_user.checks import check_step, rollback_stays
 from tests.system.random_user.team import Team, Transcript
 
+OPERATIONS.update({kind.operation.name: kind.operation for kind in damage.KINDS})
+
 SHORTEST, LONGEST = 8, 20
+PARAMETERS = {"shared_buffers": "32MB", "lock_timeout": "30min"}
 NEVER = "0 0 29 2 *"
 """Schedule of dumps and backup proofs. Their CronJobs must exist, but the steps decide when one runs."""
 
@@ -71,13 +74,19 @@ class Start:
             "kubernetes": {"enable_finalizers": True, **kept},
         }
 
+    @contextlib.contextmanager
+    def platform(self) -> Iterator[LocalkubePlatform]:
+        with contextlib.ExitStack() as running:
+            store = {"etcd_host": running.enter_context(etcd_server()).host} if self.etcd else {}
+            yield running.enter_context(platform(self.configuration() | store))
+
     def spec(self) -> dict[str, Any]:
         return {
             "numberOfInstances": self.members,
             "volume": {"size": "2000Mi"},
-            "users": {ROLE: []},
+            "users": {ROLE: [], "analyst": ["createdb"]},
             "databases": {DATABASE: ROLE},
-            "postgresql": {"version": str(self.version), "parameters": {"shared_buffers": "32MB"}},
+            "postgresql": {"version": str(self.version), "parameters": PARAMETERS},
             "patroni": {"synchronous_mode": self.synchronous_mode},
             "enableConnectionPooler": self.pooler,
             "connectionPooler": {"numberOfInstances": 1},
@@ -109,9 +118,7 @@ class Trial:
         return Start.of(self.seed, False if self.stays_released else self.etcd)
 
     def run(self) -> Trial:
-        with contextlib.ExitStack() as running:
-            store = {"etcd_host": running.enter_context(etcd_server()).host} if self.start.etcd else {}
-            machine = running.enter_context(platform(self.start.configuration() | store))
+        with self.start.platform() as machine:
             try:
                 self._run(machine, self.start)
             except Exception as error:
@@ -125,7 +132,9 @@ class Trial:
         """Describe a failure by the commands that led to it."""
         return f"seed {self.seed}, {self.start}\n{self.transcript.text(output=False)}\nFAILED: {self.failure}"
 
-    def _run(self, machine: LocalkubePlatform, start: Start) -> None:
+    @contextlib.contextmanager
+    def team_on(self, machine: LocalkubePlatform, start: Start) -> Iterator[Team]:
+        """Install pgherd, create the first cluster, and let the application write."""
         cluster = Cluster(machine.api, "acid-shop")
         route = Route(cluster, changes.SECRET_TEMPLATES[0], "-pooler" if start.pooler else "")
         team = Team(machine, Application(route), self.transcript)
@@ -138,6 +147,10 @@ class Trial:
         team.create(cluster, start.spec())
         cluster.wait_settled()
         with contextlib.closing(team), team.application:
+            yield team
+
+    def _run(self, machine: LocalkubePlatform, start: Start) -> None:
+        with self.team_on(machine, start) as team:
             check_step(team)
             for operation in self._operations(team):
                 self._step(team, operation)

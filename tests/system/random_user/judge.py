@@ -1,0 +1,59 @@
+"""Compares the status with the auditor's findings.
+
+Invariant: within two minutes, damage is repaired, or the status names it. Without damage, the status is good.
+"""
+
+from __future__ import annotations
+
+import re
+import time
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from tests.support.host.polling import PATIENCE
+from tests.system.random_user.team import Team
+
+NOTICED_WITHIN = 120
+PAUSE = 2.0
+"""Seconds between two audits. Each one opens about twenty connections."""
+GOOD_IF_FALSE = ("Progressing", "Degraded", "Paused", "Reconciling", "Stalled")
+NOT_JUDGED = ("Responsive", "DiskSpace", "BackupProved", "Dumped")
+"""The first two depend on the machine. The trial does not schedule the jobs of the others."""
+
+
+def complaints(status: Mapping[str, Any]) -> Iterator[str]:
+    """Yield the conditions that are not good, including the unknown ones."""
+    for condition in status.get("conditions", []):
+        kind, reason = condition["type"], condition["reason"]
+        is_good = condition["status"] == str(kind not in GOOD_IF_FALSE)
+        if not is_good and kind not in NOT_JUDGED and reason != "SingleMember":
+            yield f"{kind}={condition['status']} {reason}: {condition['message']}"
+
+
+def _complaints_of(team: Team) -> list[str]:
+    clusters = filter(None, (team.cluster, team.standby))
+    return [complaint for cluster in clusters for complaint in complaints(cluster.resource["status"])]
+
+
+def wait_until_sound(team: Team) -> None:
+    """Require that the auditor finds nothing, and that the status agrees."""
+    deadline = time.monotonic() + PATIENCE
+    while (said := _complaints_of(team)) or team.auditor.finding():
+        assert time.monotonic() < deadline, f"the auditor finds: {team.auditor.finding() or 'nothing'}; status: {said}"
+        time.sleep(PAUSE)
+
+
+def verdict(team: Team, subject: str) -> str:
+    """Wait until the damage is repaired, or a complaint matches ``subject``. Return which, and after how long."""
+    begin = time.monotonic()
+    while True:
+        waited = time.monotonic() - begin
+        said = _complaints_of(team)
+        # Progress only announces a repair.
+        named = [one for one in said if re.search(subject, one) and not one.startswith(("Progressing", "Reconciling"))]
+        if named:
+            return f"named after {waited:.0f} s: {named[0]}"
+        if not (finding := team.auditor.finding()):
+            return f"repaired after {waited:.0f} s"
+        assert waited < NOTICED_WITHIN, f"the status does not name this: {finding}; it says: {said or 'all is well'}"
+        time.sleep(PAUSE)
