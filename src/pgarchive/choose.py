@@ -241,7 +241,7 @@ def _obstacle(contents: Contents, timeline: Timeline, runs: Sequence[Run], backu
     elif contents.is_cut_off(timeline, run):
         # Recovery to the end must not stop at a gap, which would silently lose later commits.
         file = str(run.missing)
-    elif target.timeline is None and (history := contents.lost_history(timeline)):
+    elif target.timeline is None and (history := contents.lost_history(timeline, backup)):
         file = history
     elif target.is_limited:
         file = str(run.missing)

@@ -217,10 +217,11 @@ class Contents:
         timelines = {number: one for number, one in self.timelines.items() if number <= timeline}
         return replace(self, backups=backups, timelines=timelines)
 
-    def lost_history(self, timeline: Timeline) -> str:
-        """Return the history file without which recovery cannot follow a later promotion, or ''."""
+    def lost_history(self, timeline: Timeline, after: Backup) -> str:
+        """Return the history file without which recovery cannot follow a promotion after that backup, or ''."""
         named = {int(name[:8], 16) for name in (*self.tails, *self.unreadable) if is_wal_file(name)}
-        known = {backup.timeline for backup in self.backups}.union(*(one.numbers for one in self.timelines.values()))
+        known = {backup.timeline for backup in self.backups if backup.finished < after.finished}
+        known.update(*(one.numbers for one in self.timelines.values()))
         for number in range(timeline.number + RELATED, timeline.number, -1):
             if number not in known and (number in named or self.index.numbers(number, 0, None)):
                 return history_file(number)

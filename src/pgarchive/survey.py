@@ -25,6 +25,7 @@ from pgarchive.names import WAL_DIRECTORY, BackupName, Segment, Timeline
 from pgarchive.sentinel import Backup
 from pgarchive.store import StoredObject
 from pgarchive.wal_reader import UnreadableWal, WalReader
+from pgarchive.wal_records import Kind
 
 SAMPLES = 8
 """WAL files between two backups whose key is checked. Keys change rarely, and a backup follows each change."""
@@ -203,8 +204,20 @@ def with_ends(archive: Archive, contents: Contents, timeline: int | None = None)
 
 
 def _end(reader: WalReader, newest: Backup) -> datetime:
-    first = newest.start_lsn // reader.contents.segment_size
+    """Return the latest time in the WAL.
+
+    A checkpoint has the second of its start, so commits before its record can be later. Those before the third-last
+    checkpoint cannot, which limits the search during a long transaction.
+    """
+    first, latest = newest.start_lsn // reader.contents.segment_size, newest.finished
+    checkpoints, is_exact = set[datetime](), False
     for number in reversed(range(first, reader.run.numbers.stop)):
-        if latest := max((mark.time for mark in reader.marks(number)), default=None):
-            return max(latest, newest.finished)
-    return newest.finished
+        for mark in reader.marks(number):
+            latest = max(latest, mark.time)
+            if mark.kind is Kind.CHECKPOINT:
+                checkpoints.add(mark.time)
+            else:
+                is_exact = True
+        if is_exact or len(checkpoints) > 2:
+            break
+    return latest

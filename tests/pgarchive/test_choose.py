@@ -212,3 +212,11 @@ def test_a_window_names_the_file_that_is_missing_before_later_ones() -> None:
     (whole,) = all_windows(WHOLE)
     (broken,) = all_windows(contents([FIRST], [*range(5, 15), *range(16, 20)]))
     assert (whole.missing, broken.missing) == ("", "00000001000000000000000F")
+
+
+def test_a_lost_history_file_is_named() -> None:
+    without_backup = contents([full_backup(10)], range(10, 20), {2: range(20, 40)})
+    with_backup = contents([full_backup(10), full_backup(30, timeline=2)], range(10, 20), {2: range(20, 40)})
+    assert "00000002.history" in str(choose(without_backup, Target()))
+    assert "00000002.history" in str(choose(with_backup, Target(time=time_of(25))))
+    assert isinstance(choose(with_backup, Target()), Choice)

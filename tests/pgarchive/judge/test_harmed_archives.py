@@ -177,3 +177,15 @@ def test_wal_of_the_old_primary_replaces_that_of_its_successor(intact, copy, is_
     choice, state = restored(variables, Target(time=None if is_to_end else last.time - TICK), copy)
     expected = lost if is_to_end else earlier
     assert (choice.last_commit, state) == (expected.time, expected.state)
+
+
+def test_the_range_ends_with_the_last_commit_wherever_the_archive_ends(intact):
+    """A later segment may have only a checkpoint, whose time is earlier."""
+    recording, variables = intact
+    archive, kept = open_archive(variables), rf"wal_005/00000001|.*{recording.backups[0].name}"
+    deleted = {name for name in recording.keys if not re.match(kept, name)}
+    for name in sorted((name for name in recording.keys.keys() - deleted if "wal_005" in name), reverse=True):
+        archive.store.delete(deleted := deleted | {name})
+        last = Judge(recording, deleted).newest_stored()
+        if last.time > recording.backups[0].finished:
+            assert all_windows(survey(archive, read_contents(archive)))[-1].end >= last.time
