@@ -13,6 +13,7 @@ from pgherd.api.configuration.compat import displayed
 from pgherd.api.configuration.crd_form import default_configuration
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.configuration.options import all_options, value_of
+from pgherd.columns import UNPROCESSED
 from pgherd.facts.differences import compare
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.view import fields
@@ -52,7 +53,7 @@ def causes_of(ledger: Ledger, resource: PostgresqlResource, plan: Plan, news: Ne
     if is_changed(ledger, resource):
         changes = compare("postgresql", {"spec": ledger.spec}, {"spec": visible(fields(resource.spec))})
         causes.append(Cause(Origin.MANIFEST, changes, *news.writer, note="" if changes else NOT_SHOWN))
-    elif not ledger.entries and not msgspec.json.decode(resource.status):
+    elif not ledger.entries and msgspec.json.decode(resource.status) in (None, "", {}, UNPROCESSED):
         created = resource.metadata.creation_timestamp
         causes.append(Cause(Origin.CREATION, at=datetime.fromisoformat(created) if created else None))
     if news.first and ledger.settings and (changes := compare("", ledger.settings, news.settings)):

@@ -7,6 +7,7 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
+from pgherd.columns import UNPROCESSED
 from pgherd.facts.key import Key
 from pgherd.facts.metadata import Metadata
 from pgherd.facts.postgresql import PostgresqlResource
@@ -56,6 +57,8 @@ def test_values_that_may_be_secrets_are_neither_stored_nor_shown() -> None:
 def test_only_a_new_cluster_is_recorded_as_created() -> None:
     new, running = resource(1), msgspec.structs.replace(resource(1), status=msgspec.Raw(b'"Running"'))
     assert [cause.origin for cause in causes_of(Ledger(), new, NOTHING, News())] == [Origin.CREATION]
+    defaulted = msgspec.structs.replace(new, status=msgspec.Raw(msgspec.json.encode(UNPROCESSED)))
+    assert causes_of(Ledger(), defaulted, NOTHING, News()) == causes_of(Ledger(), new, NOTHING, News())
     assert causes_of(Ledger(), running, NOTHING, News()) == ()
 
 
