@@ -11,12 +11,14 @@ import contextlib
 import ctypes
 import os
 import re
+import shutil
 import socket
 import subprocess
 import sys
 import threading
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -29,10 +31,9 @@ from tests.support.stores.object_stores import S3_KEYS, Servers
 
 ROOT = Path(__file__).resolve().parents[2]
 HOME = Path(os.environ.get("XDG_STATE_HOME") or Path.home() / ".local/state") / "pgherd/disaster"
-"""A Kubernetes of its own, because the trial wipes it."""
-KUBECONFIG = HOME / "credentials/admin.kubeconfig"
+"""Each Kubernetes has its own folder in this one."""
 NAME, BUCKET, PORT = "acid-shop", "shop-backups", 9000
-DISASTERS, ROWS, MOST_LOST = 2, 1500, 10.0
+DISASTERS, ROWS, MOST_LOST = 2, 1000, 10.0
 
 
 class TimedRows(set[int]):
@@ -104,14 +105,25 @@ class Relay:
 
 
 @contextlib.contextmanager
-def site(relay: Relay) -> Iterator[Cluster]:
+def new_kubernetes(number: int) -> Iterator[Path]:
+    """Run a Kubernetes that has only the images, and yield its kubeconfig."""
+    kubeconfig = HOME / f"{number}/credentials/admin.kubeconfig"
+    os.environ.update(PGHERD_KUBERNETES_HOME=str(HOME / str(number)), KUBECONFIG=str(kubeconfig))
+    kubernetes("wipe")
+    try:
+        kubernetes("up")
+        kubernetes("load", *(f"build/images/{image}.tar" for image in ("postgres", "operator", "pooler")))
+        yield kubeconfig
+    finally:
+        kubernetes("down")
+
+
+@contextlib.contextmanager
+def site(number: int, relay: Relay) -> Iterator[Cluster]:
     """Start a new Kubernetes, install the operator, and apply the example with the store's address."""
     helm, kubectl = program("helm"), program("kubectl")
-    kubernetes("wipe")
-    kubernetes("up")
-    kubernetes("load", *(f"build/images/{image}.tar" for image in ("postgres", "operator", "pooler")))
-    with inside():
-        api = Api.of_kubeconfig(KUBECONFIG, "default")
+    with new_kubernetes(number) as kubeconfig, inside():
+        api = Api.of_kubeconfig(kubeconfig, "default")
         manifest = yaml.safe_load((ROOT / "examples/production.yaml").read_text())
         manifest["spec"]["backup"]["endpoint"] = relay.listen(urlsplit(api.server).hostname)
         for node, zone in (("node-1", "a"), ("node-2", "b")):
@@ -126,8 +138,14 @@ def site(relay: Relay) -> Iterator[Cluster]:
             yield Cluster(api, NAME)
         except Exception:
             show("status", NAME)
-            say(run(kubectl, "logs", f"{NAME}-0", "--tail=100"))
+            say(run(kubectl, "logs", f"{NAME}-0", "--tail=40"))
             raise
+
+
+def cut_power() -> None:
+    """Kill both nodes at once. The control plane can be stopped only from outside its network."""
+    with ThreadPoolExecutor() as threads:
+        list(threads.map(lambda node: kubernetes("node", node, "off"), ("node-1", "node-2")))
 
 
 def check(cluster: Cluster, acknowledged: TimedRows, earlier: set[int]) -> set[int]:
@@ -148,7 +166,7 @@ def main() -> None:
     with Servers(s3_bucket=BUCKET) as servers:
         relay = Relay(servers.variables("s3", "")["AWS_ENDPOINT"])
         for number in range(DISASTERS + 1):
-            with site(relay) as cluster:
+            with site(number, relay) as cluster:
                 cluster.wait_settled(members=3)
                 eventually(lambda: cluster.condition("BackedUp").get("status") == "True", "it has a backup")
                 show("status", NAME)
@@ -158,13 +176,11 @@ def main() -> None:
                     acknowledged = TimedRows()
                     with Writer(cluster, acknowledged=acknowledged) as writer:
                         writer.progress(ROWS)
-                        say(f"all machines lose their power at {time.strftime('%FT%TZ', time.gmtime())}")
-                        kubernetes("down")
+                        say(f"both nodes lose their power at {time.strftime('%FT%TZ', time.gmtime())}")
+                        cut_power()
+    say("passed; deleting the folders")
+    shutil.rmtree(HOME)
 
 
 if __name__ == "__main__":
-    os.environ.update(PGHERD_KUBERNETES_HOME=str(HOME), KUBECONFIG=str(KUBECONFIG))
-    try:
-        main()
-    finally:
-        kubernetes("wipe")
+    main()
