@@ -160,10 +160,11 @@ groups:
 
   - record: pgherd:symptom
     labels: {alertname: PostgresStateUnknown}
-    # Known causes have their own alerts. SurvivesZoneLoss stays unknown on nodes without zones.
+    # Known causes have their own alerts. SurvivesZoneLoss stays unknown on nodes without zones, and ReplicationSlots
+    # without enable_database_access.
     expr: |
       count without (condition, status, reason) (
-        pgherd_cluster_problem_timestamp_seconds{status="Unknown", reason="Unknown", condition!="SurvivesZoneLoss"}
+        pgherd_cluster_problem_timestamp_seconds{reason="Unknown", condition!~"SurvivesZoneLoss|ReplicationSlots"}
         or pgherd_cluster_unobserved
       )
       unless on (cluster, namespace, postgresql) (

@@ -407,7 +407,11 @@ QUIET: Mapping[str, Series] = {
         own("members_ready"): "0x20 stale",
         own("deleting"): "_ 1x19 stale",
     },
-    "one whose image cannot check everything": {problem("InSync", "Unknown", "NotChecked"): "0x70"},
+    "one in which not everything can be checked": {
+        problem("InSync", "Unknown", "NotChecked"): "0x70",
+        problem("ReplicationSlots", "Unknown", "Unknown"): "0x70",
+        problem("SurvivesZoneLoss", "Unknown", "Unknown"): "0x70",
+    },
     "one that recovered while no operator reported": handed_over(NO_PRIMARY, {}),
     "the queue of a standby operator": {WAITING.replace(OPERATOR, OTHER): "0+60x70"},
     "one that waits for its maintenance window": {condition("InSync"): "0x70", condition("Reconciling"): "1x70"},
