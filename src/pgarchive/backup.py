@@ -15,7 +15,7 @@ from datetime import UTC, datetime, timedelta
 from itertools import count
 from pathlib import Path
 
-from pgarchive import full, incremental, restart_point, server
+from pgarchive import backup_tail, full, incremental, restart_point, server
 from pgarchive.archive import Archive, backups
 from pgarchive.archiver.standby import recall_wal
 from pgarchive.archiver.wal_directory import WalDirectory
@@ -106,21 +106,27 @@ def back_up(archive: Archive, data: Path, conninfo: str, policy: Policy) -> Back
         logger.error("%s has corrupt pages: %s", backup.name, ", ".join(backup.corrupt_pages))
     logger.info("%s: %d bytes, %d in the archive", backup.name, backup.uncompressed_size, backup.compressed_size)
     if identity.in_recovery:
-        # This covers an increment, and a segment that was being dropped when a full backup began.
-        first = Segment.parse(BackupName.parse(backup.name).start, identity.segment_size)
-        received = backup.finish_lsn - 1
-        # The backup is stored, even if the server has stopped since.
-        with suppress(ServerError), server.connect(conninfo) as connection:
-            received = server.received(connection)
-        recall_wal(archive.wal, WalDirectory(data, ""), first, received)
-    if identity.in_recovery and policy.primary:
-        try:
-            server.switch_wal(policy.primary)
-        except ServerError as error:
-            # The primary may have changed. The backup is stored, and its last WAL file will follow.
-            logger.warning("%s", error)
+        _supply_wal(archive, data, conninfo, policy.primary, backup, identity.segment_size)
     await_wal(archive, backup, identity.segment_size, policy.wait)
     return backup
+
+
+def _supply_wal(archive: Archive, data: Path, conninfo: str, leader: str, backup: Backup, segment_size: int) -> None:
+    """Get the WAL of a standby's backup on its way. The backup is stored, even if a server has stopped since."""
+    first = Segment.parse(BackupName.parse(backup.name).start, segment_size)
+    received = 0
+    with suppress(ServerError), server.connect(conninfo) as connection:
+        received = server.received(connection)
+    try:
+        if leader and not server.switch_wal(leader) and received:
+            backup_tail.send(archive.wal, data, backup, received, segment_size)
+            # A tail counts only after a complete segment.
+            first = first.plus(-1) if received < first.end else first
+    except ServerError as error:
+        # The primary may have changed. The last WAL file will follow.
+        logger.warning("%s", error)
+    # This covers an increment, and a segment that was being dropped when a full backup began.
+    recall_wal(archive.wal, WalDirectory(data, ""), first, received or backup.finish_lsn - 1)
 
 
 def _renew_restart_point(
@@ -187,6 +193,8 @@ def await_wal(archive: Archive, backup: Backup, segment_size: int, seconds: floa
     timeline = Timeline(BackupName.parse(backup.name).timeline)
     for segment in timeline.segments(backup.start_lsn, backup.finish_lsn, segment_size):
         while not any(archive.wal.has(str(copy)) for copy in _copies(archive, backup, segment)):
+            if backup.finish_lsn < segment.end and backup_tail.is_stored(archive.wal, backup, segment):
+                return
             if time.monotonic() > deadline:
                 raise NotArchived(
                     f"{backup.name} is stored, but cannot be restored before the WAL file {segment} is archived,"

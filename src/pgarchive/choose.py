@@ -210,7 +210,8 @@ def _on(contents: Contents, timeline: Timeline, backups: Iterable[Backup], targe
     runs, last_resort = contents.runs(timeline), None
     avoided: dict[str, None] = {}
     gap = ""
-    for backup in sorted(candidates, key=lambda backup: (backup.finish_lsn, backup.finished), reverse=True):
+    candidates.sort(key=lambda one: (not contents.ends_in_tail(one, runs), one.finish_lsn, one.finished), reverse=True)
+    for backup in candidates:
         chain, doubt = contents.chain(backup), contents.doubt_of(backup)
         if chain is None:
             avoided[contents.flaw_of(backup)] = None
@@ -271,6 +272,7 @@ def windows(contents: Contents, timeline: Timeline) -> Sequence[Window]:
             run
             and run not in found
             and contents.chain(backup)
+            and not contents.is_damaged(backup)
             and timeline.includes(backup.timeline, backup.finish_lsn)
         ):
             end = max(run.ends, backup.finished)

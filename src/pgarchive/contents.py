@@ -32,6 +32,10 @@ class Tail:
     length: int
     covers: datetime
 
+    def completes(self, backup: Backup, segment: Segment) -> bool:
+        """True if it has the end of the backup. The length alone does not tell, because the last page may grow."""
+        return backup.finish_lsn <= segment.start + self.length and backup.finished <= self.covers
+
 
 @dataclass(frozen=True)
 class Run:
@@ -93,6 +97,8 @@ class Contents:
     """The problem of each backup that cannot be restored."""
     doubts: Mapping[str, str] = field(default_factory=dict)
     """The problem of each backup whose data is corrupt. It is still better than none."""
+    damaged: frozenset[str] = frozenset()
+    """Those of the backups in doubt whose download has failed. They are in no recovery window."""
     denied: frozenset[str] = frozenset()
     """Those of the problems above that are the store's refusals, and no damage."""
     earlier_key: frozenset[str] = frozenset()
@@ -158,20 +164,24 @@ class Contents:
 
     def chain(self, backup: Backup) -> tuple[Backup, ...] | None:
         """Return the backups needed to restore this one, the full backup first; None if one is missing or flawed."""
-        return None if self.flaw_of(backup) else self._links(backup)
+        return None if self.flaw_of(backup) else self.links(backup)
 
     def flaw_of(self, backup: Backup) -> str:
         """Return why the backup's chain cannot be restored, or ''."""
-        links = self._links(backup)
+        links = self.links(backup)
         if gone := links[0].parent:
             return self.unreadable.get(gone.name, f"the archive lacks {gone.name}, on which {backup.name} is based")
         return next((self.flaws[link.name] for link in links if link.name in self.flaws), "")
 
     def doubt_of(self, backup: Backup) -> str:
         """Return why the data in the backup's chain is in doubt, or ''."""
-        return next((self.doubts[link.name] for link in self._links(backup) if link.name in self.doubts), "")
+        return next((self.doubts[link.name] for link in self.links(backup) if link.name in self.doubts), "")
 
-    def _links(self, backup: Backup) -> tuple[Backup, ...]:
+    def is_damaged(self, backup: Backup) -> bool:
+        """True if a download has found damage in the backup's chain."""
+        return any(link.name in self.damaged for link in self.links(backup))
+
+    def links(self, backup: Backup) -> tuple[Backup, ...]:
         """Return as much of the chain as is listed, oldest first."""
         links = {backup.name: backup}
         while (parent := backup.parent) and parent.name in self.by_name and parent.name not in links:
@@ -244,7 +254,15 @@ class Contents:
             max(backup.start_lsn, backup.finish_lsn - 1) // self.segment_size,
         )
         position = bisect_right(runs, first, key=lambda run: run.first.number) - 1
-        return runs[position] if position >= 0 and runs[position].last.number >= last else None
+        if position < 0:
+            return None
+        run = runs[position]
+        return run if run.last.number >= last or (run.tail and run.tail.completes(backup, run.missing)) else None
+
+    def ends_in_tail(self, backup: Backup, runs: Sequence[Run]) -> bool:
+        """True if only a recovery that reads tails makes this backup consistent."""
+        run = self.run_of(backup, runs)
+        return run is not None and backup.finish_lsn > run.last.end
 
 
 def segment_size_of(backups: Sequence[Backup]) -> int:

@@ -47,6 +47,10 @@ Content = Callable[[list[Packed]], Iterator[Piece]]
 """Generates a tar archive and appends its files to the given list."""
 
 
+class NoNewCheckpoint(AlreadyStored):
+    """A complete backup starts in the same WAL file."""
+
+
 class Draft:
     """``part`` may be called by several threads. Leaving the ``with`` block before ``complete`` removes all of it."""
 
@@ -64,7 +68,7 @@ class Draft:
 
     def __enter__(self) -> Self:
         if self._archive.store.stat(self.name.sentinel):
-            raise AlreadyStored(
+            raise NoNewCheckpoint(
                 f"{self.name} is in the archive already, and the server has made no checkpoint since:"
                 " a new backup would start at the same place"
             )

@@ -6,7 +6,7 @@ import logging
 from dataclasses import replace
 from pathlib import Path
 
-from pgarchive import recovery
+from pgarchive import damage, recovery
 from pgarchive import restore as unpacking
 from pgarchive.archive import Archive
 from pgarchive.choose import Impossible, Target
@@ -32,6 +32,8 @@ def restore(
             unpacking.restore(archive, choice.chain, data, options)
         except unpacking.DamagedBackup as error:
             logger.warning("%s", error)
+            if options.records_damage:
+                damage.record(archive, error.backup, str(error))
             surveyed = surveyed or survey(archive, contents, target.timeline)
             surveyed = replace(surveyed, flaws={**surveyed.flaws, error.backup: str(error)})
             other = find_in_surveyed(archive, surveyed, target)
@@ -44,8 +46,8 @@ def restore(
             return answer
 
 
-def _require_same_tablespaces(first: Answer, second: Answer, damage: Damaged) -> None:
+def _require_same_tablespaces(first: Answer, second: Answer, error: Damaged) -> None:
     """Raise Damaged if the older backup would write to a directory that the caller has not seen."""
     known, older = (choice.chain[-1] for choice, _ in (first, second))
     if not set(older.tablespaces) <= set(known.tablespaces):
-        raise Damaged(f"{damage}. To fix: name the backup {older.name}, which has other tablespaces")
+        raise Damaged(f"{error}. To fix: name the backup {older.name}, which has other tablespaces")

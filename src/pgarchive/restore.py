@@ -96,6 +96,8 @@ class Options:
     sync: bool = True
     memory: Memory = CONTAINER
     before_write: Callable[[int], None] = field(default=lambda _: None)
+    records_damage: bool = False
+    """Lets :mod:`pgarchive.fallback` write to the archive. A copy of another cluster only reads."""
 
 
 @dataclass(frozen=True)

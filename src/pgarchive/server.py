@@ -117,10 +117,10 @@ def size(connection: psycopg.Connection[tuple[object, ...]]) -> int:
 
 
 @refusal("cannot switch the WAL file on the primary")
-def switch_wal(conninfo: str) -> None:
-    """Let a primary begin a new segment, so that the last one is archived. Raises ServerError."""
+def switch_wal(conninfo: str) -> bool:
+    """Let a primary begin a new segment, so that the last one is archived. False for a standby. Raises ServerError."""
     with connect(conninfo) as connection:
-        connection.execute("SELECT pg_switch_wal()")
+        return bool(connection.execute("SELECT pg_switch_wal() WHERE NOT pg_is_in_recovery()").fetchone())
 
 
 @refusal("cannot read the received position")

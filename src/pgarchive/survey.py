@@ -15,7 +15,7 @@ from datetime import datetime
 from functools import cache, partial
 from itertools import pairwise
 
-from pgarchive import proof
+from pgarchive import damage, proof
 from pgarchive.archive import REQUESTS_AT_ONCE, Archive
 from pgarchive.contents import Contents, Run
 from pgarchive.encryption import HEAD
@@ -39,6 +39,7 @@ class _Finding:
     doubt: str = ""
     key: str = ""
     lists_files: bool = True
+    is_damaged: bool = False
 
 
 def survey(archive: Archive, contents: Contents, timeline: int | None = None) -> Contents:
@@ -68,6 +69,7 @@ def survey_backups(archive: Archive, contents: Contents) -> Contents:
         flaws=flaws,
         denied=_denied(one.flaw for one in found.values()),
         doubts={name: one.doubt for name, one in found.items() if one.doubt},
+        damaged=frozenset(name for name, one in found.items() if one.is_damaged),
         earlier_key=frozenset(name for name, one in found.items() if one.key not in ("", archive.codec.fingerprint)),
     )
 
@@ -89,7 +91,9 @@ def _examine(archive: Archive, backup: Backup) -> _Finding:
     doubt = _failed_proof(archive, backup) if proof.DOCUMENT in objects else ""
     if backup.corrupt_pages:
         doubt = f"{backup.name} has corrupt pages: {', '.join(backup.corrupt_pages)}"
-    return _Finding(doubt=doubt, key=key, lists_files=backup.version < 2 or "files_metadata.json" in objects)
+    recorded = damage.read(archive, backup.name, objects.values()) if damage.DOCUMENT in objects else ""
+    lists_files = backup.version < 2 or "files_metadata.json" in objects
+    return _Finding(doubt=recorded or doubt, key=key, lists_files=lists_files, is_damaged=bool(recorded))
 
 
 def _require_parts(archive: Archive, backup: Backup, parts: Sequence[StoredObject], *, is_ours: bool) -> None:

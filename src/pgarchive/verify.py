@@ -13,7 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from google_crc32c import extend as crc32c
 
-from pgarchive import increment, incremental, manifest, tar
+from pgarchive import damage, increment, incremental, manifest, tar
 from pgarchive.archive import Archive
 from pgarchive.contents import Contents
 from pgarchive.data_directory import CONTROL, is_left_out
@@ -25,8 +25,14 @@ from pgarchive.survey import survey_backups
 
 
 def problems(archive: Archive, contents: Contents, backup: Backup, threads: int) -> Sequence[str]:
-    """Return one sentence for each problem that would prevent a restore. Raises Unavailable."""
-    return [*_around(archive, contents, backup), *_inside(archive, backup, threads)]
+    """Return one sentence for each problem that would prevent a restore. Raises Unavailable.
+
+    Damage that no survey would show is recorded. A missing key is none.
+    """
+    inside = list(_inside(archive, backup, threads))
+    if not survey_backups(archive, Contents((backup,))).flaws:
+        damage.record(archive, backup.name, next(iter(inside), ""))
+    return [*_around(archive, contents, backup), *inside]
 
 
 def _around(archive: Archive, contents: Contents, backup: Backup) -> Iterator[str]:
@@ -38,6 +44,8 @@ def _around(archive: Archive, contents: Contents, backup: Backup) -> Iterator[st
         yield from survey_backups(archive, Contents(chain[:-1])).flaws.values()
     yield from (f"{backup.name}: corrupt on the server: {page}" for page in backup.corrupt_pages)
     timeline = contents.timeline(backup.timeline)
+    if contents.run_of(backup, contents.runs(timeline)):
+        return
     for segment in timeline.segments(backup.start_lsn, backup.finish_lsn, contents.segment_size):
         if segment not in contents.segments:
             yield f"{backup.name}: the WAL file {segment} is not in the archive"

@@ -203,6 +203,10 @@ class WalArchive:
             raise Unavailable(f"{self} did not answer within {seconds:.0f} s") from None
 
     @property
+    def store(self) -> Store:
+        return self._store
+
+    @property
     def guard(self) -> Guard | None:
         """The check of the archive's owner; None outside a cluster."""
         return self._store.guard if isinstance(self._store, GuardedStore) else None

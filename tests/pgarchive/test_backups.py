@@ -16,6 +16,7 @@ import pytest
 
 from pgarchive import backup, full, recovery, restore, sentinel, server, tar
 from pgarchive.archive import Archive, open_archive, read_contents
+from pgarchive.archiver.recovery import fetching
 from pgarchive.archiver.standby import is_settled
 from pgarchive.archiver.wal_directory import WalDirectory
 from pgarchive.backup import NotArchived
@@ -327,6 +328,36 @@ def test_a_standby_with_its_own_archive_supplies_the_wal_of_its_first_backup(is_
             with copy.running() as connection:
                 copy.recovered()
                 assert connection.execute("SELECT to_regclass('event') IS NULL").fetchone() == (is_idle,)
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("starts_in_tail", [False, pytest.param(True, marks=pytest.mark.long)])
+def test_the_backup_of_a_standby_cluster_does_not_wait_for_a_quiet_source(starts_in_tail: bool) -> None:
+    with source(17) as original, place(17) as standby, place(17) as copy:
+        primary, archive = original.database, original.archive
+        with primary.running() as writer:
+            copied = standby.program("pg_basebackup", "-D", standby.data, "-d", primary.conninfo, "-R", "-c", "fast")
+            assert copied.returncode == 0, copied.stderr
+            with standby.running(wal_keep_size="128MB") as reader:
+                writer.execute("CREATE TABLE event AS SELECT 42 AS n")
+                if starts_in_tail:
+                    writer.execute("CHECKPOINT")
+                standby.replayed(writer)
+                archive.wal.push(standby.data / "pg_wal" / WalDirectory(standby.data, "").segments()[0])
+                reader.execute("CHECKPOINT")
+                policy = replace(FULL, primary=standby.conninfo, wait=0)
+                made = backup.back_up(archive, standby.data, standby.conninfo, policy)
+
+        contents = read_contents(archive)
+        assert contents.tails
+        assert problems(archive, contents, made, 1) == []
+        choice, limit = find(archive, contents, Target(time=made.finished))
+        restore.restore(archive, choice.chain, copy.data, restore.Options(sync=False))
+        with fetching({"WALG_FILE_PREFIX": str(original.root)}, copy.data) as command:
+            recovery.write(copy.data, recovery.settings(choice, limit, command))
+            with copy.running() as connection:
+                copy.recovered()
+                assert connection.execute("TABLE event").fetchall() == [(42,)]
 
 
 def test_a_backup_that_spans_two_timelines_is_refused() -> None:

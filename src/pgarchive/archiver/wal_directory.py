@@ -61,6 +61,17 @@ class WalDirectory:
                 found = segment
         return found
 
+    def first_unarchived(self, size: int) -> Segment | None:
+        """Return the segment before which PostgreSQL regards all as archived, or None if that is unknown."""
+        # In this order, a segment that is completed in between is not missed.
+        current, waiting = self.current(), self.waiting()
+        if name := next(filter(is_segment, waiting), None):
+            return Segment.parse(name, size)
+        if current:
+            return current
+        last = next(filter(self.is_acknowledged, reversed(self.segments())), None)
+        return Segment.parse(last, size).plus(1) if last else None
+
     def timeline(self, number: int) -> Timeline:
         """Return a timeline with the history that this server has of it."""
         history = self.path / history_file(number)

@@ -65,6 +65,7 @@ def fetch(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
 def archiver(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
     """Run until SIGTERM. No cleanup is needed, because PostgreSQL retries interrupted uploads."""
     from pgarchive.archiver.archived_until import forget_other_archives
+    from pgarchive.archiver.chain_watch import ChainWatch
     from pgarchive.archiver.disk import Volume
     from pgarchive.archiver.server import Server, watch
     from pgarchive.archiver.service import Service
@@ -80,5 +81,6 @@ def archiver(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
         logger.info("archiving for %s", options.data)
         watch(service)
         threading.Thread(target=tails.run, daemon=True, name="tails").start()
+        threading.Thread(target=ChainWatch(options.data, archive).run, daemon=True, name="chain").start()
         server.serve_forever()
     return 0

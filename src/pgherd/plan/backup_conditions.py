@@ -106,6 +106,8 @@ def _sound_backups(archive: Archive) -> DerivedCondition:
         return DerivedCondition(kind, False, Reason.BACKUP_FAILED, message)
     if not restorable:
         return DerivedCondition(kind, False, Reason.NO_BACKUP, "the first base backup is not finished")
+    if archive.problem and archive.unconfirmed:
+        return DerivedCondition(kind, None, Reason.UNKNOWN, f"the backups cannot be checked: {archive.problem}")
     if archive.overdue:
         return DerivedCondition(kind, None, Reason.UNKNOWN, "no member has checked the backups recently")
     message = f"{restorable}; the newest base backup is from {archive.backup}"
@@ -145,7 +147,7 @@ def proof_conditions(observed: Observed, previous: StoredStatus) -> Sequence[Der
             message = f"the base backup of {archive.backup} was restored and verified"
             return (DerivedCondition(kind, True, Reason.PROVED, message),)
         if not job.status.active:
-            problem = "the restore test of the newest base backup failed or could not run"
+            problem = f"the restore test of the base backup of {archive.backup} failed or could not run"
             message = f"{problem}; see pgherd backups {observed.key.name}"
             return (DerivedCondition(kind, False, Reason.NOT_PROVED, message),)
     return [

@@ -79,7 +79,9 @@ def of_this_pod(layout: VolumeLayout) -> list[Helper]:
 def _base_backup(layout: VolumeLayout, variables: Path) -> list[str]:
     """Due on schedule, or after the archiver, a user or a switch of the data has written its file."""
     next_run = supervision.next_run_file(variables)
-    if not _claim_run(next_run, layout.backup_needed, layout.backup_request, layout.data / HISTORY):
+    if not _claim_run(
+        next_run, layout.check_needed, layout.backup_needed, layout.backup_request, layout.data / HISTORY
+    ):
         return []
     return [POD, "base-backup", "--environment", str(variables), "--next", str(next_run)]
 

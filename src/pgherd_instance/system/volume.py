@@ -135,6 +135,11 @@ class VolumeLayout:
         return self.archiver / "backup-wanted"
 
     @property
+    def check_needed(self) -> Path:
+        """The file with which the archiver requests a check of the backups."""
+        return self.archiver / "check-wanted"
+
+    @property
     def backup_request(self) -> Path:
         """The file with the name of a user's pending backup request."""
         return self.archiver / "backup-requested"

@@ -91,6 +91,13 @@ def test_backups_with_corrupt_pages_or_without_a_recent_check_are_not_good() -> 
     assert archive_conditions(overdue, REPLICA.but(tags={"archive": BACKUPS}))["BackedUp"].startswith("True")
 
 
+def test_backups_in_a_store_that_refuses_the_leader_are_unknown() -> None:
+    refused = LEADER.but(tags={"archive": {**BACKUPS, **DEAD, "unconfirmed": True}})
+    assert archive_conditions(refused, REPLICA.but(tags={"archive": BACKUPS}))["BackedUp"] == (
+        "Unknown Unknown: the backups cannot be checked: the store does not answer"
+    )
+
+
 def test_a_member_that_saw_a_backup_without_its_wal_does_not_hide_it() -> None:
     early, later = LEADER.but(tags={"archive": {"backup": BACKUPS["backup"]}}), REPLICA.but(tags={"archive": BACKUPS})
     assert archive_conditions(early, later)["BackedUp"].startswith("True Restorable")
@@ -161,7 +168,7 @@ def test_the_result_of_the_last_test_restore() -> None:
     assert told(proved(running, backup=for_later, previous=healthy))["BackupProved"] == told(healthy)["BackupProved"]
     assert "BackupProved" not in told(proved(running))
     assert told(proved({**tried, "lastSuccessfulTime": "2026-03-01T05:04:00Z"}))["BackupProved"] == (
-        "False NotProved: the restore test of the newest base backup failed or could not run; "
+        "False NotProved: the restore test of the base backup of 2026-03-02T01:00:09Z failed or could not run; "
         "see pgherd backups acid-demo"
     )
 

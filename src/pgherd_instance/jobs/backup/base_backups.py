@@ -2,8 +2,8 @@
 
 In every pod, the supervisor starts this program at the time that its last run scheduled. The program keeps no other
 state: a backup is due if the archive has none since the last scheduled time. This also covers new clusters and
-scheduled times at which no pod was running. It runs at least every hour, and the leader takes a full backup if
-the newest one no longer restores the cluster (``soundness``).
+scheduled times at which no pod was running. It runs at least every hour, and when the archiver notices a change.
+The leader takes a full backup if the newest one no longer restores the cluster (``soundness``).
 Each run also uploads the switches that its data has recorded, so that a rollback never waits for the archive.
 
 One member takes the backup. To spare the primary, this is a replica with little lag. Asynchronous replicas come first
@@ -38,6 +38,7 @@ from pgarchive.archive import Archive, open_archive, read_contents
 from pgarchive.archiver.disk import request_backup
 from pgarchive.backup import NotArchived
 from pgarchive.contents import Contents
+from pgarchive.draft import NoNewCheckpoint
 from pgarchive.errors import ArchiveError, ConfigurationError, Refused
 from pgarchive.names import BACKUP_DIRECTORY, SENTINEL_SUFFIX
 from pgarchive.ownership.guard import NotOwner, require_owner
@@ -114,6 +115,9 @@ def main(arguments: Sequence[str]) -> int:
         data = connection.data()
         request = archive_status.requested(data)
         waiting = {""}
+        layout = VolumeLayout(data)
+        if options.next:
+            layout.check_needed.unlink(missing_ok=True)
         try:
             next_check = run(environment.enter(options.environment), now=options.now, request=request)
             status = 0
@@ -130,8 +134,9 @@ def main(arguments: Sequence[str]) -> int:
             if is_interrupted or isinstance(error, NotOwner):
                 next_check = datetime.now(UTC) + SOON
             archive_status.record_failure(data, error, request)
-        if archive_status.requested(data) not in waiting or (status == 0 and VolumeLayout(data).backup_needed.exists()):
-            # A request that arrived during this backup needs another one.
+        is_needed = layout.check_needed.exists() or (status == 0 and layout.backup_needed.exists())
+        if is_needed or archive_status.requested(data) not in waiting:
+            # A request that arrived during this run needs another one.
             next_check = datetime.now(UTC)
         if options.next:
             note.truncate(0)
@@ -151,7 +156,9 @@ def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> dateti
     settings = settings_of(variables)
     switches.upload(archive.stores, history.read(data))
     released.upload_rollbacks(data, partial(switches.upload_unrecorded, archive.store))
-    found = soundness.check(archive, data)
+    standby_leader = next((member["name"] for member in members if member["role"] == "standby_leader"), None)
+    check = partial(soundness.check, archive, data, is_standby_leader=name == standby_leader)
+    found = check()
     if found.wal or _is_leader(name, members):
         renewal.renew_records(archive)
         _request_if_unsound(data, found)
@@ -165,7 +172,7 @@ def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> dateti
             raise ServerNotReady
         with _closing_gap(data), attempt(data, request, now=now), archive_status.reporting_progress(data):
             take_backup(archive, variables, members, full=at_once)
-        found = soundness.check(archive, data, found.contents)
+        found = check(found.contents)
         soundness.note_backup(data, found)
         # Expire only after a successful backup. While backups fail, the old ones are the only ones.
         remaining, kept = expire(archive, found.contents, settings.retained)
@@ -229,9 +236,13 @@ def take_backup(
         primary=primary,
         replication=tuple(make_conninfo(**login) for login in connection.replication()),
     )
-    backup.back_up(
-        archive, connection.data(), make_conninfo(**local), replace(policy, increments=0) if full else policy
-    )
+    policy = replace(policy, increments=0) if full else policy
+    try:
+        backup.back_up(archive, connection.data(), make_conninfo(**local), policy)
+    except NoNewCheckpoint:
+        if full or leader is None or leader["role"] != "standby_leader":
+            raise
+        logger.info("no base backup is needed: the source has been quiet since the last one")
 
 
 def settings_of(variables: Mapping[str, str]) -> Settings:

@@ -19,7 +19,7 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
 
-from pgarchive import data_size, proof, recovery, restore, target_search
+from pgarchive import damage, data_size, proof, recovery, restore, target_search
 from pgarchive.archive import Archive, open_archive, read_contents
 from pgarchive.archiver.recovery import fetching
 from pgarchive.backup import await_wal
@@ -124,6 +124,9 @@ def prove(environment: Environment, source: Source) -> Proof:
     shutil.rmtree(directory, ignore_errors=True)
     try:
         count = _examine(environment, source, directory / "data")
+    except restore.DamagedBackup as error:
+        problem = str(error)
+        damage.record(source.archive, error.backup, problem)
     except (Unsound, Damaged, Missing) as error:
         problem = str(error)
     except (Inconclusive, InstanceError, ArchiveError, OSError, MemoryError) as error:
@@ -148,6 +151,8 @@ def _examine(environment: Environment, source: Source, data: Path) -> Count:
     places = {space.oid: VolumeLayout(data).proof_tablespaces / space.oid for space in choice.chain[-1].tablespaces}
     options = replace(headroom.restore_options(source.variables), places=places, sync=False)
     restore.restore(source.archive, choice.chain, data, options)
+    for link in choice.chain:
+        damage.record(source.archive, link.name, "")
     compare_files(data, environment.paths.bin_dir(source.major))
     with fetching(source.variables, data) as command:
         return _recover_and_read(environment, source, headroom, recovery.settings(choice, limit, command))

@@ -7,10 +7,12 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 
-from pgarchive import renewal, server
+from pgarchive import inventory, renewal, server
 from pgarchive.archive import Archive, read_contents
 from pgarchive.choose import windows
 from pgarchive.contents import Contents
+from pgarchive.errors import Refused
+from pgarchive.inventory import Inventory
 from pgarchive.survey import survey
 from pgherd_instance.jobs.backup import continuity
 from pgherd_instance.jobs.backup.archive_status import Check
@@ -19,6 +21,7 @@ from pgherd_instance.system import whole_files
 from pgherd_instance.system.volume import VolumeLayout
 
 GAP = "the archive lacks WAL between its backups and the current data"
+EMPTIED = "all base backups have disappeared from the archive"
 FUTILE = "futile-backup"
 """File with the name of a backup that was unusable from the start, as with credentials that may not read."""
 
@@ -31,6 +34,7 @@ class Soundness:
     began: datetime
     wal: UnarchivedWal | None = None
     is_down: bool = False
+    had_backups: bool = False
 
     @property
     def for_status(self) -> Check:
@@ -41,14 +45,21 @@ class Soundness:
         """The reason why no backup leads to the latest data; empty if one does, or if there is no backup yet."""
         contents = self.contents
         if not contents.backups:
-            return next(iter(contents.damaged_sentinels), "")
-        flaw = contents.flaw_of(contents.backups[-1])
+            return next(iter(contents.damaged_sentinels), EMPTIED if self.had_backups else "")
+        newest = contents.backups[-1]
+        flaw = contents.flaw_of(newest)
+        doubt = contents.doubt_of(newest)
+        if doubt and not (flaw or newest.corrupt_pages or contents.is_damaged(newest)):
+            # A proof has failed on the WAL or on the data, and older backups may share both.
+            return doubt
         if self.wal is None:
-            # Only a primary knows which of the missing WAL is still to come.
-            return "" if windows(contents, contents.newest_timeline) else flaw
+            # Only a leader knows which of the missing WAL is still to come.
+            return "" if windows(contents, contents.newest_timeline) else flaw or doubt
         if not continuity.has_gap(contents, self.wal):
             return ""
-        return flaw or contents.unreadable.get(max(contents.unreadable, default=""), GAP)
+        missing = continuity.first_missing(contents, self.wal)
+        gap = f"the archive lacks the WAL file {missing}" if missing else ""
+        return flaw or gap or doubt or contents.unreadable.get(max(contents.unreadable, default=""), GAP)
 
     @property
     def why_full_backup(self) -> str:
@@ -62,20 +73,35 @@ class Soundness:
         return self.broken or contents.flaw_of(newest) or key or doubt
 
 
-def check(archive: Archive, data: Path, earlier: Contents | None = None) -> Soundness:
-    """Survey the archive. A primary first renews its history files. Raises Unavailable, NotOwner.
+def check(archive: Archive, data: Path, earlier: Contents | None = None, *, is_standby_leader: bool) -> Soundness:
+    """Survey the archive. A leader first renews its history files and its inventory. Raises Unavailable, NotOwner.
 
     ``earlier`` is that of ``read_contents``.
     """
     began = datetime.now(UTC)
     try:
-        wal, is_down = continuity.unarchived_wal(data), False
+        wal, is_down = continuity.unarchived_wal(data, is_standby_leader=is_standby_leader), False
     except server.ServerError:
         wal, is_down = None, True
+    had_backups = inventory.read(data, archive.store) is not None
+    # Each digest is older than the survey, so that a change in between causes another check.
+    sentinels = inventory.digest_of_sentinels(archive.store)
     contents = read_contents(archive, earlier)
     if wal and renewal.renew_histories(archive, contents, data / "pg_wal", wal.timeline):
         contents = read_contents(archive)
-    return Soundness(survey(archive, contents), began, wal, is_down)
+    if wal and contents.backups:
+        _take_inventory(archive, data, contents, sentinels)
+    elif not (wal or is_down):
+        inventory.forget(data)
+    return Soundness(survey(archive, contents), began, wal, is_down, had_backups)
+
+
+def _take_inventory(archive: Archive, data: Path, contents: Contents, sentinels: str) -> None:
+    names = [link.name for link in contents.links(contents.backups[-1])]
+    # The survey reports a refusal.
+    with suppress(Refused):
+        chain = inventory.digests_of_backups(archive.store, names)
+        inventory.write(data, Inventory(str(archive.store), sentinels, chain, contents.segment_size))
 
 
 def note_backup(data: Path, found: Soundness) -> None:

@@ -7,6 +7,7 @@ import os
 import shutil
 import struct
 import time
+from dataclasses import replace
 from datetime import datetime
 from pathlib import Path
 
@@ -86,7 +87,8 @@ def restore_data(layout: InstanceLayout, target_time: str, backup: str = "") -> 
 def _restore(layout: InstanceLayout, target: Target, found: Found) -> None:
     headroom, variables = Headroom(layout.root), found.directory.variables
     try:
-        found = archive_copy.restore_files(layout, layout.new, target, found, headroom.restore_options(variables))
+        options = replace(headroom.restore_options(variables), records_damage=True)
+        found = archive_copy.restore_files(layout, layout.new, target, found, options)
         with (
             archive_copy.replaying(found, layout.new) as recovery,
             headroom.watching(layout.new),

@@ -10,7 +10,8 @@ from typing import Any
 
 import pytest
 
-from pgarchive.choose import Choice, Target, choose
+from pgarchive.choose import Choice, Target, all_windows, choose
+from pgarchive.contents import Tail
 from pgarchive.names import Segment, Timeline
 from pgarchive.numbers import DEFAULT_SCHEDULE as SCHEDULE
 from pgherd_instance.jobs.backup import archive_status, soundness
@@ -194,7 +195,8 @@ def test_wal_that_is_neither_archived_nor_waiting_is_a_gap(
         ("flaws", [0], False, False),
         ("flaws", [1], False, True),
         ("flaws", [0, 1], True, True),
-        ("doubts", [1], False, True),
+        ("doubts", [0], False, False),
+        ("doubts", [1], True, True),
         ("earlier_key", [0, 1], False, True),
     ],
 )
@@ -206,6 +208,31 @@ def test_an_unsound_newest_backup_is_replaced(
     for wal in (UnarchivedWal(Timeline(1), Segment(1, 10), ()), None):
         found = Soundness(surveyed, time_of(10), wal)
         assert (bool(found.broken), bool(found.why_full_backup)) == (is_broken, is_replaced)
+
+
+def test_a_gap_is_named_by_its_first_file() -> None:
+    wal = UnarchivedWal(Timeline(1), Segment(1, 10), ())
+    for lost in (2, 5, 9):
+        archive = contents([full_backup(2)], set(range(10)) - {lost})
+        assert Soundness(archive, time_of(10), wal).broken == f"the archive lacks the WAL file {Segment(1, lost)}"
+
+
+def test_a_damaged_backup_is_not_offered_but_still_tried() -> None:
+    older, newer = full_backup(2), full_backup(5)
+    archive = replace(contents([older, newer], range(10)), doubts={older.name: "a changed byte"})
+    archive = replace(archive, damaged=frozenset(archive.doubts))
+    assert [window.backup for window in all_windows(archive)] == [newer.name]
+    assert choose(archive, Target(time=time_of(3))).chain == (older,)
+
+
+def test_a_backup_that_ends_in_a_tail_is_the_last_choice() -> None:
+    """A standby reads no tails, and would not become consistent."""
+    older, newer = full_backup(2), full_backup(5)
+    tails = {str(Segment(1, 5)): Tail(8192, newer.finished)}
+    assert choose(replace(contents([older, newer], range(5)), tails=tails), Target()).chain == (older,)
+    assert choose(replace(contents([newer], range(5)), tails=tails), Target()).chain == (newer,)
+    too_early = {str(Segment(1, 5)): Tail(8192, newer.started)}
+    assert not all_windows(replace(contents([newer], range(5)), tails=too_early))
 
 
 def test_a_backup_that_another_one_would_not_improve_is_not_repeated(tmp_path: Path) -> None:

@@ -81,6 +81,22 @@ def test_a_lost_part_an_emptied_bucket_and_a_new_key_each_cause_one_full_backup(
         assert "as it was written" in pod.run("pgarchive", "verify")
 
 
+def test_damage_is_repaired_without_waiting_for_the_hourly_check(api: api_server.ApiServer) -> None:
+    with running(api) as pods:
+        (folder := pods.folder / "archive").mkdir()
+        pods.sandbox.own(folder)
+        pod = pods.make("watched-0", 18, WALG_FILE_PREFIX=str(folder))
+        pod.start()
+        made = replaces(pod, folder, None)
+
+        with next(folder.glob("basebackups_005/*/tar_partitions/part_001*")).open("r+b") as part:
+            part.seek(900)
+            part.write(b"changed")
+        with pytest.raises(subprocess.CalledProcessError):
+            pod.run("pgarchive", "verify")
+        replaces(pod, folder, made)
+
+
 def test_a_failover_during_an_outage_keeps_the_end_of_the_archive(api: api_server.ApiServer) -> None:
     with running(api) as pods:
         (folder := pods.folder / "archive").mkdir()

@@ -1,0 +1,97 @@
+"""Notices that the newest chain or its WAL has changed in the store, and requests a check, which judges the change.
+
+It only lists, and each step has a fixed limit. A longer chain, or more WAL, takes several steps.
+"""
+
+from __future__ import annotations
+
+import logging
+import time
+from itertools import takewhile
+from pathlib import Path
+from typing import NoReturn
+
+from pgarchive import inventory
+from pgarchive.archiver.disk import STATE
+from pgarchive.archiver.wal_directory import WalDirectory
+from pgarchive.errors import ArchiveError
+from pgarchive.inventory import Inventory
+from pgarchive.names import BackupName, Segment, Timeline, history_file
+from pgarchive.wal import WalArchive
+
+logger = logging.getLogger(__name__)
+
+INTERVAL = 60.0
+"""Seconds between two steps."""
+BACKUPS, SEGMENTS = 7, 4000
+"""The most that one step lists. Stores return 1,000 names for a request."""
+CHECK_REQUEST = "check-wanted"
+
+
+class ChainWatch:
+    """Call :meth:`run`, or :meth:`step`, from one thread. Only the leader has an inventory, so others send nothing."""
+
+    def __init__(self, data: Path, archive: WalArchive) -> None:
+        self._data, self._archive = data, archive
+        self._directory = WalDirectory(data, "")
+        self._known: Inventory | None = None
+        self._reported: set[str] = set()
+        self._backups_left: list[str] = []
+        self._segments_left = range(0)
+
+    def run(self) -> NoReturn:
+        while True:
+            time.sleep(INTERVAL)
+            try:
+                self.step()
+            except (ArchiveError, OSError, ValueError) as error:
+                # The heartbeat reports an outage.
+                logger.debug("cannot list the newest backup and its WAL: %s", error)
+
+    def step(self) -> None:
+        """Request one check for each change. Raises ArchiveError, OSError, ValueError."""
+        known = inventory.read(self._data, self._archive.store)
+        if known != self._known:
+            self._known, self._reported = known, set()
+            self._backups_left, self._segments_left = [], range(0)
+        if known is None:
+            return
+        change = self._changed_backup(known) or self._missing_wal(known)
+        if change and change not in self._reported:
+            logger.info("the archive needs a check: %s", change)
+            (self._data.parent / STATE / CHECK_REQUEST).touch()
+            self._reported.add(change)
+
+    def _changed_backup(self, known: Inventory) -> str:
+        if inventory.digest_of_sentinels(self._archive.store) != known.sentinels:
+            return "the list of backups has changed"
+        names = self._backups_left or list(known.chain)
+        listed = inventory.digests_of_backups(self._archive.store, names[:BACKUPS])
+        self._backups_left = names[BACKUPS:]
+        return next((f"objects of {name} have changed" for name in listed if listed[name] != known.chain[name]), "")
+
+    def _missing_wal(self, known: Inventory) -> str:
+        *_, newest = known.chain
+        start = Segment.parse(BackupName.parse(newest).start, known.segment_size)
+        end = self._directory.first_unarchived(start.size)
+        if end is None:
+            return ""
+        numbers = self._segments_left or range(start.number, end.number)
+        missing = self._first_missing(self._directory.timeline(end.timeline), start, numbers[:SEGMENTS])
+        self._segments_left = numbers[SEGMENTS:]
+        return f"the WAL file {missing} is missing" if missing else ""
+
+    def _first_missing(self, timeline: Timeline, start: Segment, numbers: range) -> str:
+        """Return the first file that a recovery from ``start`` would lack among these segments, or ''."""
+        for own, first, end in timeline.spans(start.size):
+            span = range(first, numbers.stop if end is None else end)
+            needed = [str(Segment(own, number, start.size)) for number in numbers if number in span]
+            if needed and own > start.timeline and not self._archive.has(history_file(own)):
+                return history_file(own)
+            if needed and (missing := set(needed) - self._listed(needed[0], needed[-1])):
+                return min(missing)
+        return ""
+
+    def _listed(self, first: str, last: str) -> set[str]:
+        # Without compression, the object has exactly the name, and a listing after it would skip it.
+        return set(takewhile(lambda name: name <= last, self._archive.names(after=first[:-1])))
