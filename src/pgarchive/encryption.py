@@ -16,11 +16,11 @@ from pathlib import Path
 from typing import Protocol
 
 from pgarchive.errors import ConfigurationError, Damaged
+from pgarchive.key_variables import EARLIER_KEY
 
 logger = logging.getLogger(__name__)
 
-EARLIER_KEY, _PASSPHRASE = "PGARCHIVE_EARLIER_KEY", "_PASSPHRASE"
-"""Each variable whose name begins with this has a key that is used only for reading."""
+_PASSPHRASE = "_PASSPHRASE"
 NO_KEY = "none"
 """Stands for unencrypted objects, as an earlier key and as a fingerprint."""
 MESSAGE = 8192

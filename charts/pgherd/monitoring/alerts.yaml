@@ -169,6 +169,7 @@ groups:
       )
       unless on (cluster, namespace, postgresql) (
         pgherd_cluster_problem_timestamp_seconds{condition=~"Ready|ConfigurationValid"}
+        or pgherd_cluster_problem_timestamp_seconds{reason="NotArchived"}
         or pgherd_cluster_condition{condition="Degraded"} == 1
       )
 

@@ -28,6 +28,7 @@ logger = logging.getLogger(__name__)
 PATIENCE = 600.0
 """Seconds that a restore waits for an unavailable store."""
 PAUSE = 5.0
+NEW_CREDENTIALS = "if the credentials in a Secret have changed, delete the pods one at a time"
 PATIENCE_OF_STANDBY = 5.0
 """Seconds that a standby waits for an unresponsive store.
 
@@ -59,7 +60,7 @@ def reporting(data: Path) -> Iterator[None]:
         yield
     except (ArchiveError, OSError) as error:
         if not (is_standby or isinstance(error, Postponed)):
-            trouble.note(data, error)
+            trouble.note(data, f"{error} ({NEW_CREDENTIALS})" if isinstance(error, Refused) else error)
         raise
     trouble.end(data)
 

@@ -52,7 +52,12 @@ EVIDENCE: Mapping[ConditionType, Evidence] = {
     ConditionType.DISK_SPACE: Evidence(Witness.EACH_MEMBER, "Each member's measurement of its volume"),
     ConditionType.RESPONSIVE: Evidence(Witness.EACH_MEMBER, "Each member's samples of its sessions"),
     ConditionType.ARCHIVING: Evidence(Witness.LEADER, "The store's answers to the leader", "3 min"),
-    ConditionType.BACKED_UP: Evidence(Witness.LEADER, "A member's check of the archive", "3 h"),
+    ConditionType.BACKED_UP: Evidence(
+        Witness.LEADER,
+        "A member's hourly check of the archive. Each minute, the leader lists up to 7 backups of the newest chain "
+        "and 4,000 later WAL files, in about 12 requests at most; a change starts a check",
+        "3 h",
+    ),
     ConditionType.BACKUP_PROVED: Evidence(Witness.API_SERVER, "The Job that restored a backup", "its schedule"),
     ConditionType.DUMPED: Evidence(Witness.API_SERVER, "The Job of the last logical backup", "its schedule"),
     ConditionType.LOGS_SHIPPED: Evidence(Witness.EACH_MEMBER, "Each member's last upload", "its schedule"),

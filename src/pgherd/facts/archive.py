@@ -66,6 +66,8 @@ class Archive:
     """Time up to which a lagging archive has all WAL."""
     unconfirmed: bool = False
     """True if no leader reports, or the archive has not answered it recently."""
+    key: str = ""
+    """Digest of the variable with the leader's encryption key."""
     conflict: str = ""
     """Reason and fix if the archive belongs to another cluster."""
     warning: str = ""
@@ -114,6 +116,7 @@ def archive_of(members: Iterable[Member]) -> Archive | None:
         within=within if isinstance(within := leader.get("within"), int) else 0,
         behind=_text(leader, "behind"),
         unconfirmed=not leader or leader.get("unconfirmed") is True,
+        key=_text(leader, "key"),
         conflict=_text(leader, "conflict"),
         warning=_text(leader, "warning"),
     )

@@ -4,7 +4,7 @@ Most lack our labels, so the informers do not have them. An existing object is c
 a resync reads shared objects once. A missing one is fetched every time. An unhealthy cluster's objects are invalidated
 (:meth:`NamedObjectsReader.doubt`), because its certificate may have been replaced.
 
-The leader polls the configuration's objects every :data:`FOLLOWED` seconds and resyncs on a change
+The leader polls the configuration's objects and backup keys every :data:`FOLLOWED` seconds and resyncs on a change
 (:meth:`NamedObjectsReader.follow`).
 """
 
@@ -16,6 +16,7 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, NoReturn, TypeVar
 
+from pgarchive.key_variables import key_digest
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.manifest.server import Tls
 from pgherd.api.types import namespaced
@@ -188,6 +189,14 @@ class NamedObjectsReader:
         if not name:
             return None
         return await self._known(SECRETS.at(namespace, name), lambda found: tuple(sorted(found.data)), "keys")
+
+    async def digest_of_key(self, namespace: str, name: str, key: str) -> str | Unknown | None:
+        """Return the digest of an encryption key in a Secret, without retaining its value."""
+
+        def digest(found: Any) -> str:
+            return key_digest(found.data[key].reveal()) if key in found.data else ""
+
+        return await self._known(SECRETS.at(namespace, name), digest, f"digest of {key}")
 
     async def _known(self, ref: Ref[T], part: Callable[[T], R], name: str = "data") -> R | Unknown | None:
         """A part of an object, Unknown when it may not be read; ``name`` tells the parts of one object apart."""

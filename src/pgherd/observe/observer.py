@@ -23,6 +23,7 @@ from pgherd.desired.pods.store import store_references
 from pgherd.desired.server_certificate import server_tls
 from pgherd.desired.store_situation import store_choice
 from pgherd.errors import Forbidden, ManifestError
+from pgherd.facts.archive import archive_of
 from pgherd.facts.draining_nodes import draining, lost
 from pgherd.facts.extensions import have_image_volumes
 from pgherd.facts.fingerprint import Learned
@@ -42,6 +43,7 @@ from pgherd.kube.caches import Caches
 from pgherd.kube.claims import read_claims
 from pgherd.kube.resources import CLAIMS, SECRETS
 from pgherd.lanes import computed
+from pgherd.observe.backup_key import secret_without_key
 from pgherd.observe.children import read_children
 from pgherd.observe.instances import instances
 from pgherd.observe.logins import pending_logins
@@ -140,7 +142,16 @@ class Observer:
         )
         observed = await self._with_uncached_claims(observed)
         observed = replace(observed, refusals=await read_refusals(self.surroundings.kube, observed, datetime.now(UTC)))
+        observed = await self._with_backup_key(observed)
         return await self._with_store_secrets(observed, config)
+
+    async def _with_backup_key(self, observed: Observed) -> Observed:
+        archive = None if isinstance(observed.patroni, Unknown) else archive_of(observed.patroni.members)
+        if archive is None or not archive.key or observed.statefulset is None:
+            return observed
+        variables = observed.statefulset.variables
+        secret = await secret_without_key(self.named, observed.key.namespace, variables, archive.key)
+        return replace(observed, named=replace(observed.named, secret_without_key=secret))
 
     async def _with_uncached_claims(self, observed: Observed) -> Observed:
         """Look for the claims that pods use and the caches lack. A user may have created them without our labels."""

@@ -22,6 +22,7 @@ DISCARDED = "Until then, WAL is discarded before it fills the volume"
 CORRUPT_FIX = (
     "Sound backups are kept. To fix: reinitialize that member from a sound one, or restore; then take a backup"
 )
+KEY_FIX = "To fix: put it back, or add it to spec.env as PGARCHIVE_EARLIER_KEY_1. The running pods still have it"
 StoredStatus = Mapping[str, Any]
 """The status currently stored in the resource."""
 
@@ -34,7 +35,9 @@ def archive_conditions(observed: Observed, previous: StoredStatus) -> Sequence[D
         message = "Patroni is unreachable"
         return [DerivedCondition(kind, None, Reason.UNKNOWN, message) for kind in kinds if kind in known]
     archive = archive_of(patroni.members)
-    return () if archive is None else (_archiving(archive, _fills(observed), previous), _backed_up(archive))
+    if archive is None:
+        return ()
+    return _archiving(archive, _fills(observed), previous), _backed_up(archive, observed.named.secret_without_key)
 
 
 def _fills(observed: Observed) -> str:
@@ -80,7 +83,7 @@ def _at_risk(archive: Archive) -> str:
     return f"without the volumes, less than {archive.within} s of commits would be lost" if archive.within else ""
 
 
-def _backed_up(archive: Archive) -> DerivedCondition:
+def _backed_up(archive: Archive, secret_without_key: str) -> DerivedCondition:
     kind = ConditionType.BACKED_UP
     restorable = _restorable(archive)
     if archive.off:
@@ -88,6 +91,9 @@ def _backed_up(archive: Archive) -> DerivedCondition:
         return DerivedCondition(kind, False, Reason.ARCHIVE_OFF, "; ".join(filter(None, (message, restorable))))
     if archive.conflict:
         return DerivedCondition(kind, False, Reason.ARCHIVE_CONFLICT, archive.conflict)
+    if secret_without_key:
+        message = f"the Secret {secret_without_key} no longer has the key that the backups are encrypted with"
+        return DerivedCondition(kind, False, Reason.NOT_RESTORABLE, f"{message}. {KEY_FIX}")
     if archive.broken:
         failure = f"; the last base backup failed: {archive.unsaved}" if archive.unsaved else ""
         message = f"the latest data cannot be restored: {archive.broken}{failure}"

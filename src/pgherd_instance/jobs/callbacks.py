@@ -22,6 +22,7 @@ from pgherd_instance.jobs.upgrade import finish
 from pgherd_instance.postgres import connection, passwords, recovery_report, sessions
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.restarts import repeat_after_restart
+from pgherd_instance.system import supervision
 from pgherd_instance.system.errors import InstanceError
 
 logger = logging.getLogger(__name__)
@@ -42,6 +43,8 @@ def on_role_change(arguments: Sequence[str]) -> int:
     status = subprocess.run([*command, *event], env=theirs).returncode if command and command != ["true"] else 0
     if status:
         logger.warning("the user's callback exited with status %d", status)
+    if role == "standby_leader":
+        supervision.schedule_backup_check()
     # Patroni before 4.0 says master.
     if action not in {"on_start", "on_role_change"} or role not in {"primary", "master"}:
         return status

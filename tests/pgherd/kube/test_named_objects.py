@@ -9,9 +9,11 @@ from typing import Any
 
 import pytest
 
+from pgarchive.key_variables import key_digest
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.manifest.server import Tls
 from pgherd.certificates import AUTHORITY, make_pair
+from pgherd.desired.pods.environment import secret_variable
 from pgherd.desired.pods.references import Reference
 from pgherd.facts.certificates import ServerIdentity
 from pgherd.facts.config_and_storage import SecretObject
@@ -24,6 +26,7 @@ from pgherd.kube.call import Call
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import CONFIG_MAPS, PRIORITY_CLASSES, SECRETS
 from pgherd.observe import named_objects
+from pgherd.observe.backup_key import secret_without_key
 from pgherd.observe.named_objects import NamedObjectsReader
 from tests.pgherd.kube.conftest import Server, new_namespace
 from tests.support.host.polling import until
@@ -262,3 +265,18 @@ async def test_a_follower_is_notified_of_a_change_and_survives_a_busy_server(
     async with asyncio.timeout(60):
         await told.wait()
     following.cancel()
+
+
+async def test_a_secret_that_lacks_the_leaders_key_is_named(local_kube: Kube) -> None:
+    here = await new_namespace(local_kube)
+    await make_secret(local_kube, here, "keys", first=f"{HIDDEN}\n", second="another")
+    reader = NamedObjectsReader(local_kube, here)
+
+    async def lacking(**keys: str) -> str:
+        variables = {name: secret_variable(name, "keys", key) for name, key in keys.items()}
+        return await secret_without_key(reader, here, variables, key_digest(HIDDEN))
+
+    assert await lacking(WALG_LIBSODIUM_KEY="first") == ""
+    assert await lacking(WALG_LIBSODIUM_KEY="second") == "keys"
+    assert await lacking(WALG_LIBSODIUM_KEY="deleted") == "keys"
+    assert await lacking(WALG_LIBSODIUM_KEY="second", PGARCHIVE_EARLIER_KEY_1="first") == ""

@@ -98,6 +98,13 @@ def test_backups_in_a_store_that_refuses_the_leader_are_unknown() -> None:
     )
 
 
+def test_backups_whose_key_only_the_pods_have_are_not_restorable() -> None:
+    facts = account([LEADER.but(tags={"archive": BACKUPS})])
+    observed = replace(facts.observed, named=replace(facts.observed.named, secret_without_key="keys"))
+    message = told(derive_status(replace(facts, observed=observed), NOW))["BackedUp"]
+    assert message.startswith("False NotRestorable: the Secret keys no longer has the key")
+
+
 def test_a_member_that_saw_a_backup_without_its_wal_does_not_hide_it() -> None:
     early, later = LEADER.but(tags={"archive": {"backup": BACKUPS["backup"]}}), REPLICA.but(tags={"archive": BACKUPS})
     assert archive_conditions(early, later)["BackedUp"].startswith("True Restorable")

@@ -14,6 +14,8 @@
     when this member first found the facts above. A check that finds the same changes nothing
 ``overdue``
     true if this member has not checked them recently
+``key``
+    a digest of the variable with the encryption key
 ``kept``
     why expired backups were not deleted
 ``off``
@@ -59,6 +61,7 @@ from pgarchive.archiver import trouble
 from pgarchive.archiver.archived_until import archived_until, has_recent_answer
 from pgarchive.choose import Choice, Target, all_windows, choose
 from pgarchive.contents import Contents
+from pgarchive.key_variables import KEYS, key_digest
 from pgarchive.ownership.notes import read_verdict
 from pgherd_instance.postgres import connection
 from pgherd_instance.system import progress_file, whole_files
@@ -100,6 +103,15 @@ class Check:
 def tag(data: Path) -> dict[str, Any]:
     """Return the tag's value for a member that has an archive. It is never empty."""
     return {**read(data), "unconfirmed": not has_recent_answer(data), "overdue": _is_overdue(data)}
+
+
+def key_in(variables: Path) -> dict[str, str]:
+    """Return the tag's part about the key in this directory of variables."""
+    for name in KEYS:
+        with suppress(OSError, UnicodeError):
+            if text := (variables / name).read_bytes().decode():
+                return {"key": key_digest(text)}
+    return {}
 
 
 def _is_overdue(data: Path) -> bool:

@@ -24,6 +24,7 @@ from pgarchive.archiver.disk import request_backup
 from pgarchive.catalog import Found
 from pgarchive.choose import Impossible, Target
 from pgarchive.errors import ArchiveError
+from pgarchive.key_variables import EARLIER_KEY
 from pgarchive.ownership.heartbeat import SILENT_AFTER
 from pgarchive.succession.candidates import Namesake, Origin
 from pgarchive.succession.latest import find_latest
@@ -146,6 +147,8 @@ def _latest(namesakes: Namesakes, source: Namesake) -> Found:
     found = find_latest(namesakes, source.uid)
     if isinstance(found, Impossible):
         fix = "To fix: choose a time with spec.clone, or set spec.backup.recover to false to start empty"
+        if EARLIER_KEY in found.reason:
+            fix = "To fix: add that variable to spec.env. If no key is missing, choose a time with spec.clone"
         raise Undecided(f"the end of the archive {source} cannot be restored: {replace(found, fix='')}. {fix}")
     return found
 

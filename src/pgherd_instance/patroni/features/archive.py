@@ -32,7 +32,8 @@ def archive_on_standbys(parameters: dict[str, Any], _section: Mapping[str, Any])
 
 def tags(ha: Any) -> dict[str, Any]:
     data = Path(ha.state_handler.data_dir)
-    facts = archive_status.tag(data) if os.environ.get(WAL_ENVIRONMENT) else {}
+    variables = os.environ.get(WAL_ENVIRONMENT)
+    facts = archive_status.tag(data) | archive_status.key_in(Path(variables)) if variables else {}
     own: dict[str, Any] = {archive_status.TAG: facts, copy_progress.TAG: copy_progress.read(data)}
     own[recovery_report.TAG] = recovery_report.read(data)
     with contextlib.suppress(OSError):
