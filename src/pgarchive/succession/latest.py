@@ -1,4 +1,4 @@
-"""Finds the backups and the WAL that reach the end of an archive.
+"""Finds the backups and the WAL that reach the end of an archive, or a time in it.
 
 A successor accepts writes long before its first backup is complete. Until then, its WAL continues the backups of its
 source, and both archives are read as one.
@@ -23,10 +23,10 @@ from pgarchive.succession.namesakes import Namesakes
 _TIMELINE = re.compile(r"[^/]+/(?:base_)?([0-9A-F]{8})(?:[0-9A-F]{16}|\.history)")
 
 
-def find_latest(namesakes: Namesakes, uid: str) -> Found | Impossible:
-    """Find the latest data of the archive ``uid``. Raises ArchiveError."""
+def find_continued(namesakes: Namesakes, uid: str, target: Target) -> Found | Impossible:
+    """Find the target in the archive ``uid``, or together with those that it continues. Raises ArchiveError."""
     catalog = read_catalog(directories_of(namesakes.variables(uid)))
-    found = catalog.find(Target())
+    found = catalog.find(target)
     # An upgrade or a restore in place ends the WAL that continues the source.
     if isinstance(found, Found) or len(catalog.history.switches) > 1:
         return found
@@ -36,13 +36,13 @@ def find_latest(namesakes: Namesakes, uid: str) -> Found | Impossible:
     contents = (directory.contents for directory in catalog.directories)
     used = [one for one in contents if one.segments or one.tails or one.backups or one.unreadable]
     if not used:
-        return find_latest(namesakes, origin.source)
+        return find_continued(namesakes, origin.source, target)
     if [one.major for one in used] != [origin.major]:
         return found
     successors: list[tuple[str, Origin]] = []
     while isinstance(found, Impossible) and origin.timeline and origin.major == used[0].major:
         successors.insert(0, (uid, origin))
-        found = _joined(namesakes, successors).find(Target())
+        found = _joined(namesakes, successors).find(target)
         uid, origin = origin.source, namesakes.origin(origin.source)
     return found
 

@@ -24,7 +24,7 @@ from pgarchive.choose import Impossible, Target
 from pgarchive.errors import ArchiveError
 from pgarchive.ownership.record import version_in
 from pgarchive.succession.candidates import Origin
-from pgarchive.succession.latest import find_latest
+from pgarchive.succession.latest import find_continued
 from pgarchive.succession.namesakes import Namesakes
 from pgherd_instance.config.archive_settings import FROM_ARCHIVE
 from pgherd_instance.generations import timelines
@@ -176,11 +176,13 @@ def _find_source(variables: Mapping[str, str], target: Target) -> Found:
     found = read_catalog(places).within(variables).find(target)
     if (
         isinstance(found, Impossible)
-        and target == Target()
+        and not (target.timeline or target.backup)
         and (namesakes := Namesakes(variables)).uid
         and not version_in(variables)
     ):
-        found = find_latest(namesakes, namesakes.uid)
+        continued = find_continued(namesakes, namesakes.uid, target)
+        if isinstance(continued, Found) or not found.nearest:
+            found = continued
     if isinstance(found, Impossible):
         raise InstanceError(f"cannot create the clone: {found}")
     if (source := found.choice.chain[-1].major) > major:

@@ -7,7 +7,9 @@ import os
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from pgarchive.choose import Impossible
 from pgarchive.errors import ArchiveError
+from pgarchive.key_variables import EARLIER_KEY
 from pgarchive.ownership.record import CLUSTER
 from pgarchive.succession.candidates import Namesake, candidates, selected
 from pgarchive.succession.namesakes import Namesakes
@@ -51,6 +53,20 @@ def choose(archives: Sequence[Namesake], own_uid: str, selection: str = "") -> N
     if found and found[0].owned_since is None:
         raise Undecided(f"the archive {found[0]} names no owner, so it may be another namespace's. {fix}")
     return found[0] if found else None
+
+
+def way_out(source: Namesake, refusal: Impossible) -> str:
+    """Return the advice for an archive whose end cannot be restored. Pure."""
+    if EARLIER_KEY in refusal.reason:
+        return "To fix: add that variable to spec.env. If no key is missing, choose a time with spec.clone"
+    if refusal.nearest:
+        return "To fix: choose that time and this archive's uid with spec.clone"
+    uid, _, time = source.origin.selection.partition("@")
+    if uid:
+        # Each choice applies only once.
+        earlier = f"a time just before {time}" if time else "a time"
+        return f"To fix: give up its commits, and return to its source: set spec.clone to the uid {uid} and {earlier}"
+    return "To fix: restore the missing objects, or set spec.backup.recover to false to start empty"
 
 
 def warning(archives: Sequence[Namesake], own_uid: str) -> str:

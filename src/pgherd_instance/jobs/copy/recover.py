@@ -24,10 +24,9 @@ from pgarchive.archiver.disk import request_backup
 from pgarchive.catalog import Found
 from pgarchive.choose import Impossible, Target
 from pgarchive.errors import ArchiveError
-from pgarchive.key_variables import EARLIER_KEY
 from pgarchive.ownership.heartbeat import SILENT_AFTER
 from pgarchive.succession.candidates import Namesake, Origin
-from pgarchive.succession.latest import find_latest
+from pgarchive.succession.latest import find_continued
 from pgarchive.succession.namesakes import Namesakes
 from pgherd_instance.config import wal_environment
 from pgherd_instance.config.environment import Environment
@@ -144,11 +143,9 @@ def _require_silence(namesakes: Namesakes, archives: Sequence[Namesake]) -> None
 
 
 def _latest(namesakes: Namesakes, source: Namesake) -> Found:
-    found = find_latest(namesakes, source.uid)
+    found = find_continued(namesakes, source.uid, Target())
     if isinstance(found, Impossible):
-        fix = "To fix: choose a time with spec.clone, or set spec.backup.recover to false to start empty"
-        if EARLIER_KEY in found.reason:
-            fix = "To fix: add that variable to spec.env. If no key is missing, choose a time with spec.clone"
+        fix = predecessor.way_out(source, found)
         raise Undecided(f"the end of the archive {source} cannot be restored: {replace(found, fix='')}. {fix}")
     return found
 

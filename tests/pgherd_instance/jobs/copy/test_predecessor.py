@@ -7,6 +7,7 @@ from uuid import UUID
 
 import pytest
 
+from pgarchive.choose import Impossible, Target
 from pgarchive.errors import Unavailable
 from pgarchive.ownership import heartbeat, record
 from pgarchive.store.directory import DirectoryStore
@@ -14,7 +15,7 @@ from pgarchive.succession.candidates import Namesake, Origin
 from pgarchive.succession.latest import Continued
 from pgarchive.succession.namesakes import Namesakes
 from pgherd_instance.config.archive_settings import RECOVER
-from pgherd_instance.jobs.copy.predecessor import Undecided, check, choose, warning
+from pgherd_instance.jobs.copy.predecessor import Undecided, check, choose, warning, way_out
 from pgherd_instance.system.volume import VolumeLayout
 
 START = datetime(2030, 1, 1, tzinfo=UTC)
@@ -63,6 +64,18 @@ def test_the_latest_data_is_chosen(archives, selection, expected):
 def test_an_unclear_choice_is_left_to_the_user(archives):
     with pytest.raises(Undecided, match=r"choose with spec\.clone"):
         choose(archives, "own")
+
+
+@pytest.mark.parametrize(
+    ("refusal", "advice"),
+    [
+        (Impossible("give that key in a variable such as PGARCHIVE_EARLIER_KEY_1"), "add that variable"),
+        (Impossible("the archive lacks a WAL file", Target(time=START)), "choose that time"),
+        (Impossible("the archive has no backup"), "the uid a and a time just before noon"),
+    ],
+)
+def test_the_advice_fits_the_refusal(refusal, advice):
+    assert advice in way_out(archive("b", 30, 31, selection="a@noon"), refusal)
 
 
 def test_running_clusters_learn_of_each_other():
