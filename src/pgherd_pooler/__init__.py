@@ -3,7 +3,7 @@
 * ``main`` starts and stops everything.
 * ``configuration`` turns the environment into PgBouncer's settings, and ``pgbouncer`` runs its processes.
 * ``resolver`` keeps clients waiting while ``server`` finds no usable server.
-* ``gate`` lets the operator pause clients and change settings.
+* ``gate`` lets the operator pause clients and change settings. ``watchdog`` ends other pauses.
 * ``dropped_options`` filters PgBouncer's log, and warns about startup options without effect.
 * ``metrics`` and ``queue`` report what ``console`` reads from PgBouncer.
 

@@ -17,6 +17,7 @@ import re
 import sys
 import threading
 import time
+from collections import deque
 from typing import IO, NoReturn
 
 from pgherd_pooler import console
@@ -29,6 +30,7 @@ HARMLESS = b"extra_float_digits"
 """Drivers send it. Since PostgreSQL 12, all values above 0 have the effect of the default."""
 _DEBUG = re.compile(rb"[^\[]*\[\d+\] (?:DEBUG|NOISE) ")
 _DROPPED = re.compile(rb"C-\w+: \S*@(\S+) ignoring startup parameter(?: from options)?: ([\w.$-]{1,100})=")
+_DISABLED = re.compile(rb"[^\[]*\[\d+\] LOG DISABLE '(.+)' command issued$")
 WARNING = (
     "pooler: dropped the startup option {name} of the client {client}, because pooled connections cannot keep it. "
     "To fix: use ALTER ROLE or SET LOCAL. spec.connectionPooler.startupOptions: refuse rejects such logins\n"
@@ -40,6 +42,8 @@ class LogFilter:
 
     def __init__(self, log: IO[bytes], socket: str, port: str) -> None:
         self._log, self._socket, self._port = log, socket, port
+        self.disabled: deque[str] = deque(maxlen=MOST_NAMES)
+        """The databases of recent ``DISABLE`` commands."""
         self._named = {HARMLESS}
         self._lines = 0
         self._is_busy = threading.Event()
@@ -61,6 +65,8 @@ class LogFilter:
         for line in self._log:
             if debug := _DEBUG.match(line):
                 self._note(line[debug.end() :])
+            elif disabled := _DISABLED.match(line):
+                self.disabled.append(disabled[1].decode(errors="replace"))
             # A tab marks the further lines of a message.
             is_debug = bool(debug) or (is_debug and line.startswith(b"\t"))
             if not is_debug:

@@ -25,6 +25,7 @@ import secrets
 import signal
 import threading
 import time
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from http.server import BaseHTTPRequestHandler
 from urllib.parse import parse_qsl, urlsplit
@@ -82,6 +83,17 @@ class Gate:
         while self._opens is not None and self.pgbouncer.server.state() is not State.WRITABLE:
             time.sleep(POLL_INTERVAL)
         self._resume()
+
+    @contextlib.contextmanager
+    def unchanged(self) -> Iterator[bool]:
+        """Keep the gate as it is during the block. Yields True if it is open, or is opening."""
+        # Opening holds the lock until PgBouncer answers, which a stopped one never does.
+        is_locked = self._lock.acquire(timeout=POLL_INTERVAL)
+        try:
+            yield self._opens is None
+        finally:
+            if is_locked:
+                self._lock.release()
 
     def _resume(self) -> None:
         with self._lock:

@@ -26,6 +26,7 @@ from pgherd_pooler.configuration import Files, SettingError, number, real, requi
 from pgherd_pooler.pgbouncer import DRAIN, PgBouncer
 from pgherd_pooler.queue import QueueReporter
 from pgherd_pooler.server import State
+from pgherd_pooler.watchdog import Watchdog
 
 DIRECTORIES = ("/run/pgbouncer", "/tmp", "/dev/shm")
 USER_LIST = "/etc/pgbouncer/userlist.txt"
@@ -33,7 +34,7 @@ SERVER_TIMEOUT = 20
 """Seconds to wait for the server before accepting clients. ``CONNECTION_POOLER_PATIENCE`` overrides it."""
 SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGCHLD)
 STOP_SIGNALS = (signal.SIGTERM, signal.SIGINT)
-FILE_CHECK_INTERVAL = 10.0
+CHECK_INTERVAL = 10.0
 STOP_DELAY, LOCAL_STOP_DELAY = 3.0, 0.2
 """Seconds until Services stop routing to this pod: on Kubernetes, and under localkube."""
 POLL_INTERVAL = 0.5
@@ -43,13 +44,15 @@ def main(environment: Mapping[str, str]) -> int:
     """Return the container's exit status. Raises SettingError."""
     signal.pthread_sigmask(signal.SIG_BLOCK, SIGNALS)
     pgbouncer = PgBouncer(environment, certificates(environment, private_directory(environment)))
+    clients = gate.Gate(pgbouncer)
+    watchdog = Watchdog(clients)
     if not await_server(pgbouncer):
         return 0
     # PgBouncer starts last. It makes the pod ready, and then the operator and Prometheus expect the other ports.
-    open_gate(pgbouncer)
+    open_gate(clients)
     start_reporting(pgbouncer)
     pgbouncer.start()
-    status = supervise(pgbouncer)
+    status = supervise(pgbouncer, watchdog)
     pgbouncer.finish()
     return status
 
@@ -91,13 +94,13 @@ def listen_host(environment: Mapping[str, str]) -> str:
     return text(environment, "PGHERD_LISTEN_ADDRESS").strip("*")
 
 
-def open_gate(pgbouncer: PgBouncer) -> None:
-    environment = pgbouncer.environment
+def open_gate(clients: gate.Gate) -> None:
+    environment = clients.pgbouncer.environment
     if not (password := environment.get("PGPASSWORD", "")):
         return
     address = (listen_host(environment), number(environment, "CONNECTION_POOLER_GATE_PORT", gate.PORT))
     try:
-        gate.serve(gate.Gate(pgbouncer), address, password)
+        gate.serve(clients, address, password)
     except OSError as error:
         sys.stderr.write(f"pooler: cannot pause clients during a switchover: port {address[1]}: {error}\n")
 
@@ -114,14 +117,15 @@ def start_reporting(pgbouncer: PgBouncer) -> None:
         sys.stderr.write(f"pooler: cannot serve metrics: port {address[1]}: {error}\n")
 
 
-def supervise(pgbouncer: PgBouncer) -> int:
+def supervise(pgbouncer: PgBouncer, watchdog: Watchdog) -> int:
     """Wait for all processes, and return the exit status of the first one that exited.
 
     If one exits, the others are stopped, so that the node restarts the container.
     """
     seen, stopping, status = versions(pgbouncer.files), False, None
+    interval = min(CHECK_INTERVAL, watchdog.patience / 4) or CHECK_INTERVAL
     while True:
-        came = signal.sigtimedwait(SIGNALS, FILE_CHECK_INTERVAL)
+        came = signal.sigtimedwait(SIGNALS, interval)
         received = came.si_signo if came else 0
         ended = [child.returncode for child in pgbouncer.children if child.poll() is not None]
         if status is None and ended:
@@ -137,6 +141,8 @@ def supervise(pgbouncer: PgBouncer) -> int:
             stopping = True
         elif received == signal.SIGHUP or now != seen:
             pgbouncer.send(signal.SIGHUP)
+        elif not stopping:
+            watchdog.check()
         seen = now
 
 

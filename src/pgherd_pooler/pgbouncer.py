@@ -80,6 +80,11 @@ class PgBouncer:
         for log in self._filters:
             log.finish()
 
+    def take_disabled(self, process: int) -> Iterator[str]:
+        """Yield the databases that a process, counted from 0, has logged as disabled since the last call."""
+        while self._filters and self._filters[process].disabled:
+            yield self._filters[process].disabled.popleft()
+
     def _drops_silently(self) -> bool:
         """True if PgBouncer drops startup options. A user who sets ``verbose`` gets its log unchanged."""
         current = settings(self.environment, self.files, 1) | extra(self.environment)
