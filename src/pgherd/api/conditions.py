@@ -150,6 +150,7 @@ class Reason(StrEnum):
     SHIPPING_FAILED = "ShippingFailed"
     SLOTS_EXIST = "SlotsExist"
     SLOT_PENDING = "SlotPending"
+    SLOT_LOST = "SlotLost"
     SLOT_MISSING = "SlotMissing"
     SLOT_UNDECLARED = "SlotUndeclared"
     OTHER_ZONE = "OtherZone"
@@ -286,6 +287,7 @@ REASONS: Mapping[ConditionType, Mapping[Reason, str]] = {
         Reason.SLOTS_EXIST: "every slot of spec.patroni.slots and spec.streams exists",
         Reason.SLOT_PENDING: "PostgreSQL allows a missing slot, and Patroni has not created it yet",
         Reason.SLOT_MISSING: "a slot is missing or unusable; the message names the field and the cause",
+        Reason.SLOT_LOST: "a logical slot was lost with its unread changes; this stays until you confirm it",
         Reason.SLOT_UNDECLARED: "a client's logical slot is not in spec.patroni.slots, so a switchover loses it",
         Reason.UNKNOWN: "the operator cannot read the primary's slots",
     },
@@ -298,8 +300,8 @@ REASONS: Mapping[ConditionType, Mapping[Reason, str]] = {
         Reason.INVALID: "the manifest cannot be used",
         Reason.REFUSED: "a change needs the user's action; the message says which",
         Reason.BLOCKED: "a change is held back, and nothing is under way that would end this",
-        Reason.FAILING: "a step, a member or a pooler reports an error",
-        Reason.UNHEALTHY: "members or poolers are not healthy, and no error is known",
+        Reason.FAILING: "a step, a member or a pooler reports an error; `Unknown` for the first minute",
+        Reason.UNHEALTHY: "members or poolers are not healthy, and no error is known; `Unknown` for ten minutes",
     },
     ConditionType.SURVIVES_ZONE_LOSS: {
         Reason.OTHER_ZONE: "each commit waits for a member outside the primary's zone",

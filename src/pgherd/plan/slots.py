@@ -20,6 +20,7 @@ from pgherd.facts.unknown import Unknown
 from pgherd.plan.operations.steps import ForOperation
 from pgherd.plan.plan import DerivedCondition
 from pgherd.plan.steps import RecreatePod, RestartMember, Step, Switchover
+from pgjobs.inspection import LOST_SLOTS
 
 SHOWN = 10
 """Maximum number of slots in one message."""
@@ -57,8 +58,9 @@ def slot_conditions(observed: Observed) -> Sequence[DerivedCondition]:
         return (DerivedCondition(kind, None, Reason.UNKNOWN, f"slots are not read: {found.reason}"),) if desired else ()
     absent = {slot: _obstacle(observed, found, slot) for slot in desired if not _exists(found, slot)}
     problems = [obstacle for obstacle in absent.values() if obstacle]
-    reason = Reason.SLOT_MISSING if problems else Reason.SLOT_UNDECLARED
-    problems = _first(problems)
+    losses = _losses(observed, desired)
+    reason = Reason.SLOT_MISSING if problems else Reason.SLOT_LOST if losses else Reason.SLOT_UNDECLARED
+    problems = _first([*problems, *losses])
     if names := undeclared_slots(observed):
         problems.append(
             f"a switchover, a failover or a restart loses {_named(names)}, and consumers then miss changes. "
@@ -73,6 +75,18 @@ def slot_conditions(observed: Observed) -> Sequence[DerivedCondition]:
         )
         return (DerivedCondition(kind, None, Reason.SLOT_PENDING, message),)
     return (DerivedCondition(kind, True, Reason.SLOTS_EXIST),) if desired else ()
+
+
+def _losses(observed: Observed, desired: Sequence[DesiredSlot]) -> list[str]:
+    """Describe the losses that a primary has recorded."""
+    recorded = _dynamic(observed).get(LOST_SLOTS)
+    return [
+        f"{slot.path}: the slot was lost at {recorded[slot.name]}, and a new one lacks the changes that were unread. "
+        "To fix: resynchronize its consumer. Then confirm in a database pod with "
+        f"patronictl edit-config --force --set {LOST_SLOTS}.{slot.name}=null"
+        for slot in desired
+        if isinstance(recorded, Mapping) and slot.name in recorded
+    ]
 
 
 def _exists(found: Replication, desired: DesiredSlot) -> bool:

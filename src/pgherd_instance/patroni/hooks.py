@@ -18,6 +18,7 @@ from pgherd_instance.patroni.features import (
     keepalive,
     leader_key,
     local_replicas,
+    lost_slots,
     member_settings,
     reinitialize,
     replay_stop,
@@ -55,6 +56,7 @@ AFTER_CYCLE = (
     full_volume.GUARD.apply,
     wal_summaries.SUMMARIES.observe,
     idle_slots.IDLE_SLOTS.advance,
+    lost_slots.LOSSES.record,
     replay_stop.REPLAY_STOP.apply,
     inspection.share_configuration,
 )

@@ -90,6 +90,9 @@ async def test_a_slot_is_awaited_until_it_exists(logical: Server, client: Connec
     assert "use_slots is off" in (await condition(logical, FEED, dynamic={"postgresql": {"use_slots": False}}))[2]
     await client.execute(CREATE, ("feed", False))
     assert await condition(logical, FEED) == (True, "SlotsExist", "")
+    lost = await condition(logical, FEED, dynamic={"lost_slots": {"feed": "noon", "removed": "dawn"}})
+    assert lost[:2] == (False, "SlotLost")
+    assert lost[2].endswith("--set lost_slots.feed=null")
     assert "another database or plugin" in (await condition(logical, {**FEED, "plugin": "test_decoding"}))[2]
 
 
