@@ -23,7 +23,7 @@ from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.comparison.managed_keys import dropped_keys
 from pgherd.plan.databases.differences import catalog_differences
-from pgherd.plan.plan import DerivedCondition
+from pgherd.plan.plan import Blocked, DerivedCondition
 from pgherd.plan.status_facts import StatusFacts
 
 KIND = ConditionType.IN_SYNC
@@ -55,7 +55,8 @@ def _differences(facts: StatusFacts, ctx: Context) -> Iterator[str]:
     observed = facts.observed
     yield from map(str, ctx.held_parameters)
     yield from _by_members(_reported(observed))
-    yield from (str(item) for one in facts.plan.sections if one.concern in _REPAIRS for item in one.blocked)
+    unreadable = _unreadable_databases(observed)
+    yield from (str(item) for item in _blocked_repairs(facts) if item.because not in unreadable)
     if observed.last_catalogs is not None:
         yield from catalog_differences(ctx, observed.last_catalogs)
     if isinstance(observed.patroni, PatroniCluster) and not isinstance(observed.patroni.dynamic, Unknown):
@@ -65,6 +66,16 @@ def _differences(facts: StatusFacts, ctx: Context) -> Iterator[str]:
             yield f"{key} was changed in Patroni's configuration instead of the manifest. To fix: {fix}"
     if facts.plan.blocked and not facts.plan.effects:
         yield from (f"{change}. The condition Progressing says why" for change in _not_rolled_out(observed, ctx))
+
+
+def _blocked_repairs(facts: StatusFacts) -> Iterator[Blocked]:
+    return (item for one in facts.plan.sections if one.concern in _REPAIRS for item in one.blocked)
+
+
+def _unreadable_databases(observed: Observed) -> dict[str, str]:
+    """Return reason → database. What waits for such a database is not known to differ. The primary names damage."""
+    contents = observed.catalogs.contents if isinstance(observed.catalogs, Catalogs) else {}
+    return {found.reason: name for name, found in sorted(contents.items()) if isinstance(found, Unknown)}
 
 
 def _reported(observed: Observed) -> Iterator[tuple[str, str]]:
@@ -105,6 +116,10 @@ def _unread(facts: StatusFacts, ctx: Context) -> Iterator[str]:
         yield "Patroni's configuration cannot be read"
         return
     yield from _by_members(_unread_members(observed))
+    obstacles = {item.because for item in _blocked_repairs(facts)}
+    for reason, name in _unreadable_databases(observed).items():
+        if reason in obstacles:
+            yield f"database {name} cannot be read: {reason}"
     if not isinstance(observed.catalogs, Catalogs) and observed.catalogs is not NOT_ASKED:
         yield f"roles and databases cannot be read: {observed.catalogs.reason}"
     elif any(not step.is_routine for one in facts.plan.sections if one.concern in _REPAIRS for step in one.steps):

@@ -176,3 +176,15 @@ def test_a_database_that_refuses_logins_is_named(member: Member) -> None:
     assert unread.startswith('database shop cannot be read: could not access file "lost"')
     member.shop.sql("ALTER DATABASE shop RESET ALL", **admin)
     member.wait_until_sound()
+
+
+@pytest.mark.parametrize("name", ["pg_filenode.map", "PG_VERSION"])
+def test_a_damaged_database_is_named_with_its_cure(member: Member, name: str) -> None:
+    oid = member.shop.recorder.server.read("SELECT oid FROM pg_database WHERE datname = 'shop'", int)
+    file = member.shop.data / "base" / str(oid) / name
+    content = file.read_bytes()
+    file.write_bytes(bytes(len(content)))
+    try:
+        assert "To fix: pgherd switchover" in member.names("database shop is damaged")
+    finally:
+        file.write_bytes(content)

@@ -42,6 +42,7 @@ class Inspector:
         values = {name: running.value for name, running in found.running.items()}
         return [
             *server_files.data_directory(self._data),
+            *self._catalogs.damaged,
             *server_files.certificate(self._data, values),
             *server_files.access_rules(self._server, Path(values["hba_file"]), desired.rules),
             *parameters.differences(desired.parameters, found),
