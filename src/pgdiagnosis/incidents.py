@@ -53,8 +53,9 @@ def advance(incident: Incident | None, frame: Frame) -> Incident | None:
     was_ongoing = incident is not None and incident.ongoing
     if incident is None or _is_another(incident, frame):
         incident = Incident(frame.start, frame.end, first.cause, first.title, sessions)
-    # A brief aftermath must not rename the incident.
-    if not incident.ongoing or sessions >= incident.sessions / 2:
+    # A brief aftermath must not rename the incident, or remove the culprit from its title.
+    says_less = incident.title.startswith(f"{first.title};")
+    if not incident.ongoing or (sessions >= incident.sessions / 2 and not says_less):
         incident = replace(incident, cause=first.cause, title=first.title, named=frame.end - frame.seconds / 2)
     ongoing = frame.end - incident.began >= BEGINS_AFTER or was_ongoing
     return replace(incident, until=frame.end, sessions=max(sessions, incident.sessions), ongoing=ongoing)

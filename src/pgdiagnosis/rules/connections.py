@@ -15,6 +15,7 @@ CONNECT_SECONDS = 0.05
 FEW_FAILURES = 5
 LONG_WAIT = 5
 """Seconds in a pooler's queue that are never usual."""
+_EXHAUSTED = "no connections are left"
 _USE_POOLER = set_field("enableConnectionPooler=true", "then connect to the Service whose name ends in -pooler")
 _END_TRANSACTIONS = Fix(
     "", "make the application end its transactions; a pooler cannot share a connection that has one"
@@ -26,6 +27,14 @@ def exhausted(seen: Comparison) -> Cause | None:
     state, refused = seen.now.state, seen.now.counters.get("refused", 0)
     if not state.connections or not (refused or state.connected >= state.connection_limit):
         return None
+    sessions = max(1.0, seen.now.per_second(refused))
+    refusals = f"{counted(refused, 'connection')} refused in {duration(seen.now.seconds)}"
+    if state.connected < state.connection_limit / 2:
+        # The sessions that took the connections have ended, so the remaining ones are not to blame.
+        summary = f"{refusals}. Now {state.connected} of {state.connection_limit} connections are in use."
+        return Cause(
+            Kind.NO_CONNECTIONS, _EXHAUSTED, summary, sessions, fixes=(_USE_POOLER,), objects=("max_connections",)
+        )
     largest = max(state.connections, key=lambda group: group.count)
     application = largest.application or "an unnamed client"
     timeout = "idle_session_timeout" if largest.state == "idle" else "idle_in_transaction_session_timeout"
@@ -35,11 +44,11 @@ def exhausted(seen: Comparison) -> Cause | None:
     has_timeout = is_leak or (largest.state == "idle" and state.major >= 14)
     return Cause(
         Kind.NO_CONNECTIONS,
-        f"no connections are left; {application} has the most",
+        f"{_EXHAUSTED}; {application} has the most",
         f"{state.connected} of {state.connection_limit} connections are in use, "
         f"{largest.count} by {largest.state} sessions of {application}.",
-        max(1.0, seen.now.per_second(refused)),
-        evidence=(f"{counted(refused, 'connection')} refused in {duration(seen.now.seconds)}",) if refused else (),
+        sessions,
+        evidence=(refusals,) if refused else (),
         fixes=(
             *(_free(largest.application) if largest.state == "idle" else ()),
             _END_TRANSACTIONS if is_leak else _USE_POOLER,
