@@ -44,7 +44,8 @@ _EXPLANATIONS: Mapping[str, _Explanation] = {
     Cause.SLOT: _Explanation(
         "its replication slot is unusable",
         "drop the slot on the leader; Patroni creates it again unless it is paused",
-        "create the slot at the source, or correct spec.standby.standby_primary_slot_name",
+        "correct spec.standby.standby_primary_slot_name, or add the slot to the source's spec.patroni.slots with "
+        "type: physical. Create it in SQL only on a source without Patroni, because a switchover loses such a slot",
     ),
     Cause.NO_STREAM: _Explanation("it does not stream", f"{_LOGS}, and run pgherd restart {{cluster}} {{member}}"),
     Cause.ARCHIVE_UNREADABLE: _Explanation(
