@@ -6,6 +6,8 @@ It is the independent judge of the status. So it imports nothing of pgherd, and 
 from __future__ import annotations
 
 import base64
+import contextlib
+import select
 import time
 import uuid
 from collections.abc import Callable, Iterator
@@ -27,6 +29,8 @@ PROTECTING = ("archive_command", "fsync", "full_page_writes", "synchronous_commi
 ERRORS_IN_FILES = """
     SELECT error FROM pg_file_settings WHERE error IS NOT NULL
     UNION ALL SELECT error FROM pg_hba_file_rules WHERE error IS NOT NULL"""
+UNREAD_MESSAGES = "SELECT count(*) FROM pg_logical_slot_peek_changes(%s, NULL, NULL) WHERE data LIKE %s"
+ANSWERS_WITHIN = 5
 UNREADABLE = (psycopg.Error, ApiRefusal, urllib3.exceptions.HTTPError, LookupError, OSError)
 
 
@@ -43,7 +47,8 @@ class Auditor:
     def finding(self) -> str:
         """Return the first difference, or '' if there is none. Whatever cannot be read is one."""
         spec = self._spec(self.name)
-        for check in (self._objects, self._members, self._roles, self._databases, self._logins, self._replication):
+        inside = (self._roles, self._databases, self._slots)
+        for check in (self._objects, self._members, *inside, self._logins, self._replication):
             try:
                 if found := next(check(spec), ""):
                     return found
@@ -80,6 +85,8 @@ class Auditor:
                 if not session.pgconn.used_password:
                     yield f"{pod} asks for no password"
             self._connect(address, "standby", replication="true").close()
+            for prepared in spec.get("preparedDatabases", {}):
+                self._connect(address, "postgres", prepared).close()
 
     def _roles(self, spec: dict[str, Any]) -> Iterator[str]:
         with self._connect(self._service(""), "postgres") as session:
@@ -103,13 +110,20 @@ class Auditor:
                 ):
                     yield f"the writers of {database} cannot read"
 
+    def _slots(self, spec: dict[str, Any]) -> Iterator[str]:
+        """No consumer runs, so each logical slot must still have the message with its name."""
+        for name, slot in (spec["patroni"].get("slots") or {}).items():
+            with self._connect(self._service(""), "postgres", slot["database"]) as session:
+                if not _value(session, UNREAD_MESSAGES, name, f"%prefix: {name},%"):
+                    yield f"the slot {name} has lost an unread change"
+
     def _logins(self, spec: dict[str, Any]) -> Iterator[str]:
         database = next(iter(spec["databases"]))
         services = {"": True, "-repl": spec["numberOfInstances"] > 1, "-pooler": spec["enableConnectionPooler"]}
         for suffix in filter(services.get, services):
             for role in spec["users"]:
-                with self._connect(self._service(suffix), role, database) as session:
-                    if (_value(session, "SHOW transaction_read_only") == "on") != (suffix == "-repl"):
+                with contextlib.closing(self._connect(self._service(suffix), role, database)) as session:
+                    if _is_read_only(session) != (suffix == "-repl"):
                         yield f"{role} gets the wrong kind of session at {self.name}{suffix}"
 
     def _replication(self, spec: dict[str, Any]) -> Iterator[str]:
@@ -149,8 +163,28 @@ class Auditor:
     def _connect(self, host: str, role: str, database: str = "postgres", **options: str) -> psycopg.Connection[Any]:
         secret = self._get("v1", "secrets", self.secret_of(role))["data"]
         user, password = (base64.b64decode(secret[key]).decode() for key in ("username", "password"))
-        login = {"host": host, "dbname": database, "user": user, "password": password, "connect_timeout": 5}
+        login = {
+            "host": host,
+            "dbname": database,
+            "user": user,
+            "password": password,
+            "connect_timeout": ANSWERS_WITHIN,
+        }
         return psycopg.connect(**login, **options, autocommit=True, prepare_threshold=None)
+
+
+def _is_read_only(session: psycopg.Connection[Any]) -> bool:
+    """Raises TimeoutError. A paused pooler can accept a login, and then no timeout of the server applies."""
+    connection = session.pgconn
+    connection.send_query(b"SHOW transaction_read_only")
+    while connection.is_busy():
+        if not select.select([connection.socket], [], [], ANSWERS_WITHIN)[0]:
+            raise TimeoutError("a query gets no answer")
+        connection.consume_input()
+    result = connection.get_result()
+    if not result.ntuples:
+        raise psycopg.OperationalError(result.error_message.decode())
+    return result.get_value(0, 0) == b"on"
 
 
 def _value(session: psycopg.Connection[Any], query: str, *arguments: str) -> Any:

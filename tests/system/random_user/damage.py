@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from typing import Any
 
+import psycopg
 import urllib3
 
 from pgherd.facts.secret import Secret
@@ -29,7 +30,7 @@ from tests.system.random_user.catalog import (
     without_previous_data,
 )
 from tests.system.random_user.changes import pooler_of, synchronous
-from tests.system.random_user.judge import verdict
+from tests.system.random_user.judge import verdict, wait_until_sound
 from tests.system.random_user.team import Team
 
 Harm = Callable[[Team], contextlib.AbstractContextManager[object]]
@@ -80,6 +81,10 @@ def pooled(team: Team) -> bool:
 
 def with_pooler_pods(team: Team) -> bool:
     return pooler_of(team) == "pods"
+
+
+def with_logical_wal(team: Team) -> bool:
+    return team.spec["postgresql"]["parameters"].get("wal_level") == "logical" and without_previous_data(team)
 
 
 def with_endpoints(team: Team) -> bool:
@@ -166,6 +171,55 @@ def suspended(title: str, on: Member) -> Harm:
             signal_all(pids, signal.SIGCONT)
 
     return harm
+
+
+def without_file_map(on: Member) -> Harm:
+    """Make the database ``reports`` unusable on one member."""
+
+    @contextlib.contextmanager
+    def harm(team: Team) -> Iterator[None]:
+        oid = team.ask("SELECT oid FROM pg_database WHERE datname = 'reports'")
+        data = team.data_of(on(team))
+        file = data / f"base/{oid}/pg_filenode.map"
+        aside = file.rename(data.with_name(file.name))
+        try:
+            yield
+        finally:
+            aside.rename(file)
+
+    return harm
+
+
+def in_the_pooler(command: str) -> Harm:
+    """Run a command in PgBouncer's console."""
+
+    @contextlib.contextmanager
+    def harm(team: Team) -> Iterator[None]:
+        host = team.cluster.children("services")[f"{team.name}-pooler"]["spec"]["clusterIP"]
+        login = replace(team.route, role="pooler").login()
+        with psycopg.connect(host=host, dbname="pgbouncer", autocommit=True, **login) as console:
+            console.execute(command)
+        yield
+
+    return harm
+
+
+@contextlib.contextmanager
+def dropped_slot(team: Team) -> Iterator[None]:
+    """The slot is declared only meanwhile, because it would prevent upgrades."""
+    team.patch(patroni={"slots": {"feed": {"type": "logical", "database": "shop", "plugin": "test_decoding"}}})
+    try:
+        with team.superuser_on(primary(team), "shop") as session:
+            is_ready = "SELECT 1 FROM pg_replication_slots WHERE slot_name = 'feed' AND NOT active"
+            eventually(lambda: session.execute(is_ready).fetchone(), "the slot exists")
+            session.execute("SELECT pg_logical_emit_message(true, 'feed', 'unread')")
+            copy = team.data_of(replica(team)) / "pg_replslot/feed"
+            eventually(copy.exists, "Patroni has copied the slot")
+            wait_until_sound(team)
+            session.execute("SELECT pg_drop_replication_slot('feed')")
+        yield
+    finally:
+        team.patch(patroni={"slots": None})
 
 
 def reconfigured(patch: dict[str, Any], cure: dict[str, Any] | None = None) -> Harm:
@@ -276,8 +330,14 @@ ROLES_AND_DATABASES = (
            sql("ALTER DATABASE shop SET default_transaction_read_only = on", "ALTER DATABASE shop RESET ALL"),
            "fly-apps/postgres-flex#163"),
     Damage("dropped-extension", "citext", sql("DROP EXTENSION citext", database="reports"), needs=(with_reports,)),
+    Damage("unusable-database", "reports is damaged.*switchover", without_file_map(primary),
+           f"{PATRONI}1316", (with_reports,)),
+    Damage("unusable-database-on-replica", "reports is damaged.*fix: pgherd rebuild", without_file_map(replica),
+           f"{PATRONI}1316", (with_reports, replicated)),
 )
 POOLERS = (
+    Damage("paused-pooler", "pooler", in_the_pooler("PAUSE"), "pgbouncer/pgbouncer#177", (pooled,)),
+    Damage("disabled-pooler", "pooler", in_the_pooler("DISABLE shop"), needs=(pooled,)),
     Damage("pooler-schema", "pooler", sql("DROP SCHEMA pooler CASCADE"),
            f"{ZALANDO}1060", (pooled, without_previous_data)),
     Damage("pooler-function", "pooler", sql("DROP FUNCTION pooler.user_lookup"),
@@ -343,6 +403,7 @@ REPLICATION = (
            needs=(replicated, synchronous)),
     Damage("local-commits", "ynchronous", altered("synchronous_commit", "local"), needs=(replicated, synchronous)),
     Damage("no-replication-flag", "standby", sql("ALTER ROLE standby NOREPLICATION", "ALTER ROLE standby REPLICATION")),
+    Damage("dropped-slot", "SlotLost.*feed", dropped_slot, f"{PATRONI}3237", (replicated, with_logical_wal)),
 )
 STANDBYS = (
     Damage("source-password", "^Replicating=False", at_the_source(sql("ALTER ROLE standby PASSWORD 'other'")),

@@ -7,7 +7,7 @@ import logging
 import pytest
 
 from tests.support.platform.platforms import ON_KUBERNETES
-from tests.system.random_user import damage, recovery
+from tests.system.random_user import changes, damage, recovery
 from tests.system.random_user.checks import check_step
 from tests.system.random_user.judge import wait_until_sound
 from tests.system.random_user.trial import Start, Trial
@@ -50,6 +50,9 @@ def team():
 def test_damage_is_repaired_or_named(team, kind):
     if (kind in damage.STANDBYS) != bool(team.standby):
         recovery.remove_standby(team) if team.standby else recovery.add_standby(team)
+        check_step(team)
+    if damage.with_logical_wal in kind.needs:
+        changes.set_parameter(team, "wal_level", "logical")
         check_step(team)
     wait_until_sound(team)
     assert all(condition(team) for condition in kind.needs)
