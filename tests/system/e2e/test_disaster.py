@@ -101,7 +101,7 @@ def test_the_same_manifest_survives_an_upgrade_and_two_disasters(place):
     wait_for(cluster, "Recovered", f"continues the archive {second}")
     eventually(lambda: cluster.condition("BackedUp").get("status") == "True", "it has a backup")
     assert rows(cluster) >= written
-    assert "archive" not in cluster.condition("ConfigurationValid")["message"]
+    assert "OtherArchive" not in {event["reason"] for event in place.api.get(f"{cluster.core}/events")["items"]}
     assert not any(entry.failed_over for entry in cluster.history())
 
 

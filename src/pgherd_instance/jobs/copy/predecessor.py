@@ -15,7 +15,7 @@ from pgarchive.succession.candidates import Namesake, candidates, selected
 from pgarchive.succession.namesakes import Namesakes
 from pgherd_instance.config.archive_settings import RECOVER
 from pgherd_instance.system import whole_files
-from pgherd_instance.system.volume import VolumeLayout
+from pgherd_instance.system.volume import VolumeLayout, major_of
 
 logger = logging.getLogger(__name__)
 
@@ -81,7 +81,7 @@ def warning(archives: Sequence[Namesake], own_uid: str) -> str:
 def check(variables: Mapping[str, str], data: Path) -> None:
     """Store the :func:`warning` for the status. Only a primary checks. Errors of the store are logged."""
     note, setting = VolumeLayout(data).namesakes, os.environ.get(RECOVER)
-    if (data / "standby.signal").exists():
+    if not major_of(data) or (data / "standby.signal").exists():
         note.unlink(missing_ok=True)
         return
     namesakes = Namesakes(variables)

@@ -97,6 +97,10 @@ def test_a_deliberate_new_start_replaces_the_archives_of_its_namespace(tmp_path,
     used(tmp_path, 2, "others")
     own, layout = used(tmp_path, 3, "team"), VolumeLayout(tmp_path / "data")
     check(own, layout.data)
+    assert not layout.namesakes.exists(), "it may still be recovering that archive"
+    layout.data.mkdir()
+    (layout.data / "PG_VERSION").write_text("18")
+    check(own, layout.data)
     assert f"has the archive {UUID(int=1)} of" in layout.namesakes.read_text()
     monkeypatch.setenv(RECOVER, "false")
     check(own, layout.data)
