@@ -83,6 +83,11 @@ def test_uploads_in_progress_cause_no_check(leader: Leader) -> None:
     assert not leader.requests_check()
 
 
+def test_a_backup_history_file_does_not_hide_its_segment(leader: Leader) -> None:
+    leader.store(f"wal_005/{Segment(2, 8)}.00000028.backup.lz4")
+    assert not leader.requests_check()
+
+
 def test_much_wal_takes_several_steps(leader: Leader) -> None:
     leader.store(*map(wal, range(9, SEGMENTS + 9)))
     leader.complete(SEGMENTS + 9, "done")

@@ -94,4 +94,4 @@ class ChainWatch:
 
     def _listed(self, first: str, last: str) -> set[str]:
         # Without compression, the object has exactly the name, and a listing after it would skip it.
-        return set(takewhile(lambda name: name <= last, self._archive.names(after=first[:-1])))
+        return set(takewhile(lambda name: name[: len(last)] <= last, self._archive.names(after=first[:-1])))

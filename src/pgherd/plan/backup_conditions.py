@@ -18,6 +18,7 @@ from pgherd.plan.plan import DerivedCondition
 from pgherd.plan.volumes.disk_space import is_shared
 
 OFF = "the parameter archive_mode is off, so no WAL is archived"
+NO_BASE = "the store answers; WAL can be restored only after a base backup"
 DISCARDED = "Until then, WAL is discarded before it fills the volume"
 CORRUPT_FIX = (
     "Sound backups are kept. To fix: reinitialize that member from a sound one, or restore; then take a backup"
@@ -60,7 +61,7 @@ def _archiving(archive: Archive, volume: str, previous: StoredStatus) -> Derived
     if archive.warning and not archive.problem:
         return DerivedCondition(kind, True, Reason.ARCHIVE_SHARED, archive.warning)
     if not archive.problem:
-        return DerivedCondition(kind, True, Reason.ARCHIVED, _at_risk(archive))
+        return DerivedCondition(kind, True, Reason.ARCHIVED, _at_risk(archive) or ("" if archive.backup else NO_BASE))
     full = f"; {volume} will be full at about {archive.full}" if archive.full else ""
     message = f"nothing has been archived since {archive.failing}: {archive.problem}{full}"
     return DerivedCondition(kind, False, Reason.NOT_ARCHIVED, message)

@@ -54,6 +54,12 @@ def test_archiving_needs_a_recent_answer_of_the_store() -> None:
     assert archive_conditions(LEADER, REPLICA.but(tags={"archive": BACKUPS}))["Archiving"] == unknown
 
 
+def test_archiving_before_the_first_backup_says_what_it_is_worth() -> None:
+    assert archive_conditions(LEADER.but(tags={"archive": {"unconfirmed": False}}))["Archiving"] == (
+        "True Archived: the store answers; WAL can be restored only after a base backup"
+    )
+
+
 def test_a_failover_does_not_end_an_outage_of_the_archive() -> None:
     before = derive_status(account([LEADER.but(tags={"archive": DEAD})]), THEN)
     promoted = {"unconfirmed": True, "behind": "2026-03-02T11:39:00Z"}
