@@ -61,11 +61,15 @@ def test_an_unhealthy_pod_is_repaired_outside_of_windows() -> None:
     assert lines(made, "rolling update")[0].startswith("recreate Pod/acid-demo-1")
 
 
-def test_a_single_member_that_is_being_promoted_waits_for_its_window() -> None:
+@pytest.mark.parametrize("window", [SUNDAY, OPEN])
+def test_a_single_member_that_is_being_promoted_is_not_recreated(window: dict[str, Any]) -> None:
     """It will accept writes shortly, so its pod needs no repair."""
     promoted = LEADER.but(template=PREVIOUS, in_recovery=True)
-    made = plan_cluster(make_cluster([promoted], spec=SUNDAY, options=EVERYTHING))
-    assert lines(made, "rolling update") == [f"recreate Pod/acid-demo-0 (the pod template changed) {HELD}"]
+    made = plan_cluster(make_cluster([promoted], spec=window, options=EVERYTHING))
+    assert lines(made, "rolling update") == [
+        "wait (the rolling update continues when all members are healthy)",
+        "recreate Pod/acid-demo-0 (the pod template changed) is held back: acid-demo-0 is still being promoted",
+    ]
 
 
 def alone(*, staying: bool = True, **around: Any) -> list[str]:
