@@ -8,15 +8,18 @@ MinIO and Garage come from conda-forge.
 from __future__ import annotations
 
 import base64
+import contextlib
 import hmac
 import os
 import shutil
+import signal
 import ssl
 import subprocess
 import sys
 import time
 import urllib.error
 import urllib.request
+from collections.abc import Iterator
 from email.utils import formatdate
 from pathlib import Path
 from typing import Any, Self
@@ -115,6 +118,17 @@ class Servers:
             "AZURE_STORAGE_ACCESS_KEY": AZURE_KEY,
             "AZURE_STORAGE_ENDPOINT": address,
         }
+
+    @contextlib.contextmanager
+    def hanging(self) -> Iterator[None]:
+        """Suspend the servers during the block. They accept connections, and never answer."""
+        for process in self._processes:
+            process.send_signal(signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            for process in self._processes:
+                process.send_signal(signal.SIGCONT)
 
     @property
     def authority(self) -> Path:

@@ -166,6 +166,23 @@ def test_a_lagging_last_replica_gets_the_tail(place):
         assert rows(cluster) >= written
 
 
+def test_a_hanging_store_blocks_no_failover(place):
+    with Servers(place.own_address) as servers:
+        env = [{"name": name, "value": value} for name, value in servers.variables("minio", "hanging").items()]
+        cluster = Cluster(place.api, "acid-lost").create(env=env, patroni={"synchronous_mode": True})
+        cluster.wait_healthy()
+        eventually(lambda: cluster.condition("BackedUp").get("status") == "True", "it has a backup")
+        primary = cluster.primary()
+        with Writer(cluster) as writer, servers.hanging(), place.staying_dead(primary):
+            writer.progress()
+            place.kill_pod(primary)
+            writer.progress()
+        command(place, "restore", cluster.name, "--at", "latest", "--as", "acid-copy")
+        copy = Cluster(place.api, "acid-copy")
+        copy.wait_settled()
+        assert rows(copy) >= writer.acknowledged
+
+
 def test_a_member_that_lost_its_volume_gets_the_tail(place):
     cluster = Cluster(place.api, "acid-lost").create(**SPEC)
     written, pod = write_into_tail(place, cluster), cluster.primary()
