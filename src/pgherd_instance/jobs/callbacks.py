@@ -59,6 +59,9 @@ def on_role_change(arguments: Sequence[str]) -> int:
     elif is_promotion:
         _begin("analyze")
     _begin("mend-indexes")
+    if not is_promotion:
+        # The check after post-init may have come before the leader lock, and only the leader takes the first backup.
+        supervision.schedule_backup_check()
     if is_promotion and not repeat_after_restart(conninfo, lambda: _set_up(human_role, conninfo)):
         return 1
     return status

@@ -11,6 +11,7 @@ from pgherd_instance.generations import journal
 from pgherd_instance.generations.journal import Journal, Phase
 from pgherd_instance.jobs.bootstrap import post_init
 from pgherd_instance.postgres.programs import InstanceLayout
+from pgherd_instance.system import supervision
 from tests.pgherd_instance.pods import PATIENCE, Pod, Pods, wait
 from tests.pgherd_instance.postgres.collations import CURRENT, OLD
 
@@ -60,6 +61,18 @@ def test_statistics_are_collected_again_after_a_restart_has_interrupted_that(pod
     assert interrupted(pod, (pod.sandbox.python, "-m", "pgherd_instance", "finish-upgrade"), lock="LOCK numbers") == 0
     assert journal.read(layout) == Journal(Phase.DONE, "17", "18", message="PostgreSQL 18 is running after the upgrade")
     assert pod.sql(ANALYZED_ROWS) == "11"
+
+
+@pytest.mark.long
+def test_the_start_of_a_leader_schedules_a_backup_check(pods: Pods) -> None:
+    pod = pods.make("started-0", 18)
+    pod.start()
+    wait("the bootstrap has ended", lambda: pod.patroni("leader"), pod)
+    variables = pod.data.with_name("variables")
+    pod.run("touch", str(supervision.next_run_file(variables)))
+    callback = (f"{pod.root}/scripts/on_role_change.sh", "zalandos", "true", "on_start", "primary", "started")
+    pod.run(f"{supervision.WAL_ENVIRONMENT}={variables}", *callback)
+    assert not supervision.next_run_file(variables).exists()
 
 
 def interrupted(pod: Pod, command: Sequence[str], lock: str) -> int:
