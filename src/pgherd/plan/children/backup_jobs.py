@@ -10,8 +10,14 @@ from collections.abc import Iterator
 from pgherd.desired.backup_proof import desired_proof_job
 from pgherd.desired.logical_backup import desired_backup_job
 from pgherd.desired.replicas import replica_count
+from pgherd.facts.archive import archive_of
+from pgherd.facts.no_data import is_still_empty
+from pgherd.facts.observed import Observed
+from pgherd.facts.view import View, fields
+from pgherd.facts.workloads import CronJob
 from pgherd.plan.apply import plan_apply
 from pgherd.plan.cluster import Cluster
+from pgherd.plan.recovery_reports import recovery_wait
 from pgherd.plan.steps import Step
 
 
@@ -25,5 +31,20 @@ def plan_backup_proof(cluster: Cluster) -> Iterator[Step]:
     if cluster.context.template_check.holds_template:
         return  # a Job with an image that cannot be pulled would block all later ones
     manifest = desired_proof_job(cluster.context)
+    if manifest is not None and _awaits_recovery(cluster.observed, cluster.live(manifest)):
+        manifest = {**manifest, "spec": {**manifest["spec"], "suspend": True}}
     if manifest is not None and (replica_count(cluster.context) or cluster.live(manifest) is not None):
         yield from plan_apply(cluster, manifest)
+
+
+def _awaits_recovery(observed: Observed, job: View | None) -> bool:
+    """True from a wait for the predecessor's archive until the first backup. A proof would fail in that time.
+
+    The end of the wait is too early, because a CronJob that resumes starts its missed run at once.
+    """
+    if recovery_wait(observed):
+        return True
+    if not isinstance(job, CronJob) or not fields(job.spec).get("suspend"):
+        return False
+    archive = archive_of(one.member for one in observed.instances if one.member is not None)
+    return is_still_empty(observed) if archive is None else not archive.backup
