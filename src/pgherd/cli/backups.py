@@ -10,7 +10,7 @@ from typing import Any
 
 import yaml
 
-from pgherd.api.conditions import Reason
+from pgherd.api.conditions import ConditionType, Reason
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
@@ -19,9 +19,12 @@ from pgherd.client.recovery.archive import ArchiveContent, Window, archive_conte
 from pgherd.client.recovery.deleted import FoundArchive, Owner, archives_of_name
 from pgherd.client.recovery.location import clone_sections
 from pgherd.client.recovery.sizes import shown_data_size
+from pgherd.client.session import Session
 from pgherd.client.views.members import readable
 from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
+
+UNKNOWN_OWNER = "the owner is unknown: this may be a running cluster of another namespace"
 
 
 async def show(invocation: Invocation, name: str, form: Format) -> None:
@@ -29,15 +32,55 @@ async def show(invocation: Invocation, name: str, form: Format) -> None:
     async with invocation.session() as session:
         resource = await find(session, name, for_backups=True)
         content = replace(await archive_content(session, name), uid=resource["metadata"]["uid"])
+        is_recovering = _is_recovering(resource, content)
+        earlier = await _earlier_archives(session, name) if is_recovering else ()
     if form.for_programs:
         others = [{"version": other.major, "restorable": _windows(other)} for other in content.others]
-        output.data({**_described(content), "otherVersions": others}, form)
+        described = {**_described(content), "otherVersions": others}
+        if is_recovering:
+            described["earlierArchives"] = None if earlier is None else list(map(_with_owner, earlier))
+        output.data(described, form)
+        return
+    if is_recovering:
+        _print_earlier(name, earlier or (), conditions_of(resource).get(ConditionType.READY, {}))
         return
     _print(content, conditions_of(resource))
     for other in content.others:
         for window in other.windows or ():
             output.say(f"PostgreSQL {other.major}: {_range(window)} can be restored to a new cluster")
     output.say(f"uid of this archive, for spec.clone.uid: {content.uid}")
+
+
+def _is_recovering(resource: Object, content: ArchiveContent) -> bool:
+    """True if a cluster with ``spec.backup.recover`` has neither a primary nor a backup of its own."""
+    recovers = (resource["spec"].get("backup") or {}).get("recover")
+    is_ready = conditions_of(resource).get(ConditionType.READY, {}).get("status") == "True"
+    return bool(recovers) and not (is_ready or content.backups or content.others)
+
+
+async def _earlier_archives(session: Session, name: str) -> Sequence[FoundArchive] | None:
+    """Return the archives that the cluster could continue, or None if they cannot be read."""
+    try:
+        found = await archives_of_name(session, name, in_own_store=True)
+    except PgherdError as error:
+        output.note(f"the earlier archives of this name are unknown: {error}")
+        return None
+    return [archive for archive in found if archive.owner in (Owner.DELETED, Owner.UNKNOWN)]
+
+
+def _print_earlier(name: str, archives: Sequence[FoundArchive], ready: Object) -> None:
+    """Print the archives, and last the reason for the wait, which names the one to choose."""
+    for archive in archives:
+        _print(archive.content, {})
+        if archive.owner is Owner.UNKNOWN:
+            output.say(UNKNOWN_OWNER, style="red")
+        output.say(f"uid of this earlier archive, for spec.clone.uid: {archive.content.uid or 'omit that field'}")
+        output.say()
+    if archives:
+        output.say("an archive without a base backup is not listed, but may have later commits")
+    output.say(f"{name} has no backup of its own yet")
+    if message := ready.get("message"):
+        output.say(message, style="red")
 
 
 async def show_deleted(invocation: Invocation, name: str, form: Format) -> None:
@@ -49,7 +92,7 @@ async def show_deleted(invocation: Invocation, name: str, form: Format) -> None:
         output.note(f"archives of other namespaces or clusters are not shown ({others})")
     output.note("only the operator's bucket was searched; a store in spec.backup or spec.env may hold newer data")
     if form.for_programs:
-        output.data([{**_described(archive.content), "owner": archive.owner.value} for archive in archives], form)
+        output.data(list(map(_with_owner, archives)), form)
         return
     if not archives:
         raise PgherdError(f"the operator's archives contain no backup of a cluster named {session.namespace}/{name}")
@@ -66,7 +109,7 @@ def _print_way_back(name: str, archive: FoundArchive, *, is_latest: bool) -> Non
         output.say(f"this archive's cluster still exists; to restore it: pgherd restore {name} --at TIME")
         return
     if archive.owner is Owner.UNKNOWN:
-        output.say("the owner is unknown: this may be a running cluster of another namespace", style="red")
+        output.say(UNKNOWN_OWNER, style="red")
     if content.windows:
         purpose = "to restore the latest data" if is_latest else "to restore this earlier data, not the latest"
         if archive.owner is Owner.UNKNOWN:
@@ -74,6 +117,10 @@ def _print_way_back(name: str, archive: FoundArchive, *, is_latest: bool) -> Non
         sections = clone_sections(name, content.uid, content.windows[-1].end.isoformat(), content.location)
         output.say(f"{purpose}, add this to the spec of a new cluster with PostgreSQL {content.major}:")
         output.say(textwrap.indent(yaml.safe_dump(sections, sort_keys=False).rstrip().replace("'", '"'), "  "))
+
+
+def _with_owner(archive: FoundArchive) -> Mapping[str, Any]:
+    return {**_described(archive.content), "owner": archive.owner.value}
 
 
 def _described(content: ArchiveContent) -> Mapping[str, Any]:

@@ -37,10 +37,13 @@ Archive = Mapping[str, Any]
 ``location`` and ``history``."""
 
 
-async def read_archives(session: Session, name: str, *, deleted: bool = False) -> Sequence[Archive]:
+async def read_archives(
+    session: Session, name: str, *, deleted: bool = False, earlier: bool = False
+) -> Sequence[Archive]:
     """The archives of a cluster, the one with the newest data first.
 
-    ``deleted``: those of all clusters that had this name. Raises PgherdError with the reason when they cannot be read.
+    ``deleted``: those of all clusters that had this name, in the operator's store. ``earlier``: the same, in the
+    existing cluster's store. Raises PgherdError with the reason when they cannot be read.
     """
     members = await _statefulset_spec(session, name, deleted=deleted)
     reader = f"{name[:40]}-archive-{secrets.token_hex(3)}"
@@ -50,7 +53,7 @@ async def read_archives(session: Session, name: str, *, deleted: bool = False) -
         owned = {"apiVersion": "acid.zalan.do/v1", "kind": POSTGRESQLS.kind, "name": name, "uid": owner.metadata.uid}
         metadata["ownerReferences"] = [owned]
     # A pod has no standard input, and its image may be of any release.
-    command = released_queries.command(Request(kind=READ_ARCHIVE, arguments={"deleted": deleted}))
+    command = released_queries.command(Request(kind=READ_ARCHIVE, arguments={"deleted": deleted or earlier}))
     template = members["template"]["spec"]
     manifest = {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": pod_spec(template, command)}
     await session.kube.create(PODS, manifest)

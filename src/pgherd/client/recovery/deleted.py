@@ -33,9 +33,12 @@ class FoundArchive:
     owner: Owner
 
 
-async def archives_of_name(session: Session, name: str) -> Sequence[FoundArchive]:
-    """The archives of all clusters that had this name, by owner and then newest data first. Raises PgherdError."""
-    archives = await read_archives(session, name, deleted=True)
+async def archives_of_name(session: Session, name: str, *, in_own_store: bool = False) -> Sequence[FoundArchive]:
+    """The archives of all clusters that had this name, by owner and then newest data first. Raises PgherdError.
+
+    ``in_own_store`` searches the existing cluster's store instead of the operator's.
+    """
+    archives = await read_archives(session, name, deleted=not in_own_store, earlier=in_own_store)
     is_doubtful = any(archive["uid"] and not archive.get("owner") for archive in archives)
     return by_owner(archives, session.namespace, await _existing(session, name, needs_all=is_doubtful))
 
