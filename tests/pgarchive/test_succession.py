@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import shutil
+from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 from uuid import UUID
 
 import pytest
 
-from pgarchive import backup
+from pgarchive import backup, switches
+from pgarchive.archive import open_archive
 from pgarchive.choose import Impossible, Target
+from pgarchive.history import Generation, History, SwitchKind
 from pgarchive.succession.candidates import Namesake, Origin
 from pgarchive.succession.latest import find_continued
 from pgarchive.succession.namesakes import Namesakes
@@ -34,3 +37,42 @@ def test_the_time_that_a_refusal_offers_is_found_with_the_same_uid(tmp_path: Pat
     assert isinstance(refusal, Impossible)
     assert "00000002.history" in refusal.reason
     assert find_continued(namesakes, second, refusal.nearest).choice.chain[-1].name == made.name
+
+
+def test_a_successor_never_gets_what_its_source_did_after_the_chosen_time(tmp_path: Path) -> None:
+    first, second = (str(UUID(int=number)) for number in (1, 2))
+    old, new = (tmp_path / f"spilo/shop/{uid}/wal/17" for uid in (first, second))
+    with source(17) as original:
+        database = original.database
+        with database.running(**original.archiving) as session:
+            made = backup.back_up(original.archive, database.data, database.conninfo, backup.Policy())
+            session.execute("CREATE TABLE kept ()")
+            chosen = datetime.now(UTC)
+            shutil.copytree(database.data, database.folder / "fork", ignore=shutil.ignore_patterns("*.pid"))
+            session.execute("DROP TABLE kept")
+        shutil.copytree(original.root, old)
+        data = Generation(str(made.system_identifier), 17)
+        restored = History().after(SwitchKind.RESTORE, data, Generation("2", 17), datetime.now(UTC))
+        switches.upload(open_archive({"WALG_FILE_PREFIX": str(old)}).stores, restored)
+        new.mkdir(parents=True)
+        namesakes = Namesakes({"WALG_FILE_PREFIX": str(new)})
+        origin = Origin(source=first, timeline=2, major=17, time=chosen.isoformat())
+        namesakes.succeed([Namesake(first, chosen, None)], origin)
+        assert find_continued(namesakes, second, Target()).limit.time == chosen, "it has archived nothing"
+
+        shutil.copytree(old / "wal_005", new / "wal_005")
+        assert find_continued(namesakes, second, Target()).limit.time == chosen, "it has only its source's WAL"
+
+        shutil.rmtree(database.data)
+        (database.folder / "fork").rename(database.data)
+        (database.data / "recovery.signal").touch()
+        with database.running(**replace(original, root=new).archiving, restore_command="false") as session:
+            database.recovered()
+            promoted = datetime.now(UTC)
+            session.execute("CREATE TABLE later ()")
+    assert find_continued(namesakes, second, Target()).choice.last_commit > promoted
+
+    (new / "wal_005/00000002.history").unlink()
+    refusal = find_continued(namesakes, second, Target())
+    assert "00000002.history" in refusal.reason
+    assert find_continued(namesakes, second, refusal.nearest).limit.time == chosen

@@ -19,8 +19,8 @@ class Origin:
     """The record of how a cluster began.
 
     ``replaces`` maps the uids of earlier archives to their last heartbeat at that time. ``selection`` is the choice in
-    its manifest (:func:`selected`). If ``timeline`` is set, the cluster began it at the end of the archive ``source``,
-    in the version ``major``.
+    its manifest (:func:`selected`). If ``timeline`` is set, the cluster began it in the archive ``source``, in the
+    version ``major``: at ``time``, or at the end if that is empty.
     """
 
     replaces: Mapping[str, int] = field(default_factory=dict)
@@ -28,6 +28,7 @@ class Origin:
     source: str = ""
     timeline: int = 0
     major: int = 0
+    time: str = ""
 
 
 @dataclass(frozen=True)

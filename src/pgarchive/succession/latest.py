@@ -2,6 +2,8 @@
 
 A successor accepts writes long before its first backup is complete. Until then, its WAL continues the backups of its
 source, and both archives are read as one.
+
+Invariant: if a successor began at a chosen time, its latest data has nothing that its source did after that time.
 """
 
 from __future__ import annotations
@@ -9,12 +11,15 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
+from datetime import datetime
 from typing import NoReturn
 
 from pgarchive.archive import open_archive, read_contents
 from pgarchive.catalog import Catalog, Directory, Found, directories_of, read_catalog
 from pgarchive.choose import Impossible, Target
 from pgarchive.errors import ArchiveError
+from pgarchive.history import History
+from pgarchive.locate import LATEST
 from pgarchive.ownership.record import with_version
 from pgarchive.store import Listing, Store, StoredObject
 from pgarchive.succession.candidates import Origin
@@ -36,15 +41,34 @@ def find_continued(namesakes: Namesakes, uid: str, target: Target) -> Found | Im
     contents = (directory.contents for directory in catalog.directories)
     used = [one for one in contents if one.segments or one.tails or one.backups or one.unreadable]
     if not used:
-        return find_continued(namesakes, origin.source, target)
+        return _find_in_source(namesakes, origin, target)
     if [one.major for one in used] != [origin.major]:
         return found
     successors: list[tuple[str, Origin]] = []
-    while isinstance(found, Impossible) and origin.timeline and origin.major == used[0].major:
-        successors.insert(0, (uid, origin))
-        found = _joined(namesakes, successors).find(target)
-        uid, origin = origin.source, namesakes.origin(origin.source)
-    return found
+    earlier = origin
+    while isinstance(found, Impossible) and earlier.timeline and earlier.major == origin.major:
+        successors.insert(0, (uid, earlier))
+        catalog = _joined(namesakes, successors)
+        found = catalog.find(target)
+        uid, earlier = earlier.source, namesakes.origin(earlier.source)
+    if isinstance(found, Found) and not target.is_limited and found.choice.timeline.number < origin.timeline:
+        return _find_in_source(namesakes, origin, target)
+    return found if isinstance(found, Found) else _within_choice(found, catalog, origin)
+
+
+def _within_choice(refusal: Impossible, catalog: Catalog, origin: Origin) -> Impossible:
+    """Offer no time that the user has left behind. Without the successor's history file, only the source's remain."""
+    has_history = any(origin.timeline in one.contents.timelines for one in catalog.directories)
+    if has_history or not (origin.time and refusal.nearest and refusal.nearest.time):
+        return refusal
+    return replace(refusal, nearest=Target(time=min(refusal.nearest.time, datetime.fromisoformat(origin.time))))
+
+
+def _find_in_source(namesakes: Namesakes, origin: Origin, target: Target) -> Found | Impossible:
+    """Find the target for a successor that has archived no WAL of its own. It ends where it began."""
+    if origin.time and not target.is_limited:
+        target = Target(time=datetime.fromisoformat(origin.time))
+    return find_continued(namesakes, origin.source, target)
 
 
 def _joined(namesakes: Namesakes, successors: Sequence[tuple[str, Origin]]) -> Catalog:
@@ -56,6 +80,9 @@ def _joined(namesakes: Namesakes, successors: Sequence[tuple[str, Origin]]) -> C
         later = open_archive(with_version(namesakes.variables(uid), origin.major))
         archive = replace(archive, store=Continued(archive.store, later.store, origin.timeline))
     contents = read_contents(archive)
+    # The source may have been restored or upgraded after a chosen time.
+    fork = min((datetime.fromisoformat(origin.time) for _, origin in successors if origin.time), default=LATEST)
+    contents = replace(contents, history=History(tuple(one for one in contents.history.switches if one.time <= fork)))
     return Catalog((Directory(variables, archive, contents),), contents.history, {})
 
 

@@ -6,7 +6,7 @@ import json
 import re
 from collections.abc import Iterable, Mapping
 from dataclasses import asdict, replace
-from datetime import datetime
+from datetime import UTC, datetime
 
 from pgarchive.errors import Damaged, Missing
 from pgarchive.names import BACKUP_DIRECTORY
@@ -68,7 +68,9 @@ class Namesakes:
         """Return an archive's record; an empty one if it has none."""
         root = self.root(uid)
         try:
-            document = json.loads(b"".join(root.read(ORIGIN)))
+            document = {"time": "", **json.loads(b"".join(root.read(ORIGIN)))}
+            if document["time"]:
+                document["time"] = datetime.fromisoformat(document["time"]).astimezone(UTC).isoformat()
             return Origin(**{key: type(empty)(document[key]) for key, empty in asdict(Origin()).items()})
         except Missing:
             return Origin()

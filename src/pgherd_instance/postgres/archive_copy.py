@@ -29,6 +29,8 @@ def restore_files(layout: InstanceLayout, data: Path, target: Target, found: Fou
 
     The errors are those of :func:`pgarchive.fallback.restore`.
     """
+    # The end of a successor's archive may be a time in that of its source. An older backup must stop there too.
+    target = replace(target, time=target.time or found.limit.time)
     note, goal = data / REPLAYING, _goal(found.choice, target)
     is_replaying = note.exists() and (data / "recovery.signal").exists() and not (data / restore.MARK).exists()
     postmaster.stop(data)

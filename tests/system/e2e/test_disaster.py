@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shutil
 import signal
 from collections.abc import Iterator
@@ -149,6 +150,58 @@ def test_restores_are_not_undone_by_the_next_disaster(place):
     silence(lose(place, cluster))
 
     cluster.create(**spec).wait_settled(members=1)
+    assert rows(cluster) >= written
+
+
+def test_a_chosen_time_survives_a_disaster_before_the_first_backup(place):
+    cluster = Cluster(place.api, "acid-lost").create(**SPEC)
+    written, at = write_into_tail(place, cluster), cluster.ask("SELECT to_json(clock_timestamp())")
+    cluster.ask("SELECT lo_create(0)")
+    write_into_tail(place, cluster)
+    silence(first := lose(place, cluster))
+
+    spec = {**SPEC, "clone": {"cluster": cluster.name, "uid": first.parent.name, "timestamp": at}}
+    cluster.create(**spec).wait_settled(members=1)
+    written |= write_into_tail(place, cluster)
+    second = lose(place, cluster)
+
+    shutil.rmtree(next(second.glob("*/basebackups_005")))
+    silence(second)
+    cluster.create(**spec)
+    wait_for(cluster, "Recovered", f"continues the archive {second}")
+    cluster.wait_settled(members=1)
+    assert rows(cluster) >= written
+    assert cluster.ask("SELECT count(*) FROM pg_largeobject_metadata") == 0
+
+
+def test_a_waiting_cluster_leads_to_what_can_be_restored(place):
+    cluster = Cluster(place.api, "acid-lost").create(**SPEC)
+    written = write_into_tail(place, cluster)
+    first = lose(place, cluster)
+
+    cluster.create(**SPEC, enableBackupProof=True)
+    wait_for(cluster, "Ready", "may still write")
+    listed = done(place, "backups", cluster.name)
+    assert f"for spec.clone.uid: {first.parent.name}" in listed
+    assert "may still write" in listed
+    assert cluster.resource["metadata"]["uid"] not in listed
+    (earlier,) = json.loads(done(place, "backups", cluster.name, "-o", "json"))["earlierArchives"]
+    assert earlier["restorable"]
+    proof = f"{place.api.root('batch/v1')}/cronjobs/{cluster.name}-backup-proof"
+    eventually(lambda: place.api.get(proof)["spec"]["suspend"], "no proof starts")
+    silence(first)
+    write_into_tail(place, cluster)
+    eventually(lambda: not place.api.get(proof)["spec"]["suspend"], "proofs start")
+    second = lose(place, cluster)
+
+    shutil.rmtree(next(second.glob("*/basebackups_005")))
+    next(second.rglob("*.history*")).unlink()
+    silence(second)
+    cluster.create(**SPEC)
+    wait_for(cluster, "Ready", f"the end of the archive {second.parent.name} cannot be restored")
+    (at,) = re.findall(r"nearest possible target is (\S+\d)", cluster.condition("Ready")["message"])
+    cluster.change(clone={"cluster": cluster.name, "uid": second.parent.name, "timestamp": at})
+    cluster.wait_settled(members=1)
     assert rows(cluster) >= written
 
 

@@ -13,16 +13,19 @@ import os
 import re
 from collections.abc import Mapping, Sequence
 from datetime import datetime
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import psycopg
 
 from pgarchive import environment, progress, restore
+from pgarchive.archiver.control_file import ControlFile
 from pgarchive.catalog import Found, directories_of, read_catalog
 from pgarchive.choose import Impossible, Target
 from pgarchive.errors import ArchiveError
 from pgarchive.ownership.record import version_in
+from pgarchive.store import PATIENCE, SHORT_PATIENCE
 from pgarchive.succession.candidates import Origin
 from pgarchive.succession.latest import find_continued
 from pgarchive.succession.namesakes import Namesakes
@@ -107,37 +110,54 @@ def from_archive(arguments: Sequence[str]) -> int:
         if not options.dry_run:
             copy = Copy.beginning(connection.patroni(), options.datadir)
             copy.require(str(choice.chain[-1].major))
+            selection = predecessor.selection_of(_own_archive(), given, options.recovery_target_time)
             with copy_progress.reporting(options.datadir, f"restoring {choice.chain[-1].name}"):
-                how = restore.Options(threads=restore.threads_of(found.directory.variables))
-                found = archive_copy.restore_files(copy.layout, copy.layout.data, target, found, how)
-                progress.say(f"replaying the WAL up to {limit}")
-                _replay(found, copy)
-            recovery_report.write(
-                copy.layout.data, f"restored from {found.directory.archive.store}: {found.choice.report}"
-            )
-            _record_succession(given, options.recovery_target_time)
-            copy.complete()
+                _restore(found, target, copy, selection)
     except ArchiveError as error:
         raise InstanceError(f"cannot create the clone: {error}") from None
     return 0
 
 
-def _record_succession(source: Mapping[str, str], time: str) -> None:
-    """Record that a clone of an earlier cluster with the same name replaces it. A failure is only logged."""
+def _restore(found: Found, target: Target, copy: Copy, selection: str) -> None:
+    """Create the data directory. ``selection`` is set if the source is an earlier cluster with the same name."""
+    data, variables = copy.layout.data, found.directory.variables
+    how = restore.Options(threads=restore.threads_of(variables))
+    found = archive_copy.restore_files(copy.layout, data, target, found, how)
+    progress.say(f"replaying the WAL up to {found.limit}")
+    continues = bool(selection) and _can_continue(found, target, copy)
+    recover = partial(copy.continue_wal, is_source_gone=False) if continues else copy.end_recovery
+    with archive_copy.replaying(found, data) as settings:
+        recover({**resources(connection.patroni()), **settings}, {**without_archives(os.environ), **variables})
+    recovery_report.write(data, f"restored from {found.directory.archive.store}: {found.choice.report}")
+    if continues:
+        uid, _, time = selection.partition("@")
+        _record_succession(Origin({}, selection, uid, ControlFile.read(data).timeline, int(copy.target), time))
+        copy.move_into_place()
+        return
+    if selection:
+        _record_succession(Origin(selection=selection))
+    copy.complete()
+
+
+def _can_continue(found: Found, target: Target, copy: Copy) -> bool:
+    """True if the source's backups can restore the clone until it has its own (:mod:`pgarchive.succession.latest`)."""
+    is_plain_target = target.timeline is None and target.inclusive
+    return is_plain_target and str(found.directory.archive.major) == copy.target and not timelines.unused(copy.target)
+
+
+def _own_archive() -> Mapping[str, str]:
     section = connection.patroni()["postgresql"].get(FROM_ARCHIVE)
-    own = environment.read(Path(section["environment"])) if section else {}
-    if selection := predecessor.selection_of(own, source, time):
-        namesakes = Namesakes(own)
-        try:
-            namesakes.succeed(namesakes.read(predecessor.namespace_of(own)), Origin(selection=selection))
-        except ArchiveError as error:
-            logger.warning("cannot record that this cluster replaces its source: %s", error)
+    return environment.read(Path(section["environment"])) if section else {}
 
 
-def _replay(found: Found, copy: Copy) -> None:
-    with archive_copy.replaying(found, copy.layout.data) as target:
-        settings = {**resources(connection.patroni()), **target}
-        copy.end_recovery(settings, {**without_archives(os.environ), **found.directory.variables})
+def _record_succession(origin: Origin) -> None:
+    """Record that a clone of an earlier cluster with the same name replaces it. A failure is only logged."""
+    own = _own_archive()
+    namesakes = Namesakes(own, PATIENCE if origin.timeline else SHORT_PATIENCE)
+    try:
+        namesakes.succeed(namesakes.read(predecessor.namespace_of(own)), origin)
+    except ArchiveError as error:
+        logger.warning("cannot record that this cluster replaces its source: %s", error)
 
 
 def resources(patroni: Mapping[str, Any]) -> dict[str, str]:

@@ -19,6 +19,7 @@ from typing import Any
 
 from psycopg.conninfo import make_conninfo
 
+from pgarchive.archiver.disk import request_backup
 from pgherd_instance.generations import journal, timelines
 from pgherd_instance.generations.journal import Journal, Phase
 from pgherd_instance.jobs.bootstrap import own_extensions
@@ -27,7 +28,7 @@ from pgherd_instance.postgres import obstacles
 from pgherd_instance.postgres.data_directory import delete_data
 from pgherd_instance.postgres.pg_upgrade import pg_upgrade
 from pgherd_instance.postgres.programs import InstanceLayout, run
-from pgherd_instance.postgres.replay import beside_original, recovered, replay
+from pgherd_instance.postgres.replay import PORT, beside_original, recovered, replay
 from pgherd_instance.replication import subscriptions
 from pgherd_instance.system.errors import ConfigurationError, InstanceError
 from pgherd_instance.system.tablespaces import SharedTablespace
@@ -36,6 +37,8 @@ from pgherd_instance.system.volume import major_of
 logger = logging.getLogger(__name__)
 
 PRELOADED = "shared_preload_libraries"
+KEEP_WAL = {"archive_mode": "on", "archive_command": "", "wal_level": "replica"}
+"""Without a command, PostgreSQL keeps the new timeline's files until the cluster's own server archives them."""
 
 
 @dataclass(frozen=True)
@@ -88,6 +91,23 @@ class Copy:
         with _apart_from_source(self.layout.data) as log:
             self.upgrade(settings, environment, log)
         journal.write(self.layout, Journal(Phase.FINISH, source, self.target))
+
+    def continue_wal(
+        self, settings: Mapping[str, str], environment: Mapping[str, str], *, is_source_gone: bool
+    ) -> None:
+        """Recover a copy of this pod's version, so that its WAL continues the source's without a gap.
+
+        Only :meth:`move_into_place` may follow: another private server would discard WAL. Raises InstanceError.
+        """
+        data = self.layout.data
+        with (
+            contextlib.nullcontext() if is_source_gone else _apart_from_source(data) as log,
+            recovered(data, self._programs(self.target), {**settings, **KEEP_WAL}, environment, log) as socket,
+        ):
+            # Their publishers do not send the lost commits again.
+            login = make_conninfo(host=socket, port=PORT, user=self.layout.superuser.name, dbname="postgres")
+            subscriptions.disable(login, own_slots=is_source_gone)
+        request_backup(self.data, "the recovered data has no backup of its own")
 
     def upgrade(self, settings: Mapping[str, str], environment: Mapping[str, str], log: int | None = None) -> None:
         """Like :meth:`end_recovery`, for an older version. The caller updates extensions and statistics."""

@@ -16,11 +16,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from psycopg.conninfo import make_conninfo
-
 from pgarchive import environment, progress, restore
 from pgarchive.archiver.control_file import ControlFile
-from pgarchive.archiver.disk import request_backup
 from pgarchive.catalog import Found
 from pgarchive.choose import Impossible, Target
 from pgarchive.errors import ArchiveError
@@ -36,16 +33,12 @@ from pgherd_instance.jobs.copy import clone, copy_progress, predecessor
 from pgherd_instance.jobs.copy.copied_data import Copy
 from pgherd_instance.jobs.copy.predecessor import Undecided
 from pgherd_instance.postgres import archive_copy, connection, recovery_report
-from pgherd_instance.postgres.replay import PORT, recovered
-from pgherd_instance.replication import subscriptions
 from pgherd_instance.system.errors import InstanceError
 
 logger = logging.getLogger(__name__)
 
 PAUSE = 10.0
 """Seconds between two looks into the store."""
-KEEP_WAL = {"archive_mode": "on", "archive_command": "", "wal_level": "replica"}
-"""Without a command, PostgreSQL keeps the new timeline's files until the cluster's own server archives them."""
 
 
 @dataclass(frozen=True)
@@ -104,7 +97,6 @@ def _recover(variables: Mapping[str, str], data: Path, selection: str) -> None:
     if decision.source.uid != namesakes.uid:
         timeline = ControlFile.read(copy.layout.data).timeline
         namesakes.succeed(decision.archives, Origin({}, selection, decision.source.uid, timeline, major))
-    request_backup(data, "the recovered data has no backup of its own")
     recovery_report.write(
         copy.layout.data, f"continues the archive {namesakes.root(decision.source.uid)}: {restored.choice.report}"
     )
@@ -159,9 +151,6 @@ def _restore(found: Found, copy: Copy) -> Found:
     )
     progress.say("replaying the WAL up to the end of the archive")
     with archive_copy.replaying(found, data) as target:
-        settings = {**clone.resources(connection.patroni()), **target, **KEEP_WAL}
-        with recovered(data, connection.programs(), settings, {**os.environ, **variables}) as socket:
-            # Their publishers do not send the lost commits again.
-            login = make_conninfo(host=socket, port=PORT, user=copy.layout.superuser.name, dbname="postgres")
-            subscriptions.disable(login, own_slots=True)
+        settings = {**clone.resources(connection.patroni()), **target}
+        copy.continue_wal(settings, {**os.environ, **variables}, is_source_gone=True)
     return found
