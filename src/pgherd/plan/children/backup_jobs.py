@@ -17,7 +17,6 @@ from pgherd.facts.view import View, fields
 from pgherd.facts.workloads import CronJob
 from pgherd.plan.apply import plan_apply
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.recovery_reports import recovery_wait
 from pgherd.plan.steps import Step
 
 
@@ -42,9 +41,10 @@ def _awaits_recovery(observed: Observed, job: View | None) -> bool:
 
     The end of the wait is too early, because a CronJob that resumes starts its missed run at once.
     """
-    if recovery_wait(observed):
+    members = [one.member for one in observed.instances if one.member is not None]
+    if any(member.waits_to_recover for member in members):
         return True
     if not isinstance(job, CronJob) or not fields(job.spec).get("suspend"):
         return False
-    archive = archive_of(one.member for one in observed.instances if one.member is not None)
+    archive = archive_of(members)
     return is_still_empty(observed) if archive is None else not archive.backup
