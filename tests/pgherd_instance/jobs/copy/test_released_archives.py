@@ -12,7 +12,7 @@ from pgherd_instance.config.wal_environment import BUCKETS_DIRECTORY
 from tests.pgherd_instance.jobs.restore.restores import name_data, restore_to
 from tests.pgherd_instance.jobs.upgrade.upgrades import SOURCE, TARGET, archives, cluster, follows, report, upgrade
 from tests.pgherd_instance.pods import Pod, Pods, wait
-from tests.support.host.releases import unpack
+from tests.support.host.releases import RELEASES, unpack
 from tests.support.servers.postgresql_server import binaries
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long]
@@ -77,10 +77,11 @@ def assert_clones(pods: Pods, made: list[Pod], bucket: Mapping[str, str], expect
         clone.end()
 
 
-def test_a_plain_archive_of_the_first_release(pods: Pods) -> None:
-    made, bucket = released_cluster(pods, "30bddb0", "plain", 1, TARGET)
+@pytest.mark.parametrize("commit", RELEASES)
+def test_a_plain_archive(pods: Pods, commit: str) -> None:
+    made, bucket = released_cluster(pods, commit, f"plain{commit}", 1, TARGET)
     time = write(made[0], "one")
-    assert not list(directory(made[0]).rglob("switches"))
+    assert any(directory(made[0]).rglob("switches")) == (commit not in RELEASES[:2])
     assert_clones(pods, made, bucket, {time: "one"})
 
 
