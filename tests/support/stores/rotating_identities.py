@@ -175,11 +175,19 @@ class Blobs(BaseHTTPRequestHandler):
         if query.get("comp") == "list":
             self._answer(200, self._list(query.get("prefix", "")))
         elif url.path in self.stored:
-            self._answer(200, self.stored[url.path])
+            self._download(self.stored[url.path])
         else:
             self._answer(404, b"<Error><Code>BlobNotFound</Code></Error>")
 
     do_HEAD = do_GET  # noqa: N815  # The library finds methods by these names.
+
+    def _download(self, content: bytes) -> None:
+        if "Range" not in self.headers:
+            self._answer(200, content)
+            return
+        first, _, last = self.headers["Range"].removeprefix("bytes=").partition("-")
+        part = content[int(first) : int(last or len(content)) + 1]
+        self._answer(206, part, f"bytes {first}-{int(first) + len(part) - 1}/{len(content)}")
 
     def _list(self, prefix: str) -> bytes:
         container = urllib.parse.urlsplit(self.path).path.rstrip("/") + "/"
@@ -194,8 +202,10 @@ class Blobs(BaseHTTPRequestHandler):
         )
         return f"<EnumerationResults><Blobs>{blobs}</Blobs></EnumerationResults>".encode()
 
-    def _answer(self, status: int, content: bytes = b"") -> None:
+    def _answer(self, status: int, content: bytes = b"", span: str = "") -> None:
         self.send_response(status)
+        if span:
+            self.send_header("Content-Range", span)
         self.send_header("Last-Modified", "Mon, 01 Jan 2035 00:00:00 GMT")
         self.send_header("ETag", '"1"')
         self.send_header("Content-Length", str(len(content)))
