@@ -88,7 +88,7 @@ def test_a_restore_stops_if_its_size_was_recorded_wrongly(member: Member) -> Non
     _, pod, folder = member
     sentinels = {file: file.read_text() for file in folder.glob("*/*_sentinel.json")}
     for file, text in sentinels.items():
-        file.write_text(json.dumps({**json.loads(text), "DataCatalogSize": 1000}))
+        file.write_text(json.dumps({**json.loads(text), "DataCatalogSize": 1000, "Checksum": None}))
     try:
         assert "stopped to protect the running database" in failure(member, archived_time(pod), 10)
     finally:
