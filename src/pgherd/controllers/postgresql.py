@@ -179,7 +179,8 @@ class Controller:
             self.counters.evict(key)
         errors = [failure.error for failures in outcome.failed.values() for failure in failures]
         try:
-            target = await self.reporter.report(planned, outcome, self.queue.failures(key)) or target
+            written = await self.reporter.report(planned, outcome, self.queue.failures(key), gone=resource is None)
+            target = written or target
             self.counters.aborted.discard(key)
         except Fenced:
             raise

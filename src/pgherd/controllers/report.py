@@ -94,10 +94,13 @@ class Reporter:
         for message in filter(None, map(failover_event, failovers)):
             self.tell(observed, message)
 
-    async def report(self, planned: PlannedPass, outcome: Outcome, failures_before: int) -> PostgresqlResource | None:
+    async def report(
+        self, planned: PlannedPass, outcome: Outcome, failures_before: int, *, gone: bool = False
+    ) -> PostgresqlResource | None:
         """Write the status if it says something new, with the events that belong to the change.
 
-        Returns the resource as it was written, None when nothing was.
+        Returns the resource as it was written, None when nothing was. One that is ``gone`` gets only events: a new
+        cluster may already have its name.
         """
         resource = planned.observed.resource
         if resource is None:
@@ -108,7 +111,7 @@ class Reporter:
             self.gaps[resource.key] = gaps
         for event in events:
             self.tell(planned.observed, event)
-        return await self._write(resource, status) if status is not None else None
+        return await self._write(resource, status) if status is not None and not gone else None
 
     async def _write(self, resource: PostgresqlResource, status: Status) -> PostgresqlResource | None:
         ref = POSTGRESQLS.at(resource.metadata.namespace, resource.metadata.name)

@@ -57,6 +57,15 @@ async def test_a_blocked_cluster_is_written_once_regardless_of_its_lag(
     assert live.metadata.resource_version == written.metadata.resource_version
 
 
+async def test_a_new_cluster_does_not_get_the_status_of_a_deleted_one(
+    local_kube: Kube, resource: PostgresqlResource
+) -> None:
+    teardown = plan_tear_down(observed([LEADER]), configuration(), NOW, gone=True)
+    await Reporter(local_kube, Recorder(local_kube)).report(teardown, Outcome(), 0, gone=True)
+    live = await local_kube.get(POSTGRESQLS.at(*KEY))
+    assert live.metadata.resource_version == resource.metadata.resource_version
+
+
 async def test_a_failed_deletion_is_reported(local: Server, local_kube: Kube, resource: PostgresqlResource) -> None:
     """``kubectl delete`` waits meanwhile, and ``kubectl describe`` shows the reason."""
     recorder = Recorder(local_kube)
