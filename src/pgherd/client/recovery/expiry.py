@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from datetime import datetime
 
-from pgherd.api.manifest.clone import LATEST
 from pgherd.client.objects import Object, at_path
 from pgherd.errors import PgherdError
 from pgherd.facts.temporary_clone import LIFETIME, UNTIL, expiry_of
@@ -26,7 +25,7 @@ def clone_time(resource: Object) -> datetime:
 
 def _target_time(resource: Object) -> datetime | None:
     text = at_path(resource, ".spec.clone.timestamp")
-    return datetime.fromisoformat(text) if text and text != LATEST else None
+    return datetime.fromisoformat(text) if text and text != "latest" else None
 
 
 def describe_clone(resource: Object) -> str:
