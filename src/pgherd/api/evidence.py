@@ -1,4 +1,4 @@
-"""The evidence that each condition needs to be good. :mod:`pgherd.plan.evidence` enforces it."""
+"""The evidence that each condition needs to be good. :mod:`pgherd.plan.status.evidence` enforces it."""
 
 from __future__ import annotations
 

@@ -17,7 +17,7 @@ from pgherd.facts.key import Key
 from pgherd.facts.members import MemberRole
 from pgherd.facts.observed import Observed
 from pgherd.plan.plan import Plan
-from pgherd.plan.volumes.loss import deleted_claims
+from pgherd.plan.status.data_loss import deleted_claims
 
 BOUNDS = (0.01, 0.05, 0.25, 1.0, 5.0, 30.0)
 """Upper bounds of the buckets of durations, in seconds; one more bucket has none."""

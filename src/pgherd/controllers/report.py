@@ -27,9 +27,9 @@ from pgherd.kube.events import BURST, Recorder
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.lanes import computed
 from pgherd.observe.manifest import read_status
-from pgherd.plan.evidence import Gaps, bridged
-from pgherd.plan.replica_service import LEFT_OUT
-from pgherd.plan.status import Status, derive_status, same
+from pgherd.plan.status.derive import Status, derive_status, same
+from pgherd.plan.status.evidence import Gaps, bridged
+from pgherd.plan.status.replica_service import LEFT_OUT
 from pgherd.plan.steps import Step
 from pgherd.planning.passes import PlannedPass, is_deleting
 

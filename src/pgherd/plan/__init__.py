@@ -7,7 +7,7 @@
 ``cluster``, ``context``        the input of every concern
 ``plan``, ``steps``             the data types of a plan
 ``apply``                       when a child object must be written
-``status``                      the status and conditions of the resource
+``status/``                     the status and conditions of the resource
 ``takeover``                    adoption of a cluster from the Zalando operator
 ``members/``                    scaling, configuration and rolling updates; ``causes`` lists why pods restart
 ``operations/``                 switchovers, upgrades, restores and other ``PostgresOperation`` actions

@@ -55,8 +55,8 @@ from pgherd.plan.members.template_check import asks_for_needs
 from pgherd.plan.permissions import without_rights
 from pgherd.plan.plan import Plan, Section
 from pgherd.plan.planner import plan_cluster
-from pgherd.plan.recovery_reports import namesake_notices
-from pgherd.plan.status import StatusFacts
+from pgherd.plan.status.derive import StatusFacts
+from pgherd.plan.status.recovery_reports import namesake_notices
 from pgherd.plan.steps import Wait
 from pgherd.postgres.connection import Address
 from pgherd.postgres.passwords import draw_password

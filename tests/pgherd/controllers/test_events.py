@@ -12,7 +12,7 @@ from pgherd.forecast.forecast import forecast
 from pgherd.plan.comparison.template import template_of
 from pgherd.plan.operations.steps import ForOperation
 from pgherd.plan.planner import plan_cluster
-from pgherd.plan.status import StatusFacts, derive_status
+from pgherd.plan.status.derive import StatusFacts, derive_status
 from pgherd.plan.steps import Delete, Impact, Switchover
 from pgherd.planning.passes import plan_tear_down
 from tests.pgherd.controllers.told import events_of

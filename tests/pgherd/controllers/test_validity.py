@@ -10,7 +10,7 @@ import pytest
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.api.types import PREVIEW_VERSIONS
 from pgherd.observe.databases import Databases
-from pgherd.plan.status import derive_status
+from pgherd.plan.status.derive import derive_status
 from pgherd.planning.passes import PlannedPass, plan_pass
 from tests.pgherd.desired.contexts import configuration
 from tests.pgherd.plan.worlds import LEADER, NOW, One, observed

@@ -28,7 +28,7 @@ from pgherd.observe.named_objects import NamedObjectsReader
 from pgherd.observe.observer import Observer
 from pgherd.observe.surroundings import Surroundings
 from pgherd.plan.members.refused_pods import RETRIED
-from pgherd.plan.status import derive_status
+from pgherd.plan.status.derive import derive_status
 from pgherd.planning.passes import PlannedPass, plan_pass
 from tests.pgherd.desired.contexts import configuration, manifest
 from tests.pgherd.kube.conftest import new_namespace, serve_postgresqls

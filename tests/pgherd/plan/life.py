@@ -28,7 +28,7 @@ from pgherd.forecast.simulation import TRANSITIONS
 from pgherd.forecast.world import World
 from pgherd.plan.plan import Plan
 from pgherd.plan.planner import plan_cluster
-from pgherd.plan.status import StatusFacts, derive_status
+from pgherd.plan.status.derive import StatusFacts, derive_status
 from pgherd.planning.passes import plan_tear_down
 from tests.pgherd.desired.contexts import configuration, manifest
 from tests.pgherd.plan.invariants import assert_allowed, assert_plan_allowed, ends_all_members

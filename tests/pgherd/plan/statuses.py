@@ -9,7 +9,7 @@ from unittest.mock import ANY
 
 from pgherd.desired.replicas import replica_count
 from pgherd.plan.planner import plan_cluster
-from pgherd.plan.status import StatusFacts, derive_status
+from pgherd.plan.status.derive import StatusFacts, derive_status
 from tests.pgherd.plan.worlds import (
     One,
     make_cluster,

@@ -13,7 +13,7 @@ from pgherd.desired.replicas import replica_count
 from pgherd.facts.pods import ContainerState, ContainerStatus, Pod, Running, Waiting
 from pgherd.facts.workloads import REVISION
 from pgherd.plan.members.causes import pods_to_recreate
-from pgherd.plan.status import StatusFacts, derive_status, same
+from pgherd.plan.status.derive import StatusFacts, derive_status, same
 from tests.pgherd.plan.worlds import LEADER, One, make_cluster, plan
 
 MUTE = One(role="", label="", started="2026-03-02T11:57:00Z")

@@ -13,7 +13,7 @@ from pgherd.facts.draining_nodes import draining, lost
 from pgherd.facts.shared_objects import Node
 from pgherd.observe.instances import seen_on
 from pgherd.plan.planner import plan_cluster
-from pgherd.plan.status import StatusFacts, derive_status
+from pgherd.plan.status.derive import StatusFacts, derive_status
 from tests.pgherd.plan.claims import bound_claim
 from tests.pgherd.plan.worlds import LEADER, MEMBERS, PREVIOUS, REPLICA, One, lines, make_cluster
 

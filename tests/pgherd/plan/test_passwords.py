@@ -18,7 +18,7 @@ from pgherd.facts.verifiers import Verifier
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Plan
 from pgherd.plan.planner import plan_cluster
-from pgherd.plan.status import StatusFacts, derive_status
+from pgherd.plan.status.derive import StatusFacts, derive_status
 from pgherd.plan.steps import PatchObject, SetSuperuserPassword
 from pgherd.planning.passes import superuser_address
 from tests.pgherd.controllers.told import events_of

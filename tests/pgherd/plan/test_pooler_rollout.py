@@ -15,7 +15,7 @@ from pgherd.facts.workloads import DeploymentStatus
 from pgherd.forecast.forecast import forecast
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.planner import plan_cluster
-from pgherd.plan.status import StatusFacts, derive_status
+from pgherd.plan.status.derive import StatusFacts, derive_status
 from pgherd.plan.steps import Apply
 from tests.pgherd.plan import statuses
 from tests.pgherd.plan.worlds import LEADER, NOW, applied, lines, make_cluster

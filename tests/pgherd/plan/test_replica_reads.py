@@ -11,7 +11,7 @@ from pgherd.api.manifest.postgresql import parse_postgresql
 from pgherd.errors import ManifestError
 from pgherd.facts.reads import CROSSED, READS
 from pgherd.plan.planner import plan_cluster
-from pgherd.plan.status import StatusFacts, derive_status
+from pgherd.plan.status.derive import StatusFacts, derive_status
 from pgherd.plan.steps import PatchObject
 from tests.pgherd.desired.contexts import manifest
 from tests.pgherd.plan.worlds import (

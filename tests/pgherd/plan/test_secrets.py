@@ -14,7 +14,7 @@ from pgherd.facts.secret_owner import CLUSTER, ORIGINAL
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import describe_blocked
 from pgherd.plan.planner import plan_cluster
-from pgherd.plan.status import StatusFacts, derive_status
+from pgherd.plan.status.derive import StatusFacts, derive_status
 from pgherd.plan.steps import CreateSecret
 from tests.pgherd.plan.credential_secrets import ACROSS, APP, SHOP, TEMPLATE, claimed, secret
 from tests.pgherd.plan.worlds import LEADER, REPLICA, context, effects, lines, make_cluster, plan

@@ -15,7 +15,7 @@ from pgherd.facts.temporary_clone import UNTIL
 from pgherd.facts.unknown import Unknown
 from pgherd.forecast.forecast import forecast
 from pgherd.history.recording import recorded
-from pgherd.plan.isolation import isolation_conditions
+from pgherd.plan.status.isolation import isolation_conditions
 from pgherd.plan.steps import Step
 from tests.pgherd.plan.worlds import LEADER, NOW, PREVIOUS, REPLICA, One, make_cluster, observed
 from tests.support.kube.operation_objects import operation

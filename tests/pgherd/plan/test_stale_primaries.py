@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import Any
 
 from pgherd.plan.planner import plan_cluster
-from pgherd.plan.status import StatusFacts, derive_status
+from pgherd.plan.status.derive import StatusFacts, derive_status
 from tests.pgherd.plan.worlds import LEADER, REPLICA, lines, make_cluster
 
 OLD = REPLICA.but(label="master")

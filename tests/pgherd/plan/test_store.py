@@ -29,7 +29,7 @@ from pgherd.plan.comparison.template import with_digest
 from pgherd.plan.configuration_change import Disruption, consequence
 from pgherd.plan.members.scaling import plan_scale
 from pgherd.plan.planner import plan_cluster
-from pgherd.plan.status import StatusFacts, derive_status
+from pgherd.plan.status.derive import StatusFacts, derive_status
 from tests.pgherd.desired.contexts import configuration, context, manifest
 from tests.pgherd.plan import statuses, worlds
 from tests.pgherd.plan.life import Life

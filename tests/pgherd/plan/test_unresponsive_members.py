@@ -13,7 +13,7 @@ from pgherd.observe.members import Silences
 from pgherd.patroni.answers import member_status
 from pgherd.plan.leadership.handover import unfit
 from pgherd.plan.planner import plan_cluster
-from pgherd.plan.status import StatusFacts, derive_status
+from pgherd.plan.status.derive import StatusFacts, derive_status
 from tests.pgherd.plan.worlds import LEADER, NOW, REPLICA, One, make_cluster, status_of
 
 KEY = Key("default", "acid-demo")

@@ -19,7 +19,7 @@ from pgherd.api.conditions import ClusterStatus
 from pgherd.desired.advice.advice import advice
 from pgherd.desired.replicas import replica_count
 from pgherd.plan.planner import plan_cluster
-from pgherd.plan.status import StatusFacts, derive_status
+from pgherd.plan.status.derive import StatusFacts, derive_status
 from tests.pgherd.plan.worlds import LEADER, REPLICA, effects, lines, make_cluster, plan
 
 

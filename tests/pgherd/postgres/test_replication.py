@@ -11,8 +11,8 @@ from psycopg.conninfo import make_conninfo
 
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.observe.replication import observe_replication
-from pgherd.plan.isolation import isolation_conditions
 from pgherd.plan.slots import slot_conditions
+from pgherd.plan.status.isolation import isolation_conditions
 from pgherd.postgres.connection import Connection, connect
 from pgherd_instance.replication import subscriptions
 from tests.pgherd.plan.worlds import LEADER, REPLICA, make_cluster

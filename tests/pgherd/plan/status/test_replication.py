@@ -14,7 +14,7 @@ from pgherd.facts.replication_reports import shown_lag
 from pgherd.patroni.answers import cluster_view
 from pgherd.plan.leadership.candidates import Candidate, choose_candidate
 from pgherd.plan.plan import Plan
-from pgherd.plan.status import StatusFacts, derive_status
+from pgherd.plan.status.derive import StatusFacts, derive_status
 from pgherd.server.cluster_readings import Reading
 from pgjobs.replication import Cause
 from tests.pgherd.plan.worlds import KEY, LEADER, NOW, REPLICA, STANDBY_LEADER, SYNC, One, member_of, observed

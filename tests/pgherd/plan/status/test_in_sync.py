@@ -7,7 +7,7 @@ from typing import Any
 
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.planner import plan_cluster
-from pgherd.plan.status import derive_status
+from pgherd.plan.status.derive import derive_status
 from pgherd.planning.passes import PlannedPass
 from pgjobs.inspection import NO_REPORT
 from tests.pgherd.plan.statuses import NOW, told

@@ -14,7 +14,7 @@ from pgherd.api.evidence import EVIDENCE, GRACE, Witness
 from pgherd.facts.observed import Observed
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.plan import DerivedCondition
-from pgherd.plan.status_facts import StatusFacts
+from pgherd.plan.status.facts import StatusFacts
 
 Gaps = Mapping[str, float]
 """Type of a condition → the time in seconds at which its evidence ended."""

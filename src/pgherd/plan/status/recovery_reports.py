@@ -8,8 +8,8 @@ from pgherd.api.conditions import ConditionType, Reason
 from pgherd.desired.advice.notice import Notice
 from pgherd.errors import Fault
 from pgherd.facts.observed import Observed
-from pgherd.plan.backup_conditions import StoredStatus
 from pgherd.plan.plan import DerivedCondition
+from pgherd.plan.status.backups import StoredStatus
 
 RECOVERED, NAMESAKES = "recovered", "namesakes"
 

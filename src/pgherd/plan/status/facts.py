@@ -18,7 +18,7 @@ NOT_CREATED = ("", ClusterStatus.CREATING, ClusterStatus.CREATE_FAILED, ClusterS
 
 @dataclass(frozen=True)
 class StatusFacts:
-    """Input of :func:`pgherd.plan.status.derive_status`.
+    """Input of :func:`pgherd.plan.status.derive.derive_status`.
 
     ``failures`` are error messages. ``advice`` warns about surprising behavior. ``unhandled`` names manifest fields
     that this version ignores. ``previous`` is the stored status. ``desired`` is the number of members, or None if the

@@ -22,29 +22,30 @@ from pgherd.facts.members import MemberRole, PatroniCluster
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.postgresql import ROLLED_OUT
 from pgherd.facts.unknown import Unknown
-from pgherd.plan.backup_conditions import archive_conditions, dump_conditions, proof_conditions
 from pgherd.plan.databases.initialization import InitializeDatabase
 from pgherd.plan.databases.sql_steps import SqlStep
 from pgherd.plan.diagnosis import cause, causes_of_all, state, why_missing
-from pgherd.plan.evidence import proved
-from pgherd.plan.health import Conditions, reconciling, stalled
-from pgherd.plan.in_sync import in_sync_conditions
-from pgherd.plan.isolation import isolation_conditions
 from pgherd.plan.leadership.replay_stop import replay_state
 from pgherd.plan.leadership.stale_primaries import stale_primaries
-from pgherd.plan.log_conditions import log_conditions
 from pgherd.plan.plan import DerivedCondition, describe_blocked
-from pgherd.plan.recovery_reports import recovery_conditions, recovery_wait
-from pgherd.plan.replica_service import replica_service_conditions
-from pgherd.plan.replication import replication_conditions
-from pgherd.plan.responsiveness import responsiveness_conditions
 from pgherd.plan.slots import slot_conditions
-from pgherd.plan.status_facts import NOT_CREATED, StatusFacts
+from pgherd.plan.status.backups import archive_conditions, dump_conditions, proof_conditions
+from pgherd.plan.status.data_loss import DATA_VOLUMES, data_volumes, describe_loss, describe_risk
+from pgherd.plan.status.evidence import proved
+from pgherd.plan.status.facts import NOT_CREATED, StatusFacts
+from pgherd.plan.status.health import Conditions, reconciling, stalled
+from pgherd.plan.status.in_sync import in_sync_conditions
+from pgherd.plan.status.isolation import isolation_conditions
+from pgherd.plan.status.logs import log_conditions
+from pgherd.plan.status.recovery_reports import recovery_conditions, recovery_wait
+from pgherd.plan.status.replica_service import replica_service_conditions
+from pgherd.plan.status.replication import replication_conditions
+from pgherd.plan.status.responsiveness import responsiveness_conditions
+from pgherd.plan.status.store import store_outage, why_no_address
+from pgherd.plan.status.zones import zone_conditions
 from pgherd.plan.steps import Impact
-from pgherd.plan.store_status import store_outage, why_no_address
 from pgherd.plan.volumes.disk_space import disk_space_conditions, why_read_only
-from pgherd.plan.volumes.loss import DATA_VOLUMES, GONE, data_volumes, describe_loss, describe_risk
-from pgherd.plan.zones import zone_conditions
+from pgherd.plan.volumes.loss import GONE
 
 __all__ = ["LISTED_STEPS", "Status", "StatusFacts", "derive_status", "same"]
 

@@ -14,7 +14,7 @@ from pgherd.errors import Fault, ManifestError
 from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.plan.plan import Blocked, Plan, Section
-from pgherd.plan.status import StatusFacts, derive_status
+from pgherd.plan.status.derive import StatusFacts, derive_status
 from tests.pgherd.plan.statuses import CHANGE, NOW, account, told
 from tests.pgherd.plan.worlds import CRASHING, KEY, LEADER, PREVIOUS, REPLICA, STARTING, One, decoded, make_cluster
 from tests.support.kube.argo_cd import assess

@@ -13,7 +13,7 @@ from pgherd.errors import Fault, ManifestError
 from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.plan import Plan
-from pgherd.plan.status import StatusFacts, derive_status, same
+from pgherd.plan.status.derive import StatusFacts, derive_status, same
 from tests.pgherd.plan.statuses import CHANGE, HEALTHY, NOW, THEN, account, conditions, summary, told
 from tests.pgherd.plan.worlds import (
     ABSENT,

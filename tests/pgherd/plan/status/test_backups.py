@@ -8,7 +8,7 @@ from typing import Any
 
 from pgherd.facts.decoding import decode
 from pgherd.facts.workloads import CronJob
-from pgherd.plan.status import derive_status
+from pgherd.plan.status.derive import derive_status
 from tests.pgherd.plan.statuses import NOW, THEN, account, conditions, told
 from tests.pgherd.plan.worlds import (
     LEADER,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from pgherd.plan.status import derive_status, same
+from pgherd.plan.status.derive import derive_status, same
 from tests.pgherd.plan.claims import bound_claim
 from tests.pgherd.plan.statuses import NOW, account, conditions, told
 from tests.pgherd.plan.worlds import CRASHING, LEADER, REPLICA, One

@@ -16,7 +16,7 @@ from pgherd.desired.advice.parameters import HELD_BACK
 from pgherd.facts.instances import Instance
 from pgherd.facts.refusals import REFUSES
 from pgherd.plan.plan import Blocked, DerivedCondition, describe_blocked
-from pgherd.plan.status_facts import StatusFacts
+from pgherd.plan.status.facts import StatusFacts
 
 Conditions = Mapping[ConditionType, DerivedCondition]
 

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from pgherd.errors import Fault
-from pgherd.plan.status import derive_status, same
+from pgherd.plan.status.derive import derive_status, same
 from tests.pgherd.plan.statuses import CHANGE, HEALTHY, NOW, THEN, account, conditions, summary, told
 from tests.pgherd.plan.worlds import (
     CRASHING,

@@ -8,7 +8,7 @@ import pytest
 
 from pgherd.desired.patroni.member_settings import member_settings_change
 from pgherd.plan.planner import plan_cluster
-from pgherd.plan.zones import zone_conditions
+from pgherd.plan.status.zones import zone_conditions
 from tests.pgherd.plan.worlds import LEADER, REPLICA, SYNC, One, lines, make_cluster, observed
 from tests.support.kube.operation_objects import operation
 

@@ -11,8 +11,8 @@ import pytest
 from pgherd.api.conditions import ConditionType
 from pgherd.api.evidence import EVIDENCE, GRACE
 from pgherd.facts.unknown import Unknown
-from pgherd.plan.evidence import bridged
-from pgherd.plan.status import derive_status, same
+from pgherd.plan.status.derive import derive_status, same
+from pgherd.plan.status.evidence import bridged
 from pgjobs.inspection import NO_REPORT
 from tests.pgherd.plan import worlds
 from tests.pgherd.plan.statuses import NOW, THEN, account, conditions, told

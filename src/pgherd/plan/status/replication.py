@@ -14,7 +14,7 @@ from pgherd.facts.members import Member, MemberRole
 from pgherd.facts.replication_reports import replication_fault, replication_report
 from pgherd.plan.plan import DerivedCondition
 from pgherd.plan.replication_faults import explain
-from pgherd.plan.status_facts import StatusFacts
+from pgherd.plan.status.facts import StatusFacts
 from pgjobs.replication import Mode, Stage
 
 KIND = ConditionType.REPLICATING

@@ -24,7 +24,7 @@ from pgherd.facts.unknown import Unknown
 from pgherd.plan.comparison.managed_keys import dropped_keys
 from pgherd.plan.databases.differences import catalog_differences
 from pgherd.plan.plan import Blocked, DerivedCondition
-from pgherd.plan.status_facts import StatusFacts
+from pgherd.plan.status.facts import StatusFacts
 
 KIND = ConditionType.IN_SYNC
 LISTED = 12
