@@ -19,7 +19,7 @@ from typing import LiteralString
 
 from psycopg import errors, sql
 
-from pgherd_instance.jobs.transfer import rate, replication, tables
+from pgherd_instance.jobs.transfer import rate, replication, search_path, tables
 from pgherd_instance.jobs.transfer.sides import Database, Link
 from pgherd_instance.jobs.transfer.tables import Table
 
@@ -169,7 +169,7 @@ def _totals(chosen: Sequence[Table], side: Database) -> dict[int, tuple[int, int
         )
         for number, table in enumerate(chosen)
     )
-    rows = side.session.execute(sql.SQL(" UNION ALL ").join(each)).fetchall()
+    rows = search_path.fetch(side, sql.SQL(" UNION ALL ").join(each))
     return {number: (count, checksum) for number, count, checksum in rows}
 
 
@@ -177,14 +177,17 @@ def _width(source: Database, table: Table) -> int:
     """Return the key values per range. Sparse keys get wider ranges, which keeps their number small."""
     if table.key is None:
         return 0
-    query = "SELECT max({key})::numeric - min({key}) FROM {rows}"
-    span = int(source.value(query, key=sql.Identifier(table.key), rows=table.selection) or 0)
-    return max(RANGE, span // MAX_RANGES)
+    query = sql.SQL("SELECT max({key})::numeric - min({key})::numeric FROM {rows}")
+    ((span,),) = search_path.fetch(
+        source, query.format(key=sql.Identifier(table.key), rows=table.selection), table.identifier
+    )
+    return max(RANGE, int(span or 0) // MAX_RANGES)
 
 
 def _checksums(table: Table, width: int, side: Database, pauses: sql.Composable) -> dict[int, tuple[int, int]]:
     part = sql.SQL("{} / {}").format(sql.Identifier(table.key), width) if table.key else sql.SQL("0::int")
-    rows = side.run(CHECKSUMS, range=part, columns=table.column_list, rows=table.selection, pauses=pauses).fetchall()
+    query = sql.SQL(CHECKSUMS).format(range=part, columns=table.column_list, rows=table.selection, pauses=pauses)
+    rows = search_path.fetch(side, query, table.identifier)
     return {number: (count, checksum) for number, count, checksum in rows}
 
 

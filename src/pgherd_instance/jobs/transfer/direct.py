@@ -126,9 +126,7 @@ def _unless_transient(error: psycopg.Error, link: Link, table: Table) -> psycopg
 def _stream(link: Link, table: Table, into: sql.Identifier, reading: Reading) -> None:
     source, target = link.source.server, link.target
     encoding = target.value("SHOW server_encoding")
-    read = sql.SQL("COPY (SELECT {} FROM {}) TO STDOUT (ENCODING {})").format(
-        table.column_list, table.selection, encoding
-    )
+    read = table.copy_out(encoding)
     columns = sql.SQL("({})").format(table.column_list) if table.columns else sql.SQL("")
     write = sql.SQL("COPY {} {} FROM STDIN (ENCODING {})").format(into, columns, encoding)
     # psql delivers large blocks. The driver would deliver one row at a time, which is several times slower.

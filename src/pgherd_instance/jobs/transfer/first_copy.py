@@ -26,7 +26,6 @@ logger = logging.getLogger(__name__)
 SMALL, FOR_EACH_TABLE = 2**20, 4096
 """A small table has at most the first number of bytes, or the second for each table of the database."""
 BLOCK = 2**17
-READ: sql.SQL = sql.SQL("COPY (SELECT {} FROM {}) TO STDOUT (ENCODING {})")
 # The creation of the subscription flushes these commits.
 WRITING = "SET LOCAL session_replication_role = replica; SET LOCAL synchronous_commit = off; DELETE FROM {rows}"
 
@@ -81,7 +80,7 @@ def _copy(source: Database, target: Database, table: Table, snapshot: str) -> No
         reading = "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; SET TRANSACTION SNAPSHOT {snapshot}"
         source.run(reading, snapshot=sql.Literal(snapshot))
         target.run(WRITING, rows=table.selection)
-        read = READ.format(table.column_list, table.selection, encoding)
+        read = table.copy_out(encoding)
         with source.session.cursor().copy(read) as rows, target.session.cursor().copy(write) as into:
             block = bytearray()
             for row in rows:

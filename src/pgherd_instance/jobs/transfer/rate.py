@@ -81,7 +81,7 @@ def pauses(target: Database, table: Table, max_rate: int) -> sql.Composable:
     if not row_size:
         return sql.SQL("")
     pause = max(PAUSE, per_row := row_size / max_rate)
-    clause = sql.SQL("WHERE CASE WHEN random() < {} THEN pg_sleep({})::text IS NOT NULL ELSE true END")
+    clause = sql.SQL("WHERE CASE WHEN random() < {}::float8 THEN pg_sleep({}::float8)::text IS NOT NULL ELSE true END")
     return clause.format(per_row / pause, pause)
 
 

@@ -12,13 +12,13 @@ from __future__ import annotations
 
 import contextlib
 import json
-import re
 from collections.abc import Collection, Iterator
 from typing import LiteralString
 
 import psycopg
 from psycopg import errors, sql
 
+from pgherd_instance.jobs.transfer import search_path
 from pgherd_instance.jobs.transfer.sides import Database, Link
 from pgherd_instance.jobs.transfer.tables import Table
 
@@ -26,8 +26,6 @@ LIFTED, WEAKENED, PINNED = "lifted:", "weakened:", "pinned:"
 """Prefixes of the state's keys. The values of the last two are the statements that make the same change elsewhere."""
 AS_REPLICA: LiteralString = "SET LOCAL session_replication_role = replica; SET LOCAL lock_timeout = '1min'"
 """Turns off triggers, foreign keys and the fence."""
-UNDEFINED = ("42883", "42P01", "42704")
-"""The errors for a function or operator, a relation, and another object that is not found."""
 # An inherited constraint can only be dropped from the table that defines it.
 CONSTRAINTS = """
 WITH RECURSIVE family (oid) AS (
@@ -42,21 +40,6 @@ FROM pg_constraint k WHERE contype IN ('c', 'n') AND coninhcount = 0 AND CASE
   ELSE conname = %(name)s AND contypid = to_regtype(%(domain)s) END
 """
 OWNER_EXISTS = "SELECT FROM pg_class WHERE oid = %s UNION ALL SELECT FROM pg_type WHERE oid = %s"
-UNPINNED = """
-SELECT proname::text, (pg_identify_object(p.tableoid, p.oid, 0)).identity, pg_get_userbyid(proowner)::text,
-  pronamespace::regnamespace::text
-FROM pg_proc p WHERE p.oid >= 16384 AND strpos(%s, proname) > 0
-  AND NOT EXISTS (SELECT FROM unnest(proconfig) setting WHERE setting ~ '^search_path=')
-  AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = p.tableoid AND objid = p.oid AND deptype = 'e')
-"""
-PATH = """
-SELECT coalesce((
-  SELECT substr(setting, 13) FROM pg_db_role_setting s, unnest(setconfig) setting WHERE setting ~ '^search_path='
-    AND setrole IN (0, (SELECT oid FROM pg_roles WHERE rolname = %s))
-    AND setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))
-  ORDER BY setrole DESC, setdatabase DESC LIMIT 1), '"$user", public')
-"""
-NAME = re.compile(r'"((?:[^"]|"")*)"|([^\s,"]+)')
 
 
 def apply(link: Link, error: psycopg.Error, table: Table | None = None) -> bool:
@@ -71,17 +54,13 @@ def apply(link: Link, error: psycopg.Error, table: Table | None = None) -> bool:
 def pin(link: Link, sqlstate: str, context: str) -> bool:
     """Pin the functions that the context of an error names. False if there are none."""
     target = link.target
-    candidates = target.run(UNPINNED, context).fetchall() if sqlstate in UNDEFINED else []
-    called = [row for row in candidates if re.search(rf'(?<!\w){re.escape(row[0])}["(»]', context)]
-    for _, identity, owner, schema in called:
+    called = [one for one in search_path.failed_functions(target, sqlstate, context) if not one.of_extension]
+    for function in called:
         with link.source.again() as source:  # indexes are created in threads
-            path = NAME.findall(f"{source.value(PATH, owner)}, {schema}")
-        names = (quoted.replace('""', '"') or plain.lower() for quoted, plain in path)
-        listed = dict.fromkeys(owner if name == "$user" else name for name in names if name)
-        statement = f"ALTER FUNCTION {identity} SET search_path = {sql.SQL(', ').join(listed).as_string()}"
+            statement = search_path.pinning_statement(source, function)
         with _changing(target):
             target.session.execute(statement.encode())
-            target.put(PINNED + identity, statement)
+            target.put(PINNED + function.identity, statement)
     return bool(called)
 
 

@@ -238,11 +238,11 @@ class Database:
     def run(self, statement: LiteralString, *parameters: object, **parts: sql.Composable) -> psycopg.Cursor[Any]:
         """Run a statement in which ``{name}`` is the transfer's name and other braces are ``parts``."""
         composed = sql.SQL(statement).format(name=sql.Identifier(self.server.name), **parts)
-        with self._named(parts.get("table")):
+        with self.naming_errors(parts.get("table")):
             return self.session.execute(composed, parameters or None)
 
     @contextlib.contextmanager
-    def _named(self, table: sql.Composable | None = None) -> Iterator[None]:
+    def naming_errors(self, table: sql.Composable | None = None) -> Iterator[None]:
         """Note the place on an error, because PostgreSQL's message often lacks it."""
         try:
             yield
@@ -264,12 +264,12 @@ class Database:
     def begin(self, **values: str) -> None:
         """Create the state of a copy with these values, unless it exists."""
         if not self.has_state():
-            with self._named():
+            with self.naming_errors():
                 state.create_table(self.session, self.server.name, values)
 
     def keep_state_in_catalog(self) -> None:
         """Create the state of a database that clients write to, or convert that of a copy."""
-        with self._named():
+        with self.naming_errors():
             state.keep_in_catalog(self.session, self.server.name)
 
     def drop_state(self) -> None:

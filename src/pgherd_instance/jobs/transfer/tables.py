@@ -91,6 +91,14 @@ class Table:
         """The text after FROM."""
         return sql.SQL("ONLY {} {}").format(self.identifier, sql.SQL(self.condition))
 
+    def copy_out(self, encoding: str | None) -> sql.Composed:
+        """Return the COPY that reads the rows. It avoids a query, whose plan can need a :mod:`search_path`."""
+        if self.condition or not self.columns:
+            rows = sql.SQL("(SELECT {} FROM {})").format(self.column_list, self.selection)
+        else:
+            rows = sql.SQL("{} ({})").format(self.identifier, self.column_list)
+        return sql.SQL("COPY {} TO STDOUT (ENCODING {})").format(rows, encoding)
+
 
 def ignored(database: Database) -> str:
     """Return a regular expression for the schemas of which nothing is transferred."""

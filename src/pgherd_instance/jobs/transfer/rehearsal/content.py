@@ -19,6 +19,7 @@ from pgherd_instance.jobs.transfer import (
     remedies,
     restore,
     roles,
+    search_path,
     tables,
     views,
 )
@@ -95,7 +96,8 @@ def _has_orphans(source: Database, foreign_key: Entry) -> bool:
         "equal": " AND ".join(f"{other} {own}" for *_, own, other in columns),
     }
     query = "SELECT 1 FROM {child} c WHERE {complete} AND NOT EXISTS (SELECT FROM {parent} p WHERE {equal}) LIMIT 1"
+    orphans = sql.SQL(query).format(**{name: sql.SQL(text) for name, text in parts.items()})
     try:
-        return bool(source.value(query, **{name: sql.SQL(text) for name, text in parts.items()}))
+        return bool(search_path.fetch(source, orphans))
     except psycopg.ProgrammingError:
         return True

@@ -7,9 +7,18 @@ from collections import defaultdict
 from collections.abc import Iterator
 from typing import LiteralString
 
-from psycopg import errors
+from psycopg import errors, sql
 
-from pgherd_instance.jobs.transfer import announced, cleanup, definitions, fence, replication, switch, tables
+from pgherd_instance.jobs.transfer import (
+    announced,
+    cleanup,
+    definitions,
+    fence,
+    replication,
+    search_path,
+    switch,
+    tables,
+)
 from pgherd_instance.jobs.transfer.failures import Failure, concerning
 from pgherd_instance.jobs.transfer.sides import Database, Link, Transfer
 from pgherd_instance.jobs.transfer.tables import Table
@@ -23,6 +32,11 @@ SELECT c.oid, c.oid::regclass::text, c.relowner::regrole::text, quote_ident(curr
 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE n.nspname !~ %s AND CASE c.relkind
   WHEN 'm' THEN NOT pg_has_role(c.relowner, 'USAGE') WHEN 'S' THEN NOT has_sequence_privilege(c.oid, 'UPDATE') END
   AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = c.tableoid AND objid = c.oid AND deptype = 'e')
+"""
+WITH_EXPRESSIONS: LiteralString = """
+SELECT DISTINCT c.oid, n.nspname, c.relname FROM pg_index JOIN pg_class c ON c.oid = indrelid
+JOIN pg_namespace n ON n.oid = c.relnamespace
+WHERE n.nspname !~ %s AND c.relkind = 'r' AND (indexprs IS NOT NULL OR indpred IS NOT NULL)
 """
 
 
@@ -53,7 +67,7 @@ def fence_and_cleanup(database: Database) -> list[str]:
 def way_back(transfer: Transfer, link: Link) -> None:
     """Prepare the way back as the switch does, and remove it again. Raises Failure."""
     source = link.source
-    for identity, statement in announced.pinned(link).items():
+    for identity, statement in (announced.pinned(link) or _unpinned_in_indexes(source)).items():
         problem = f"for the way back: replication cannot call {identity}, which needs a search_path"
         raise Failure(problem, f"in database {source.name} of {source.server}: {statement}; or {NO_WAY_BACK}")
     for _, name, owner, user in tables.moved(source, UNWRITABLE):
@@ -66,6 +80,22 @@ def way_back(transfer: Transfer, link: Link) -> None:
             replication.replace_slot(link.back, switch.SLOT_WITHIN)
     finally:
         switch.undo(link)
+
+
+def _unpinned_in_indexes(source: Database) -> dict[str, str]:
+    """Return the functions that an index cannot call without a search_path, each with the statement that sets it.
+
+    The target does not reveal them if it has a newer version of their extension.
+    """
+    statements = {}
+    with source.again() as fresh:  # a session caches the expressions that it has planned
+        for _, schema, name in tables.moved(fresh, WITH_EXPRESSIONS):
+            try:
+                fresh.run("EXPLAIN SELECT FROM ONLY {table}", table=sql.Identifier(schema, name))
+            except errors.ProgrammingError as error:
+                for function in search_path.failed_functions(fresh, error.sqlstate, error.diag.context):
+                    statements[function.identity] = search_path.pinning_statement(fresh, function)
+    return statements
 
 
 def _subscribe(transfer: Transfer, link: Link) -> None:
