@@ -65,7 +65,8 @@ def seen_by(cluster: Cluster, archive: Path) -> dict[str, Any]:
     """Everything by which a team could notice the other one. Its own WAL is all on timeline 1."""
     cluster.wait_for_evidence()
     secrets = cluster.children("secrets").items()
-    conditions = cluster.resource["status"]["conditions"]
+    of_the_machine = ("Responsive", "DiskSpace")
+    conditions = [one for one in cluster.resource["status"]["conditions"] if one["type"] not in of_the_machine]
     return {
         "rows": cluster.ask(ROWS),
         "archive": {str(file) for file in archive.rglob("*") if not file.match("wal_*/00000001*") and file.suffix},

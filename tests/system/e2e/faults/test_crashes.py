@@ -5,11 +5,13 @@ With localkube, the API server is also the node.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from typing import Any
 
 import pytest
 
+from tests.support.host.addresses import free_port
 from tests.support.platform.clusters import Cluster, Writer
 from tests.support.platform.localkube_platform import LocalkubePlatform
 from tests.support.platform.platforms import Platform, eventually
@@ -24,14 +26,17 @@ pytestmark = [
 
 
 def versions(cluster: Cluster) -> Mapping[str, Any]:
-    """Return the cluster's objects that neither Patroni nor Kubernetes' controllers write."""
+    """Return the cluster's objects that neither Patroni nor Kubernetes' controllers write.
+
+    The cluster's status is left out. It follows the members' reports, which depend on the machine and on earlier tests.
+    """
     kinds = [("services", "v1"), ("secrets", "v1"), ("persistentvolumeclaims", "v1"), ("statefulsets", "apps/v1")]
     found = {
         f"{plural}/{name}": written(one)
         for plural, group in [*kinds, ("poddisruptionbudgets", "policy/v1")]
         for name, one in cluster.children(plural, group).items()
     }
-    return found | {"postgresql": cluster.resource["metadata"]["resourceVersion"]}
+    return found | {"postgresql": written(cluster.resource)}
 
 
 def written(one: Mapping[str, Any]) -> Mapping[str, Any]:
@@ -52,9 +57,14 @@ def running(machine: Platform, cluster: Cluster) -> Mapping[str, Any]:
     }
 
 
+def requested_methods(machine: Platform, address: str) -> set[str]:
+    """Return the HTTP methods that the operator at this address has sent to the API server."""
+    metrics = machine.api.pool.request("GET", f"http://{address}/metrics", timeout=60.0).data.decode()
+    return set(re.findall(r'pgherd_kubernetes_requests_total{.*method="(\w+)"', metrics))
+
+
 @pytest.mark.long  # the next test covers more
 def test_operator_and_control_plane_die_at_rest(machine: Platform, pair: Cluster) -> None:
-    pair.wait_for_evidence()
     before, written = running(machine, pair), versions(pair)
     primary = str(before["primary"])
     address = pair.pods()[primary]["status"]["podIP"]
@@ -145,16 +155,16 @@ def test_both_die_during_a_change(machine: Platform, pair: Cluster) -> None:
 def test_standby_operator_takes_over(machine: LocalkubePlatform, pair: Cluster) -> None:
     """One operator leads. The other takes over when the first is dead and its Lease has expired."""
     other = machine.another_operator("operator-2")
+    address = f"127.0.0.1:{free_port()}"
+    other.command = [*other.command, "--listen", address]
     first = machine.lease_holder()
-    pair.wait_for_evidence()
-    written = versions(pair)
     machine.clear_faults()
     other.start()
     try:
         eventually(lambda: ("watch", "postgresqls.acid.zalan.do") in machine.calls(), "the second one watches")
         eventually(other.idle, "the second one waits")
         assert machine.lease_holder() == first
-        assert versions(pair) == written
+        assert requested_methods(machine, address) == {"GET"}
         machine.operator.kill()
         machine.api.merge(f"{machine.core}/services/{pair.name}-repl", {"spec": {"selector": {"spilo-role": "nobody"}}})
         eventually(lambda: machine.lease_holder() not in ("", first), "the second one leads")
@@ -163,6 +173,7 @@ def test_standby_operator_takes_over(machine: LocalkubePlatform, pair: Cluster) 
             lambda: machine.api.get(service)["spec"]["selector"]["spilo-role"] == "replica",
             "an edit made without a leading operator is reverted",
         )
+        eventually(lambda: "PATCH" in requested_methods(machine, address), "the second one counts its writes")
         machine.operator.start()
     finally:
         other.stop()
