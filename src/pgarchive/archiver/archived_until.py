@@ -13,8 +13,8 @@ from pathlib import Path
 from pgarchive.archiver.disk import STATE
 
 FILE, EARLIER, ANSWERED, LOCATION = "archived-until", "archived-earlier", "answered", "location"
-RECENT = 90.0
-"""Seconds for which an answer of the store counts. The archiver asks three times as often."""
+RECENT = 70.0
+"""Seconds for which an answer of the store counts. The archiver asks every 30, so one question may fail."""
 
 
 def archived_until(data: Path) -> float | None:

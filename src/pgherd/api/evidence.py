@@ -48,10 +48,13 @@ EVIDENCE: Mapping[ConditionType, Evidence] = {
     ),
     ConditionType.PAUSED: Evidence(Witness.ANY_MEMBER, "Patroni's configuration", good=False),
     ConditionType.REPLICA_SERVICE: Evidence(Witness.ANY_MEMBER, "The labels and the answers of the selected pods"),
-    ConditionType.REPLICATING: Evidence(Witness.EACH_MEMBER, "Each member's positions, compared with its source's"),
+    ConditionType.REPLICATING: Evidence(
+        Witness.EACH_MEMBER,
+        "Each member's positions, compared with its source's. Until its first comparison, the state of its WAL receiver",
+    ),
     ConditionType.DISK_SPACE: Evidence(Witness.EACH_MEMBER, "Each member's measurement of its volume"),
     ConditionType.RESPONSIVE: Evidence(Witness.EACH_MEMBER, "Each member's samples of its sessions"),
-    ConditionType.ARCHIVING: Evidence(Witness.LEADER, "The store's answers to the leader", "3 min"),
+    ConditionType.ARCHIVING: Evidence(Witness.LEADER, "The store's answers to the leader"),
     ConditionType.BACKED_UP: Evidence(
         Witness.LEADER,
         "A member's hourly check of the archive. Each minute, the leader lists up to 7 backups of the newest chain "

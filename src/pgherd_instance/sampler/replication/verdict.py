@@ -13,8 +13,8 @@ from pgjobs.replication import Cause, Fault, Mode, Report, Stage
 
 PATIENCE = 35.0
 """Seconds after which a failure is a fault. A switchover takes less, and a query delays the replay by 30 at most."""
-SILENT_ARCHIVE = 45.0
-"""Seconds without a new heartbeat after which an archive counts as failing. Its primary writes one every 30."""
+SILENT_ARCHIVE = 30.0
+"""Seconds after which the next heartbeat of an archive is due. :data:`PATIENCE` begins then."""
 PRECISION = 60.0
 """Seconds by which ``complete_until`` must grow to be published again. Each change is a write to the pod."""
 MOST_GOALS = 1000
