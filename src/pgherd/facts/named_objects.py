@@ -46,5 +46,5 @@ class NamedObjects:
     certificate: ServerIdentity | Fault | None = None
     certificate_ends: float | None = None
     missing: Fault | None = None
-    secret_without_key: str = ""
+    secret_without_key: str | Unknown = ""
     """The Secret that no longer has the key with which the leader encrypts the archive."""

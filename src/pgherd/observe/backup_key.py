@@ -14,23 +14,28 @@ Variable = Mapping[str, Any]
 
 async def secret_without_key(
     reader: NamedObjectsReader, namespace: str, variables: Mapping[str, Variable], used: str
-) -> str:
-    """Return the name of the key's Secret if a new pod would certainly lack the key with the digest ``used``, or ''."""
+) -> str | Unknown:
+    """Return the name of the key's Secret if a new pod would lack the key with the digest ``used``, or ''."""
     current = next((variables[name] for name in KEYS if name in variables), {})
     if not _reference(current):
         return ""
     earlier = [variable for name, variable in variables.items() if name.startswith(EARLIER_KEY)]
+    lacking: str | Unknown = _reference(current)["name"]
     for variable in (current, *earlier):
         digest = await _digest(reader, namespace, variable)
-        if digest == used or isinstance(digest, Unknown):
+        if digest == used:
             return ""
-    return _reference(current)["name"]
+        if isinstance(digest, Unknown):
+            lacking = digest
+    return lacking
 
 
 async def _digest(reader: NamedObjectsReader, namespace: str, variable: Variable) -> str | Unknown | None:
     if reference := _reference(variable):
         return await reader.digest_of_key(namespace, reference["name"], reference["key"])
-    return Unknown("it is not from a Secret") if "valueFrom" in variable else key_digest(variable.get("value", ""))
+    if "valueFrom" in variable:
+        return Unknown(f"{variable['name']} is not from a Secret")
+    return key_digest(variable.get("value", ""))
 
 
 def _reference(variable: Variable) -> Mapping[str, str]:

@@ -84,7 +84,7 @@ def _at_risk(archive: Archive) -> str:
     return f"without the volumes, less than {archive.within} s of commits would be lost" if archive.within else ""
 
 
-def _backed_up(archive: Archive, secret_without_key: str) -> DerivedCondition:
+def _backed_up(archive: Archive, secret_without_key: str | Unknown) -> DerivedCondition:
     kind = ConditionType.BACKED_UP
     restorable = _restorable(archive)
     if archive.off:
@@ -92,7 +92,7 @@ def _backed_up(archive: Archive, secret_without_key: str) -> DerivedCondition:
         return DerivedCondition(kind, False, Reason.ARCHIVE_OFF, "; ".join(filter(None, (message, restorable))))
     if archive.conflict:
         return DerivedCondition(kind, False, Reason.ARCHIVE_CONFLICT, archive.conflict)
-    if secret_without_key:
+    if isinstance(secret_without_key, str) and secret_without_key:
         message = f"the Secret {secret_without_key} no longer has the key that the backups are encrypted with"
         return DerivedCondition(kind, False, Reason.NOT_RESTORABLE, f"{message}. {KEY_FIX}")
     if archive.broken:
@@ -102,10 +102,10 @@ def _backed_up(archive: Archive, secret_without_key: str) -> DerivedCondition:
     if archive.corrupt:
         message = f"the newest base backup has corrupt pages: {archive.corrupt}. {CORRUPT_FIX}"
         return DerivedCondition(kind, False, Reason.CORRUPT_PAGES, message)
-    return _sound_backups(archive)
+    return _sound_backups(archive, secret_without_key)
 
 
-def _sound_backups(archive: Archive) -> DerivedCondition:
+def _sound_backups(archive: Archive, secret_without_key: str | Unknown) -> DerivedCondition:
     """Return BackedUp for an archive of this cluster in which no damage is known."""
     kind, restorable = ConditionType.BACKED_UP, _restorable(archive)
     if archive.unsaved:
@@ -117,6 +117,9 @@ def _sound_backups(archive: Archive) -> DerivedCondition:
         return DerivedCondition(kind, None, Reason.UNKNOWN, f"the backups cannot be checked: {archive.problem}")
     if archive.overdue:
         return DerivedCondition(kind, None, Reason.UNKNOWN, "no member has checked the backups recently")
+    if isinstance(secret_without_key, Unknown):
+        message = f"whether a new pod gets the key of the backups is {secret_without_key}"
+        return DerivedCondition(kind, None, Reason.UNKNOWN, message)
     message = f"{restorable}; the newest base backup is from {archive.backup}"
     if archive.full_because:
         message += f". It is a full backup because an incremental one was not possible: {archive.full_because}"

@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from pgherd.facts.decoding import decode
+from pgherd.facts.unknown import Unknown
 from pgherd.facts.workloads import CronJob
 from pgherd.plan.status.derive import derive_status
 from tests.pgherd.plan.statuses import NOW, THEN, account, conditions, told
@@ -109,6 +110,14 @@ def test_backups_whose_key_only_the_pods_have_are_not_restorable() -> None:
     observed = replace(facts.observed, named=replace(facts.observed.named, secret_without_key="keys"))
     message = told(derive_status(replace(facts, observed=observed), NOW))["BackedUp"]
     assert message.startswith("False NotRestorable: the Secret keys no longer has the key")
+
+
+def test_backups_whose_key_cannot_be_read_are_unknown() -> None:
+    facts = account([LEADER.but(tags={"archive": BACKUPS})])
+    observed = replace(facts.observed, named=replace(facts.observed.named, secret_without_key=Unknown("forbidden")))
+    message = told(derive_status(replace(facts, observed=observed), NOW))["BackedUp"]
+    assert message.startswith("Unknown Unknown: whether a new pod gets the key")
+    assert "forbidden" in message
 
 
 def test_a_member_that_saw_a_backup_without_its_wal_does_not_hide_it() -> None:
