@@ -123,7 +123,10 @@ groups:
   - record: pgherd:symptom
     labels: {alertname: PostgresSlotStalls}
     # Excludes members, upgrades and running imports. The label `kind` marks slots that could not be read.
-    expr: pgherd_cluster_stalled_slot_bytes > 0 or pgherd_cluster_unread_seconds{kind="slots"} > 6 * 3600
+    expr: |
+      pgherd_cluster_stalled_slot_bytes > 0
+      or pgherd_cluster_unread_seconds{kind="slots"} > 6 * 3600
+      or max without (status, reason) (pgherd_cluster_problem_timestamp_seconds{reason="SlotLost"})
 
   - record: pgherd:symptom
     labels: {alertname: PostgresSequenceRunsOut}
@@ -352,6 +355,7 @@ groups:
     annotations:
       summary: >-
         {{ if $labels.kind }}The replication slots of {{ $labels.namespace }}/{{ $labels.postgresql }} could not be read for {{ $value | humanizeDuration }}
+        {{- else if $labels.condition }}A replication slot of {{ $labels.namespace }}/{{ $labels.postgresql }} was lost; its consumer has missed changes
         {{- else }}A replication slot of {{ $labels.namespace }}/{{ $labels.postgresql }} keeps {{ $value | humanize1024 }}B of WAL for a consumer that has stalled{{ end }}
       description: "Run: pgherd advise -n {{ $labels.namespace }} {{ $labels.postgresql }}"
       runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PostgresSlotStalls.md

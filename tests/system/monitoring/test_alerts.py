@@ -334,6 +334,13 @@ FIRING = {
         6,
         "A replication slot of shop/acid-a keeps 160MiB of WAL for a consumer that has stalled",
     ),
+    "a lost slot": Firing(
+        "PostgresSlotStalls",
+        {problem("ReplicationSlots", "False", "SlotLost"): "1x70"},
+        6,
+        "A replication slot of shop/acid-a was lost; its consumer has missed changes",
+        {"condition": "ReplicationSlots"},
+    ),
     "slots that cannot be read": Firing(
         "PostgresSlotStalls",
         {own("stalled_slot_bytes"): "_x70", own("unread_seconds", 'kind="slots"'): "24840+60x70"},
