@@ -31,24 +31,30 @@ ERRORS_IN_FILES = """
     UNION ALL SELECT error FROM pg_hba_file_rules WHERE error IS NOT NULL"""
 UNREAD_MESSAGES = "SELECT count(*) FROM pg_logical_slot_peek_changes(%s, NULL, NULL) WHERE data LIKE %s"
 ANSWERS_WITHIN = 5
+SENTINELS = "basebackups_005/*_sentinel.json"
+SEGMENTS = f"wal_005/{'?' * 24}.lz4"
 UNREADABLE = (psycopg.Error, ApiRefusal, urllib3.exceptions.HTTPError, LookupError, OSError)
 
 
 @dataclass
 class Auditor:
-    """``secret_of`` gives the name of a role's Secret, and ``data_of`` the data directory of a pod."""
+    """``secret_of`` gives the name of a role's Secret, and ``data_of`` the data directory of a pod.
+
+    ``archive`` is the folder of an archive that no restore or rollback has branched.
+    """
 
     api: Api
     name: str
     secret_of: Callable[[str], str]
     data_of: Callable[[str], Path]
     standby: str = ""
+    archive: Path | None = None
 
     def finding(self) -> str:
         """Return the first difference, or '' if there is none. Whatever cannot be read is one."""
         spec = self._spec(self.name)
         inside = (self._roles, self._databases, self._slots)
-        for check in (self._objects, self._members, *inside, self._logins, self._replication):
+        for check in (self._objects, self._members, *inside, self._logins, self._replication, self._backups):
             try:
                 if found := next(check(spec), ""):
                     return found
@@ -65,6 +71,16 @@ class Auditor:
         has_pooler_pods = spec["enableConnectionPooler"] and not spec["connectionPooler"].get("sidecar")
         if has_pooler_pods and not self._get("apps/v1", "deployments", f"{self.name}-pooler")["spec"]["replicas"]:
             yield "the pooler has no pods"
+
+    def _backups(self, _: dict[str, Any]) -> Iterator[str]:
+        if self.archive is None:
+            return
+        starts = [_segment(file.name.removeprefix("base_")) for file in self.archive.glob(SENTINELS)]
+        stored = {_segment(file.name) for file in self.archive.glob(SEGMENTS)}
+        if not starts:
+            yield "there is no base backup"
+        elif missing := set(range(max(starts), max(stored))) - stored:
+            yield f"segment {min(missing):X} is missing after the newest base backup"
 
     def _members(self, spec: dict[str, Any]) -> Iterator[str]:
         database, owner = next(iter(spec["databases"].items()))
@@ -185,6 +201,11 @@ def _is_read_only(session: psycopg.Connection[Any]) -> bool:
     if not result.ntuples:
         raise psycopg.OperationalError(result.error_message.decode())
     return result.get_value(0, 0) == b"on"
+
+
+def _segment(name: str) -> int:
+    """Return the number of the 16 MB segment with whose name ``name`` begins."""
+    return int(name[8:16], 16) * 256 + int(name[16:24], 16)
 
 
 def _value(session: psycopg.Connection[Any], query: str, *arguments: str) -> Any:

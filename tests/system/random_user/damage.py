@@ -8,9 +8,11 @@ from __future__ import annotations
 
 import base64
 import contextlib
+import shutil
 import signal
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
+from pathlib import Path
 from typing import Any
 
 import psycopg
@@ -294,6 +296,26 @@ def at_the_source(refusal: Harm) -> Harm:
 
 
 @contextlib.contextmanager
+def deleted_backups(team: Team) -> Iterator[None]:
+    shutil.rmtree(team.audited_archive / "basebackups_005")
+    yield
+
+
+@contextlib.contextmanager
+def deleted_wal(team: Team) -> Iterator[None]:
+    def next_segment() -> Path:
+        team.cluster.ask("SELECT pg_logical_emit_message(true, 'damage', '')")
+        name = team.cluster.ask("SELECT pg_walfile_name(pg_switch_wal())")
+        file = team.audited_archive / f"wal_005/{name}.lz4"
+        eventually(file.exists, f"{name} is archived")
+        return file
+
+    _, middle, _ = (next_segment() for _ in range(3))
+    middle.unlink()
+    yield
+
+
+@contextlib.contextmanager
 def wrong_port(team: Team) -> Iterator[None]:
     team.standby.change(standby={"standby_port": "5499"})
     try:
@@ -413,6 +435,11 @@ STANDBYS = (
     Damage("source-unreachable", "^Replicating=False", wrong_port, f"{CLOUDNATIVE}3681", (with_standby,)),
     Damage("paused-standby", "replay", sql(PAUSE, RESUME, on=standby_leader), f"{CLOUDNATIVE}7491", (with_standby,)),
 )
+ARCHIVES = (
+    Damage("deleted-backups", "^BackedUp=False", deleted_backups),
+    Damage("deleted-wal", "^BackedUp=False", deleted_wal),
+)
+"""The random user leaves these out, because it restores earlier times."""
 # fmt: on
 
 KINDS = (*ROLES_AND_DATABASES, *POOLERS, *CONFIGURATION, *OBJECTS, *REPLICATION, *STANDBYS)

@@ -62,6 +62,7 @@ class Team:
     output: str = ""
     """Everything that the commands of the current step have printed."""
     numbers: Iterator[int] = field(default_factory=lambda: itertools.count(1))
+    audited_archive: Path | None = None
     _command_line: CommandLine | None = field(default=None, init=False)
 
     # --- state --------------------------------------------------------------------------------------------------
@@ -99,7 +100,7 @@ class Team:
     @property
     def auditor(self) -> Auditor:
         standby = self.standby.name if self.standby else ""
-        return Auditor(self.machine.api, self.name, self.secret_of, self.data_of, standby)
+        return Auditor(self.machine.api, self.name, self.secret_of, self.data_of, standby, self.audited_archive)
 
     def secret_of(self, role: str) -> str:
         return replace(self.route, role=role).secret

@@ -26,7 +26,7 @@ START = Start(
 )
 GROUPS = {
     "sql": (*damage.ROLES_AND_DATABASES, *damage.POOLERS),
-    "files": (*damage.CONFIGURATION, *damage.OBJECTS),
+    "files": (*damage.CONFIGURATION, *damage.OBJECTS, *damage.ARCHIVES),
     "replication": (*damage.REPLICATION, *damage.STANDBYS),
 }
 
@@ -36,6 +36,7 @@ def team():
     with START.platform() as machine, Trial(0).team_on(machine, START) as team:
         damage.declare_reports(team)
         check_step(team)
+        (team.audited_archive,) = machine.home.glob(f"archives/spilo/{team.name}/*/wal/{START.version}")
         yield team
 
 
