@@ -2902,6 +2902,24 @@ spec:
                 items:
                   type: string
                 description: PersistentVolumes that were last known to hold the data.
+              lastChange:
+                type: object
+                description: The last change of the manifest. Problems that began with it name its fields.
+                properties:
+                  fields:
+                    type: array
+                    items:
+                      type: string
+                    description: The edited fields.
+                  began:
+                    type: string
+                    description: Time at which the operator saw the change.
+                  completed:
+                    type: string
+                    description: End of its rollout; empty until then.
+                  digests:
+                    type: string
+                    description: A digest of each field as it was last rolled out.
               observedGeneration:
                 type: integer
                 format: int64

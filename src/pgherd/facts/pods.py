@@ -109,6 +109,7 @@ class PodSpec(Part, frozen=True, kw_only=True):
     """Placement, images and mounted Secrets."""
 
     node_name: str = ""
+    scheduler_name: str = ""
     volumes: tuple[Volume, ...] = ()
     containers: tuple[Container, ...] = ()
     init_containers: tuple[Container, ...] = ()

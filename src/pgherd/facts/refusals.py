@@ -13,7 +13,7 @@ _VARYING = re.compile(r'^\(combined from similar events\): |(?<=pods )"[^"]+" (?
 
 @dataclass(frozen=True)
 class Refusals:
-    """``quotes`` maps the uid of a StatefulSet, claim or CronJob to the refusal that it has met."""
+    """``quotes`` maps the uid of a StatefulSet, pod, claim or CronJob to the refusal that it has met."""
 
     quotes: Mapping[str, str] = field(default_factory=dict)
     is_waiting: bool = False

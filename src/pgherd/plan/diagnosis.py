@@ -8,7 +8,8 @@ from pgherd.facts.observed import Observed
 
 def cause(observed: Observed, instance: Instance) -> str:
     """Return why the member is unhealthy; empty if unknown, which is normal during start-up."""
-    refusal = observed.refusal_of(observed.volumes.claim_of(instance.name))
+    claim, pod = observed.volumes.claim_of(instance.name), observed.child("Pod", instance.name)
+    refusal = observed.refusal_of(claim) or observed.refusal_of(pod)
     return refusal or instance.start_failure or instance.trouble or _missing_volume(observed, instance)
 
 

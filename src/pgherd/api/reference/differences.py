@@ -79,7 +79,7 @@ SCHEMA_DIFFERENCES: tuple[Difference, ...] = (
         {"required": None},
     ),
     Difference(
-        r"status\.(observedGeneration|rolledOutGeneration|readyMembers|members|selector|primary|runningVersion|dataVolumes.*|conditions.*)",
+        r"status\.(observedGeneration|rolledOutGeneration|readyMembers|members|selector|primary|runningVersion|dataVolumes.*|lastChange.*|conditions.*)",
         "not available",
         "available",
         "see status",

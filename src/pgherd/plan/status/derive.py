@@ -11,6 +11,8 @@ from collections.abc import Mapping
 from datetime import datetime
 from typing import Any
 
+import msgspec
+
 from pgherd.api.conditions import ClusterStatus, ConditionType, Reason
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.api.types import END_OF_LIFE_VERSIONS
@@ -36,6 +38,7 @@ from pgherd.plan.status.facts import NOT_CREATED, StatusFacts
 from pgherd.plan.status.health import Conditions, reconciling, stalled
 from pgherd.plan.status.in_sync import in_sync_conditions
 from pgherd.plan.status.isolation import isolation_conditions
+from pgherd.plan.status.last_change import LAST_CHANGE, last_change, with_edited_fields
 from pgherd.plan.status.logs import log_conditions
 from pgherd.plan.status.recovery_reports import recovery_conditions, recovery_wait
 from pgherd.plan.status.replica_service import replica_service_conditions
@@ -89,6 +92,8 @@ def derive_status(facts: StatusFacts, now: str) -> Status:
         verdicts += tuple(replication_conditions(facts))
         verdicts += tuple(in_sync_conditions(facts))
     verdicts = tuple(proved(verdicts, facts, datetime.fromisoformat(now)))
+    change = last_change(facts, now, is_rolled_out=is_rolled_out)
+    written = (_condition(verdict, facts, now) for verdict in (*verdicts, work, problem) if verdict)
     return {
         "PostgresClusterStatus": str(summary),
         "observedGeneration": facts.generation,
@@ -97,7 +102,8 @@ def derive_status(facts: StatusFacts, now: str) -> Status:
         "members": len(facts.observed.instances),
         "selector": _selector(facts.observed),
         DATA_VOLUMES: data_volumes(facts),
-        "conditions": [_condition(verdict, facts, now) for verdict in (*verdicts, work, problem) if verdict],
+        LAST_CHANGE: msgspec.structs.asdict(change),
+        "conditions": [with_edited_fields(condition, change) for condition in written],
     }
 
 
