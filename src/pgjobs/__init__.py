@@ -7,12 +7,17 @@ and ends with its input.
 
 Submitting is idempotent. Requests can hold passwords, so the pod never stores them: if a job falls silent, the caller
 submits it again.
+
+Each kind of request has structs for its arguments and its result, in the modules of this package. Either side may be
+of an earlier release: readers ignore unknown keys, a new field needs a default, and no field is ever renamed. A message
+is for people. Only :mod:`pgjobs.released` and :mod:`pgjobs.released_queries` take facts from sentences.
 """
 
 from __future__ import annotations
 
+import contextlib
 from enum import StrEnum
-from typing import Any
+from typing import Any, TypeVar
 
 import msgspec
 
@@ -31,6 +36,11 @@ NO_WAY_BACK = "there is no way back: "
 """Precedes the reason in the report of a switched transfer. Released pods write it too."""
 HEARTBEAT = 15.0
 """Seconds after which a working job repeats its report."""
+Fields = TypeVar("Fields", bound=msgspec.Struct)
+
+
+class InvalidArguments(ValueError):
+    """The arguments of a request do not fit its kind."""
 
 
 class Goal(StrEnum):
@@ -92,6 +102,18 @@ class Request(msgspec.Struct, frozen=True, kw_only=True):
     goal: Goal = Goal.CHECK
     arguments: dict[str, Any] = {}
 
+    @classmethod
+    def of(cls, kind: str, arguments: msgspec.Struct, *, id: str = "", goal: Goal = Goal.CHECK) -> Request:  # noqa: A002
+        """Build a request from the struct of its kind."""
+        return cls(kind=kind, id=id, goal=goal, arguments=msgspec.to_builtins(arguments))
+
+    def arguments_as(self, struct: type[Fields]) -> Fields:
+        """Read the arguments. Raises InvalidArguments, which names the field."""
+        try:
+            return msgspec.convert(self.arguments, struct)
+        except msgspec.ValidationError as error:
+            raise InvalidArguments(f"the arguments of {self.kind} are invalid: {error}") from None
+
     def __repr__(self) -> str:
         """Omit the arguments, which can hold passwords."""
         return f"Request({self.kind}, {self.id!r}, {self.goal})"
@@ -106,6 +128,15 @@ class Report(msgspec.Struct, frozen=True, kw_only=True):
     message: str = ""
     result: dict[str, Any] = {}
     at: str = ""
+
+    def result_as(self, struct: type[Fields]) -> Fields:
+        """Read the result. A field that is missing or unreadable has its default, which must mean "not reported"."""
+        readable = {}
+        for key, value in self.result.items():
+            with contextlib.suppress(msgspec.ValidationError):
+                msgspec.convert({key: value}, struct)
+                readable[key] = value
+        return msgspec.convert(readable, struct)
 
 
 class Answer(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):

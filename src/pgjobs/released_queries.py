@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 
 from pgjobs import READ_ARCHIVE, READ_LOG, READ_SAMPLES, REQUEST_BACKUP, Answer, Request
+from pgjobs.queries import ArchiveArguments, LogArguments, SamplesArguments
 
 PROGRAMS = {
     REQUEST_BACKUP: "request-backup",
@@ -16,14 +17,17 @@ PROGRAMS = {
 
 def command(request: Request) -> list[str]:
     """Return the command for a query in :data:`PROGRAMS`."""
-    program, given = PROGRAMS[request.kind], request.arguments
+    program = PROGRAMS[request.kind]
     if request.kind == REQUEST_BACKUP:
         return [program, request.id]
     if request.kind == READ_LOG:
-        return [program, str(given["lines"])]
+        return [program, str(request.arguments_as(LogArguments).lines)]
     if request.kind == READ_SAMPLES:
-        return [program, str(given.get("at", "now")), str(given["seconds"])] if given else [program, "incidents"]
-    return [program, "--deleted"] if given.get("deleted") else [program]
+        samples = request.arguments_as(SamplesArguments)
+        if samples.only_incidents:
+            return [program, "incidents"]
+        return [program, "now" if samples.at is None else str(samples.at), str(samples.seconds)]
+    return [program, "--deleted"] if request.arguments_as(ArchiveArguments).deleted else [program]
 
 
 def answer(kind: str, status: int, output: str, errors: str) -> Answer:

@@ -20,6 +20,7 @@ from pgherd.kube.execute import Command, execute
 from pgherd.kube.jobs import CONTAINER
 from pgherd.kube.resources import Ref
 from pgjobs import Goal, Phase, Report, Request, released
+from pgjobs.cutover import CutoverArguments, RestoreArguments, UpgradeArguments
 from pgjobs.released_queries import error_in
 
 CRITICAL = "critical-operation"
@@ -79,7 +80,6 @@ TRANSFER_MODES = {kind: mode for mode, kind in released.TRANSFER_MODES.items()}
 
 async def submit(kube: Kube, pod: Ref[Any], request: Request, timeout: float) -> Any:
     """Return the result of a query, and True for a job. Raises JobError with the program's output."""
-    given = request.arguments
     if request.kind in TRANSFER_MODES:
         return await _transfer(kube, pod, request, timeout)
     if request.kind == pgjobs.DELETE_PREVIOUS_DATA:
@@ -88,7 +88,7 @@ async def submit(kube: Kube, pod: Ref[Any], request: Request, timeout: float) ->
         raise JobError(
             f"the image does not know the request {request.kind}. To fix: use pgherd's image of this release"
         )
-    elif not given:
+    elif not request.arguments:
         await _as_postgres(kube, pod, SIGNALS[request.goal], timeout)
     elif request.kind in (pgjobs.COPY, pgjobs.ROLLBACK):
         flags = "--copy" if request.kind == pgjobs.COPY else "--back --wait"
@@ -100,28 +100,18 @@ async def submit(kube: Kube, pod: Ref[Any], request: Request, timeout: float) ->
 
 def _variables(request: Request) -> dict[str, str]:
     name = released.name_of(request.id, request.goal)
-    return {"version": shlex.quote(request.arguments["version"]), "operation": shlex.quote(name)}
+    return {"version": shlex.quote(request.arguments_as(CutoverArguments).version), "operation": shlex.quote(name)}
 
 
 async def _start(kube: Kube, pod: Ref[Any], request: Request, timeout: float) -> None:
     """Begin an upgrade or a restore, unless the pod works on one already."""
-    given, only_check = request.arguments, request.goal is Goal.CHECK
-    flags = {
-        "--check": only_check,
-        "--logical": given.get("logical"),
-        # The first release knows this option for every kind, and waits only in a logical upgrade.
-        "--wait": not only_check,
-        "--no-way-back": not (only_check or given.get("rollback", True)),
-        "--no-server": given.get("no_server"),
-    }
-    words = [str(given["members"]), *filter(flags.get, flags), *(["--past", given["time"]] if "time" in given else [])]
-    lacking = (
-        "restore in place" if "time" in given else "upgrade by logical replication" if given.get("logical") else ""
-    )
+    only_check = request.goal is Goal.CHECK
+    members = request.arguments_as(CutoverArguments).members
+    options, lacking = _restore_options(request) if request.kind == pgjobs.RESTORE else _upgrade_options(request)
+    # The first release knows --wait for every kind, and waits only in a logical upgrade.
+    words = [str(members), "--check" if only_check else "--wait", *options]
     unsupported = "true" if only_check or lacking else "false"
-    script = START.format(
-        **_variables(request), arguments=shlex.join(words), members=given["members"], unsupported=unsupported
-    )
+    script = START.format(**_variables(request), arguments=shlex.join(words), members=members, unsupported=unsupported)
     if BY_SCRIPT not in await _as_postgres(kube, pod, script, timeout):
         return
     phase, message = Phase.RUN, "the image's own script checks and upgrades"
@@ -133,6 +123,22 @@ async def _start(kube: Kube, pod: Ref[Any], request: Request, timeout: float) ->
             "the image's own script has no check-only mode; it checks when the upgrade starts, before any downtime"
         )
     await _publish(kube, pod, Report(id=released.name_of(request.id, request.goal), phase=phase, message=message))
+
+
+def _restore_options(request: Request) -> tuple[list[str], str]:
+    """Return the options of pgherd's program, and the ability that Spilo's script lacks for them."""
+    restore = request.arguments_as(RestoreArguments)
+    options = ["--no-server"] if restore.no_server else []
+    return [*options, "--past", restore.time], "restore in place"
+
+
+def _upgrade_options(request: Request) -> tuple[list[str], str]:
+    """Return the options of pgherd's program, and the ability that Spilo's script lacks for them, if any."""
+    upgrade = request.arguments_as(UpgradeArguments)
+    options = [] if upgrade.rollback or request.goal is Goal.CHECK else ["--no-way-back"]
+    if upgrade.logical:
+        return ["--logical", *options], "upgrade by logical replication"
+    return options, ""
 
 
 async def publish_script_progress(kube: Kube, pod: Ref[Any], job: str, timeout: float) -> None:

@@ -17,6 +17,7 @@ from pgherd.patroni.client import Members
 from pgherd.plan.operations.steps import ExchangeData, NameData, TakeOver
 from pgherd.plan.steps import RecreatePod
 from pgjobs import NAME_DATA, ROLLBACK, UPGRADE, Goal, Phase, Request
+from pgjobs.cutover import NameDataArguments
 
 NOTHING = {"pgherd": None}
 """A no-op configuration patch, which makes a member read the DCS immediately."""
@@ -55,7 +56,8 @@ async def name_data(kube: Kube, patroni: Members, step: NameData, gate: Abstract
 
 async def _name_in_etcd(kube: Kube, step: NameData) -> None:
     """Try each pod in turn, and raise the last error."""
-    request = Request(kind=NAME_DATA, arguments={"identifier": step.patch["metadata"]["annotations"]["initialize"]})
+    identifier = step.patch["metadata"]["annotations"]["initialize"]
+    request = Request.of(NAME_DATA, NameDataArguments(identifier=identifier))
     failure = PgherdError(f"{step.describe()}: no member runs that could write to etcd")
     for member in step.writers or ():
         try:

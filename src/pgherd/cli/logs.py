@@ -32,6 +32,7 @@ from pgherd.kube.client import LogOptions
 from pgherd.kube.jobs import query
 from pgherd.kube.resources import PODS
 from pgjobs import READ_LOG, Request
+from pgjobs.queries import LogArguments
 
 PAUSE = 0.5
 LAST = 200
@@ -71,7 +72,7 @@ async def show_postgres(invocation: Invocation, name: str, member: str, tail: in
         if not pod:
             await find(session, name)
             raise PgherdError(f"postgresql {session.namespace}/{name} has no pods. To fix: pgherd status {name}")
-        request = Request(kind=READ_LOG, arguments={"lines": LAST if tail is None else tail})
+        request = Request.of(READ_LOG, LogArguments(lines=LAST if tail is None else tail))
         try:
             lines = await query(session.kube, PODS.at(session.namespace, pod), request, reads=True)
         except KubernetesError as error:

@@ -86,7 +86,7 @@ def released_by(observed: Observed, step: Step) -> Release:
         case RebuildMember():
             return Release(erased=frozenset({step.member}))
         case StartUpgrade() | StartRestore():
-            others_keep_data = step.only_check or step.request.arguments.get("no_server")
+            others_keep_data = step.only_check or (isinstance(step, StartRestore) and step.arguments.no_server)
             return NOTHING if others_keep_data else Release(only_copy=step.member)
     return NOTHING if isinstance(step, RELEASE_NOTHING) else _everything(observed)
 

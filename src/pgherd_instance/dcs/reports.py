@@ -14,6 +14,7 @@ import msgspec
 from pgherd_instance.system import lock, whole_files
 from pgherd_instance.system.volume import VolumeLayout
 from pgjobs import UPGRADE, Goal, Phase, Report, annotation_of, group_of, released
+from pgjobs.cutover import CutoverResult
 
 if TYPE_CHECKING:
     from pgherd_instance.dcs.client import Dcs
@@ -65,7 +66,8 @@ def report_progress(layout: VolumeLayout, dcs: Dcs, message: str) -> None:
     No job runs by now, so each request of the operator publishes the stored report again.
     """
     if report := read(layout, UPGRADE):
-        progress = msgspec.structs.replace(report, message=message, result={"progress": "true"})
+        result = msgspec.to_builtins(CutoverResult(progress="true"))
+        progress = msgspec.structs.replace(report, message=message, result=result)
         publish(layout, dcs, UPGRADE, progress, stores_message=True)
 
 

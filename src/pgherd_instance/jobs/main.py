@@ -17,7 +17,7 @@ from pgherd_instance.jobs import runner
 from pgherd_instance.postgres import connection
 from pgherd_instance.system import imports
 from pgherd_instance.system.errors import InstanceError
-from pgjobs import Answer, Request
+from pgjobs import Answer, InvalidArguments, Request
 
 QUERIES = {
     pgjobs.NAME_DATA: "jobs.restore.name_data:answer",
@@ -62,7 +62,7 @@ def main(_: Sequence[str]) -> int:
         else:
             _send(Answer(error=f"the image does not know the request {request.kind}", is_unknown=True))
             return 1
-    except InstanceError as error:
+    except (InstanceError, InvalidArguments) as error:
         _send(Answer(error=str(error)))
         return 1
     return 0
@@ -91,7 +91,7 @@ def _converse(request: Request) -> None:
 
 
 def handle(request: Request) -> object:
-    """Return the result of a request. Raises InstanceError."""
+    """Return the result of a request. Raises InstanceError or InvalidArguments."""
     become_owner()
     if request.kind in QUERIES:
         return load(QUERIES[request.kind])(request)

@@ -17,6 +17,7 @@ import pgjobs
 from pgherd_instance.jobs import main, runner
 from pgherd_instance.system.errors import InstanceError
 from pgjobs import Goal, Phase, Request
+from pgjobs.cutover import CutoverArguments, RestoreArguments, UpgradeArguments
 from pgjobs.released import TRANSFER_MODES
 
 logger = logging.getLogger(__name__)
@@ -65,16 +66,17 @@ def _upgrade_request(options: argparse.Namespace) -> Request:
     goal = Goal.PAUSE if options.wait else Goal.SWITCH
     if options.no_server or options.copy or (options.logical and options.wait):
         goal = Goal.PREPARE
-    arguments = {
-        "version": version,
-        "members": options.members,
-        "logical": options.logical,
-        "rollback": not options.no_way_back,
-        "time": options.past,
-        "no_server": options.no_server,
-    }
+    arguments: CutoverArguments
+    if kind == pgjobs.RESTORE:
+        arguments = RestoreArguments(
+            version=version, members=options.members, time=options.past, no_server=options.no_server
+        )
+    else:
+        arguments = UpgradeArguments(
+            version=version, members=options.members, logical=options.logical, rollback=not options.no_way_back
+        )
     job = os.environ.get("PGHERD_OPERATION", "")
-    return Request(kind=kind, id=job, goal=Goal.CHECK if options.check else goal, arguments=arguments)
+    return Request.of(kind, arguments, id=job, goal=Goal.CHECK if options.check else goal)
 
 
 def transfer(arguments: Sequence[str]) -> int:

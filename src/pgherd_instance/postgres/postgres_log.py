@@ -14,23 +14,28 @@ from pgherd_instance.config.environment import parse
 from pgherd_instance.system import termination_log
 from pgherd_instance.system.errors import InstanceError
 from pgjobs import READ_LOG, Request
+from pgjobs.queries import LogArguments
 
 PIECE = 4 << 20
 """Maximum number of bytes read from the end of each file."""
+_INVALID_COUNT = "the number of lines is '{}'. To fix: give a whole number"
 
 
 def main(arguments: Sequence[str]) -> int:
-    request = Request(kind=READ_LOG, arguments={"lines": arguments[0]} if arguments else {})
+    if arguments and not arguments[0].isdecimal():
+        raise InstanceError(_INVALID_COUNT.format(arguments[0]))
+    request = Request.of(READ_LOG, LogArguments(lines=int(arguments[0])) if arguments else LogArguments())
     sys.stdout.writelines(f"{line}\n" for line in answer(request))
     return 0
 
 
 def answer(request: Request) -> list[str]:
     """Return the last ``lines`` entries, split into lines. Raises InstanceError if there is no log."""
-    paths, count = parse(os.environ).paths, str(request.arguments.get("lines", 200))
-    if not count.isdecimal():
-        raise InstanceError(f"the number of lines is {count!r}. To fix: give a whole number")
-    if not (entries := last_lines(paths.real(paths.pglog), int(count))):
+    paths = parse(os.environ).paths
+    count = request.arguments_as(LogArguments).lines
+    if count < 0:
+        raise InstanceError(_INVALID_COUNT.format(count))
+    if not (entries := last_lines(paths.real(paths.pglog), count)):
         raise InstanceError(f"{paths.pglog} has no PostgreSQL log; with logging_collector off, it is in the pod's log")
     return "\n".join(entries).splitlines()
 

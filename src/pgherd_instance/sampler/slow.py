@@ -23,6 +23,7 @@ from pgherd_instance.sampler.history import settled
 from pgherd_instance.sampler.store import DAY, HOUR, Store
 from pgherd_instance.system.errors import InstanceError
 from pgjobs import READ_SAMPLES, Request
+from pgjobs.queries import SamplesArguments
 
 SPACE_DAYS = 7
 """Days for which the trends show the use of the volume."""
@@ -37,27 +38,27 @@ def main(arguments: Sequence[str]) -> int:
     """Print the report. Raises InstanceError for invalid arguments."""
     match arguments:
         case ["incidents"]:
-            given = {}
+            given = SamplesArguments()
         case [at, seconds] if (at == "now" or at.isdecimal()) and seconds.isdecimal():
-            given = {"seconds": int(seconds)} | ({} if at == "now" else {"at": int(at)})
+            given = SamplesArguments(seconds=int(seconds), at=None if at == "now" else int(at))
         case _:
             raise InstanceError("usage: pgherd-slow now|TIMESTAMP SECONDS, or pgherd-slow incidents")
-    sys.stdout.buffer.write(msgspec.json.encode(answer(Request(kind=READ_SAMPLES, arguments=given))))
+    sys.stdout.buffer.write(msgspec.json.encode(answer(Request.of(READ_SAMPLES, given))))
     return 0
 
 
 def answer(request: Request) -> Report:
-    """Describe the ``seconds`` around the time ``at``, by default now. Without arguments, report only the incidents.
-
-    The key of a ``statement``, or ``trends``, asks for only that. Older images ignore both, and describe everything.
-    """
-    store, now, given = own_store(), time.time(), request.arguments
-    at, seconds = float(given.get("at", now)), float(given.get("seconds", 0))
-    if given.get("trends"):
+    """Return the report that the :class:`SamplesArguments` ask for."""
+    given = request.arguments_as(SamplesArguments)
+    store = own_store()
+    now = time.time()
+    at = now if given.at is None else float(given.at)
+    seconds = float(given.seconds or 0)
+    if given.trends:
         return trends(store.frames(now - seconds, now), store.hours(now - SPACE_DAYS * DAY, now))
-    if "statement" in given:
-        return read_statement(store, str(given["statement"]), at, seconds, now)
-    if given:
+    if given.statement is not None:
+        return read_statement(store, given.statement, at, seconds, now)
+    if not given.only_incidents:
         found = read(store, at, seconds, now, os.environ.get("PGUSER_SUPERUSER") or SUPERUSER)
     else:
         found = Report(incidents=tuple(store.incidents()))

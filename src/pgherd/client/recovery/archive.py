@@ -19,7 +19,7 @@ from pgarchive.unrecorded import history_of_windows
 from pgherd.api.conditions import ConditionType, Reason
 from pgherd.client.objects import conditions_of
 from pgherd.client.recovery import walg
-from pgherd.client.recovery.archive_pod import Archive, read_archives
+from pgherd.client.recovery.archive_pod import read_archives
 from pgherd.client.recovery.location import SCRIPT, Location
 from pgherd.client.session import Session
 from pgherd.client.views.members import CONTAINER, read_members
@@ -30,6 +30,7 @@ from pgherd.kube.execute import Command, execute
 from pgherd.kube.jobs import query
 from pgherd.kube.resources import PODS
 from pgjobs import READ_ARCHIVE, Request
+from pgjobs.queries import ArchiveEntry
 
 STEADY_AFTER = timedelta(minutes=6)
 """Kubernetes restarts a crash-looping container at least every five minutes."""
@@ -143,7 +144,7 @@ async def archive_location(session: Session, name: str) -> Location | None:
     return None
 
 
-def _with_others(current: ArchiveContent, archives: Sequence[Archive]) -> ArchiveContent:
+def _with_others(current: ArchiveContent, archives: Sequence[ArchiveEntry]) -> ArchiveContent:
     contents = [content_of(archive) for archive in archives]
     others = tuple(content for content in contents if content.windows and content.major != current.major)
     # With the evidence of all versions, a window may be shorter than its own directory suggests.
@@ -151,7 +152,7 @@ def _with_others(current: ArchiveContent, archives: Sequence[Archive]) -> Archiv
     return replace(current, windows=same.windows, others=others, history=contents[0].history if contents else None)
 
 
-async def _of_all_versions(session: Session, pod: str) -> Sequence[Archive]:
+async def _of_all_versions(session: Session, pod: str) -> Sequence[ArchiveEntry]:
     """Empty if the image cannot list them."""
     request = Request(kind=READ_ARCHIVE)
     try:
@@ -162,10 +163,11 @@ async def _of_all_versions(session: Session, pod: str) -> Sequence[Archive]:
         return ()
 
 
-def content_of(archive: Archive) -> ArchiveContent:
+def content_of(archive: ArchiveEntry) -> ArchiveContent:
     """Parse an entry of ``read-archive``."""
     location = Location(**archive["location"]) if "location" in archive else None
-    foreign = "{namespace}/{name}".format(**archive["owner"]) if archive.get("foreign") else ""
+    owner = archive.get("owner")
+    foreign = "{namespace}/{name}".format(**owner) if owner and archive.get("foreign") else ""
     history = History.parse(archive["history"]) if "history" in archive else None
     windows = as_windows(archive["windows"])
     return ArchiveContent(archive["backups"], windows, archive["uid"], (), location, foreign, history)

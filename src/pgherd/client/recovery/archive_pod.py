@@ -20,6 +20,7 @@ from pgherd.facts.pods import Pod, troubles
 from pgherd.kube.client import LogOptions
 from pgherd.kube.resources import PODS, POSTGRESQLS, STATEFUL_SETS
 from pgjobs import READ_ARCHIVE, Request, released_queries
+from pgjobs.queries import ArchiveArguments, ArchiveEntry
 
 READER = "archive"
 """The name of the container."""
@@ -32,14 +33,10 @@ _OF_THE_SERVER = frozenset({"SPILO_CONFIGURATION", "PGPASSWORD_SUPERUSER", "PGPA
 """Variables that the archive does not need. Their Secrets are deleted with the cluster."""
 _PLACEMENT = ("serviceAccountName", "tolerations", "nodeSelector", "imagePullSecrets", "securityContext")
 
-Archive = Mapping[str, Any]
-"""``uid``, ``major``, ``backups`` and ``windows``, as the program prints them. Newer images add ``owner``, ``foreign``,
-``location`` and ``history``."""
-
 
 async def read_archives(
     session: Session, name: str, *, deleted: bool = False, earlier: bool = False
-) -> Sequence[Archive]:
+) -> Sequence[ArchiveEntry]:
     """The archives of a cluster, the one with the newest data first.
 
     ``deleted``: those of all clusters that had this name, in the operator's store. ``earlier``: the same, in the
@@ -53,7 +50,7 @@ async def read_archives(
         owned = {"apiVersion": "acid.zalan.do/v1", "kind": POSTGRESQLS.kind, "name": name, "uid": owner.metadata.uid}
         metadata["ownerReferences"] = [owned]
     # A pod has no standard input, and its image may be of any release.
-    command = released_queries.command(Request(kind=READ_ARCHIVE, arguments={"deleted": deleted or earlier}))
+    command = released_queries.command(Request.of(READ_ARCHIVE, ArchiveArguments(deleted=deleted or earlier)))
     template = members["template"]["spec"]
     manifest = {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": pod_spec(template, command)}
     await session.kube.create(PODS, manifest)
@@ -65,7 +62,7 @@ async def read_archives(
     if _exit_code(ended) != 0:
         reason = released_queries.error_in(last) or "; ".join(troubles(ended)) or ended.status.message
         raise PgherdError(f"the archive of {name} cannot be read: {reason}")
-    archives: list[Archive] = json.loads(last)
+    archives: list[ArchiveEntry] = json.loads(last)
     return archives
 
 

@@ -11,11 +11,12 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from pgherd.client.recovery.archive import ArchiveContent, content_of
-from pgherd.client.recovery.archive_pod import Archive, read_archives
+from pgherd.client.recovery.archive_pod import read_archives
 from pgherd.client.session import Session
 from pgherd.errors import Forbidden
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import POSTGRESQLS
+from pgjobs.queries import ArchiveEntry
 
 
 class Owner(StrEnum):
@@ -43,13 +44,13 @@ async def archives_of_name(session: Session, name: str, *, in_own_store: bool = 
     return by_owner(archives, session.namespace, await _existing(session, name, needs_all=is_doubtful))
 
 
-def by_owner(archives: Sequence[Archive], namespace: str, existing: Mapping[str, str]) -> Sequence[FoundArchive]:
+def by_owner(archives: Sequence[ArchiveEntry], namespace: str, existing: Mapping[str, str]) -> Sequence[FoundArchive]:
     """``existing`` maps the uids of the clusters that have the name now to their namespaces."""
     found = [FoundArchive(content_of(archive), _owner(archive, namespace, existing)) for archive in archives]
     return sorted(found, key=lambda one: list(Owner).index(one.owner))
 
 
-def _owner(archive: Archive, namespace: str, existing: Mapping[str, str]) -> Owner:
+def _owner(archive: ArchiveEntry, namespace: str, existing: Mapping[str, str]) -> Owner:
     if archive["uid"] in existing:
         return Owner.RUNNING if existing[archive["uid"]] == namespace else Owner.FOREIGN
     if not archive.get("owner"):

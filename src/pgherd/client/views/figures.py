@@ -5,7 +5,7 @@ Both use ``pods/exec``, with the user's own rights. :func:`primary_usage` needs 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime
@@ -31,6 +31,7 @@ from pgherd.kube.resources import CLAIMS, PODS
 from pgherd.patroni.answers import view_of_pods
 from pgherd.plan.volumes.growth import LARGER
 from pgjobs import READ_SAMPLES, Request
+from pgjobs.queries import SamplesArguments
 
 TREND_SECONDS = 3600
 
@@ -68,7 +69,7 @@ def has_sampler(member: Member) -> bool:
 
 async def read_trends(session: Session, member: Member, volume_size: str) -> Trends:
     """``volume_size`` is that of the manifest, and counts if the claim cannot be read. Raises PgherdError."""
-    report = await _ask(session, member.name, {"seconds": TREND_SECONDS, "trends": True})
+    report = await _ask(session, member.name, SamplesArguments(seconds=TREND_SECONDS, trends=True))
     try:
         claim = await session.kube.get(CLAIMS.at(session.namespace, MemberVolumes.claim_name(member.name)))
         volume_size = claim.capacity or volume_size
@@ -91,12 +92,12 @@ async def read_statement(session: Session, name: str, key: str, question: Questi
     row = members.find(question.member) if question.member else members.leader
     if row is None:
         raise PgherdError(f"postgresql {session.namespace}/{name} has no primary. To fix: pgherd status {name}")
-    at = {"at": round(max(0, question.at.timestamp()))} if question.at else {}
-    return row.name, await _ask(session, row.name, {"seconds": question.seconds, "statement": key, **at})
+    at = round(max(0, question.at.timestamp())) if question.at else None
+    return row.name, await _ask(session, row.name, SamplesArguments(seconds=question.seconds, statement=key, at=at))
 
 
-async def _ask(session: Session, pod: str, arguments: Mapping[str, object]) -> Report:
-    request = Request(kind=READ_SAMPLES, arguments=dict(arguments))
+async def _ask(session: Session, pod: str, arguments: SamplesArguments) -> Report:
+    request = Request.of(READ_SAMPLES, arguments)
     result = await query(session.kube, PODS.at(session.namespace, pod), request, timeout=TIMEOUT, reads=True)
     try:
         return msgspec.convert(result, Report, str_keys=True)

@@ -34,6 +34,7 @@ from pgherd.kube.jobs import query
 from pgherd.kube.resources import PODS
 from pgherd.observe.history import read_history
 from pgjobs import READ_SAMPLES, Request
+from pgjobs.queries import SamplesArguments
 
 PERIOD = 1800
 TIMEOUT = 15.0
@@ -74,8 +75,8 @@ async def read_performance(session: Session, name: str, question: Question) -> P
     if not members.rows:
         raise PgherdError(f"postgresql {session.namespace}/{name} has no pods. To fix: pgherd status {name}")
     names = [members.find(question.member).name] if question.member else [row.name for row in members.rows]
-    at = {"at": round(max(0, question.at.timestamp()))} if question.at else {}
-    reports = await _reports(session, names, seconds=question.seconds, **at)
+    at = round(max(0, question.at.timestamp())) if question.at else None
+    reports = await _reports(session, names, SamplesArguments(seconds=question.seconds, at=at))
     leader = members.leader.name if members.leader and members.leader.name in names else names[0]
     note = ""
     if question.at is None and not reports.get(leader, Report()).at:
@@ -97,7 +98,7 @@ async def read_incidents(session: Session, name: str) -> list[Incident]:
     """Return the incidents of all members, oldest first. There are none for a user who may not use ``pods/exec``."""
     try:
         members = await read_members(session, name, ask_patroni=False)
-        reports = await _reports(session, [row.name for row in members.rows])
+        reports = await _reports(session, [row.name for row in members.rows], SamplesArguments())
     except Forbidden as refusal:
         session.unread.add("incidents of slowness", refusal)
         return []
@@ -109,7 +110,7 @@ async def read_incidents(session: Session, name: str) -> list[Incident]:
 
 async def current_statements(session: Session, pods: Sequence[str]) -> list[StatementRow]:
     """Return the heaviest statements of these members, with their plans."""
-    reports = await _reports(session, pods, seconds=60)
+    reports = await _reports(session, pods, SamplesArguments(seconds=60))
     return [row for answer in reports.values() for row in answer.statements]
 
 
@@ -118,11 +119,11 @@ def named(fix: Fix, name: str) -> Fix:
     return fix if fix.database else replace(fix, code=fix.code.replace(CLUSTER, name, 1))
 
 
-async def _reports(session: Session, pods: Sequence[str], **arguments: int) -> dict[str, Report]:
+async def _reports(session: Session, pods: Sequence[str], arguments: SamplesArguments) -> dict[str, Report]:
     """Return the reports of the members that have a sampler and answer. Raises Forbidden."""
 
     async def ask(pod: str) -> Report | None:
-        request = Request(kind=READ_SAMPLES, arguments=arguments)
+        request = Request.of(READ_SAMPLES, arguments)
         try:
             result = await query(session.kube, PODS.at(session.namespace, pod), request, timeout=TIMEOUT, reads=True)
             return msgspec.convert(result, Report, str_keys=True)

@@ -19,6 +19,7 @@ from pgherd.plan.operations.steps import CopyBeside, ExchangeData, GiveUp, TakeO
 from pgherd.plan.windows import held_until_window
 from pgjobs import COPY, UPGRADE, Goal, Report, Request
 from pgjobs import Phase as JobPhase
+from pgjobs.cutover import CutoverArguments
 
 COPIES = "replicas get the new version"
 
@@ -41,7 +42,7 @@ def take_over(cluster: Cluster, operation: PostgresOperation, message: str, name
     if waiting := [(one, report) for one, report in reports if report is None or report.phase is not JobPhase.READY]:
         begun, request = (
             operation.step(COPIES),
-            Request(kind=COPY, id=copy, goal=Goal.PREPARE, arguments={"version": version}),
+            Request.of(COPY, CutoverArguments(version=version), id=copy, goal=Goal.PREPARE),
         )
         asked = (one for one, report in waiting if one.is_healthy and (not report or is_silent(cluster, report, begun)))
         return running(

@@ -10,6 +10,7 @@ from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.pod_job import step_in
 from pgherd.plan.operations.steps import DeletePreviousData
 from pgjobs import DELETE_PREVIOUS_DATA, Goal, Request
+from pgjobs.cutover import CutoverArguments
 
 EXPIRED = "expired"
 """Argument of the ``Confirm`` operation that the operator creates. Such an operation never deletes unique rows."""
@@ -43,5 +44,5 @@ def delete_previous_data(cluster: Cluster, operation: PostgresOperation) -> Iter
     """Delete the previous data on all running members."""
     for instance in cluster.observed.instances:
         if instance.running and (previous := previous_data(instance)) is not None:
-            request = Request(kind=DELETE_PREVIOUS_DATA, goal=Goal.SWITCH, arguments={"version": previous.version})
+            request = Request.of(DELETE_PREVIOUS_DATA, CutoverArguments(version=previous.version), goal=Goal.SWITCH)
             yield step_in(instance, operation, DeletePreviousData, request=request)

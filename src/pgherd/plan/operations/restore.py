@@ -48,6 +48,7 @@ from pgherd.plan.operations.version import FAILED_AT, annotate
 from pgherd.plan.steps import Step
 from pgjobs import RESTORE, ROLLBACK, Goal, Report, Request
 from pgjobs import Phase as JobPhase
+from pgjobs.cutover import CutoverArguments, CutoverResult, RestoreArguments
 
 PREPARE, EXCHANGE = "restore beside the present data", "exchange the data"
 FIND_MEMBER = "find the member with the last rows"
@@ -78,15 +79,15 @@ def restore(cluster: Cluster, operation: PostgresOperation) -> Progress:
 
 def _start(cluster: Cluster, operation: PostgresOperation, member: Instance, goal: Goal | None = None) -> StartRestore:
     """Return the request to the leader. With a ``goal``, return that to a member whose server is down."""
-    arguments = {
-        "time": operation.spec.arguments["at"],
-        "version": cluster.postgresql.spec.postgresql.version if goal else member.server_version,
-        "members": len(cluster.observed.instances),
-        **({"backup": backup} if (backup := operation.spec.arguments.get("backup")) else {}),
-        "no_server": goal is not None,
-    }
+    arguments = RestoreArguments(
+        time=operation.spec.arguments["at"],
+        version=cluster.postgresql.spec.postgresql.version if goal else member.server_version,
+        members=len(cluster.observed.instances),
+        backup=operation.spec.arguments.get("backup", ""),
+        no_server=goal is not None,
+    )
     goal = goal or (Goal.CHECK if only_checks(operation) else Goal.PAUSE)
-    request = Request(kind=RESTORE, id=job_id(operation), goal=goal, arguments=arguments)
+    request = Request.of(RESTORE, arguments, id=job_id(operation), goal=goal)
     return step_in(member, operation, StartRestore, request=request)
 
 
@@ -165,7 +166,7 @@ def _continue_without_server(cluster: Cluster, operation: PostgresOperation, fin
         )
         act = (_start(cluster, operation, member, Goal.CHECK) for member in again)
         return running("finding the member with the newest WAL", None, *act)
-    name, best = max(told.items(), key=lambda entry: entry[1].result.get("wal", ""))
+    name, best = max(told.items(), key=lambda entry: entry[1].result_as(CutoverResult).wal)
     if best.phase is JobPhase.FAILED:
         return failed(best.message)
     if only_checks(operation):
@@ -300,7 +301,7 @@ def _rollback_steps(
     if begun.before.get("follow"):
         if instance is None or not instance.is_healthy:
             return ()
-        request = Request(kind=ROLLBACK, id=job_id(operation), goal=Goal.PAUSE, arguments={"version": version})
+        request = Request.of(ROLLBACK, CutoverArguments(version=version), id=job_id(operation), goal=Goal.PAUSE)
         change = step_in(instance, operation, TakeOver, request=request, address=instance.address, target=version)
     resource = cluster.observed.resource
     is_marked = operation.step(ROLL_BACK) and resource is not None and FAILED_AT in resource.metadata.annotations

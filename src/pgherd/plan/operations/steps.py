@@ -8,6 +8,7 @@ from typing import Any
 
 from pgherd.plan.steps import Impact, Manifest, PatchObject, Step
 from pgjobs import ROLLBACK, Goal, Request
+from pgjobs.cutover import CutoverArguments, RestoreArguments
 
 
 def is_bookkeeping(step: Step) -> bool:
@@ -139,7 +140,7 @@ class PodStep(Step):
 
 @dataclass(frozen=True, kw_only=True)
 class SubmitJob(PodStep):
-    """Base class of requests to a pod (:mod:`pgjobs`), which are safe to repeat. The pod documents the arguments."""
+    """Base class of requests to a pod (:mod:`pgjobs`), which are safe to repeat."""
 
     request: Request = field(hash=False)
 
@@ -150,7 +151,7 @@ class SubmitJob(PodStep):
     @property
     def version(self) -> str:
         """The major version of the data that the request concerns."""
-        return str(self.request.arguments.get("version", ""))
+        return self.request.arguments_as(CutoverArguments).version
 
     @property
     def impact(self) -> Impact:
@@ -169,8 +170,12 @@ class StartUpgrade(SubmitJob):
 class StartRestore(SubmitJob):
     """Restore from the archive. If no server is running, the restored data waits for a :class:`NameData`."""
 
+    @property
+    def arguments(self) -> RestoreArguments:
+        return self.request.arguments_as(RestoreArguments)
+
     def describe(self) -> str:
-        data = f"the data of {self.request.arguments['time']}"
+        data = f"the data of {self.arguments.time}"
         if self.only_check:
             return f"check whether {data} can be restored in {self.member}"
         then = "" if self.request.goal is Goal.PREPARE else ", then swap them"

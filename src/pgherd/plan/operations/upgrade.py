@@ -44,6 +44,7 @@ from pgherd.plan.operations.version import (
 from pgherd.plan.windows import held_until_window
 from pgjobs import Goal, Report, Request
 from pgjobs import Phase as JobPhase
+from pgjobs.cutover import CutoverResult, UpgradeArguments
 
 FIRST_CHECK = "check before the former data go"
 CHECK, UPGRADE, MEMBERS = "check", "upgrade the primary", "members follow"
@@ -136,10 +137,14 @@ def _begin(cluster: Cluster, operation: PostgresOperation, *, only_check: bool) 
 
 def _start(cluster: Cluster, operation: PostgresOperation, leader: Instance, *, only_check: bool) -> StartUpgrade:
     given, logical = operation.spec.arguments, is_logical(operation)
-    arguments = {"version": given["to"], "members": len(cluster.observed.instances), "logical": logical}
     goal = Goal.CHECK if only_check else Goal.PREPARE if logical else Goal.PAUSE
-    arguments["rollback"] = only_check or logical or given.get("wayBack") != "false"
-    request = Request(kind=pgjobs.UPGRADE, id=job_id(operation), goal=goal, arguments=arguments)
+    arguments = UpgradeArguments(
+        version=given["to"],
+        members=len(cluster.observed.instances),
+        logical=logical,
+        rollback=only_check or logical or given.get("wayBack") != "false",
+    )
+    request = Request.of(pgjobs.UPGRADE, arguments, id=job_id(operation), goal=goal)
     return step_in(leader, operation, StartUpgrade, request=request)
 
 
@@ -187,7 +192,7 @@ def _follow(cluster: Cluster, operation: PostgresOperation, begun: OperationStep
     if others:
         return running(f"PostgreSQL {target} is running; {', '.join(others)} is rejoining")
     if report is not None and report.phase is not JobPhase.DONE:
-        last_step = report.message if report.result.get("progress") else "statistics and extensions follow"
+        last_step = report.message if report.result_as(CutoverResult).progress else "statistics and extensions follow"
         return running(f"PostgreSQL {target} is running; {last_step}")
     message = f"{message}; {rollback_hint(cluster)}"
     now = cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ")

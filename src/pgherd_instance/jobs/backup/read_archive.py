@@ -29,6 +29,7 @@ from pgherd_instance.config.environment import Environment, parse, with_secret_f
 from pgherd_instance.system import signals, user
 from pgherd_instance.system.errors import InstanceError
 from pgjobs import READ_ARCHIVE, Request
+from pgjobs.queries import ArchiveArguments, ArchiveEntry
 
 COMMAND = "read-archive"
 UID = "WAL_BUCKET_SCOPE_SUFFIX"
@@ -42,14 +43,15 @@ def main(arguments: Sequence[str]) -> int:
     parser.add_argument("--deleted", action="store_true", help="include all clusters that had this name")
     options = parser.parse_args(arguments)
     user.drop_root(parse(os.environ).paths, COMMAND, *arguments)
-    entries = answer(Request(kind=READ_ARCHIVE, arguments={"deleted": options.deleted}))
+    entries = answer(Request.of(READ_ARCHIVE, ArchiveArguments(deleted=options.deleted)))
     sys.stdout.write(f"\n{json.dumps(entries)}\n")
     return 0
 
 
-def answer(request: Request) -> list[Mapping[str, Any]]:
+def answer(request: Request) -> list[ArchiveEntry]:
     """Return the entries. Raises InstanceError if no archive is configured or the store is unreachable."""
-    environment, deleted = parse(with_secret_files(os.environ)), request.arguments.get("deleted")
+    environment = parse(with_secret_files(os.environ))
+    deleted = request.arguments_as(ArchiveArguments).deleted
     try:
         suffixes = _suffixes(environment) if deleted else [environment.variables.get(UID, "")]
         found = [entry for suffix in suffixes for entry in _entries(environment, suffix)]
@@ -59,7 +61,7 @@ def answer(request: Request) -> list[Mapping[str, Any]]:
     return [entry for _, entry in found]
 
 
-def _entries(environment: Environment, suffix: str) -> Iterator[tuple[datetime, Mapping[str, Any]]]:
+def _entries(environment: Environment, suffix: str) -> Iterator[tuple[datetime, ArchiveEntry]]:
     """Yield (time of its last use, entry) for each major version that has a base backup."""
     environment = replace(environment, variables={**environment.variables, UID: suffix})
     places: dict[str, tuple[str, Mapping[str, str]]] = {}
@@ -76,9 +78,18 @@ def _entries(environment: Environment, suffix: str) -> Iterator[tuple[datetime, 
         if found := directory.contents.backups and backups.described(directory.archive):
             surveyed = survey(directory.archive, directory.contents)
             windows = [backups.describe_window(window) for window in all_windows(surveyed)]
-            entry = {"uid": suffix.strip("/"), "major": major, "backups": found, "windows": windows}
-            about = {"location": _location(environment, variables), "history": catalog.history.document}
-            yield _last_use(directory), {**entry, **_ownership(environment, variables), **about}
+            owner, is_foreign = _ownership(environment, variables)
+            entry = ArchiveEntry(
+                uid=suffix.strip("/"),
+                major=major,
+                backups=found,
+                windows=windows,
+                owner=owner,
+                foreign=is_foreign,
+                location=_location(environment, variables),
+                history=catalog.history.document,
+            )
+            yield _last_use(directory), entry
 
 
 def _last_use(directory: Directory) -> datetime:
@@ -88,16 +99,17 @@ def _last_use(directory: Directory) -> datetime:
     return max([contents.backups[-1].finished, *starts])
 
 
-def _ownership(environment: Environment, variables: Mapping[str, str]) -> Mapping[str, Any]:
+def _ownership(environment: Environment, variables: Mapping[str, str]) -> tuple[Mapping[str, Any] | None, bool]:
+    """Return the archive's recorded owner, and True if this cluster may not write to it."""
     root = open_store(record.without_version(variables))
     try:
         stored = record.read(root)
     except (Refused, Damaged):
         stored = None
     if stored is None:
-        return {"owner": None, "foreign": False}
+        return None, False
     writers = (stored.owner, *record.sharers(root, stored))
-    return {"owner": stored.owner.document, "foreign": wal_environment.cluster(environment) not in writers}
+    return stored.owner.document, wal_environment.cluster(environment) not in writers
 
 
 def _location(environment: Environment, variables: Mapping[str, str]) -> Mapping[str, Any]:

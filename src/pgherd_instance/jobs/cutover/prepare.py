@@ -22,7 +22,8 @@ from pgherd_instance.postgres.data_directory import delete_data
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.volume import major_of
-from pgjobs import Phase
+from pgjobs import InvalidArguments, Phase
+from pgjobs.cutover import CutoverArguments
 
 logger = logging.getLogger(__name__)
 
@@ -36,12 +37,13 @@ def job_type(prepare: Prepare) -> JobType:
 
 def _run(prepare: Prepare, job: Job) -> None:
     signal.signal(signal.SIGTERM, _cancelled)
-    layout, members = job.layout, job.request.arguments.get("members", 0)
+    layout = job.layout
     try:
+        members = job.request.arguments_as(CutoverArguments).members
         version = major_of(layout.data)
         _end_interrupted(layout, job.dcs)
         prepare(job, Journal(journal.Phase.PAUSE, version, version, members=members, operation=job.request.id))
-    except (InstanceError, psycopg.Error, OSError) as error:
+    except (InstanceError, InvalidArguments, psycopg.Error, OSError) as error:
         if not layout.has_unfinished_restore():
             delete_data(layout.new)
         own_extensions.create_again(layout)

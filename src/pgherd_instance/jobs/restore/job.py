@@ -1,4 +1,4 @@
-"""The job ``restore``. Its arguments are the ``time``, a ``backup``, the number of ``members``, and ``no_server``."""
+"""The job ``restore`` (:mod:`pgjobs.cutover`)."""
 
 from __future__ import annotations
 
@@ -17,23 +17,24 @@ from pgherd_instance.postgres.data_directory import delete_data
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.system import lock
 from pgjobs import Phase
+from pgjobs.cutover import RestoreArguments
 
 
 def _restore(job: Job, entry: Journal) -> None:
-    entry = replace(entry, kind=Kind.RESTORE, target_time=job.request.arguments["time"])
-    if job.request.arguments.get("no_server"):
+    arguments = job.request.arguments_as(RestoreArguments)
+    entry = replace(entry, kind=Kind.RESTORE, target_time=arguments.time)
+    if arguments.no_server:
         without_server.prepare(job, entry)
         return
     checks.require_leader(job.dcs)
-    backup = job.request.arguments.get("backup", "")
-    found = restore_in_place.check(job.layout, entry.target_time, backup)
+    found = restore_in_place.check(job.layout, entry.target_time, arguments.backup)
     if job.only_checks:
         job.say(Phase.DONE, f"all checks passed: {found}")
         return
     beside = "restoring next to the current data, which stays available"
     job.say(Phase.CHECK, beside)
     with listening(lambda line: job.say(Phase.CHECK, f"{beside}: {line}")):
-        timeline = restore_in_place.restore_data(job.layout, entry.target_time, backup)
+        timeline = restore_in_place.restore_data(job.layout, entry.target_time, arguments.backup)
     checks.require_leader(job.dcs)
     stop_the_server(job, replace(entry, timeline=timeline))
 

@@ -17,13 +17,14 @@ from pgherd_instance.dcs.connect import connect, in_background
 from pgherd_instance.dcs.writes import Writes, writes_of
 from pgherd_instance.system.errors import InstanceError
 from pgjobs import Request
+from pgjobs.cutover import NameDataArguments
 
 PATIENCE = 12.0
 
 
 def answer(request: Request) -> None:
     """Raises InstanceError if the argument ``identifier`` may not have been written."""
-    identifier = str(request.arguments.get("identifier"))
+    identifier = request.arguments_as(NameDataArguments).identifier
     if not identifier.isdecimal():
         raise InstanceError("name-data needs one argument: a system identifier, as pg_controldata prints it")
     environment = parse(with_secret_files(os.environ))

@@ -25,6 +25,7 @@ from pgherd_instance.postgres.data_directory import control, identifier
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.system.volume import major_of
 from pgjobs import Phase
+from pgjobs.cutover import CutoverResult, RestoreArguments
 
 _END = re.compile(r"statistics between \S+ and ([0-9A-F]+/[0-9A-F]+)")
 _MISSING = re.compile(r'could not find file "([0-9A-F]{24})"')
@@ -43,11 +44,11 @@ def prepare(job: Job, request: Journal) -> None:
         # The pod stopped before it could report this.
         _report_ready(job, request.target_time)
         return
-    backup = job.request.arguments.get("backup", "")
+    backup = job.request.arguments_as(RestoreArguments).backup
     found = restore_in_place.check(layout, request.target_time, backup)
     if job.only_checks:
         timeline, position = _end_of_wal(layout)
-        job.say(Phase.DONE, f"all checks passed: {found}", wal=f"{timeline:08X}{position:016X}")
+        job.say(Phase.DONE, f"all checks passed: {found}", CutoverResult(wal=f"{timeline:08X}{position:016X}"))
         return
     beside = "no server is running; restoring next to the current data"
     job.say(Phase.CHECK, beside)

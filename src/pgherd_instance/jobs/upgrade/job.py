@@ -1,8 +1,4 @@
-"""The job ``upgrade``, and the request that deletes the previous data afterwards.
-
-Its arguments are the target ``version``, the number of ``members``, ``logical``, and ``rollback``: a replica keeps the
-previous data.
-"""
+"""The job ``upgrade``, and the request that deletes the previous data afterwards (:mod:`pgjobs.cutover`)."""
 
 from __future__ import annotations
 
@@ -22,24 +18,27 @@ from pgherd_instance.postgres.data_directory import delete_data
 from pgherd_instance.system import lock
 from pgherd_instance.system.errors import InstanceError
 from pgjobs import COPY, Phase, Request
+from pgjobs.cutover import UpgradeArguments
 
 
 def _upgrade(job: Job, entry: Journal) -> None:
-    entry = replace(entry, target=str(job.request.arguments.get("version")))
+    arguments = job.request.arguments_as(UpgradeArguments)
+    entry = replace(entry, target=arguments.version)
     if not entry.target.isdecimal():
         raise InstanceError("arguments.version is not a major version")
     if int(entry.target) <= int(entry.source):
         job.say(Phase.DONE, f"already on PostgreSQL {entry.source}")
     elif job.request.kind == COPY:
         replica_copies.follow_copy(job, entry.target)
-    elif job.request.arguments.get("logical"):
+    elif arguments.logical:
         begin.upgrade(job, replace(entry, kind=Kind.LOGICAL))
     else:
         _in_place(job, entry)
 
 
 def _in_place(job: Job, entry: Journal) -> None:
-    layout, keeps = job.layout, job.request.arguments.get("rollback", True)
+    layout = job.layout
+    keeps = job.request.arguments_as(UpgradeArguments).rollback
     # pg_upgrade would find the slots of the last logical upgrade unconsumed, but only after the server has stopped.
     if not job.only_checks and rollback.read(layout) is not None:
         previous.require_none(layout)

@@ -1,0 +1,49 @@
+"""The arguments and the result of the jobs that replace a member's data: upgrades, restores and rollbacks."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+
+class CutoverArguments(Struct, frozen=True, kw_only=True):
+    """The arguments that these jobs share. ``rollback``, ``copy`` and ``delete-previous-data`` have no others."""
+
+    version: str = ""
+    """The major version of the data that the request concerns."""
+    members: int = 0
+    """The number of the cluster's members, or 0 if the job does not need it."""
+
+
+class UpgradeArguments(CutoverArguments, frozen=True, kw_only=True):
+    """The arguments of ``upgrade``."""
+
+    logical: bool = False
+    """Upgrade by logical replication instead of in place."""
+    rollback: bool = True
+    """Let a replica keep the previous data."""
+
+
+class RestoreArguments(CutoverArguments, frozen=True, kw_only=True):
+    """The arguments of ``restore``."""
+
+    time: str
+    """The recovery target."""
+    backup: str = ""
+    """The base backup to begin with. By default, the pod chooses it."""
+    no_server: bool = False
+    """True if no member has a running server."""
+
+
+class NameDataArguments(Struct, frozen=True, kw_only=True):
+    """The arguments of ``name-data``: the system identifier of the data that all members must use."""
+
+    identifier: str = ""
+
+
+class CutoverResult(Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """The result in the reports of these jobs."""
+
+    wal: str = ""
+    """The end of the member's WAL, after the check of a restore without a server. Newer WAL sorts later."""
+    progress: str = ""
+    """``true`` if the report's message describes the current step of the switch."""

@@ -1,0 +1,58 @@
+"""The arguments and the results of the queries that read a pod's log, samples and archive."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any, NotRequired, TypedDict
+
+from msgspec import Struct
+
+
+class LogArguments(Struct, frozen=True, kw_only=True):
+    """The arguments of ``read-log``. Its result is a list with the lines of the last ``lines`` entries."""
+
+    lines: int = 200
+
+
+class SamplesArguments(Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """The arguments of ``read-samples``. Its result is a :class:`pgdiagnosis.report.Report`.
+
+    Without any argument, the report has only the incidents. ``statement`` and ``trends`` ask for only that part.
+    Older images ignore both, and describe everything.
+    """
+
+    seconds: int | None = None
+    """The length of the period."""
+    at: int | None = None
+    """The Unix time in the middle of the period. The default is now."""
+    statement: str | None = None
+    """The key of a statement."""
+    trends: bool = False
+
+    @property
+    def only_incidents(self) -> bool:
+        return self == SamplesArguments()
+
+
+class ArchiveArguments(Struct, frozen=True, kw_only=True):
+    """The arguments of ``read-archive``. Its result is a list of :class:`ArchiveEntry`, the newest data first."""
+
+    deleted: bool = False
+    """Include the archives of all clusters that had this name."""
+
+
+class ArchiveEntry(TypedDict):
+    """The archive of one cluster and major version. Older images lack the optional keys.
+
+    :mod:`pgarchive` defines the documents in ``backups``, ``windows``, ``history`` and ``owner``.
+    """
+
+    uid: str
+    major: str
+    backups: Sequence[Mapping[str, Any]]
+    windows: Sequence[Mapping[str, Any]]
+    location: NotRequired[Mapping[str, Any]]
+    history: NotRequired[Any]
+    owner: NotRequired[Mapping[str, Any] | None]
+    foreign: NotRequired[bool]
+    """True if the cluster that asks may not write to this archive."""
