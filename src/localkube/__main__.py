@@ -10,13 +10,14 @@ from __future__ import annotations
 import argparse
 import asyncio
 import logging
+import runpy
 import signal
 import sys
 from pathlib import Path
 
 import yaml
 
-from localkube.cluster import Cluster
+from localkube.cluster import Cluster, TlsPort
 from localkube.node.addresses import AddressesError
 from localkube.node.agent import Agent, NodeSettings
 from localkube.node.images import ImageConfigError, Images
@@ -38,6 +39,10 @@ def _arguments(words: list[str]) -> argparse.Namespace:
     serve.add_argument("--kubeconfig", type=Path, help="file to write; default: HOME/kubeconfig")
     serve.add_argument("--audit-log", type=Path, help="append requests to this file in kube-apiserver's audit format")
     serve.add_argument("--test-faults", action="store_true", help="enable the fault injection endpoint")
+    serve.add_argument("--test-admission", help="Python file whose mutate(api, object) acts as an admission webhook")
+    serve.add_argument("--test-nodes", type=int, default=1, help="number of nodes that this machine plays")
+    serve.add_argument("--test-tls", type=Path, help="serve pods with ca.crt, tls.crt and tls.key from this directory")
+    serve.add_argument("--test-tls-port", type=int, default=6444, help="port for --test-tls")
     serve.add_argument(
         "--limited-volumes", action="store_true", help="use tmpfs volumes limited to their claim's size (needs root)"
     )
@@ -47,7 +52,14 @@ def _arguments(words: list[str]) -> argparse.Namespace:
 def _agent(cluster: Cluster, arguments: argparse.Namespace) -> Agent:
     images = Images.from_config(yaml.safe_load(arguments.config.read_text()) or {})
     cache = arguments.cache or arguments.home / "cache"
-    settings = NodeSettings(arguments.home, cache, images, arguments.network, limited_volumes=arguments.limited_volumes)
+    settings = NodeSettings(
+        arguments.home,
+        cache,
+        images,
+        arguments.network,
+        limited_volumes=arguments.limited_volumes,
+        nodes=arguments.test_nodes,
+    )
     return equip(cluster, settings)
 
 
@@ -59,6 +71,10 @@ async def serve(arguments: argparse.Namespace) -> None:
     cluster = Cluster(
         arguments.home, arguments.address, arguments.port, faults=arguments.test_faults, audit=arguments.audit_log
     )
+    if arguments.test_admission:
+        cluster.mutate = runpy.run_path(arguments.test_admission)["mutate"]
+    if arguments.test_tls:
+        cluster.tls = TlsPort(arguments.test_tls_port, arguments.test_tls)
     agent = _agent(cluster, arguments) if arguments.config else None
     stopping, draining = asyncio.Event(), asyncio.Event()
     loop = asyncio.get_running_loop()

@@ -10,9 +10,12 @@ Plain http, so loopback only. ``port`` 0 takes a free one and keeps it over :met
 from __future__ import annotations
 
 import asyncio
+import base64
 import ipaddress
 import logging
+import ssl
 from collections.abc import Sequence
+from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from types import TracebackType
@@ -28,11 +31,24 @@ from localkube.faults import Faults
 from localkube.registry import Registry
 from localkube.routes import Server
 from localkube.store import Store
-from localkube.verbs import Verbs
+from localkube.verbs import Mutation, Verbs
 
 log = logging.getLogger(__name__)
 EVENT_HOURS = 1
 """Kubernetes forgets events after an hour."""
+
+
+@dataclass(frozen=True)
+class TlsPort:
+    """A second port of the API server, for pods. ``folder`` has ``ca.crt``, ``tls.crt`` and ``tls.key``."""
+
+    port: int
+    folder: Path
+
+    def context(self) -> ssl.SSLContext:
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(self.folder / "tls.crt", self.folder / "tls.key")
+        return context
 
 
 class Cluster:
@@ -56,6 +72,8 @@ class Cluster:
         self.home, self.address, self.port = home, address, port
         self.faults = Faults()
         self.node: Node | None = None
+        self.mutate: Mutation | None = None
+        self.tls: TlsPort | None = None
         self.runners: Sequence[Runner] = ()
         self._scripted = faults
         self._audit = audit
@@ -65,11 +83,19 @@ class Cluster:
     def base_url(self) -> str:
         return f"http://{self.address}:{self.port}"
 
+    @property
+    def server_for_pods(self) -> dict[str, str]:
+        """The ``cluster`` entry of a pod's kubeconfig."""
+        if self.tls is None:
+            return {"server": self.base_url}
+        authority = base64.b64encode((self.tls.folder / "ca.crt").read_bytes()).decode()
+        return {"server": f"https://{self.address}:{self.tls.port}", "certificate-authority-data": authority}
+
     async def start(self) -> None:
         self.home.mkdir(parents=True, exist_ok=True)
         self.accounts = Accounts.load(self.home)
         self._store = Store(self.home / "objects.sqlite")
-        self.api = Verbs(self._store, Registry())
+        self.api = Verbs(self._store, Registry(), self.mutate)
         if self.node is not None:
             allocator = self.api.allocator
             allocator.assign, allocator.release = self.node.cluster_ip, self.node.release_ip
@@ -85,6 +111,8 @@ class Cluster:
         site = web.TCPSite(self._web, self.address, self.port, reuse_address=True)
         await site.start()
         self.port = int(self._web.addresses[0][1])
+        if self.tls is not None:
+            await web.TCPSite(self._web, self.address, self.tls.port, ssl_context=self.tls.context()).start()
         self._tasks = [asyncio.ensure_future(self._forget_events())]
         self._tasks += [asyncio.create_task(self._run(runner)) for runner in self.runners]
 

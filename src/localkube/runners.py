@@ -19,8 +19,8 @@ class ClusterAccess:
     cluster: Cluster
 
     @property
-    def url(self) -> str:
-        return self.cluster.base_url
+    def server(self) -> dict[str, str]:
+        return self.cluster.server_for_pods
 
     def service_account_token(self, namespace: str, name: str, pod: str) -> str:
         return self.cluster.accounts.issue(namespace, name, TOKEN_SECONDS, pod)

@@ -14,7 +14,7 @@ from typing import Any
 from localkube import admission, errors, write_steps
 from localkube import apply as ssa
 from localkube.allocator import Allocator
-from localkube.api import Object, Status
+from localkube.api import Api, Object, Status
 from localkube.names import generated
 from localkube.patches import merge
 from localkube.read_verbs import ReadVerbs
@@ -25,6 +25,8 @@ from localkube.write_steps import Call
 
 CALL = Call(validation="Ignore")
 Names = list[str]
+Mutation = Callable[[Api, Object], None]
+"""Changes an object in place before it is stored, like an admission webhook."""
 CLEANUP = "customresourcecleanup.apiextensions.k8s.io"
 CRDS = "customresourcedefinitions.apiextensions.k8s.io"
 FINALIZERS = {"Foreground": "foregroundDeletion", "Orphan": "orphan"}
@@ -43,8 +45,9 @@ class Deletion:
 class Verbs(ReadVerbs):
     """Implements :class:`localkube.api.Api`."""
 
-    def __init__(self, store: Store, registry: Registry) -> None:
+    def __init__(self, store: Store, registry: Registry, mutate: Mutation | None = None) -> None:
         super().__init__(store, registry)
+        self._mutate = mutate
         self.allocator = Allocator(store)
         for stored in store.page(CRDS, ""):
             registry.add_crd(stored.obj)
@@ -83,6 +86,8 @@ class Verbs(ReadVerbs):
             change = ssa.Difference.of(kind.node, {"metadata": {}}, obj)
             managers = ssa.updated({}, who, change, metadata["creationTimestamp"])
         ssa.record(metadata, managers)
+        if self._mutate is not None:
+            self._mutate(self, obj)
         admission.late(kind, obj)
         if kind.resource == "services":
             self.allocator.complete(obj, dry_run=call.dry_run)
@@ -189,6 +194,8 @@ class Verbs(ReadVerbs):
         claimed = metadata.get("managedFields")
         new = clone(write_steps.carry(kind, old.obj, new, subresource))
         write_steps.complete(kind, new, new=False)
+        if self._mutate is not None and not subresource:
+            self._mutate(self, new)
         if kind.resource == "services":
             self.allocator.complete(new, dry_run=call.dry_run)
         write_steps.check(kind, new, old.obj, subresource)

@@ -45,6 +45,12 @@ class NodeSettings:
     user: str = ""
     namespaces: bool = True
     limited_volumes: bool = False
+    nodes: int = 1
+
+    @property
+    def names(self) -> list[str]:
+        """The nodes that this machine plays. Pods that name no node run on the first."""
+        return [self.name, *(f"{self.name}-{number}" for number in range(2, self.nodes + 1))]
 
 
 class Agent:
@@ -80,7 +86,8 @@ class Agent:
             recorder=Recorder(api, "kubelet"),
             may_restart=self._may_restart,
         )
-        self._register(api)
+        for name in settings.names:
+            self._register(api, name)
         await self._remove_orphans(api)
         try:
             async for event in api.watch("pods", "secrets", "configmaps"):
@@ -172,7 +179,7 @@ class Agent:
             self._pods[uid].refresh_volumes()
         elif not obj["spec"].get("nodeName"):
             self._bind(machine, obj)
-        elif obj["spec"]["nodeName"] == machine.name and not self._draining:
+        elif obj["spec"]["nodeName"] in self._settings.names and not self._draining:
             self._begin(machine, obj)
 
     def _begin(self, machine: Machine, obj: Object) -> None:
@@ -211,7 +218,7 @@ class Agent:
         message = f"Successfully assigned {meta['namespace']}/{meta['name']} to {machine.name}"
         machine.recorder.record(obj, "Scheduled", message)
 
-    def _register(self, api: Api) -> None:
+    def _register(self, api: Api, name: str) -> None:
         memory = f"{os.sysconf('SC_PAGE_SIZE') * os.sysconf('SC_PHYS_PAGES') // 1024}Ki"
         amounts = {"cpu": str(os.cpu_count()), "memory": memory, "pods": "1000"}
         status: Object = {
@@ -227,7 +234,6 @@ class Agent:
             },
             "conditions": [{"type": "Ready", "status": "True", "reason": "KubeletReady", "lastTransitionTime": now()}],
         }
-        name = self._settings.name
         try:
             before = api.get("nodes", "", name).get("status") or {}
             status["conditions"] = before.get("conditions") or status["conditions"]

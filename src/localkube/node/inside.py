@@ -29,7 +29,7 @@ class PodContext:
     sandbox: Sandbox
     volumes: Volumes
     address: str
-    api_url: str
+    api_server: dict[str, str]
     record_event: Callable[..., None]
     """``(reason, message, warning=False)`` on the pod."""
     may_restart: Callable[[], Awaitable[None]]
@@ -90,7 +90,7 @@ def memory_limit(container: Object) -> int | None:
 def _kubeconfig(context: PodContext) -> str:
     namespace = context.volumes.sources.pod["metadata"]["namespace"]
     named = [
-        ("clusters", "cluster", {"server": context.api_url}),
+        ("clusters", "cluster", context.api_server),
         ("users", "user", {"token": context.volumes.token}),
         ("contexts", "context", {"cluster": "default", "user": "default", "namespace": namespace}),
     ]

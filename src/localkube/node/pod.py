@@ -31,7 +31,9 @@ class Access(Protocol):
     """The API server's URL, tokens and fault rules, as the node needs them."""
 
     @property
-    def url(self) -> str: ...
+    def server(self) -> dict[str, str]:
+        """The ``cluster`` entry of a kubeconfig."""
+        ...
 
     def service_account_token(self, namespace: str, name: str, pod: str) -> str: ...
 
@@ -225,7 +227,7 @@ class Pod:
             sandbox=machine.sandbox,
             volumes=self._volumes,
             address=self.address,
-            api_url=machine.access.url,
+            api_server=machine.access.server,
             record_event=self._event,
             may_restart=lambda: machine.may_restart(self.namespace, self.name),
         )

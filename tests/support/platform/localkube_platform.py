@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import json
 import os
 import shutil
 import signal
@@ -24,6 +25,8 @@ from tests.support.host.system_processes import Kept, Process, command_lines
 from tests.support.kube.api_client import Api, eventually
 from tests.support.permissions.operator_account import OPERATOR, Account, Granted, helm, render
 from tests.support.permissions.reference_role import refused
+from tests.support.platform.company import localkube_arguments, proxy_variables
+from tests.support.platform.company_admission import INJECTED, MIRROR
 from tests.support.platform.platforms import CONFIGURATION, Platform, install_definitions, merged, operator_environment
 from tests.support.servers.postgresql_server import binaries
 
@@ -46,6 +49,7 @@ class LocalkubePlatform(Platform):
     )
 
     localkube: Process
+    company: bool = False
 
     @property
     def kubeconfig(self) -> Path:
@@ -103,7 +107,11 @@ class LocalkubePlatform(Platform):
 
 @contextlib.contextmanager
 def platform(
-    configuration: Mapping[str, Any], rights: Callable[..., Granted] = render, *, limited: bool = False
+    configuration: Mapping[str, Any],
+    rights: Callable[..., Granted] = render,
+    *,
+    limited: bool = False,
+    company: bool = False,
 ) -> Iterator[LocalkubePlatform]:
     """Yield a new platform, and stop all its processes afterwards. ``limited`` enforces the sizes of claims."""
     orphans.adopt()
@@ -111,25 +119,26 @@ def platform(
     home.chmod(0o755)
     address = "127.0.0.1"
     port = free_port(address)
-    images = home / "images.yaml"
-    images.write_text(yaml.safe_dump({"images": _images()}))
+    images = write_images(home, _images(), company=company)
     reservation = contextlib.ExitStack()
     network = reservation.enter_context(reserved_network())
     serve = [sys.executable, "-m", "localkube", "serve", "--home", str(home), "--cache", str(binaries(18).parents[1])]
     serve += ["--address", address, "--port", str(port)]
     serve += ["--config", str(images), "--network", network, "--audit-log", str(home / "audit.log")]
     serve += ["--test-faults", *(["--limited-volumes"] if limited else [])]
-    localkube = Process(serve, home / "localkube.log", {})
+    serve += localkube_arguments(home, address) if company else []
+    proxy = reservation.enter_context(proxy_variables()) if company else {}
+    localkube = Process(serve, home / "localkube.log", {INJECTED: json.dumps(proxy)})
     operator = Kept(
         [sys.executable, "-m", "pgherd.cli", "--kubeconfig", str(home / "operator"), "run", "--kubeqps", "500"],
         home / "operator.log",
-        operator_environment("default", "*"),
+        operator_environment("default", "*") | proxy,
     )
     localkube.start()
     try:
         kubeconfig = home / "kubeconfig"
         eventually(lambda: kubeconfig.is_file() and yaml.safe_load(kubeconfig.read_text()), "localkube answers")
-        made = LocalkubePlatform(home, Api.of_kubeconfig(kubeconfig), operator, localkube)
+        made = LocalkubePlatform(home, Api.of_kubeconfig(kubeconfig), operator, localkube, company)
         install_definitions(made.api)
         made.prepare(merged(USUAL, configuration))
         account = _account(made, merged(USUAL, configuration), rights)
@@ -146,6 +155,13 @@ def platform(
             limited_volumes.remove(claim)
         if not os.environ.get("PGHERD_KEEP"):
             shutil.rmtree(home, ignore_errors=True)
+
+
+def write_images(home: Path, images: Mapping[str, Any], *, company: bool) -> Path:
+    """Write the images that localkube can run after its next start. A company allows only its own registry."""
+    registry, file = MIRROR if company else "", home / "images.yaml"
+    file.write_text(yaml.safe_dump({"images": {registry + name: image for name, image in images.items()}}))
+    return file
 
 
 def _account(

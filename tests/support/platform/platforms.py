@@ -242,13 +242,17 @@ WATCHED: list[Invariants] = []
 
 @contextlib.contextmanager
 def platform(
-    configuration: Mapping[str, Any] | None = None, rights: Callable[..., Granted] = render, *, limited: bool = False
+    configuration: Mapping[str, Any] | None = None,
+    rights: Callable[..., Granted] = render,
+    *,
+    limited: bool = False,
+    company: bool = False,
 ) -> Iterator[Platform]:
     """Yield a new platform, and stop all its processes afterwards.
 
     ``configuration`` is the operator's, except for the image. ``rights`` builds the operator's permissions, like
     :func:`tests.support.permissions.operator_account.render`. ``limited`` enforces the sizes of claims, for tests that
-    need "full-volumes".
+    need "full-volumes". With ``company``, localkube imitates :mod:`tests.support.platform.company`.
     """
     refuse_in_quick_tier("a platform for clusters")
     if ON_KUBERNETES:
@@ -258,7 +262,7 @@ def platform(
     else:
         from tests.support.platform import localkube_platform
 
-        making = localkube_platform.platform(configuration or {}, rights, limited=limited)
+        making = localkube_platform.platform(configuration or {}, rights, limited=limited, company=company)
     with making as made, Invariants(made.api) as invariants:
         WATCHED.append(invariants)
         try:

@@ -6,6 +6,8 @@ import json
 import time
 from collections.abc import Callable
 
+from tests.support.platform.company import DISRUPTED, disrupted
+from tests.support.platform.company_admission import mirrored
 from tests.support.platform.localkube_platform import IMAGE
 from tests.support.platform.platforms import eventually
 from tests.system.random_user.application import ROLE
@@ -144,13 +146,27 @@ def kill_all(team: Team) -> None:
     _kill_and_wait(team, *team.cluster.pods())
 
 
+def _delete_pod(team: Team, pod: str) -> None:
+    uid = team.cluster.uids()[pod]
+    team.transcript.add(f"kubectl delete pod {pod}")
+    team.machine.api.call("DELETE", f"{team.cluster.core}/pods/{pod}")
+    eventually(lambda: team.cluster.uids().get(pod, uid) != uid, f"{pod} is recreated")
+
+
 @operation(running)
 def delete_primary_pod(team: Team) -> None:
+    _delete_pod(team, team.cluster.primary())
+
+
+@operation(replicated, lambda team: team.machine.company, weight=0)
+def drain(team: Team) -> None:
+    """Taint the primary's node, and evict the pod once it is a replica. The platform decides when, not the team."""
     primary = team.cluster.primary()
-    uid = team.cluster.uids()[primary]
-    team.transcript.add(f"kubectl delete pod {primary}")
-    team.machine.api.call("DELETE", f"{team.cluster.core}/pods/{primary}")
-    eventually(lambda: team.cluster.uids().get(primary, uid) != uid, f"{primary} is recreated")
+    node = team.cluster.pods()[primary]["spec"]["nodeName"]
+    team.transcript.add(f"kubectl taint node {node} {DISRUPTED['key']}:{DISRUPTED['effect']}")
+    with disrupted(team.machine.api, node):
+        eventually(lambda: team.cluster.primary() not in ("", primary), "the primary leaves the tainted node")
+        _delete_pod(team, primary)
 
 
 # --- passwords --------------------------------------------------------------------------------------------------------
@@ -281,4 +297,5 @@ def update_pgherd(team: Team) -> None:
         wait_until_healthy(team.cluster)
     assert team.cluster.uids() == pods, "the new operator restarted pods although their image is the same"
     team.configure(docker_image=image)
-    _wait_for_pods(team, "all pods have the new image", lambda spec: f'"{image}"' in spec)
+    admitted = mirrored(image) if team.machine.company else image
+    _wait_for_pods(team, "all pods have the new image", lambda spec: f'"{admitted}"' in spec)

@@ -12,6 +12,7 @@ import itertools
 import os
 import sys
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).parents[3]))
@@ -28,13 +29,11 @@ def run_of(trial: Trial) -> Run:
 
 
 def run(seed: int, script: Sequence[str] | None, options: argparse.Namespace) -> Trial:
-    trial = Trial(seed, script, options.released, KEPT / f"user-{seed}", options.etcd).run()
+    trial = Trial(seed, script, options.released, KEPT / f"user-{seed}", options.etcd, options.company).run()
     outcome = trial.report() if trial.failure else f"seed {seed} passed: {' '.join(trial.steps)}"
     print(outcome, flush=True)  # noqa: T201
     if trial.failure and trial.steps and options.shorten:
-        steps = shortest(
-            trial.steps, lambda steps: bool(Trial(seed, steps, options.released, etcd=options.etcd).run().failure)
-        )
+        steps = shortest(trial.steps, lambda steps: bool(replace(trial, script=steps, logs=None).run().failure))
         print(f"shortest failing sequence: python {sys.argv[0]} --seed {seed} {' '.join(steps)}", flush=True)  # noqa: T201
     return trial
 
@@ -46,6 +45,7 @@ def main() -> int:
     parser.add_argument("operations", nargs="*", help="with --seed: run these operations instead of the seed's")
     parser.add_argument("--released", action="store_true", help="with --seed: test the last release")
     parser.add_argument("--etcd", action=argparse.BooleanOptionalAction, help="override the seed's choice of the store")
+    parser.add_argument("--company", action=argparse.BooleanOptionalAction, help="override its choice of the platform")
     parser.add_argument("--no-shorten", dest="shorten", action="store_false", help="do not shorten failing sequences")
     options = parser.parse_args()
     if unknown := set(options.operations) - OPERATIONS.keys():

@@ -26,7 +26,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.skipif(ON_KUBERNETES, reason="nee
     ],
 )
 def test_every_promise_holds_after_each_step(seed: int, steps: str) -> None:
-    trial = Trial(seed, steps.split(), etcd=False).run()
+    trial = Trial(seed, steps.split(), etcd=False, company=False).run()
     assert not trial.failure, trial.report()
     assert trial.steps == steps.split()
 
@@ -34,6 +34,14 @@ def test_every_promise_holds_after_each_step(seed: int, steps: str) -> None:
 @pytest.mark.long
 def test_every_promise_holds_with_etcd() -> None:
     steps = ["switchover", "upgrade", "back", "restore", "hibernate", "wake"]
-    trial = Trial(14, steps, etcd=True).run()
+    trial = Trial(14, steps, etcd=True, company=False).run()
+    assert not trial.failure, trial.report()
+    assert trial.steps == steps
+
+
+@pytest.mark.long
+def test_every_promise_holds_on_the_platform_of_a_company() -> None:
+    steps = ["drain", "update-pgherd"]
+    trial = Trial(14, steps, etcd=False, company=True).run()
     assert not trial.failure, trial.report()
     assert trial.steps == steps

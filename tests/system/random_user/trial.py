@@ -27,6 +27,8 @@ from tests.system.random_user.team import Team, Transcript
 OPERATIONS.update({kind.operation.name: kind.operation for kind in damage.KINDS})
 
 SHORTEST, LONGEST = 8, 20
+DRAINS = 0.15
+"""Chance that a company's platform drains a node before a step."""
 PARAMETERS = {"shared_buffers": "32MB", "lock_timeout": "30min"}
 NEVER = "0 0 29 2 *"
 """Schedule of dumps and backup proofs. Their CronJobs must exist, but the steps decide when one runs."""
@@ -34,7 +36,10 @@ NEVER = "0 0 29 2 *"
 
 @dataclass(frozen=True)
 class Start:
-    """The first cluster and the operator's options. ``released``: the last release creates the cluster."""
+    """The first cluster and the operator's options.
+
+    ``released``: the last release creates the cluster. ``company``: the platform imitates a company's cluster.
+    """
 
     version: int
     members: int
@@ -44,10 +49,11 @@ class Start:
     keeps_secrets: bool
     released: bool
     etcd: bool
+    company: bool = False
 
     @classmethod
-    def of(cls, seed: int, etcd: bool | None = None) -> Start:
-        """``etcd`` overrides the seed's choice of Patroni's store. The release cannot use etcd."""
+    def of(cls, seed: int, etcd: bool | None = None, company: bool | None = None) -> Start:
+        """``etcd`` and ``company`` override the seed's choices. The release works with neither."""
         choose = random.Random(f"start {seed}").choice
         start = cls(
             version=choose((16, 17, 17)),
@@ -58,9 +64,11 @@ class Start:
             keeps_secrets=choose((False, True)),
             released=choose((False, False, False, False, True)),
             etcd=choose((False, False, False, True)),
+            company=choose((False, False, True)),
         )
         etcd = start.etcd and not start.released if etcd is None else etcd
-        return replace(start, etcd=etcd, released=start.released and not etcd)
+        company = start.company and not start.released if company is None else company
+        return replace(start, etcd=etcd, company=company, released=start.released and not (etcd or company))
 
     def configuration(self) -> dict[str, Any]:
         """The options of ``make up``, except that volumes outlive their cluster."""
@@ -78,7 +86,7 @@ class Start:
     def platform(self) -> Iterator[LocalkubePlatform]:
         with contextlib.ExitStack() as running:
             store = {"etcd_host": running.enter_context(etcd_server()).host} if self.etcd else {}
-            yield running.enter_context(platform(self.configuration() | store))
+            yield running.enter_context(platform(self.configuration() | store, company=self.company))
 
     def spec(self) -> dict[str, Any]:
         return {
@@ -107,6 +115,7 @@ class Trial:
     stays_released: bool = False
     logs: Path | None = None
     etcd: bool | None = None
+    company: bool | None = None
 
     steps: list[str] = field(default_factory=list, init=False)
     rows: int = field(default=0, init=False)
@@ -115,7 +124,9 @@ class Trial:
 
     @property
     def start(self) -> Start:
-        return Start.of(self.seed, False if self.stays_released else self.etcd)
+        if self.stays_released:
+            return Start.of(self.seed, etcd=False, company=False)
+        return Start.of(self.seed, self.etcd, self.company)
 
     def run(self) -> Trial:
         with self.start.platform() as machine:
@@ -163,7 +174,10 @@ class Trial:
             yield from (OPERATIONS[name] for name in self.script if OPERATIONS[name].is_possible(team))
             return
         chance = random.Random(self.seed)
+        autoscaler = random.Random(f"drains {self.seed}")  # separate, so that the team does the same on each platform
         for _ in range(chance.randint(SHORTEST, LONGEST) - 1):
+            if autoscaler.random() < DRAINS and OPERATIONS["drain"].is_possible(team):
+                yield OPERATIONS["drain"]
             possible = [OPERATIONS[name] for name in sorted(OPERATIONS) if OPERATIONS[name].is_possible(team)]
             yield chance.choices(possible, [operation.weight for operation in possible])[0]
         # Every step checks what `pgherd backups` says. The last one proves it.

@@ -8,10 +8,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-import yaml
-
 from tests.support.host.releases import RELEASES, unpack
-from tests.support.platform.localkube_platform import LocalkubePlatform
+from tests.support.platform.localkube_platform import LocalkubePlatform, write_images
 from tests.support.platform.platforms import eventually
 
 RELEASE = RELEASES[0]
@@ -54,7 +52,7 @@ def install(machine: LocalkubePlatform, source: Path, *, operator: bool = True) 
     images = subprocess.check_output([sys.executable, "-c", question], env={**os.environ, **path})
     machine.operator.stop()
     machine.kill_control_plane()
-    (machine.home / "images.yaml").write_text(yaml.safe_dump({"images": json.loads(images)}))
+    write_images(machine.home, json.loads(images), company=machine.company)
     machine.localkube.environment = {**machine.localkube.environment, **path}
     machine.start_control_plane()
     eventually(machine.answers, "the API server answers")
