@@ -9,7 +9,8 @@ from dataclasses import dataclass
 
 from pgherd.api.manifest.checks import DATABASE_CONTAINER
 from pgherd.api.manifest.extensions import Extension
-from pgherd.facts.pods import PodSpec
+from pgherd.facts.pods import Pod
+from pgherd.facts.requested_images import requested_images
 from pgherd.facts.shared_objects import Node
 
 VARIABLE = "PGHERD_EXTENSIONS"
@@ -37,13 +38,15 @@ class Delivered:
             return ()
 
 
-def delivered(spec: PodSpec) -> Delivered:
-    """Read the image and the extensions of a database pod or its template."""
+def delivered(pod: Pod) -> Delivered:
+    """Read the requested image and the extensions of a database pod or its template."""
+    spec = pod.spec
     container = next((container for container in spec.containers if container.name == DATABASE_CONTAINER), None)
     if container is None:
         return Delivered()
     mounted = any(volume.image is not None and volume.name.startswith("extension-") for volume in spec.volumes)
-    return Delivered(container.extensions, container.image, mounted)
+    image = requested_images(pod.metadata.annotations).get(container.name, container.image)
+    return Delivered(container.extensions, image, mounted)
 
 
 def have_image_volumes(nodes: Iterable[Node]) -> bool:

@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 
 from pgherd.facts.members import DOWN_STATES, STREAMING_SINCE, Member, MemberRole, MemberStatus
 from pgherd.facts.reads import CROSSED
+from pgherd.facts.requested_images import IMAGES
 from pgherd.facts.resizes import RESIZE
 from pgherd.facts.store import STORE_ERROR
 from pgherd.facts.unknown import Unknown
@@ -35,7 +36,7 @@ START_FAILURE = "PostgreSQL does not start"
 """Beginning of the sentence with the reason."""
 
 WRITTEN_BY_OTHERS = frozenset(
-    {ROLLING_UPDATE_FLAG, ROLLING_UPDATE_REASON, TEMPLATE_DIGEST, PATRONI_STATUS, CROSSED, RESIZE}
+    {ROLLING_UPDATE_FLAG, ROLLING_UPDATE_REASON, TEMPLATE_DIGEST, IMAGES, PATRONI_STATUS, CROSSED, RESIZE}
 )
 """Annotations that manifests and options must not set. Overwriting the status cuts replicas off from the primary, and a
 flag in the template would recreate pods forever.
@@ -51,7 +52,7 @@ class Instance:
     """A pod of the StatefulSet and its member.
 
     ``running``: the container of PostgreSQL runs, whatever the sidecars do. ``template``: value of the annotation
-    :data:`TEMPLATE_DIGEST`, empty when the pod has none. ``images``: container name → image asked for.
+    :data:`TEMPLATE_DIGEST`, empty when the pod has none. ``images``: container name → image after admission.
     """
 
     name: str

@@ -7,6 +7,7 @@ from typing import Any
 import msgspec
 from msgspec.structs import force_setattr
 
+from pgherd.facts.requested_images import requested_images
 from pgherd.facts.store import Store, store_in
 from pgherd.facts.view import EMPTY, Condition, Part, View, fields
 
@@ -49,6 +50,18 @@ class StatefulSet(View, frozen=True, kw_only=True):
 
     spec: StatefulSetSpec = StatefulSetSpec()
     status: StatefulSetStatus = StatefulSetStatus()
+
+    @property
+    def requested_template(self) -> dict[str, Any]:
+        """The pod template with its images from before admission. The Zalando operator does not update that record."""
+        template: dict[str, Any] = msgspec.json.decode(self.spec.template)
+        annotations = (template.get("metadata") or {}).get("annotations") or {}
+        requested = {} if self.metadata.adoptable else requested_images(annotations)
+        pod = template.get("spec") or {}
+        for container in (*(pod.get("containers") or ()), *(pod.get("initContainers") or ())):
+            if container["name"] in requested:
+                container["image"] = requested[container["name"]]
+        return template
 
     @property
     def variables(self) -> dict[str, Any]:

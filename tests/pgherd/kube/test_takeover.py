@@ -23,6 +23,7 @@ from pgherd.desired.pods.statefulset import desired_statefulset
 from pgherd.facts import decoding
 from pgherd.facts.instances import ROLLING_UPDATE_FLAG, ROLLING_UPDATE_REASON, TEMPLATE_DIGEST
 from pgherd.facts.key import Key
+from pgherd.facts.requested_images import IMAGES
 from pgherd.kube import views
 from pgherd.kube.adoption import adopt as take_fields
 from pgherd.kube.caches import Caches
@@ -226,6 +227,7 @@ async def test_only_the_adoption_is_planned(kube: Kube, http: aiohttp.ClientSess
     untouched(adopted.before, pods)
     after = await adopted.whole(STATEFUL_SETS, name)
     digest = after["spec"]["template"]["metadata"]["annotations"].pop(TEMPLATE_DIGEST)
+    del after["spec"]["template"]["metadata"]["annotations"][IMAGES]
     assert {pod["metadata"]["annotations"][TEMPLATE_DIGEST] for pod in pods.values()} == {digest}
     assert normalised(after)["spec"] == normalised(statefulset)["spec"]
     for view in await kube.list(SECRETS, Selection(adopted.key.namespace)):

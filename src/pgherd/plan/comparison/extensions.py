@@ -33,14 +33,16 @@ def lacking_members(observed: Observed, ctx: Context) -> list[str]:
     check = ctx.template_check
     if check.changes and check.extensions != tuple(ctx.postgresql.spec.extensions or ()):
         return [pod.metadata.name for pod in observed.pods]
-    return [pod.metadata.name for pod in observed.pods if delivered(pod.spec).extensions != extensions_value(ctx)]
+    return [pod.metadata.name for pod in observed.pods if delivered(pod).extensions != extensions_value(ctx)]
 
 
 def _delivered(observed: Observed) -> list[Delivered]:
     """Return the StatefulSet's image and extensions, or else those of each pod, the leader's first."""
     if observed.statefulset is not None:
-        specs = [decoding.decode(Pod, bytes(observed.statefulset.spec.template)).spec]
+        template = decoding.decode(Pod, bytes(observed.statefulset.spec.template))
+        # The Zalando operator does not update the record of requested images.
+        pods = [Pod(spec=template.spec) if observed.statefulset.metadata.adoptable else template]
     else:
         leader = observed.leader.name if observed.leader is not None else ""
-        specs = [pod.spec for pod in sorted(observed.pods, key=lambda pod: pod.metadata.name != leader)]
-    return [one for one in map(delivered, specs) if one.image]
+        pods = sorted(observed.pods, key=lambda pod: pod.metadata.name != leader)
+    return [one for one in map(delivered, pods) if one.image]

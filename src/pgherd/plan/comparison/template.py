@@ -22,7 +22,7 @@ from typing import Any
 
 from pgherd.api.quantity import parse
 from pgherd.facts.instances import TEMPLATE_DIGEST
-from pgherd.facts.view import fields
+from pgherd.facts.requested_images import IMAGES, images_record
 from pgherd.facts.workloads import StatefulSet
 from pgherd.plan.comparison.template_changes import template_changes
 from pgherd.plan.steps import Manifest
@@ -43,10 +43,11 @@ def template_digest(template: Manifest) -> str:
 
 
 def with_digest(statefulset: Manifest) -> Manifest:
-    """Return the StatefulSet with the digest as an annotation of its pod template."""
+    """Return the StatefulSet with the digest and the requested images as annotations of its pod template."""
     template = statefulset["spec"]["template"]
     metadata = template["metadata"]
-    annotations = {**metadata.get("annotations", {}), TEMPLATE_DIGEST: template_digest(template)}
+    records = {TEMPLATE_DIGEST: template_digest(template), IMAGES: images_record(images(statefulset))}
+    annotations = {**metadata.get("annotations", {}), **records}
     marked = {**template, "metadata": {**metadata, "annotations": annotations}}
     return {**statefulset, "spec": {**statefulset["spec"], "template": marked}}
 
@@ -56,7 +57,7 @@ def with_change(current: StatefulSet, statefulset: Manifest, *, lazy: bool) -> M
 
     Later passes give this as the reason for recreating a pod. ``lazy`` is the option ``enable_lazy_spilo_upgrade``.
     """
-    template = fields(current.spec.template)
+    template = current.requested_template
     if template_of({"spec": {"template": template}}) == template_of(statefulset):
         change = current.metadata.annotations.get(CHANGE, "")
     else:
@@ -78,9 +79,11 @@ def is_written(current: StatefulSet, statefulset: Manifest) -> bool:
 
 
 def is_new_template(current: StatefulSet, statefulset: Manifest) -> bool:
-    """True if the desired and the stored template differ in digest or images."""
-    stored = {"spec": {"template": fields(current.spec.template)}}
-    return template_of(stored) != template_of(statefulset) or images(stored) != images(statefulset)
+    """True if the desired and the stored template differ in digest or images. Injected containers do not count."""
+    stored = {"spec": {"template": current.requested_template}}
+    if template_of(stored) != template_of(statefulset):
+        return True
+    return not images(statefulset).items() <= images(stored).items()
 
 
 def template_of(statefulset: Manifest) -> str:

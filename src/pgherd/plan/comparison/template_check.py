@@ -168,7 +168,7 @@ def _leader_runs(observed: Observed, ctx: Context) -> bool:
     pod = observed.child("Pod", leader.name) if leader is not None and leader.is_healthy else None
     if not isinstance(pod, Pod):
         return False
-    running = delivered(pod.spec)
+    running = delivered(pod)
     return (running.image, running.extensions) == (postgres_image(ctx), extensions_value(ctx))
 
 

@@ -15,6 +15,7 @@ from pgherd.facts.instances import ROLLING_UPDATE_FLAG, ROLLING_UPDATE_REASON, I
 from pgherd.facts.members import Member
 from pgherd.facts.no_data import never_started
 from pgherd.facts.pods import Pod
+from pgherd.facts.requested_images import requested_images
 from pgherd.facts.workloads import REVISION
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.template import CHANGE, images, template_of
@@ -51,7 +52,8 @@ RECREATE_POD = (
     ),
     IMAGE := Cause(
         "the image of container {container} changed to {image}",
-        "A container has a new image. With `enable_lazy_spilo_upgrade`, this alone does not recreate a pod.",
+        "A container has a new image. With `enable_lazy_spilo_upgrade`, this alone does not recreate a pod. "
+        "An image that an admission webhook has rewritten is not new.",
     ),
     NO_RESIZE := Cause(
         "it cannot be resized in place",
@@ -109,8 +111,9 @@ def template_reason(instance: Instance, statefulset: Manifest, *, lazy: bool) ->
     if instance.template and instance.template != template_of(statefulset):
         return TEMPLATE.reason((statefulset.get("metadata", {}).get("annotations") or {}).get(CHANGE, ""))
     if not lazy:
+        requested = requested_images(instance.annotations)
         for name, image in images(statefulset).items():
-            if instance.images.get(name, image) != image:
+            if image not in (instance.images.get(name, image), requested.get(name)):
                 return IMAGE.reason(container=name, image=image)
     return ""
 
