@@ -19,7 +19,9 @@ from pathlib import Path
 from typing import Any
 from urllib.error import HTTPError, URLError
 from urllib.parse import quote
-from urllib.request import HTTPRedirectHandler, build_opener
+from urllib.request import HTTPRedirectHandler
+
+from pgarchive.network import opener
 
 SERVICE = """\
 auth required pam_exec.so expose_authtok quiet {program}
@@ -69,7 +71,7 @@ def check(user: str, token: str, provider: str, name_field: str, properties: Ite
 
 def _answer(address: str) -> Mapping[str, Any]:
     try:
-        with build_opener(_NoRedirects).open(address, timeout=TIMEOUT) as response:
+        with opener(address, _NoRedirects()).open(address, timeout=TIMEOUT) as response:
             answer = json.loads(response.read(LARGEST_ANSWER))
     except HTTPError as refusal:
         raise Refused(f"the provider does not accept the token (status {refusal.code})") from None

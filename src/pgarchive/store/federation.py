@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from pgarchive.errors import ConfigurationError, Unavailable
+from pgarchive.network import opener
 
 KIND = "external_account"
 VARIABLE = "GOOGLE_APPLICATION_CREDENTIALS"
@@ -76,7 +77,7 @@ def _subject(source: Mapping[str, Any]) -> str:
 def _post(address: str, content: bytes, headers: dict[str, str]) -> Any:
     """Send a POST request. Raises Unavailable, omitting the body because it contains tokens."""
     try:
-        with urllib.request.urlopen(urllib.request.Request(address, content, headers), timeout=SECONDS) as answer:
+        with opener(address).open(urllib.request.Request(address, content, headers), timeout=SECONDS) as answer:
             return json.load(answer)
     except urllib.error.HTTPError as error:
         raise Unavailable(f"{address} gives no token: {error.code} {error.reason}") from None

@@ -12,6 +12,7 @@ from dataclasses import replace
 from email.message import Message
 
 from pgarchive.location import Location
+from pgarchive.network import opener
 
 HEADER = "x-amz-bucket-region"
 SECONDS = 20
@@ -47,10 +48,9 @@ def _ask(address: str, authority: str) -> str:
     if authority:
         trust.load_verify_locations(cadata=authority)
     headers: Message
+    request = urllib.request.Request(address, method="HEAD")
     try:
-        with urllib.request.urlopen(
-            urllib.request.Request(address, method="HEAD"), timeout=SECONDS, context=trust
-        ) as answer:
+        with opener(address, context=trust).open(request, timeout=SECONDS) as answer:
             headers = answer.headers
     except urllib.error.HTTPError as refusal:
         headers = refusal.headers

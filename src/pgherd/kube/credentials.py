@@ -8,16 +8,14 @@ an exec plugin expire.
 from __future__ import annotations
 
 import asyncio
-import ipaddress
 import os
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
-from urllib.request import getproxies, proxy_bypass
 
 import yaml
-from yarl import URL
 
+from pgarchive.network import proxy_for
 from pgherd.errors import PgherdError
 from pgherd.kube import official
 from pgherd.kube.kubeconfig import kubeconfig_path
@@ -96,7 +94,8 @@ async def load(kubeconfig: str | Path | None = None, context: str | None = None)
     except _UNUSABLE as error:
         raise PgherdError(f"{path or 'service account of this pod'}: cannot be used: {error}") from None
     _check_exec_plugin(loader, configuration, path)
-    configuration.proxy = configuration.proxy or _proxy(configuration.host)
+    # aiohttp's trust_env would read the environment and ~/.netrc for each request.
+    configuration.proxy = configuration.proxy or proxy_for(configuration.host)
     return Credentials(configuration, loader, namespace)
 
 
@@ -110,23 +109,3 @@ def _check_exec_plugin(loader: Any, configuration: Configuration, path: str | No
     if user and "exec" in user and not configuration.api_key and not configuration.cert_file:
         command = user["exec"]["command"]
         raise PgherdError(f"kubeconfig {path}: the exec plugin {command!r} gave no credentials; run it to see why")
-
-
-def _proxy(server: str) -> str | None:
-    """Return the proxy that the environment sets for this server. As in Go, loopback is never proxied.
-
-    This is resolved once. aiohttp's ``trust_env`` reads the environment and ``~/.netrc`` for each request, which costs
-    three times as much as the request itself.
-    """
-    url = URL(server)
-    host = url.host or ""
-    if _is_loopback(host) or proxy_bypass(f"{host}:{url.port}"):
-        return None
-    return getproxies().get(url.scheme)
-
-
-def _is_loopback(host: str) -> bool:
-    try:
-        return ipaddress.ip_address(host).is_loopback
-    except ValueError:
-        return host == "localhost"

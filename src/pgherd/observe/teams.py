@@ -15,12 +15,14 @@ import asyncio
 import logging
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
+from functools import cache
 from typing import NoReturn
 from urllib.parse import quote, urlsplit
 
 import aiohttp
 import msgspec
 
+from pgarchive.network import trust
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.types import namespaced
 from pgherd.desired.databases.teams import teams_of
@@ -38,6 +40,7 @@ EXAMPLE = "teams.example.com"
 """The host in the Zalando operator's defaults, which exists nowhere: it means that there is no Teams API."""
 
 logger = logging.getLogger(__name__)
+_trust = cache(trust)
 
 
 class TeamsApiError(PgherdError):
@@ -144,7 +147,9 @@ class TeamsReader:
         url = f"{config.teams_api.teams_api_url.rstrip('/')}/teams/{quote(team, safe='')}"
         headers = {"Authorization": f"Bearer {token.reveal()}"}
         try:
-            async with self.http.get(url, headers=headers, timeout=LIMITS, allow_redirects=False) as response:
+            async with self.http.get(
+                url, headers=headers, timeout=LIMITS, allow_redirects=False, ssl=_trust()
+            ) as response:
                 body = await response.read()
         except (aiohttp.ClientError, TimeoutError) as error:
             raise TeamsApiError(f"{url} does not answer ({type(error).__name__})") from None

@@ -28,7 +28,7 @@ from pgherd_instance.system import whole_files
 OWN, CLONE, STANDBY = "", "CLONE_", "STANDBY_"
 
 _PASSED_ON = re.compile(
-    r"(WALG|WALE|PGARCHIVE|AWS|GCS|AZURE|S3|SWIFT|OS|GOOGLE|YC|SSH)_\w+|GPG_KEY_ID|https?_proxy|no_proxy|TOTAL_BG_UPLOADED_LIMIT"
+    r"(WALG|WALE|PGARCHIVE|AWS|GCS|AZURE|S3|SWIFT|OS|GOOGLE|YC|SSH)_\w+|GPG_KEY_ID|(?i:https?_proxy|no_proxy)|TOTAL_BG_UPLOADED_LIMIT"
 )
 _BUCKETS = {
     "S3": ("s3", ("WAL_S3_BUCKET",)),

@@ -10,6 +10,7 @@ from typing import Any, TypeVar
 from patroni.dcs import get_dcs
 
 from pgherd_instance.config.dcs import uses_etcd
+from pgherd_instance.system import old_authorities
 
 TIMES = {"ttl": 30, "loop_wait": 10, "retry_timeout": 10}
 Result = TypeVar("Result")
@@ -21,6 +22,7 @@ def connect(configuration: Mapping[str, Any], *, reports: bool = False) -> Futur
     Like patronictl's, that client takes no lease and reads no outdated state. With ``reports``, it tells the operator
     why it fails. That is for the container's main program, because only the Patroni after it withdraws the report.
     """
+    old_authorities.accept()
     if reports and uses_etcd(configuration):
         from pgherd_instance.dcs import etcd_problem
 

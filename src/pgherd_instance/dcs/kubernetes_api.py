@@ -14,6 +14,7 @@ import urllib3
 from patroni.dcs.kubernetes import SERVICE_CERT_FILENAME, K8sConfig
 
 from pgherd_instance.config.dcs import COPIES
+from pgherd_instance.system import old_authorities
 
 TIMEOUT = 5.0
 
@@ -87,6 +88,7 @@ class Api:
     @functools.cached_property
     def _connection(self) -> tuple[Any, urllib3.PoolManager]:
         """A kubeconfig wins over a service account, as in ``patroni_environment``."""
+        old_authorities.accept()
         login = K8sConfig()
         if os.environ.get("KUBECONFIG"):
             login.load_kube_config(self.settings.get("context"))

@@ -20,9 +20,10 @@ def patches(*, with_etcd: bool) -> list[str]:
 
 def install(*, with_etcd: bool) -> None:
     """Patch Patroni before it reads its configuration. Raises InstanceError for another version of it."""
-    from pgherd_instance.system import patroni_version
+    from pgherd_instance.system import old_authorities, patroni_version
 
     patroni_version.require()
+    old_authorities.accept()
     import patroni.postgresql  # noqa: F401 - it and patroni.ha import each other, and only this order works
 
     from pgherd_instance.patroni import hooks

@@ -191,7 +191,7 @@ def main(arguments: Sequence[str]) -> int:
 def write_user_programs(environment: Environment, bin_dir: str) -> None:
     """Write wrappers so that ``patronictl`` and PostgreSQL's tools need no arguments in the pod."""
     paths = environment.paths
-    patronictl = f'exec {shlex.quote(sys.executable)} -c "from patroni.ctl import ctl; ctl()" "$@"'
+    patronictl = f'exec {shlex.quote(sys.executable)} -m pgherd_instance.patroni.ctl "$@"'
     settings = {
         "PATRONICTL_CONFIG_FILE": str(paths.patroni_yml),
         "KUBECONFIG": environment.variables.get("KUBECONFIG", ""),

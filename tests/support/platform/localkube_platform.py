@@ -189,7 +189,7 @@ def _account(
 
 def _images() -> dict[str, Any]:
     """Return the images of ``pgherd up``, plus the operator and common tools for use in pods."""
-    patronictl = {"programs": {"patronictl": ["{python}", "-c", "from patroni.ctl import ctl; ctl()"]}}
+    patronictl = {"programs": {"patronictl": ["{python}", "-m", "pgherd_instance.patroni.ctl"]}}
     images = merged(local_home.IMAGES, {local_home.IMAGE: patronictl})
     whole = images[local_home.IMAGE]
     smaller = {**whole, "packages": [{**package, "lacks": [13]} for package in whole["packages"]]}

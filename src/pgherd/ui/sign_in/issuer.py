@@ -6,6 +6,7 @@ client as the audience, and an algorithm that needs the issuer's private key.
 
 from __future__ import annotations
 
+import ssl
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field
@@ -13,11 +14,12 @@ from typing import Any
 from urllib.parse import urlencode
 
 from authlib.integrations.starlette_client import OAuth, OAuthError
-from httpx2 import HTTPError
+from httpx2 import HTTPError, create_ssl_context
 from joserfc.errors import JoseError
 from starlette.requests import Request
 from starlette.responses import Response
 
+from pgarchive.network import trust
 from pgherd.errors import Forbidden, PgherdError, Unreachable
 from pgherd.facts.secret import Secret
 
@@ -75,7 +77,8 @@ class Issuer:
     def __init__(self, client: Client) -> None:
         self._client = client
         options: dict[str, Any] = {"scope": client.scopes, "code_challenge_method": "S256"}
-        options |= {"verify": client.authority} if client.authority else {}
+        authorities = ssl.create_default_context(cafile=client.authority) if client.authority else create_ssl_context()
+        options["verify"] = trust(authorities)
         self._app = OAuth().register(
             "issuer",
             client_id=client.client_id,

@@ -20,7 +20,7 @@ from pgherd_instance.system.volume import VolumeLayout
 SCHEDULE, LOGS, SPOOL, MEMBER = "LOG_SHIP_SCHEDULE", "PGLOG", "LOG_SPOOL", "LOG_MEMBER"
 HOURLY, BY_DATE, TAGS, PROBLEM = "LOG_SHIP_HOURLY", "LOG_GROUP_BY_DATE", "LOG_S3_TAGS", "LOG_PROBLEM"
 DAILY_SCHEDULE, HOURLY_SCHEDULE = "1 0 * * *", "1 * * * *"
-_PASSED_ON = re.compile(r"AWS_\w+|WALG_S3_(CA_CERT_FILE|SSE|SSE_KMS_ID)|WALE_S3_ENDPOINT|https?_proxy|no_proxy")
+_PASSED_ON = re.compile(r"AWS_\w+|WALG_S3_(CA_CERT_FILE|SSE|SSE_KMS_ID)|WALE_S3_ENDPOINT|(?i:https?_proxy|no_proxy)")
 
 
 def prepare(environment: Environment) -> dict[str, str]:
