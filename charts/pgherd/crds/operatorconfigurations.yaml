@@ -621,6 +621,12 @@ spec:
                     - OR
                     description: 'How node readiness labels join the required terms of a manifest: `OR` adds one more term,
                       `AND` adds to every term. Empty: only the manifest''s terms apply.'
+                  node_drain_taints:
+                    type: array
+                    items:
+                      type: string
+                    description: Keys of taints that announce the end of a node. Primaries leave such a node as they leave
+                      a cordoned one.
                   custom_pod_annotations:
                     type: object
                     additionalProperties:

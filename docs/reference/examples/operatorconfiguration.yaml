@@ -278,6 +278,9 @@ configuration:
     # How node readiness labels join the required terms of a manifest: `OR` adds one more term, `AND`
     # adds to every term. Empty: only the manifest's terms apply.
     node_readiness_label_merge: "OR"
+    # Keys of taints that announce the end of a node. Primaries leave such a node as they leave a
+    # cordoned one.
+    node_drain_taints: ["karpenter.sh/disrupted", "karpenter.sh/disruption", "ToBeDeletedByClusterAutoscaler"]
     # Annotations for database, pooler and backup pods; manifest `podAnnotations` override per key.
     custom_pod_annotations: {"example": "example"}
     # One toleration as keys `key`, `operator`, `value` and `effect`; used when the manifest has no

@@ -105,11 +105,19 @@ class Volume(Part, frozen=True, kw_only=True):
     secret: SecretVolume | None = None
 
 
+class Toleration(Part, frozen=True, kw_only=True):
+    """An empty field matches every taint."""
+
+    key: str = ""
+    effect: str = ""
+
+
 class PodSpec(Part, frozen=True, kw_only=True):
     """Placement, images and mounted Secrets."""
 
     node_name: str = ""
     scheduler_name: str = ""
+    tolerations: tuple[Toleration, ...] = ()
     volumes: tuple[Volume, ...] = ()
     containers: tuple[Container, ...] = ()
     init_containers: tuple[Container, ...] = ()

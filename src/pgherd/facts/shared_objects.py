@@ -42,9 +42,10 @@ class Lease(View, frozen=True, kw_only=True):
 
 
 class Taint(Part, frozen=True, kw_only=True):
-    """Only its key matters."""
+    """A taint of a node, without its value."""
 
     key: str = ""
+    effect: str = ""
 
 
 class NodeSpec(Part, frozen=True, kw_only=True):

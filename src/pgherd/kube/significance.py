@@ -13,7 +13,7 @@ from typing import Any
 import msgspec
 
 from pgherd.facts.config_and_storage import HISTORY, ConfigMap
-from pgherd.facts.draining_nodes import lost, shut_down
+from pgherd.facts.draining_nodes import lost
 from pgherd.facts.pods import Pod
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.services import Endpoints
@@ -107,12 +107,7 @@ def _inputs_differ(old: PostgresqlResource, new: PostgresqlResource) -> bool:
 
 def _node(old: Node, new: Node) -> bool:
     """Ignore the status updates that a kubelet sends every few minutes."""
-    return (
-        old.spec.unschedulable != new.spec.unschedulable
-        or old.metadata.labels != new.metadata.labels
-        or lost([old]) != lost([new])
-        or shut_down([old]) != shut_down([new])
-    )
+    return old.spec != new.spec or old.metadata.labels != new.metadata.labels or lost([old]) != lost([new])
 
 
 SIGNIFICANCE: Mapping[str, Callable[[Any, Any], bool]] = {

@@ -92,7 +92,9 @@ class Observer:
             if config.kubernetes.enable_cross_namespace_secret:
                 secrets |= await self._secrets_elsewhere(key, manifest, config, unread)
                 recipients = await read_recipients(self.surroundings.kube, context)
-        going = draining(self.caches.nodes(), config.kubernetes.node_readiness_label)
+        going = draining(
+            self.caches.nodes(), config.kubernetes.node_readiness_label, config.kubernetes.node_drain_taints
+        )
         silent = lost(self.caches.nodes())
         observed = Observed(
             key=key,

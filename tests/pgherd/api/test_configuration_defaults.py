@@ -61,6 +61,7 @@ def test_the_list_is_complete() -> None:
         "kubernetes.enable_network_policies",
         "kubernetes.network_policy_clients",
         "kubernetes.network_policy_operators",
+        "kubernetes.node_drain_taints",
         "kubernetes.pod_ids_from_platform",
         "connection_pooler.connection_pooler_mount_token",
         "kubernetes.pod_security_restricted",
@@ -70,9 +71,9 @@ def test_the_list_is_complete() -> None:
         "logical_backup.logical_backup_format",
     }
     assert set(reference_options()) <= set(all_options())
-    assert len(all_options()) == 205
-    assert sum(option.defaults.configmap for option in all_options().values()) == 204
-    assert sum(option.defaults.crd for option in all_options().values()) == 204
+    assert len(all_options()) == 206
+    assert sum(option.defaults.configmap for option in all_options().values()) == 205
+    assert sum(option.defaults.crd for option in all_options().values()) == 205
 
 
 def test_option_states_match_the_zalando_operator() -> None:

@@ -65,6 +65,7 @@ OPTIONS_WITHOUT_OBJECT = {
     "require_namespace_consent",
     "maintenance_windows",
     "maintenance_window_operations",
+    "node_drain_taints",
     "max_updating_clusters",
     "enable_load_balancer",
     "additional_owner_roles",

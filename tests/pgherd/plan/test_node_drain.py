@@ -14,8 +14,10 @@ from pgherd.facts.shared_objects import Node
 from pgherd.observe.instances import seen_on
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.status.derive import StatusFacts, derive_status
+from tests.pgherd.desired.contexts import configuration
 from tests.pgherd.plan.claims import bound_claim
 from tests.pgherd.plan.worlds import LEADER, MEMBERS, PREVIOUS, REPLICA, One, lines, make_cluster
+from tests.support.platform.company import DISRUPTED
 
 GO_ON = "wait (the primary leaves its node)"
 
@@ -110,6 +112,9 @@ def test_no_switchover_to_an_unreachable_member_that_patroni_still_lists(around:
         ({"unschedulable": True}, {"ready": "yes"}, {"ready": "yes"}, {}),
         ({"unschedulable": True}, {"ready": "yes"}, {"ready": "yes", "set": "blue"}, {"a": "cordoned"}),
         ({"unschedulable": True}, {"master": "true"}, {}, {}),
+        ({"taints": [DISRUPTED]}, {"ready": "yes"}, {"ready": "yes"}, {"a": "tainted with karpenter.sh/disrupted"}),
+        ({"taints": [{**DISRUPTED, "effect": "PreferNoSchedule"}]}, {}, {}, {}),
+        ({"taints": [{**DISRUPTED, "key": "dedicated"}]}, {}, {}, {}),
     ],
 )
 def test_which_nodes_are_draining(
@@ -117,7 +122,8 @@ def test_which_nodes_are_draining(
 ) -> None:
     """Spec lifecycle 8.5."""
     body = {"metadata": {"name": "a", "labels": labels}, "spec": spec}
-    assert draining([decoding.decode(Node, msgspec.json.encode(body))], readiness) == why
+    taints = configuration().kubernetes.node_drain_taints
+    assert draining([decoding.decode(Node, msgspec.json.encode(body))], readiness, taints) == why
 
 
 def test_a_node_without_heartbeats_is_lost() -> None:

@@ -154,6 +154,10 @@ class Kubernetes(OptionSection):
     """How node readiness labels join the required terms of a manifest: `OR` adds one more term, `AND` adds to every
     term. Empty: only the manifest's terms apply.
     """
+    node_drain_taints: list[str] = option(
+        ["karpenter.sh/disrupted", "karpenter.sh/disruption", "ToBeDeletedByClusterAutoscaler"]
+    )
+    """Keys of taints that announce the end of a node. Primaries leave such a node as they leave a cordoned one."""
     custom_pod_annotations: StringMap = option({})
     """Annotations for database, pooler and backup pods; manifest `podAnnotations` override per key."""
     toleration: StringMap = option({})

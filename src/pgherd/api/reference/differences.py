@@ -163,6 +163,13 @@ SCHEMA_DIFFERENCES: tuple[Difference, ...] = (
         {},
     ),
     Difference(
+        r"configuration\.kubernetes\.node_drain_taints",
+        "not available: primaries leave only cordoned nodes",
+        "primaries also leave nodes that Karpenter or the Cluster Autoscaler has tainted",
+        "Karpenter never cordons, so the disruption budget would keep its nodes forever",
+        {},
+    ),
+    Difference(
         r"configuration\.maintenance_window_operations",
         "not available: only version upgrades and switchovers for node drains wait for maintenance windows",
         "available, with the same two by default; rolling updates, restarts and poolers may wait, too",

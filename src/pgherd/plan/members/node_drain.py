@@ -17,8 +17,10 @@ from collections.abc import Iterator
 
 from pgherd.desired.pods.affinity import tolerations
 from pgherd.desired.replicas import replica_count
+from pgherd.facts.draining_nodes import CORDONED, taint_of
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import PatroniCluster
+from pgherd.facts.pods import Toleration
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.handover import hand_over
 from pgherd.plan.plan import Blocked
@@ -26,8 +28,6 @@ from pgherd.plan.steps import Step, Switchover, Wait
 from pgherd.plan.windows import has_windows, held_until_window, may_interrupt, until_window
 
 RECHECK = 10.0
-UNSCHEDULABLE = "node.kubernetes.io/unschedulable"
-"""Taint of a cordoned node."""
 
 
 def leader_must_leave(cluster: Cluster) -> bool:
@@ -84,10 +84,11 @@ def _has_no_other_place(cluster: Cluster) -> str:
     """Return why a new pod might not run on another node, which would make the outage pointless or long."""
     if not cluster.observed.staying:
         return "there is no other node that could take it"
-    for toleration in tolerations(cluster.context):
-        if (
-            toleration.get("key", UNSCHEDULABLE) == UNSCHEDULABLE
-            and toleration.get("effect", "NoSchedule") != "NoExecute"
-        ):
-            return "its pod tolerates cordoned nodes (spec.tolerations), and could come back to this one"
+    state = cluster.observed.leaving[cluster.observed.instances[0].node]
+    desired = [Toleration(key=one.get("key", ""), effect=one.get("effect", "")) for one in tolerations(cluster.context)]
+    admitted = [toleration for pod in cluster.observed.pods for toleration in pod.spec.tolerations]
+    for source, found in (("spec.tolerations", desired), ("added at admission", admitted)):
+        if any(one.key in ("", taint_of(state)) and one.effect in ("", "NoSchedule") for one in found):
+            nodes = "cordoned nodes" if state == CORDONED else f"nodes {state}"
+            return f"its pod tolerates {nodes} ({source}), and could come back to this one"
     return ""
