@@ -1,6 +1,6 @@
 """The conversations of ``pgherd migrate`` and ``pgherd rehearse`` with a primary's pod.
 
-The first request has :class:`Terms`, and its answer is a :class:`Login` for the user's tool. That role tells the tool's
+The first request has :class:`MigrationSettings`, and its answer is a :class:`Login` for the user's tool. That role tells the tool's
 sessions from all others, whatever driver they use.
 """
 
@@ -10,8 +10,8 @@ import hashlib
 
 from msgspec import Struct, structs
 
-LOOK, SETTLE, FINISH = "look", "settle", "finish"
-"""Requests to a guard, which answers with its :class:`Standing`. ``settle`` ends an attempt, and cleans up after it."""
+POLL, SETTLE, FINISH = "look", "settle", "finish"
+"""Requests to a guard, which answers with its :class:`GuardStatus`. ``settle`` ends an attempt, and cleans up after it."""
 STOP, READ = "stop", "read"
 """Requests to an observer. ``stop`` returns its measurements, and ``read`` the next records of the log."""
 ROLE_PREFIX = "pgherd_migration_"
@@ -19,7 +19,7 @@ PROBE = "pgherd_writes"
 """Names the query that the command line appends to statements of the tool, to learn what they have written."""
 
 
-class Terms(Struct, frozen=True, kw_only=True):
+class MigrationSettings(Struct, frozen=True, kw_only=True):
     """What the tool may do. An empty ``role`` means the database's owner. Times are in seconds."""
 
     database: str
@@ -69,7 +69,7 @@ class Stall(Struct, frozen=True, kw_only=True):
         return f"cancelled: {effect} while the migration {doing}: {self.statement}"
 
 
-class Standing(Struct, frozen=True, kw_only=True):
+class GuardStatus(Struct, frozen=True, kw_only=True):
     """All ``stalls`` and ``notes`` so far. While there is an ``obstacle``, no attempt should begin."""
 
     stalls: tuple[Stall, ...] = ()

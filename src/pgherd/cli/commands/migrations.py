@@ -16,7 +16,7 @@ from pgherd.errors import PgherdError
 if TYPE_CHECKING:
     from pgherd.cli.migration.tunnel import Tool
 
-SHORTEST, LONGEST = 0.1, 7 * 24 * 3600.0
+MIN_SECONDS, MAX_SECONDS = 0.1, 7 * 24 * 3600.0
 """Limits of the durations, in seconds."""
 
 Words = Annotated[
@@ -53,12 +53,14 @@ def migrate(  # noqa: PLR0913 - the parameters of a command are its options
     import asyncio
 
     from pgherd.cli.migration import migrate as migrate_
-    from pgjobs.migration import Terms
+    from pgjobs.migration import MigrationSettings
 
     if sum(map(bool, (words, file, serve))) != 1:
         raise typer.BadParameter("pass exactly one of: a command after --, --file and --serve")
     limits = {"max_wait": _seconds("--max-wait", max_wait), "timeout": _seconds("--timeout", timeout)}
-    options = migrate_.MigrateOptions(Terms(database=_named(database), role=role, **limits), retry, before_retry)
+    options = migrate_.MigrateOptions(
+        MigrationSettings(database=_require_database(database), role=role, **limits), retry, before_retry
+    )
     if serve:
         run(migrate_.serve(invocation_of(context), name, options, serve))
         return
@@ -91,15 +93,17 @@ def rehearse(  # noqa: PLR0913 - the parameters of a command are its options
     import asyncio
 
     from pgherd.cli.migration import rehearse as rehearse_
-    from pgjobs.migration import Terms
+    from pgjobs.migration import MigrationSettings
 
     if bool(words) == bool(file):
         raise typer.BadParameter("pass either a command after --, or --file")
-    terms = Terms(database=_named(database), role=role, max_wait=_seconds("--max-wait", max_wait))
+    settings = MigrationSettings(
+        database=_require_database(database), role=role, max_wait=_seconds("--max-wait", max_wait)
+    )
     try:
         tool = _tool(words, file, is_rehearsed=True, is_isolated=not allow_network)
         status = run(
-            rehearse_.rehearse(invocation_of(context), name, rehearse_.RehearseOptions(terms, clone, output), tool)
+            rehearse_.rehearse(invocation_of(context), name, rehearse_.RehearseOptions(settings, clone, output), tool)
         )
     except (PgherdError, asyncio.CancelledError) as error:
         note(f"pgherd: {str(error) or 'stopped'}")
@@ -118,7 +122,7 @@ def _tool(words: list[str] | None, file: str, **precautions: bool) -> Tool:
     return program
 
 
-def _named(database: str) -> str:
+def _require_database(database: str) -> str:
     if not database:
         raise typer.BadParameter("name the database", param_hint="--dbname")
     return database
@@ -131,7 +135,7 @@ def _seconds(option: str, text: str) -> float:
         seconds = parse_duration(text).total_seconds()
     except ValueError as error:
         raise typer.BadParameter(str(error), param_hint=option) from None
-    if not SHORTEST <= seconds <= LONGEST:
+    if not MIN_SECONDS <= seconds <= MAX_SECONDS:
         raise typer.BadParameter("use a duration from 100ms to 168h", param_hint=option)
     return seconds
 

@@ -25,7 +25,7 @@ from pgherd.cli.migration.retries import (
     pause_after,
     stopped_repetition,
 )
-from pgherd.cli.migration.tunnel import NEVER_CONNECTED, Tool, Tunnel, logged_in
+from pgherd.cli.migration.tunnel import NEVER_CONNECTED, Tool, Tunnel, open_tunnel
 from pgherd.cli.operations import TAKEN_UP_WITHIN
 from pgherd.cli.polling import cancel_at_sigterm
 from pgherd.client.operations import requests
@@ -39,9 +39,9 @@ from pgherd.kube.resources import PODS, POSTGRES_OPERATIONS
 from pgherd.plan.operations.migrate import GUARD
 from pgherd.plan.operations.pod_job import job_id
 from pgjobs import MIGRATE, Request
-from pgjobs.migration import FINISH, LOOK, SETTLE, Standing, Terms
+from pgjobs.migration import FINISH, POLL, SETTLE, GuardStatus, MigrationSettings
 
-PAUSE, SLOW_PAUSE = 0.25, 3.0
+GUARD_INTERVAL, CLUSTER_INTERVAL = 0.25, 3.0
 """Seconds between two questions to the guard, and to the API server."""
 RECORDED_WITHIN = 20.0
 INTERRUPTED = "interrupted; the open transaction is rolled back, and earlier ones stay committed"
@@ -53,7 +53,7 @@ NOT_STARTED = "the command could not be started. To fix: check its name, and tha
 class MigrateOptions:
     """``retry`` is None unless the user has decided. ``before_retry`` is a shell command."""
 
-    terms: Terms
+    settings: MigrationSettings
     retry: bool | None = None
     before_retry: str = ""
 
@@ -64,12 +64,12 @@ async def migrate(invocation: Invocation, name: str, options: MigrateOptions, to
     async with invocation.session() as session:
         if (await find(session, name))["spec"].get("standby"):
             raise PgherdError(f"{name} is a standby cluster. To fix: migrate its source")
-        manifest = await requests.operation_manifest(session, name, "Migrate", {"database": options.terms.database})
-        manifest["spec"]["startingDeadlineSeconds"] = max(60, math.ceil(options.terms.timeout))
+        manifest = await requests.operation_manifest(session, name, "Migrate", {"database": options.settings.database})
+        manifest["spec"]["startingDeadlineSeconds"] = max(60, math.ceil(options.settings.timeout))
         operation = await requests.request(session, name, manifest)
         try:
-            operation = await _started(session, operation)
-            outcome = await _guarded(session, operation, options, tool)
+            operation = await _await_start(session, operation)
+            outcome = await _run_guarded(session, operation, options, tool)
         except BaseException as error:
             # No guard will report, and the operation would hold up others.
             if not operation.is_running or isinstance(error, UnknownJob):
@@ -79,7 +79,7 @@ async def migrate(invocation: Invocation, name: str, options: MigrateOptions, to
         with contextlib.suppress(PgherdError, TimeoutError):
             async with asyncio.timeout(RECORDED_WITHIN):
                 async for _ in requests.progress(session, operation):
-                    await asyncio.sleep(PAUSE)
+                    await asyncio.sleep(GUARD_INTERVAL)
         return outcome
 
 
@@ -98,32 +98,32 @@ async def serve(invocation: Invocation, name: str, options: MigrateOptions, fold
                 tool.end(outcome.status, outcome.message)
 
 
-async def _started(session: Session, operation: PostgresOperation) -> PostgresOperation:
-    loop, said = asyncio.get_running_loop(), ""
+async def _await_start(session: Session, operation: PostgresOperation) -> PostgresOperation:
+    loop, last_message = asyncio.get_running_loop(), ""
     began = loop.time()
-    async for present in requests.progress(session, operation):
-        if present.is_running and present.step(GUARD):
-            return present
-        waited, message = loop.time() - began, present.status.message
-        if not present.status.phase and waited > TAKEN_UP_WITHIN:
+    async for current in requests.progress(session, operation):
+        if current.is_running and current.step(GUARD):
+            return current
+        waited, message = loop.time() - began, current.status.message
+        if not current.status.phase and waited > TAKEN_UP_WITHIN:
             message = "no operator has picked it up yet. To fix: pgherd doctor"
-        if present.is_finished or waited > (operation.spec.starting_deadline_seconds or 0) + SLOW_PAUSE:
+        if current.is_finished or waited > (operation.spec.starting_deadline_seconds or 0) + CLUSTER_INTERVAL:
             raise PgherdError(f"the migration did not begin: {message}")
-        if message != said:
-            output.note(f"  {(said := message)}")
-        await asyncio.sleep(PAUSE)
+        if message != last_message:
+            output.note(f"  {(last_message := message)}")
+        await asyncio.sleep(GUARD_INTERVAL)
     raise AssertionError("a finished operation raises an error")
 
 
-async def _guarded(session: Session, operation: PostgresOperation, options: MigrateOptions, tool: Tool) -> Outcome:
+async def _run_guarded(session: Session, operation: PostgresOperation, options: MigrateOptions, tool: Tool) -> Outcome:
     begun = operation.step(GUARD)
     assert begun is not None
     pod, first = PODS.at(session.namespace, begun.before["member"]), Request(kind=MIGRATE, id=job_id(operation))
     async with (
         conversation(session.kube, pod) as guard,
-        logged_in(session, pod, guard, first, options.terms) as tunnel,
+        open_tunnel(session, pod, guard, first, options.settings) as tunnel,
     ):
-        run = _Run(session, operation, guard, tunnel, options)
+        run = _GuardedRun(session, operation, guard, tunnel, options)
         await run.read_cluster()
         following = asyncio.create_task(run.follow_cluster())
         try:
@@ -143,7 +143,7 @@ async def _guarded(session: Session, operation: PostgresOperation, options: Migr
         return outcome
 
 
-class _Run:
+class _GuardedRun:
     """The attempts of one migration. Each question to the guard also shows it that this program is alive."""
 
     def __init__(
@@ -155,47 +155,51 @@ class _Run:
         options: MigrateOptions,
     ) -> None:
         self._session, self._operation, self._guard = session, operation, guard
-        self._tunnel, self._options, self._standing = tunnel, options, Standing()
+        self._tunnel, self._options, self._guard_status = tunnel, options, GuardStatus()
         self._replicas: dict[str, str] = {}
-        self._withdrawn = ""
-        self._message = f"migrating the database {options.terms.database}"
+        self._stop_reason = ""
+        self._message = f"migrating the database {options.settings.database}"
         self._clock = asyncio.get_running_loop().time
-        self._deadline = self._clock() + options.terms.timeout
+        self._deadline = self._clock() + options.settings.timeout
 
     async def attempts(self, tool: Tool) -> Outcome:
         options, attempts, has_input = self._options, list[Attempt](), tool.has_input()
         retry = True if options.before_retry and options.retry is None else options.retry
         while True:
-            if obstacle := await self._until_clear(pause_after(len(attempts), options.terms.max_wait) * bool(attempts)):
+            if obstacle := await self._wait_until_clear(
+                pause_after(len(attempts), options.settings.max_wait) * bool(attempts)
+            ):
                 return gave_up_waiting(obstacle)
-            known, self._message = len(self._standing.stalls), f"attempt {len(attempts) + 1} is running"
+            known, self._message = len(self._guard_status.stalls), f"attempt {len(attempts) + 1} is running"
             if (
                 attempts
                 and options.before_retry
-                and await self._attend(tool.run_shell(options.before_retry, self._tunnel))
+                and await self._run_while_guarded(tool.run_shell(options.before_retry, self._tunnel))
             ):
                 return Outcome(1, "the command of --before-retry has failed")
             ledger = self._tunnel.ledger = Ledger(self._tunnel.ledger) if retry is None else None
-            status = await self._attend(tool.run(self._tunnel))
+            status = await self._run_while_guarded(tool.run(self._tunnel))
             await self._settle()
             await self._tunnel.disconnect()
             if not self._tunnel.connections:
                 return Outcome(status or 1, NOT_STARTED if status in SHELL_CANNOT_START else NEVER_CONNECTED)
             if ledger and ledger.repetition:
                 return stopped_repetition(ledger.repetition)
-            danger = danger_of(tool.danger(self._tunnel) or self._tunnel.doubt, retry=retry, has_input=has_input)
-            attempts.append(Attempt(status, self._standing.stalls[known:], danger))
+            danger = danger_of(
+                tool.danger(self._tunnel) or self._tunnel.lasting_danger, retry=retry, has_input=has_input
+            )
+            attempts.append(Attempt(status, self._guard_status.stalls[known:], danger))
             if outcome := outcome_of(attempts, is_late=self._clock() > self._deadline):
                 return outcome
 
-    async def ask(self, kind: str = LOOK, **arguments: Any) -> None:
+    async def ask(self, kind: str = POLL, **arguments: Any) -> None:
         """Print what is new."""
         request = Request(kind=kind, arguments={"message": self._message, "replicas": self._replicas, **arguments})
-        before, self._standing = self._standing, msgspec.convert(await self._guard.ask(request), Standing)
-        for news in (*self._standing.stalls[len(before.stalls) :], *self._standing.notes[len(before.notes) :]):
+        before, self._guard_status = self._guard_status, msgspec.convert(await self._guard.ask(request), GuardStatus)
+        for news in (*self._guard_status.stalls[len(before.stalls) :], *self._guard_status.notes[len(before.notes) :]):
             output.note(f"pgherd: {news}", style="yellow")
-        if self._withdrawn and kind != FINISH:
-            raise PgherdError(f"the migration was stopped, because {self._withdrawn}")
+        if self._stop_reason and kind != FINISH:
+            raise PgherdError(f"the migration was stopped, because {self._stop_reason}")
 
     async def read_cluster(self) -> None:
         members = await read_members(self._session, self._operation.spec.cluster, ask_patroni=False)
@@ -203,22 +207,22 @@ class _Run:
             row.name: row.address for row in members.rows if row.address and row.healthy and not row.leads
         }
         ref = POSTGRES_OPERATIONS.at(self._session.namespace, self._operation.metadata.name)
-        if (present := await self._session.kube.find(ref)) is None:
-            self._withdrawn = "its PostgresOperation was deleted"
-        elif not present.is_running:
-            self._withdrawn = f"its PostgresOperation has ended: {present.status.message}"
+        if (current := await self._session.kube.find(ref)) is None:
+            self._stop_reason = "its PostgresOperation was deleted"
+        elif not current.is_running:
+            self._stop_reason = f"its PostgresOperation has ended: {current.status.message}"
 
     async def follow_cluster(self) -> None:
         while True:
-            await asyncio.sleep(SLOW_PAUSE)
+            await asyncio.sleep(CLUSTER_INTERVAL)
             with contextlib.suppress(Unreachable, Overloaded):
                 await self.read_cluster()
 
-    async def _attend(self, work: Awaitable[int]) -> int:
+    async def _run_while_guarded(self, work: Awaitable[int]) -> int:
         """The work is cancelled if the guard fails."""
         task = asyncio.ensure_future(work)
         try:
-            while not (await asyncio.wait([task], timeout=PAUSE))[0]:
+            while not (await asyncio.wait([task], timeout=GUARD_INTERVAL))[0]:
                 await self.ask()
             return task.result()
         finally:
@@ -227,20 +231,20 @@ class _Run:
 
     async def _settle(self) -> None:
         await self.ask(SETTLE)
-        while self._standing.is_settling:
-            await asyncio.sleep(PAUSE / 5)
+        while self._guard_status.is_settling:
+            await asyncio.sleep(GUARD_INTERVAL / 5)
             await self.ask()
 
-    async def _until_clear(self, pause: float) -> str:
+    async def _wait_until_clear(self, pause: float) -> str:
         """Return the obstacle if it outlasts the deadline."""
         earliest = self._clock() + pause
         await self.ask()
-        while (obstacle := self._standing.obstacle) or self._clock() < earliest:
+        while (obstacle := self._guard_status.obstacle) or self._clock() < earliest:
             if obstacle and pause and self._clock() > self._deadline:
                 return obstacle
             if obstacle and pause and self._message != (message := f"waiting for {obstacle}"):
                 output.note(f"pgherd: {message}")
                 self._message = message
-            await asyncio.sleep(PAUSE)
+            await asyncio.sleep(GUARD_INTERVAL)
             await self.ask()
         return ""

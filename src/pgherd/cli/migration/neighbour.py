@@ -82,7 +82,7 @@ class Neighbours:
     async def next(self) -> AsyncIterator[Neighbour]:
         """Offer one turn with new pipes, and wait until a script has opened them."""
         with contextlib.ExitStack() as stack:
-            with _explained(self._folder):
+            with _folder_errors(self._folder):
                 orders = _open_new_pipe(self._folder / "run.orders", os.O_RDWR)
                 stack.callback(os.close, orders)
                 pipe = os.fdopen(_open_new_pipe(self._folder / "run.statuses", os.O_RDONLY), "rb", 0)
@@ -105,7 +105,7 @@ class Neighbours:
 def offered(folder: Path) -> Iterator[Neighbours]:
     """Create the pipe for turns, and then the script, which exists during the block."""
     with contextlib.ExitStack() as stack:
-        with _explained(folder):
+        with _folder_errors(folder):
             # A script may already wait at the pipe of a guard that was killed.
             if not (folder / "run.turns").is_fifo():
                 _create_pipe(folder / "run.turns")
@@ -119,7 +119,7 @@ def offered(folder: Path) -> Iterator[Neighbours]:
 
 
 @contextlib.contextmanager
-def _explained(folder: Path) -> Iterator[None]:
+def _folder_errors(folder: Path) -> Iterator[None]:
     try:
         yield
     except OSError as error:

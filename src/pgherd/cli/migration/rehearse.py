@@ -24,7 +24,7 @@ from pgherd.cli import output
 from pgherd.cli.clone import NewClone, create_clone, plan_clone
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.migration.program import urls_in
-from pgherd.cli.migration.tunnel import NEVER_CONNECTED, Tool, logged_in
+from pgherd.cli.migration.tunnel import NEVER_CONNECTED, Tool, open_tunnel
 from pgherd.cli.output import Format
 from pgherd.cli.polling import cancel_at_sigterm
 from pgherd.cli.psql import primary
@@ -37,20 +37,20 @@ from pgherd.errors import PgherdError
 from pgherd.kube.conversation import Conversation, conversation
 from pgherd.kube.resources import PODS, POSTGRESQLS
 from pgjobs import REHEARSE, Request
-from pgjobs.migration import LOOK, READ, STOP, Terms
+from pgjobs.migration import POLL, READ, STOP, MigrationSettings
 
 STALLS, FAILED = 1, 2
 """Exit statuses."""
 LIFETIME = timedelta(hours=12)
 """After this time, the operator deletes the clone of a command line that was killed."""
-INDENT, LONGEST = " " * 19, 160
+INDENT, MAX_STATEMENT_LENGTH = " " * 19, 160
 
 
 @dataclass(frozen=True)
 class RehearseOptions:
     """``clone`` names an existing writable clone, which is kept."""
 
-    terms: Terms
+    settings: MigrationSettings
     clone: str = ""
     form: Format = Format.TABLE
 
@@ -67,10 +67,10 @@ class Rehearsal(msgspec.Struct, frozen=True, rename="camel"):
 async def rehearse(invocation: Invocation, name: str, options: RehearseOptions, tool: Tool) -> int:
     """Print the report, and return the exit status."""
     cancel_at_sigterm()
-    if spoiled := urls_in(os.environ):
-        output.note(f"the tool does not get the database URLs in {', '.join(spoiled)}", style="yellow")
-    async with invocation.session() as session, _clone(session, name, options.clone) as clone:
-        rehearsal = await _measure(session, clone, options.terms, tool)
+    if withheld := urls_in(os.environ):
+        output.note(f"the tool does not get the database URLs in {', '.join(withheld)}", style="yellow")
+    async with invocation.session() as session, _writable_clone(session, name, options.clone) as clone:
+        rehearsal = await _measure(session, clone, options.settings, tool)
         if options.form.for_programs:
             output.data(msgspec.json.decode(msgspec.json.encode(rehearsal)), options.form)
         else:
@@ -83,7 +83,7 @@ async def rehearse(invocation: Invocation, name: str, options: RehearseOptions, 
 
 
 @contextlib.asynccontextmanager
-async def _clone(session: Session, name: str, existing: str) -> AsyncIterator[str]:
+async def _writable_clone(session: Session, name: str, existing: str) -> AsyncIterator[str]:
     if existing:
         resource = await find(session, existing)
         require_temporary(resource)
@@ -104,21 +104,26 @@ async def _clone(session: Session, name: str, existing: str) -> AsyncIterator[st
             output.note(f"{new} was not deleted: {error}", style="yellow")
 
 
-async def _measure(session: Session, clone: str, terms: Terms, tool: Tool) -> Rehearsal:
+async def _measure(session: Session, clone: str, settings: MigrationSettings, tool: Tool) -> Rehearsal:
     pod = PODS.at(session.namespace, await primary(session, clone, await read_members(session, clone)))
     first = Request(kind=REHEARSE, id=secrets.token_hex(8))
-    async with conversation(session.kube, pod) as observer, logged_in(session, pod, observer, first, terms) as tunnel:
+    async with (
+        conversation(session.kube, pod) as observer,
+        open_tunnel(session, pod, observer, first, settings) as tunnel,
+    ):
         running = asyncio.create_task(tool.run(tunnel))
         try:
             while not (await asyncio.wait([running], timeout=5))[0]:
-                await observer.ask(Request(kind=LOOK))
+                await observer.ask(Request(kind=POLL))
         finally:
             running.cancel()
             await asyncio.wait([running])
         stopped = await observer.ask(Request(kind=STOP))
         measured = msgspec.convert(stopped, Measurements, str_keys=True)
         records = await _records(observer)
-    return Rehearsal(running.result(), terms.max_wait, findings(records, measured, terms.max_wait), measured.unseen)
+    return Rehearsal(
+        running.result(), settings.max_wait, findings(records, measured, settings.max_wait), measured.unseen
+    )
 
 
 async def _records(observer: Conversation) -> list[Record]:
@@ -132,7 +137,11 @@ def _print(rehearsal: Rehearsal, *, everything: bool) -> None:
     styles = {Verdict.STALLS: "red", Verdict.PROLONGS: "yellow"}
     for one in rehearsal.statements:
         if everything or one.verdict is not Verdict.HARMLESS or one.error or one.seconds >= rehearsal.max_wait:
-            text = one.statement if everything or len(one.statement) <= LONGEST else f"{one.statement[:LONGEST]}…"
+            text = (
+                one.statement
+                if everything or len(one.statement) <= MAX_STATEMENT_LENGTH
+                else f"{one.statement[:MAX_STATEMENT_LENGTH]}…"
+            )
             output.verbatim(f"{one.verdict:8}{one.seconds:7.2f} s  {text}", styles.get(one.verdict, ""))
             for line in _details(one):
                 output.verbatim(INDENT + line)
@@ -144,7 +153,7 @@ def _print(rehearsal: Rehearsal, *, everything: bool) -> None:
 def _details(finding: Finding) -> Iterator[str]:
     if finding.calls > 1:
         yield f"in {finding.calls:,} calls"
-    yield from map(_described, finding.locks)
+    yield from map(_describe_lock, finding.locks)
     yield from (f"rewrites {table}" for table in finding.rewrites)
     yield from (f"scans {table}" for table in finding.scans)
     if max(finding.wal, finding.disk) >= 2**20:
@@ -155,7 +164,7 @@ def _details(finding: Finding) -> Iterator[str]:
         yield f"advice: {finding.advice}"
 
 
-def _described(lock: Lock) -> str:
+def _describe_lock(lock: Lock) -> str:
     if lock.blocks == ROWS:
         return f"locks {f'{lock.rows:,} ' if lock.rows else ''}rows of {lock.table} for {lock.seconds:.2f} s"
     return f"blocks {lock.blocks} on {lock.table} for {lock.seconds:.2f} s ({lock.mode})"

@@ -15,7 +15,7 @@ _FIXES = {
     HAS_INPUT: ". To fix: pass the SQL with --file, or add < /dev/null if the command reads no input",
 }
 """For the reasons against a retry that say nothing about the data."""
-MOST_HOLDS = 2
+MAX_LONG_HOLDS = 2
 """A statement that holds its lock for too long gets a second attempt, because the first may have met a cold cache."""
 
 
@@ -61,7 +61,7 @@ def outcome_of(attempts: Sequence[Attempt], *, is_late: bool) -> Outcome | None:
         problem = "the command reported success although a statement was cancelled"
         return Outcome(1, f"{problem}: {stall.statement}. To fix: check the schema; give psql -v ON_ERROR_STOP=1")
     holds = sum(1 for attempt in attempts if attempt.stalls and not attempt.stalls[0].blocker)
-    if not stall.blocker and (holds >= MOST_HOLDS or is_late or last.danger):
+    if not stall.blocker and (holds >= MAX_LONG_HOLDS or is_late or last.danger):
         advice = COMMIT_SOONER if stall.is_idle else gentler(stall.statement) or COMMIT_SOONER
         also = f". Also check the data: {last.danger}" if last.danger not in ("", *_FIXES) else ""
         return Outcome(1, f"gave up, because this keeps clients waiting: {stall.statement}. To fix: {advice}{also}")

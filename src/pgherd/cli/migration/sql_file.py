@@ -19,9 +19,9 @@ from pgherd.cli.migration.program import Program
 from pgherd.cli.migration.tunnel import Tunnel
 from pgherd.errors import PgherdError
 
-LARGEST = 16 * 2**20
+MAX_FILE_SIZE = 16 * 2**20
 _SETS = re.compile(r"(set|reset)\b(?! (local|constraints|transaction))|select (pg_catalog )?set_config")
-_OUTLIVES = re.compile(r"create (\w+ ){0,2}temp|prepare|declare|select .*advisory_lock")
+_SESSION_STATE = re.compile(r"create (\w+ ){0,2}temp|prepare|declare|select .*advisory_lock")
 """Commands with an effect on the session that a new session would lack."""
 _COMMITS = re.compile(r"(commit|end)\b")
 
@@ -79,14 +79,16 @@ class SqlFile:
                 else:
                     late_error = await self._execute(connection, statement)
             except psycopg.Error as error:
-                self._fail(statement, error, self._partly_done(statement, error, was_open=was_open))
+                self._fail(statement, error, self._danger_of_failure(statement, error, was_open=was_open))
                 return 1
             is_open = connection.info.transaction_status != TransactionStatus.IDLE
             self._has_chained = is_open and (self._has_chained or bool(_COMMITS.match(statement.command)))
             self._committed = self._committed if is_open else max(self._committed, number + 1)
             if late_error:
                 self._fail(
-                    statement, late_error, self._partly_done(statement, late_error, was_open=True) if is_open else ""
+                    statement,
+                    late_error,
+                    self._danger_of_failure(statement, late_error, was_open=True) if is_open else "",
                 )
                 return 1
         if self._committed < len(self._statements):
@@ -105,10 +107,10 @@ class SqlFile:
 
     def _fail(self, statement: Statement, error: psycopg.Error, danger: str) -> None:
         output.note(f"{self._file}:{statement.line}: {str(error).strip()}", style="red")
-        self._danger = danger or self._lost_state()
+        self._danger = danger or self._danger_of_new_session()
         self._failed = statement
 
-    def _partly_done(self, statement: Statement, error: psycopg.Error, *, was_open: bool) -> str:
+    def _danger_of_failure(self, statement: Statement, error: psycopg.Error, *, was_open: bool) -> str:
         """A session that ends during a commit does not tell the result."""
         is_inside = was_open and not _COMMITS.match(statement.command)
         is_resumable = not commits_inside(statement.text) or DETACHES.match(statement.text)
@@ -116,8 +118,8 @@ class SqlFile:
             return ""
         return f"all before line {self._statements[self._committed].line} is committed, and perhaps a part of the rest"
 
-    def _lost_state(self) -> str:
-        lines = (one.line for one in self._statements[: self._committed] if _OUTLIVES.match(one.command))
+    def _danger_of_new_session(self) -> str:
+        lines = (one.line for one in self._statements[: self._committed] if _SESSION_STATE.match(one.command))
         return next((f"a new session would lack the effect of line {line}" for line in lines), "")
 
 
@@ -145,10 +147,10 @@ def _read(file: str) -> str:
     """Accept UTF-8, and UTF-16 with a BOM as PowerShell writes it."""
     try:
         with sys.stdin.buffer if file == "-" else Path(file).expanduser().open("rb") as stream:
-            content = stream.read(LARGEST + 1)
+            content = stream.read(MAX_FILE_SIZE + 1)
     except OSError as error:
         raise PgherdError(f"{file}: {error.strerror}") from None
-    if len(content) > LARGEST:
+    if len(content) > MAX_FILE_SIZE:
         raise PgherdError(f"{file} is larger than 16 MiB. To fix: run it with psql: -- psql -v ON_ERROR_STOP=1 -f FILE")
     try:
         text = content.decode("utf-16" if content[:2] in (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE) else "utf-8-sig")

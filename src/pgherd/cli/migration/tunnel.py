@@ -23,7 +23,7 @@ from pgherd.kube.conversation import Conversation
 from pgherd.kube.port_forward import forward
 from pgherd.kube.resources import Ref
 from pgjobs import Goal, Request
-from pgjobs.migration import Login, Terms
+from pgjobs.migration import Login, MigrationSettings
 
 HOST = "127.0.0.1"
 
@@ -40,9 +40,9 @@ class Tunnel:
         self.ledger: Ledger | None = None
         """Follows the commits of new connections. Without it, they are passed on unchanged."""
         self.can_probe = False
-        self.doubt = ""
+        self.lasting_danger = ""
         """A reason against any retry in this database."""
-        self.is_plain = False
+        self.allows_plaintext = False
         """True if the server accepts the login without TLS. The API server encrypts the tunnel anyway."""
 
     @property
@@ -58,14 +58,14 @@ class Tunnel:
         place = f"{HOST}:{self.port}/{quote(self.database, safe='')}"
         return {
             "PGHOST": HOST,
-            "PGSSLMODE": "disable" if self.is_plain else "require",
+            "PGSSLMODE": "disable" if self.allows_plaintext else "require",
             "PGGSSENCMODE": "disable",
             "PGPORT": str(self.port),
             "PGDATABASE": self.database,
             "PGUSER": user,
             "PGPASSWORD": password,
             "DATABASE_URL": f"postgresql://{user}:{password}@{place}",
-            "FLYWAY_URL": f"jdbc:postgresql://{place}{'?sslmode=disable' * self.is_plain}",
+            "FLYWAY_URL": f"jdbc:postgresql://{place}{'?sslmode=disable' * self.allows_plaintext}",
             "FLYWAY_USER": user,
             "FLYWAY_PASSWORD": password,
         }
@@ -124,21 +124,21 @@ class Tool(Protocol):
 
 
 @asynccontextmanager
-async def logged_in(
-    session: Session, pod: Ref[Any], conversation: Conversation, first: Request, terms: Terms
+async def open_tunnel(
+    session: Session, pod: Ref[Any], conversation: Conversation, first: Request, settings: MigrationSettings
 ) -> AsyncIterator[Tunnel]:
     """Begin the conversation, and open a tunnel with its login. Raises PgherdError if that login does not work."""
     try:
-        request = msgspec.structs.replace(first, goal=Goal.SWITCH, arguments=msgspec.to_builtins(terms))
+        request = msgspec.structs.replace(first, goal=Goal.SWITCH, arguments=msgspec.to_builtins(settings))
         login = msgspec.convert(await conversation.ask(request, timeout=120), Login)
     except UnknownJob as error:
         raise UnknownJob(f"{error}. To fix: use pgherd's image of this release") from None
-    tunnel, listener = Tunnel(session, pod, login, terms.database), socket.create_server((HOST, 0))
+    tunnel, listener = Tunnel(session, pod, login, settings.database), socket.create_server((HOST, 0))
     tunnel.port = listener.getsockname()[1]
     await tunnel.accept_on(listener)
     try:
         await try_login(tunnel)
-        output.note(f"the tool acts as {login.acts_as} in the database {terms.database} of {pod.name}")
+        output.note(f"the tool acts as {login.acts_as} in the database {settings.database} of {pod.name}")
         yield tunnel
     finally:
         tunnel.close()
@@ -149,9 +149,9 @@ async def try_login(tunnel: Tunnel) -> None:
     try:
         keywords = tunnel.keywords | {"sslmode": "allow", "connect_timeout": 30}
         async with await psycopg.AsyncConnection.connect(**keywords, autocommit=True) as connection:
-            tunnel.is_plain = not connection.pgconn.ssl_in_use
+            tunnel.allows_plaintext = not connection.pgconn.ssl_in_use
             tunnel.can_probe = await _can_probe(connection)
-            tunnel.doubt = await _danger_of_extensions(connection)
+            tunnel.lasting_danger = await _danger_of_extensions(connection)
     except psycopg.Error as error:
         reason = str(error).splitlines()[0].rpartition("FATAL:")[2].strip()
         fix = f"allow members of {tunnel.login.acts_as} from 127.0.0.1 in spec.patroni.pg_hba, and grant CONNECT"

@@ -18,36 +18,40 @@ import psycopg
 from pgdiagnosis.migration.measurements import Record
 from pgherd_instance.jobs.migration import guard, login
 from pgherd_instance.jobs.migration.observer import Observer
-from pgherd_instance.jobs.migration.replicas import Replicas
+from pgherd_instance.jobs.migration.replicas import ReplicaGuard
 from pgherd_instance.jobs.runner import Conversation, Job
 from pgherd_instance.postgres import connection
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.threads import beside_block
 from pgjobs import Phase, Request
-from pgjobs.migration import FINISH, READ, SETTLE, STOP, Standing, Terms, role_of
+from pgjobs.migration import FINISH, READ, SETTLE, STOP, GuardStatus, MigrationSettings, role_of
 
-MOST_REPORTED = 20
+MAX_REPORTED_STALLS = 20
 BATCH = 1 << 20
 """Characters of the log in one answer."""
 
 
-class Guarding:
+class GuardedLogin:
     """A guard in its thread, and the clean-up between two attempts."""
 
-    def __init__(self, server: Mapping[str, str], user: str, terms: Terms, stack: contextlib.ExitStack) -> None:
-        self._server, self._user, self._terms = server, user, terms
+    def __init__(
+        self, server: Mapping[str, str], user: str, settings: MigrationSettings, stack: contextlib.ExitStack
+    ) -> None:
+        self._server, self._user, self._settings = server, user, settings
         self._settling: threading.Thread | None = None
         self._failures: list[Exception] = []
         self.notes: list[str] = []
         watching = stack.enter_context(contextlib.closing(login.connect(server, user)))
         login.remove_abandoned(watching, server)
-        self.login = login.create(watching, user, terms, guard.SETTINGS)
-        self.replicas = stack.enter_context(contextlib.closing(Replicas(server, user, terms.max_wait, self.notes)))
-        self.guard = guard.Guard(watching, user, terms, self.replicas)
+        self.login = login.create(watching, user, settings, guard.ROLE_PARAMETERS)
+        self.replicas = stack.enter_context(
+            contextlib.closing(ReplicaGuard(server, user, settings.max_wait, self.notes))
+        )
+        self.guard = guard.LockGuard(watching, user, settings, self.replicas)
         stack.enter_context(beside_block(_noting(self._watch, self._failures), "guard"))
         stack.callback(self.remove)
 
-    def standing(self) -> Standing:
+    def status(self) -> GuardStatus:
         """Raises InstanceError if the guard has stopped."""
         for failure in self._failures:
             raise InstanceError(f"the guard has stopped: {_reason(failure)}")
@@ -55,7 +59,7 @@ class Guarding:
         waits = [f"a statement waits for {what}; no client waits behind it"] if (what := self.guard.waits_for) else []
         self.notes += [sentence for sentence in waits if sentence not in self.notes]
         stalls, notes = tuple(self.guard.stalls), tuple(self.notes)
-        return Standing(stalls=stalls, notes=notes, obstacle=self.guard.obstacle, is_settling=is_settling)
+        return GuardStatus(stalls=stalls, notes=notes, obstacle=self.guard.obstacle, is_settling=is_settling)
 
     def settle(self) -> None:
         """Start to clean up after an attempt. Dropping an index waits for the transactions that use its table."""
@@ -78,52 +82,54 @@ class Guarding:
             login.end_sessions(server, self._user)
             self.notes += login.pending_detachments(server)
             self.notes += login.drop_invalid_indexes(
-                server, self._user, self._terms.timeout, self.guard.foreign_indexes
+                server, self._user, self._settings.timeout, self.guard.foreign_indexes
             )
 
 
 @contextlib.contextmanager
 def migration(request: Request) -> Iterator[Conversation]:
     """Guard a migration, and report it to the operator."""
-    server, user, terms = _read(request)
+    server, user, settings = _read(request)
     with _watchdog(lambda: _abandon(request)), contextlib.ExitStack() as stack:
         job = Job(request)
-        job.say(Phase.START, f"migrating the database {terms.database}")
+        job.say(Phase.START, f"migrating the database {settings.database}")
         threading.Thread(target=job.beat, name="reports", daemon=True).start()
         outcome = [Phase.FAILED, "the command line is gone; the migration was stopped"]
         stalls: list[str] = []
         stack.callback(lambda: job.say(Phase(outcome[0]), outcome[1], stalls=stalls))
 
-        def answer(order: Request) -> Standing:
+        def answer(order: Request) -> GuardStatus:
             with _explained(outcome):
                 if "replicas" in order.arguments:
                     guarding.replicas.follow(order.arguments["replicas"])
                 if order.kind == SETTLE:
                     guarding.settle()
-                standing = guarding.standing()
-            stalls[:] = map(str, standing.stalls[:MOST_REPORTED])
+                status = guarding.status()
+            stalls[:] = map(str, status.stalls[:MAX_REPORTED_STALLS])
             if order.kind == FINISH:
                 outcome[:] = Phase.DONE if order.arguments["succeeded"] else Phase.FAILED, order.arguments["message"]
                 stack.close()
-                return guarding.standing()
+                return guarding.status()
             job.say(Phase.START, order.arguments["message"], stalls=list(stalls))
-            return standing
+            return status
 
         with _explained(outcome):
-            guarding = Guarding(server, user, terms, stack)
+            guarding = GuardedLogin(server, user, settings, stack)
         yield Conversation(guarding.login, answer)
 
 
-class Observing:
+class ObservedLogin:
     """An observer in its threads."""
 
-    def __init__(self, server: Mapping[str, str], user: str, terms: Terms, stack: contextlib.ExitStack) -> None:
+    def __init__(
+        self, server: Mapping[str, str], user: str, settings: MigrationSettings, stack: contextlib.ExitStack
+    ) -> None:
         self._user = user
         self._failures: list[Exception] = []
         self._own, *others = (stack.enter_context(contextlib.closing(login.connect(server, user))) for _ in range(3))
         self._observer = Observer(others[0], others[1], user)
         stack.callback(login.remove, server, user)
-        self.login = login.create(self._own, user, terms, self._observer.settings())
+        self.login = login.create(self._own, user, settings, self._observer.role_parameters())
         self._threads = stack.enter_context(contextlib.ExitStack())
         for watch in (self._observer.sample, self._observer.measure_sizes):
             self._threads.enter_context(beside_block(_noting(watch, self._failures), watch.__name__))
@@ -149,18 +155,18 @@ class Observing:
 @contextlib.contextmanager
 def rehearsal(request: Request) -> Iterator[Conversation]:
     """Measure a migration. The caller has made sure that this is a temporary clone."""
-    server, user, terms = _read(request)
+    server, user, settings = _read(request)
     with contextlib.ExitStack() as stack:
         with _explained([]):
-            observing = Observing(server, user, terms, stack)
+            observing = ObservedLogin(server, user, settings, stack)
         yield Conversation(observing.login, observing.answer)
 
 
 def end(request: Request) -> list[str]:
     """Remove what a migration may have left. That is nothing if its database does not exist."""
-    server, user, terms = _read(request)
+    server, user, settings = _read(request)
     with _explained([]), contextlib.closing(login.connect(connection.local(), user)) as postgres:
-        found = postgres.execute("SELECT FROM pg_database WHERE datname = %s AND datallowconn", [terms.database])
+        found = postgres.execute("SELECT FROM pg_database WHERE datname = %s AND datallowconn", [settings.database])
         is_standby = postgres.execute("SELECT pg_is_in_recovery()").fetchall()[0][0]
         return [] if is_standby else login.remove(server if found.rowcount else connection.local(), user)
 
@@ -171,9 +177,9 @@ def _abandon(request: Request) -> None:
     Job(request).say(Phase.FAILED, "its guard was killed; the migration was stopped")
 
 
-def _read(request: Request) -> tuple[dict[str, str], str, Terms]:
-    terms = msgspec.convert(request.arguments, Terms)
-    return connection.local(terms.database), role_of(request.id), terms
+def _read(request: Request) -> tuple[dict[str, str], str, MigrationSettings]:
+    settings = msgspec.convert(request.arguments, MigrationSettings)
+    return connection.local(settings.database), role_of(request.id), settings
 
 
 @contextlib.contextmanager

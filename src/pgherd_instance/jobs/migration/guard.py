@@ -18,12 +18,12 @@ from psycopg.rows import class_row
 
 from pgdiagnosis.migration.scripts import shown
 from pgherd_instance.jobs.migration.login import Connection
-from pgherd_instance.jobs.migration.replicas import Queue, Replicas
-from pgjobs.migration import Stall, Terms
+from pgherd_instance.jobs.migration.replicas import LockQueue, ReplicaGuard
+from pgjobs.migration import MigrationSettings, Stall
 
-SETTINGS = {"deadlock_timeout": "50ms"}
+ROLE_PARAMETERS = {"deadlock_timeout": "50ms"}
 """Autovacuum gives way only to a session that has waited this long. The default is longer than an attempt."""
-LONGEST_STATEMENT = 300
+MAX_STATEMENT_LENGTH = 300
 MENTIONED_AFTER = 3.0
 """Seconds after which the user learns what a statement waits for."""
 
@@ -35,7 +35,7 @@ SELECT pid, xact_start AS began, query, state <> 'active' AS is_idle,
     CASE WHEN wait_event_type = 'Lock' THEN pg_blocking_pids(pid) ELSE '{{}}' END AS blockers,
     EXISTS (SELECT FROM busy WHERE usesysid IS DISTINCT FROM %(role)s) AS others_wait
 FROM busy WHERE usesysid = %(role)s"""
-_VICTIMS = """
+_BLOCKED_CLIENTS = """
 WITH locks AS MATERIALIZED (
     SELECT pid, granted, virtualtransaction, relation,
         (locktype, database, relation, page, tuple, virtualxid, transactionid, classid, objid, objsubid)::text AS target
@@ -73,7 +73,7 @@ class Session:
 
 
 @dataclass
-class Offence:
+class BlockingTime:
     """The time for which a session has kept clients waiting, and the part of it in which it waited itself."""
 
     seconds: float = 0
@@ -81,19 +81,19 @@ class Offence:
     blockers: list[int] = field(default_factory=list)
 
 
-class Guard:
+class LockGuard:
     """Watches the sessions of one role. Other threads may read its public attributes."""
 
-    def __init__(self, connection: Connection, user: str, terms: Terms, replicas: Replicas) -> None:
-        self._connection, self._terms, self._replicas = connection, terms, replicas
+    def __init__(self, connection: Connection, user: str, settings: MigrationSettings, replicas: ReplicaGuard) -> None:
+        self._connection, self._settings, self._replicas = connection, settings, replicas
         self._role = connection.execute("SELECT oid FROM pg_roles WHERE rolname = %s", [user]).fetchall()[0][0]
         self._waited: dict[str, tuple[float, float]] = {}
         """Transaction of a client → its seconds behind the migration, and when it was last seen there."""
-        self._offences: dict[int, Offence] = {}
+        self._blocking_times: dict[int, BlockingTime] = {}
         self._cancelled: dict[tuple[int, datetime], float] = {}
         self._waiting_since: dict[int, float] = {}
         self._awaited: dict[tuple[int, datetime], str] = {}
-        self._looked = self._listed = time.monotonic()
+        self._checked_at = self._builds_read_at = time.monotonic()
         self.stalls: list[Stall] = []
         self.foreign_indexes: set[int] = set()
         """Indexes that other roles were seen building."""
@@ -108,11 +108,11 @@ class Guard:
     def watch(self, ended: threading.Event) -> None:
         """Guard until the event is set. Raises psycopg.Error if the server is lost."""
         while not ended.wait(self._replicas.interval):
-            self.look()
+            self.check()
 
-    def look(self) -> None:
+    def check(self) -> None:
         now = time.monotonic()
-        elapsed, self._looked = now - self._looked, now
+        elapsed, self._checked_at = now - self._checked_at, now
         with self._connection.cursor(row_factory=class_row(Session)) as cursor:
             sessions = {one.pid: one for one in cursor.execute(_SESSIONS, {"role": self._role}, prepare=True)}
         self._protect_clients(sessions, elapsed)
@@ -122,27 +122,29 @@ class Guard:
         if self._awaited:
             present = self._transactions([pid for pid, _ in self._awaited])
             self._awaited = {one: text for one, text in self._awaited.items() if one in present}
-        if now - self._listed >= 1:
-            self._listed = now
+        if now - self._builds_read_at >= 1:
+            self._builds_read_at = now
             self.foreign_indexes |= {oid for (oid,) in self._connection.execute(_BUILDS, [self._role])}
             self._waited = {key: value for key, value in self._waited.items() if now - value[1] < 60}
 
     def _protect_clients(self, sessions: Mapping[int, Session], elapsed: float) -> None:
         """Waits add up within a client's transaction, because it may meet several locks of the migration."""
         is_needed = any(one.others_wait for one in sessions.values())
-        victims = self._connection.execute(_VICTIMS, {"own": list(sessions)}).fetchall() if is_needed else []
+        victims = self._connection.execute(_BLOCKED_CLIENTS, {"own": list(sessions)}).fetchall() if is_needed else []
         for transaction in {transaction for transaction, _, _ in victims}:
-            self._waited[transaction] = self._waited.get(transaction, (0, 0))[0] + elapsed, self._looked
-        self._offences = {pid: self._offences.get(pid, Offence()) for pid in {pid for _, pid, _ in victims}}
-        for pid, offence in self._offences.items():
+            self._waited[transaction] = self._waited.get(transaction, (0, 0))[0] + elapsed, self._checked_at
+        self._blocking_times = {
+            pid: self._blocking_times.get(pid, BlockingTime()) for pid in {pid for _, pid, _ in victims}
+        }
+        for pid, blocking in self._blocking_times.items():
             session, own = sessions[pid], [(one, relation) for one, blocker, relation in victims if blocker == pid]
-            offence.seconds += elapsed
-            offence.waiting += elapsed * bool(session.blockers)
-            offence.blockers = session.blockers or offence.blockers
-            if (waited := max(self._waited[transaction][0] for transaction, _ in own)) >= self._terms.max_wait / 2:
-                blockers = offence.blockers if offence.waiting >= offence.seconds / 2 else []
+            blocking.seconds += elapsed
+            blocking.waiting += elapsed * bool(session.blockers)
+            blocking.blockers = session.blockers or blocking.blockers
+            if (waited := max(self._waited[transaction][0] for transaction, _ in own)) >= self._settings.max_wait / 2:
+                blockers = blocking.blockers if blocking.waiting >= blocking.seconds / 2 else []
                 relation = Counter(relation for _, relation in own).most_common(1)[0][0]
-                self._stop(session, blockers, relation, Queue("", len(own), waited))
+                self._stop(session, blockers, relation, LockQueue("", len(own), waited))
 
     def _protect_readers(self, sessions: Mapping[int, Session]) -> None:
         """A replica replays an exclusive lock, and keeps it until the transaction ends on the primary."""
@@ -154,32 +156,32 @@ class Guard:
 
     def _limit_waiting(self, sessions: Mapping[int, Session]) -> None:
         waiting = [session for session in sessions.values() if session.blockers]
-        self._waiting_since = {one.pid: self._waiting_since.get(one.pid, self._looked) for one in waiting}
+        self._waiting_since = {one.pid: self._waiting_since.get(one.pid, self._checked_at) for one in waiting}
         longest = min(waiting, key=lambda one: self._waiting_since[one.pid], default=None)
-        seconds = self._looked - self._waiting_since[longest.pid] if longest else 0
-        if longest is None or seconds < min(MENTIONED_AFTER, self._terms.timeout):
+        seconds = self._checked_at - self._waiting_since[longest.pid] if longest else 0
+        if longest is None or seconds < min(MENTIONED_AFTER, self._settings.timeout):
             self.waits_for = ""
-        elif seconds > self._terms.timeout:
-            self._stop(longest, longest.blockers, 0, Queue("", 0, 0))
+        elif seconds > self._settings.timeout:
+            self._stop(longest, longest.blockers, 0, LockQueue("", 0, 0))
         elif not self.waits_for:
             self.waits_for = self._describe(longest.blockers)
 
-    def _stop(self, session: Session, blockers: Sequence[int], relation: int, queue: Queue) -> None:
+    def _stop(self, session: Session, blockers: Sequence[int], relation: int, queue: LockQueue) -> None:
         """Cancel the statement, or end the session. The stall is recorded first, to be known when the tool fails.
 
         A cancel does nothing between two statements, and keeps the locks from before a savepoint.
         """
         if (cancelled := self._cancelled.get((session.pid, session.began))) is not None:
-            if self._looked - cancelled >= min(0.1, self._terms.max_wait / 10):
+            if self._checked_at - cancelled >= min(0.1, self._settings.max_wait / 10):
                 self._signal("terminate", session.pid)
             return
-        self._cancelled[session.pid, session.began] = self._looked
+        self._cancelled[session.pid, session.began] = self._checked_at
         self._awaited = self._transactions(blockers)
         self._replicas.await_readers(blockers)
         table = self._connection.execute("SELECT relname FROM pg_class WHERE oid = %s", [relation]).fetchone()
         self.stalls.append(
             Stall(
-                statement=shown(session.query)[:LONGEST_STATEMENT],
+                statement=shown(session.query)[:MAX_STATEMENT_LENGTH],
                 table=table[0] if table else "",
                 clients=queue.clients,
                 waited=round(queue.waited, 2),

@@ -13,7 +13,7 @@ import psycopg
 from psycopg import sql
 
 from pgherd_instance.system.errors import InstanceError
-from pgjobs.migration import ROLE_PREFIX, Login, Terms
+from pgjobs.migration import ROLE_PREFIX, Login, MigrationSettings
 
 Connection = psycopg.Connection[Any]
 
@@ -23,7 +23,7 @@ _OPTIONS = (
     " -c default_transaction_read_only=off -c default_transaction_isolation=read\\ committed -c role=none -c jit=off"
     " -c log_statement=none -c log_min_duration_statement=-1 -c log_duration=off -c pg_stat_statements.track=none"
 )
-_LISTS = ("search_path", "temp_tablespaces", "session_preload_libraries", "local_preload_libraries")
+_LIST_PARAMETERS = ("search_path", "temp_tablespaces", "session_preload_libraries", "local_preload_libraries")
 """Settings whose stored value is a list of quoted names."""
 _ACTS_AS = """
 SELECT r.rolname, pg_is_in_recovery() FROM pg_database AS d
@@ -59,40 +59,40 @@ def connect(server: Mapping[str, str], user: str, **keywords: Any) -> Connection
     return connection
 
 
-def create(connection: Connection, user: str, terms: Terms, settings: Mapping[str, str]) -> Login:
-    """Create the role with the settings of the one that it acts as, and then with these. Raises InstanceError."""
-    acts_as, is_standby = connection.execute(_ACTS_AS, {"role": terms.role}).fetchall()[0]
+def create(connection: Connection, user: str, settings: MigrationSettings, parameters: Mapping[str, str]) -> Login:
+    """Create the role with the parameters of the one that it acts as, and then with these. Raises InstanceError."""
+    acts_as, is_standby = connection.execute(_ACTS_AS, {"role": settings.role}).fetchall()[0]
     if is_standby:
         raise InstanceError("this server is a standby. To fix: migrate its source")
     if acts_as is None:
-        raise InstanceError(f"--role: the role {terms.role} does not exist")
+        raise InstanceError(f"--role: the role {settings.role} does not exist")
     login, role = Login(user, secrets.token_hex(16), acts_as), sql.Identifier(user)
     verifier = connection.pgconn.encrypt_password(login.password.encode(), user.encode(), b"scram-sha-256").decode()
     inherited = dict(line.split("=", 1) for (line,) in connection.execute(_SETTINGS, [acts_as]))
     with connection.transaction():
         creation = sql.SQL("CREATE ROLE {} LOGIN PASSWORD {} IN ROLE {}")
         connection.execute(creation.format(role, verifier, sql.Identifier(acts_as)))
-        for name, value in {"role": acts_as, **inherited, **settings}.items():
-            values = sql.SQL(", ").join(map(sql.Literal, _names(value) if name in _LISTS else [value]))
+        for name, value in {"role": acts_as, **inherited, **parameters}.items():
+            values = sql.SQL(", ").join(map(sql.Literal, _split_names(value) if name in _LIST_PARAMETERS else [value]))
             connection.execute(sql.SQL("ALTER ROLE {} SET {} = {}").format(role, sql.Identifier(name), values))
     return login
 
 
-def _names(listed: str) -> list[str]:
+def _split_names(listed: str) -> list[str]:
     found = re.findall(r'"((?:[^"]|"")*)"|([^,\s]+)', listed)
     return [plain or quoted.replace('""', '"') for quoted, plain in found] or [""]
 
 
-def end_sessions(connection: Connection, user: str, patience: float = 20.0) -> None:
+def end_sessions(connection: Connection, user: str, timeout: float = 20.0) -> None:
     """Terminate the role's sessions, and wait until they have rolled back."""
-    deadline, query = time.monotonic() + patience, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity"
+    deadline, query = time.monotonic() + timeout, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity"
     while connection.execute(f"{query} WHERE usename = %s", [user]).fetchall() and time.monotonic() < deadline:
         time.sleep(0.02)
 
 
-def drop_invalid_indexes(connection: Connection, user: str, patience: float, kept: Collection[int]) -> Iterator[str]:
+def drop_invalid_indexes(connection: Connection, user: str, timeout: float, kept: Collection[int]) -> Iterator[str]:
     """Drop what the role's failed concurrent builds have left, and yield a sentence for each. No client waits."""
-    connection.execute("SELECT set_config('lock_timeout', %s, false)", [f"{round(patience * 1000)}ms"])
+    connection.execute("SELECT set_config('lock_timeout', %s, false)", [f"{round(timeout * 1000)}ms"])
     for oid, name in connection.execute(_INVALID, [user]).fetchall():
         statement = f"DROP INDEX CONCURRENTLY IF EXISTS {name}"
         try:
@@ -118,16 +118,16 @@ def remove(server: Mapping[str, str], user: str, kept: Collection[int] | None = 
     role, notes = sql.Identifier(user), list[str]()
     with contextlib.closing(connect(server, user)) as connection:
         # Sessions end first: if a synchronous standby is missing, no change of the role can commit.
-        end_sessions(connection, user, patience=0)
+        end_sessions(connection, user, timeout=0)
         connection.execute("SET synchronous_commit = local")
         try:
             connection.execute(sql.SQL("ALTER ROLE {} NOLOGIN").format(role))
             end_sessions(connection, user)
             notes += drop_invalid_indexes(connection, user, 5.0, kept) if kept is not None else []
             for database, owner in connection.execute(_DEPENDENT, [user]).fetchall():
-                with contextlib.closing(connect(server, user, dbname=database)) as there:
-                    there.execute("SET lock_timeout = '200ms'")
-                    there.execute(
+                with contextlib.closing(connect(server, user, dbname=database)) as other_database:
+                    other_database.execute("SET lock_timeout = '200ms'")
+                    other_database.execute(
                         sql.SQL("REASSIGN OWNED BY {0} TO {1}; DROP OWNED BY {0}").format(role, sql.SQL(owner))
                     )
             connection.execute(sql.SQL("DROP ROLE IF EXISTS {}").format(role))

@@ -46,7 +46,7 @@ SELECT extract(epoch FROM clock_timestamp())::float8, (pg_current_wal_insert_lsn
 _SIZE = """
 SELECT extract(epoch FROM clock_timestamp())::float8, pg_database_size(current_database()),
     current_setting('data_directory'), pg_current_logfile('csvlog')"""
-_WAYS_OUT = """
+_REMOTE_ACCESS = """
 SELECT 'foreign tables of ' || fdwname, format('ALTER FOREIGN DATA WRAPPER %I NO HANDLER', fdwname)
 FROM pg_foreign_data_wrapper WHERE fdwhandler <> 0
 UNION ALL
@@ -58,9 +58,9 @@ WHERE probin = '$libdir/dblink' AND prosrc IN ('dblink_connect', 'dblink_exec', 
 """
 
 
-def cut_off(connection: Connection) -> list[str]:
+def disable_remote_access(connection: Connection) -> list[str]:
     """Keep the clone from reaching other servers, and return what no longer works in it."""
-    found = connection.execute(_WAYS_OUT.encode()).fetchall()
+    found = connection.execute(_REMOTE_ACCESS.encode()).fetchall()
     for _, statement in found:
         connection.execute(statement.encode())
     return [f"{what}: disabled, so that the clone reaches no other server" for what in dict(found)]
@@ -71,7 +71,7 @@ class Observer:
 
     def __init__(self, samples: Connection, sizes: Connection, user: str) -> None:
         self._samples, self._sizes, self._user = samples, sizes, user
-        self._unseen = cut_off(samples)
+        self._unseen = disable_remote_access(samples)
         self._relations = {oid: Relation(*rest) for oid, *rest in samples.execute(_RELATIONS)}
         self._lockers = tuple(name for (name,) in samples.execute(_LOCKERS, [UNTRIGGERED]))
         self._newest = max(self._relations, default=0)
@@ -87,8 +87,8 @@ class Observer:
         self._measure_size()
         self._logs = {path: path.stat().st_size for path in self._logs}
 
-    def settings(self) -> dict[str, str]:
-        """Return the settings that the role needs."""
+    def role_parameters(self) -> dict[str, str]:
+        """Return the parameters that the role needs."""
         try:
             self._sizes.execute("LOAD 'auto_explain'")
         except psycopg.Error:

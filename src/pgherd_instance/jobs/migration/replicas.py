@@ -19,7 +19,7 @@ import psycopg
 
 from pgherd_instance.jobs.migration.login import Connection, connect
 
-RECONNECT = 2.0
+RECONNECT_AFTER = 2.0
 _LOCKS = """
 WITH noted AS MATERIALIZED (
     SELECT pid, backend_type = 'startup' AS is_replay, wait_event_type IS NOT DISTINCT FROM 'Lock' AS waits,
@@ -40,7 +40,7 @@ SELECT relation, (SELECT pg_get_userbyid(usesysid) = %s FROM pg_stat_get_activit
 WHERE relation = ANY(%s::oid[]) AND NOT granted AND mode = 'AccessExclusiveLock'"""
 
 
-class Queue(NamedTuple):
+class LockQueue(NamedTuple):
     """Clients that wait for one table, on a ``replica`` or on the primary. The first has ``waited`` longest."""
 
     replica: str
@@ -48,17 +48,17 @@ class Queue(NamedTuple):
     waited: float
 
 
-class Replica:
+class ReplicaWatcher:
     """Watches one replica in a thread, so that a silent one never delays the guard."""
 
     def __init__(self, name: str, server: Mapping[str, str], user: str, max_wait: float, notes: list[str]) -> None:
         self._name, self._server, self._user, self._max_wait, self._notes = name, server, user, max_wait, notes
         self._since: dict[str, float] = {}
-        self._ended: list[int] = []
+        self._signalled_pids: list[int] = []
         self.is_gone, self.was_tried = threading.Event(), False
         self.readers: dict[int, str] = {}
         """Relation → a long transaction that has read it."""
-        self.late: dict[int, Queue] = {}
+        self.late: dict[int, LockQueue] = {}
         """Relation → readers that have waited too long for a lock that the replay holds."""
         threading.Thread(target=self._watch, name=name, daemon=True).start()
 
@@ -68,14 +68,14 @@ class Replica:
                 keywords = {"connect_timeout": 3, "tcp_user_timeout": 3000}
                 with contextlib.closing(connect(self._server, self._user, **keywords)) as connection:
                     while not self.is_gone.wait(interval_for(self._max_wait)):
-                        self._look(connection)
+                        self._check(connection)
                         self.was_tried = True
             except psycopg.Error as error:
                 self.readers, self.late, self.was_tried = {}, {}, True
                 self._note(f"readers on {self._name} are not protected: {str(error).splitlines()[0]}")
-                self.is_gone.wait(RECONNECT)
+                self.is_gone.wait(RECONNECT_AFTER)
 
-    def _look(self, connection: Connection) -> None:
+    def _check(self, connection: Connection) -> None:
         now, readers, replayed = time.monotonic(), {}, set()
         queued: dict[int, list[str]] = defaultdict(list)
         for pid, transaction, relation, granted, is_replay, waits, client in connection.execute(
@@ -90,15 +90,15 @@ class Replica:
         first_seen = now - interval_for(self._max_wait)
         self._since = {one: self._since.get(one, first_seen) for waiting in queued.values() for one in waiting}
         queues = {
-            relation: Queue(self._name, len(waiting), now - min(self._since[one] for one in waiting))
+            relation: LockQueue(self._name, len(waiting), now - min(self._since[one] for one in waiting))
             for relation, waiting in queued.items()
         }
         self.readers = readers
         self.late = {relation: queue for relation, queue in queues.items() if queue.waited >= self._max_wait / 2}
         # While the replay waits for one lock, it also keeps the others.
         for relation in replayed if self.late else ():
-            for pid, _ in connection.execute(_END_HOLDERS, [self._ended, relation]).fetchall():
-                self._ended.append(pid)
+            for pid, _ in connection.execute(_END_HOLDERS, [self._signalled_pids, relation]).fetchall():
+                self._signalled_pids.append(pid)
                 self._note(f"ended a query on {self._name} (pid {pid}): readers waited behind it for a replayed lock")
         if any(queue.waited > self._max_wait for queue in self.late.values()):
             self._note(f"readers on {self._name} waited longer than the limit, because its replay was late")
@@ -108,15 +108,15 @@ class Replica:
             self._notes.append(sentence)
 
 
-class Replicas:
+class ReplicaGuard:
     """All replicas, and the transaction on the primary that mirrors their long queries."""
 
     def __init__(self, primary: Mapping[str, str], user: str, max_wait: float, notes: list[str]) -> None:
         self._primary, self._user, self._max_wait, self._notes = primary, user, max_wait, notes
         self._connection = connect(primary, user, prepare_threshold=None)
-        self._replicas: dict[tuple[str, str], Replica] = {}
+        self._replicas: dict[tuple[str, str], ReplicaWatcher] = {}
         self._held: set[int] = set()
-        self._spared: set[int] = set()
+        self._unmirrored: set[int] = set()
         """Relations that are not mirrored: they cannot be, or another client would wait for the mirror."""
         self._wanted: set[int] = set()
         """Mirrored relations that the migration waits for."""
@@ -127,14 +127,14 @@ class Replicas:
         """Watch exactly these replicas. An address is a host, and may end with a space and a port."""
         for key in self._replicas.keys() - addresses.items():
             self._replicas[key].is_gone.set()
-        self._replicas = {key: self._replicas.get(key) or self._watched(*key) for key in addresses.items()}
+        self._replicas = {key: self._replicas.get(key) or self._start_watcher(*key) for key in addresses.items()}
 
     def close(self) -> None:
         self.follow({})
         self._connection.close()
 
     @property
-    def late(self) -> dict[int, Queue]:
+    def late(self) -> dict[int, LockQueue]:
         return {relation: queue for one in self._replicas.values() for relation, queue in one.late.items()}
 
     @property
@@ -155,14 +155,14 @@ class Replicas:
         """Hold the locks of the replicas' long queries. They can only be released together."""
         wanted = primary.execute(_WANTED, [self._user, list(self._held)]).fetchall() if self._held else []
         self._wanted = {relation for relation, is_own in wanted if is_own}
-        self._spared |= {relation for relation, is_own in wanted if not is_own}
-        needed = self._readers.keys() - self._spared
-        if self._held & self._spared or (self._held - needed and not self._wanted & needed):
+        self._unmirrored |= {relation for relation, is_own in wanted if not is_own}
+        needed = self._readers.keys() - self._unmirrored
+        if self._held & self._unmirrored or (self._held - needed and not self._wanted & needed):
             self._connection.execute("ROLLBACK")
             self._held = set()
         if new := needed - self._held:
             names = dict(primary.execute(_NAMES, [list(new)]).fetchall())
-            self._spared |= new - names.keys()
+            self._unmirrored |= new - names.keys()
             for relation, name in names.items():
                 self._lock(relation, name)
 
@@ -178,10 +178,10 @@ class Replicas:
     def _readers(self) -> dict[int, str]:
         return {relation: text for one in self._replicas.values() for relation, text in one.readers.items()}
 
-    def _watched(self, name: str, address: str) -> Replica:
+    def _start_watcher(self, name: str, address: str) -> ReplicaWatcher:
         host, _, port = address.partition(" ")
         server = {**self._primary, "host": host, "port": port or self._primary["port"]}
-        return Replica(name, server, self._user, self._max_wait, self._notes)
+        return ReplicaWatcher(name, server, self._user, self._max_wait, self._notes)
 
 
 def interval_for(max_wait: float) -> float:

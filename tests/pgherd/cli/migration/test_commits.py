@@ -369,7 +369,7 @@ async def test_a_real_tool_is_retried_after_it_has_created_its_history(database,
     command = TOOLS[name](tmp_path, second=True)
     async with attempt_on(database) as attempt:
         tunnel = Tunnel(None, None, Login("postgres", SUPERUSER_PASSWORD.reveal(), "postgres"), "postgres")
-        tunnel.port, tunnel.is_plain = attempt.keywords["port"], True
+        tunnel.port, tunnel.allows_plaintext = attempt.keywords["port"], True
         first = await asyncio.create_subprocess_exec(*command, env=os.environ | tunnel.variables)
         await until(lambda: application.execute(f"SELECT pg_cancel_backend(pid) {WAITING}").rowcount)
         assert (await first.wait(), attempt.ledger.danger) == (1, "")

@@ -205,11 +205,11 @@ async def test_a_file_does_not_repeat_a_statement_that_was_cancelled_after_its_c
 
 async def test_nothing_is_retried_in_a_database_with_dblink(direct, tmp_path):
     await try_login(direct)
-    assert not direct.doubt
+    assert not direct.lasting_danger
     creation = script(tmp_path, "CREATE EXTENSION dblink")
     assert await creation.run(direct) == 0
     await try_login(direct)
-    assert direct.doubt == creation.danger(direct) == "dblink may have committed in another session"
+    assert direct.lasting_danger == creation.danger(direct) == "dblink may have committed in another session"
 
 
 async def test_a_missing_commit_fails(direct, tmp_path):

@@ -8,9 +8,9 @@ import psycopg
 import pytest
 
 from pgherd_instance.jobs.migration import login
-from pgherd_instance.jobs.migration.conversations import Guarding
+from pgherd_instance.jobs.migration.conversations import GuardedLogin
 from pgherd_instance.system.errors import InstanceError
-from pgjobs.migration import Terms, role_of
+from pgjobs.migration import MigrationSettings, role_of
 from tests.pgherd_instance.jobs.migration.databases import in_background, server_of
 from tests.support.host.addresses import free_port
 from tests.support.host.polling import eventually
@@ -21,8 +21,10 @@ ALTER, READ, FOREVER = "ALTER TABLE orders ADD x int", "SELECT count(*) FROM ord
 IGNORES_CANCELS = "BEGIN PERFORM pg_sleep(9); EXCEPTION WHEN query_canceled THEN END"
 
 
-def guarded(shop, **terms):
-    return Guarding(server_of(shop), USER, Terms(**{"database": "shop", "max_wait": 0.2, **terms}), shop.stack)
+def guarded(shop, **settings):
+    return GuardedLogin(
+        server_of(shop), USER, MigrationSettings(**{"database": "shop", "max_wait": 0.2, **settings}), shop.stack
+    )
 
 
 def tool(shop):
@@ -42,7 +44,7 @@ def report(shop, **where):
 
 def settled(guarding):
     guarding.settle()
-    return eventually(lambda: not (standing := guarding.standing()).is_settling and standing, "it has settled")
+    return eventually(lambda: not (status := guarding.status()).is_settling and status, "it has settled")
 
 
 def test_a_queued_statement_is_cancelled_and_its_blocker_awaited(shop):
@@ -51,11 +53,11 @@ def test_a_queued_statement_is_cancelled_and_its_blocker_awaited(shop):
     until(shop, "tool", "wait_event_type = 'Lock'")
     assert shop.sql(READ) == 200
     assert isinstance(migration.result(PATIENCE), psycopg.errors.QueryCanceled)
-    (stall,) = guarding.standing().stalls
+    (stall,) = guarding.status().stalls
     assert (stall.statement, stall.table, stall.clients) == ("ALTER TABLE orders ADD x text DEFAULT $1", "orders", 1)
-    assert stall.blocker == guarding.standing().obstacle == f"a transaction of report (pid {blocker.info.backend_pid})"
+    assert stall.blocker == guarding.status().obstacle == f"a transaction of report (pid {blocker.info.backend_pid})"
     blocker.execute("COMMIT")
-    eventually(lambda: not guarding.standing().obstacle, "the way is free")
+    eventually(lambda: not guarding.status().obstacle, "the way is free")
 
 
 @pytest.mark.parametrize(
@@ -78,7 +80,7 @@ def test_a_held_lock_is_released(shop, statements, client):
         f"state <> 'active' AND query = '{ALTER}'" if statements[-1] == ALTER else "wait_event = 'PgSleep'",
     )
     shop.sql(client)
-    (stall,) = guarding.standing().stalls
+    (stall,) = guarding.status().stalls
     assert (stall.blocker, stall.is_idle) == ("", statements[-1] == ALTER)
     assert shop.sql("SELECT count(*) FROM pg_attribute WHERE attname = 'x'") == 0
 
@@ -91,7 +93,7 @@ def test_waits_that_the_migration_does_not_cause_are_left_alone(shop):
         with pytest.raises(psycopg.errors.LockNotAvailable):
             shop.sql("SET lock_timeout = '600ms'", statement)
     migration.execute("COMMIT")
-    assert not guarding.standing().stalls
+    assert not guarding.status().stalls
 
 
 def test_a_concurrent_build_waits_for_a_report_while_clients_work(shop):
@@ -100,13 +102,13 @@ def test_a_concurrent_build_waits_for_a_report_while_clients_work(shop):
     until(shop, "tool", "wait_event = 'virtualxid' AND query_start < now() - interval '0.5 s'")
     shop.sql("UPDATE orders SET n = 1 WHERE id = 1")
     blocker.execute("COMMIT")
-    assert (migration.result(PATIENCE), guarding.standing().stalls) == (None, ())
+    assert (migration.result(PATIENCE), guarding.status().stalls) == (None, ())
 
 
 def test_a_wait_without_clients_ends_at_the_timeout(shop):
     guarding, _ = guarded(shop, timeout=0.3), report(shop)
     assert isinstance(in_background(tool(shop), ALTER).result(PATIENCE), psycopg.errors.QueryCanceled)
-    assert "time ran out while the migration waited for a transaction of report" in str(guarding.standing().stalls[0])
+    assert "time ran out while the migration waited for a transaction of report" in str(guarding.status().stalls[0])
 
 
 def test_only_the_invalid_indexes_of_the_migration_are_dropped(shop):
@@ -121,7 +123,7 @@ def test_only_the_invalid_indexes_of_the_migration_are_dropped(shop):
 def test_the_tool_acts_as_the_owner_and_leaves_no_role(shop):
     shop.sql("GRANT CREATE ON SCHEMA app TO PUBLIC")
     with contextlib.ExitStack() as stack:
-        Guarding(server_of(shop), USER, Terms(database="shop"), stack)
+        GuardedLogin(server_of(shop), USER, MigrationSettings(database="shop"), stack)
         session = tool(shop)
         assert session.execute("SHOW search_path").fetchone() == ('app, "with, comma"',)
         session.execute("CREATE TABLE first (); SET ROLE NONE; CREATE TABLE second ()")
@@ -148,7 +150,7 @@ def test_a_guard_that_loses_its_connection_ends_the_migration(shop):
     shop.sql(f"SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity WHERE {own}", user="postgres")
     assert isinstance(migration.result(PATIENCE), psycopg.OperationalError)
     with pytest.raises(InstanceError, match="the guard has stopped"):
-        eventually(lambda: guarding.standing() is None, "it fails")
+        eventually(lambda: guarding.status() is None, "it fails")
 
 
 @pytest.fixture(scope="module")
@@ -178,7 +180,7 @@ def replayed(shop, replica):
 def guarded_with(shop, replica):
     guarding = guarded(shop)
     guarding.replicas.follow({"second": f"{shop.folder} {replica['port']}"})
-    eventually(lambda: not guarding.standing().obstacle, "the replica is watched")
+    eventually(lambda: not guarding.status().obstacle, "the replica is watched")
     return guarding
 
 
@@ -197,9 +199,9 @@ def test_a_migration_waits_for_a_report_on_a_replica_only_if_it_needs_its_table(
     until(shop, "tool", "wait_event_type = 'Lock'")
     assert shop.sql(READ, **replica) == shop.sql(READ) == 200
     assert isinstance(migration.result(PATIENCE), psycopg.errors.QueryCanceled)
-    assert guarding.standing().obstacle == f"a transaction of report on second (pid {blocker.info.backend_pid})"
+    assert guarding.status().obstacle == f"a transaction of report on second (pid {blocker.info.backend_pid})"
     blocker.execute("COMMIT")
-    eventually(lambda: not guarding.standing().obstacle, "the way is free")
+    eventually(lambda: not guarding.status().obstacle, "the way is free")
     tool(shop).execute(ALTER)
 
 
@@ -210,7 +212,7 @@ def test_a_lock_that_only_readers_of_a_replica_wait_for_is_released(shop, replic
     eventually(lambda: shop.sql("SELECT pg_switch_wal()", user="postgres") and shop.sql(locked, **replica), "the lock")
     assert shop.sql(READ, **replica) == 200
     assert isinstance(migration.result(PATIENCE), psycopg.Error)
-    assert [(stall.replica, stall.table) for stall in guarding.standing().stalls] == [("second", "orders")]
+    assert [(stall.replica, stall.table) for stall in guarding.status().stalls] == [("second", "orders")]
 
 
 def test_the_mirror_gives_way_to_other_clients_and_a_query_that_escapes_it_is_ended(shop, replica):
@@ -220,11 +222,11 @@ def test_the_mirror_gives_way_to_other_clients_and_a_query_that_escapes_it_is_en
     until(shop, "", "backend_type = 'startup' AND wait_event_type = 'Lock'", **replica)
     assert shop.sql(READ, **replica) == 200
     ended = f"ended a query on second (pid {blocker.info.backend_pid})"
-    eventually(lambda: any(ended in note for note in guarding.standing().notes), "the guard says so")
+    eventually(lambda: any(ended in note for note in guarding.status().notes), "the guard says so")
 
 
 def test_a_replica_that_cannot_be_watched_is_reported(shop):
     guarding = guarded(shop)
     guarding.replicas.follow({"second": f"{shop.folder} 1"})
-    (note,) = eventually(lambda: guarding.standing().notes, "the guard says so")
+    (note,) = eventually(lambda: guarding.status().notes, "the guard says so")
     assert note.startswith("readers on second are not protected: ")

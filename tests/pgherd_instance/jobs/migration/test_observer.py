@@ -11,9 +11,9 @@ import pytest
 from pgdiagnosis.migration.advice import COMMIT_SOONER
 from pgdiagnosis.migration.findings import Verdict, findings
 from pgdiagnosis.migration.measurements import Measurements, Record
-from pgherd_instance.jobs.migration.conversations import Observing
+from pgherd_instance.jobs.migration.conversations import ObservedLogin
 from pgjobs import Request
-from pgjobs.migration import READ, STOP, Terms, role_of
+from pgjobs.migration import READ, STOP, MigrationSettings, role_of
 from tests.pgherd_instance.jobs.migration.databases import server_of
 
 pytestmark = [pytest.mark.system, pytest.mark.xdist_group("migration-observer")]
@@ -78,7 +78,7 @@ def rehearsed(shop, max_wait, *messages):
         return msgspec.json.decode(msgspec.json.encode(observing.answer(Request(kind=kind))), type=form)
 
     with contextlib.ExitStack() as stack:
-        observing = Observing(server_of(shop), USER, Terms(database="shop"), stack)
+        observing = ObservedLogin(server_of(shop), USER, MigrationSettings(database="shop"), stack)
         with shop.connect("tool", user=USER) as session:
             for message in messages:
                 with contextlib.suppress(psycopg.Error):

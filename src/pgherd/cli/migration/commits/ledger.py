@@ -79,7 +79,7 @@ class Ledger:
     def __init__(self, previous: Ledger | None = None) -> None:
         self.numbers = itertools.count(1)
         self.unrecorded: dict[ToolSession, Change] = {}
-        self.doubt = ""
+        self.lasting_danger = ""
         """A reason against a retry that no record removes."""
         self.is_stopped = False
         """True after a cancellation. A later record, such as that of the failure, finishes no migration."""
@@ -97,7 +97,7 @@ class Ledger:
 
     def admit(self, command: Command) -> None:
         """Check a statement before it is sent. Raises Repetition."""
-        self.doubt = self.doubt or other_sessions.danger_in(command.text)
+        self.lasting_danger = self.lasting_danger or other_sessions.danger_in(command.text)
         if self._forbidden and not self.has_advanced and _shape(command.text) in self._forbidden:
             self.repetition = self.repetition or _shape(command.text)
         if self.repetition:
@@ -111,7 +111,7 @@ class Ledger:
     @property
     def danger(self) -> str:
         """The reason why another run could change something twice, or ''."""
-        return str(next(iter(self.unrecorded.values()), self.doubt))
+        return str(next(iter(self.unrecorded.values()), self.lasting_danger))
 
     def danger_for(self, argv: Sequence[str]) -> str:
         """Like :attr:`danger`, but also if another run of this command could pass its target."""
@@ -149,7 +149,7 @@ class ToolSession:
         elif tag == "ROLLBACK":
             self._roll_back(command)
         elif tag == "PREPARE TRANSACTION":
-            self._ledger.doubt = "the tool has prepared a transaction, which any session can commit"
+            self._ledger.lasting_danger = "the tool has prepared a transaction, which any session can commit"
             self._transaction = Transaction()
         elif tag in ("BEGIN", "START TRANSACTION"):
             self._transaction.is_block = True

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-LONGEST = 2**20
+MAX_BUFFERED = 2**20
 """Bytes of a message that are buffered. A longer one is passed on in pieces."""
 _HEADER = 5
 
@@ -46,9 +46,9 @@ class Splitter:
                 yield Piece("", rest, is_whole=False)
                 continue
             length = max(_HEADER, 1 + int.from_bytes(self._buffer[1:_HEADER]))
-            if len(self._buffer) < min(length, LONGEST):
+            if len(self._buffer) < min(length, MAX_BUFFERED):
                 return
-            raw = self._take(min(length, LONGEST))
+            raw = self._take(min(length, MAX_BUFFERED))
             self._unread = length - len(raw)
             yield Piece(chr(raw[0]), raw, is_whole=not self._unread)
 

@@ -96,7 +96,7 @@ class Relay:
 
     def _stop_following(self, reason: str) -> None:
         self._is_following = False
-        self._ledger.doubt = f"the tool {reason}, so pgherd cannot see what it has committed"
+        self._ledger.lasting_danger = f"the tool {reason}, so pgherd cannot see what it has committed"
 
     def _request(self, piece: Piece) -> bytes:
         self._is_skipping &= piece.kind != SYNC
