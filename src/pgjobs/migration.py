@@ -1,7 +1,7 @@
 """The conversations of ``pgherd migrate`` and ``pgherd rehearse`` with a primary's pod.
 
-The first request has :class:`MigrationSettings`, and its answer is a :class:`Login` for the user's tool. That role tells the tool's
-sessions from all others, whatever driver they use.
+The first request has :class:`MigrationSettings`, and its answer is a :class:`Login` for the user's tool. That role
+distinguishes the tool's sessions from all others, whatever driver they use.
 """
 
 from __future__ import annotations
@@ -11,7 +11,10 @@ import hashlib
 from msgspec import Struct, structs
 
 POLL, SETTLE, FINISH = "look", "settle", "finish"
-"""Requests to a guard, which answers with its :class:`GuardStatus`. ``settle`` ends an attempt, and cleans up after it."""
+"""Requests to a guard. Each has :class:`GuardArguments`, and its answer is a :class:`GuardStatus`.
+
+``settle`` ends an attempt, and cleans up after it. ``finish`` ends the migration.
+"""
 STOP, READ = "stop", "read"
 """Requests to an observer. ``stop`` returns its measurements, and ``read`` the next records of the log."""
 ROLE_PREFIX = "pgherd_migration_"
@@ -20,13 +23,15 @@ PROBE = "pgherd_writes"
 
 
 class MigrationSettings(Struct, frozen=True, kw_only=True):
-    """What the tool may do. An empty ``role`` means the database's owner. Times are in seconds."""
+    """The database, role and time limits of a migration."""
 
     database: str
     role: str = ""
+    """The role that the tool acts as. The default is the database's owner."""
     max_wait: float = 1.0
+    """Seconds for which a client may wait for the migration."""
     timeout: float = 600.0
-    """How long one statement may wait for a lock while no client waits behind it."""
+    """Seconds for which one statement may wait for a lock while no client waits behind it."""
 
 
 class Login(Struct, frozen=True):
@@ -62,20 +67,44 @@ class Stall(Struct, frozen=True, kw_only=True):
             structs.force_setattr(self, "statement", statement.rstrip("; ") or "a query")
 
     def __str__(self) -> str:
-        doing = f"waited for {self.blocker}" if self.blocker else "held its lock"
-        doing = "left its transaction idle after this statement" if self.is_idle else doing
-        who = f"{self.clients} client{'' if self.clients == 1 else 's'}{self.replica and ' of '}{self.replica}"
-        effect = f"{who} waited {self.waited:.2f} s for {self.table or 'its rows'}" if self.clients else "time ran out"
+        if self.is_idle:
+            doing = "left its transaction idle after this statement"
+        elif self.blocker:
+            doing = f"waited for {self.blocker}"
+        else:
+            doing = "held its lock"
+        clients = "1 client" if self.clients == 1 else f"{self.clients} clients"
+        if self.replica:
+            clients += f" of {self.replica}"
+        wait = f"{clients} waited {self.waited:.2f} s for {self.table or 'its rows'}"
+        effect = wait if self.clients else "time ran out"
         return f"cancelled: {effect} while the migration {doing}: {self.statement}"
 
 
+class GuardArguments(Struct, frozen=True, kw_only=True):
+    """The state of the command line, which it sends with each request to the guard."""
+
+    message: str
+    """The progress or the outcome, for the operation's status."""
+    replicas: dict[str, str] | None = None
+    """The addresses of the replicas to protect, by name. None keeps the current ones."""
+    succeeded: bool = False
+    """The outcome. Only ``finish`` reads it."""
+
+
 class GuardStatus(Struct, frozen=True, kw_only=True):
-    """All ``stalls`` and ``notes`` so far. While there is an ``obstacle``, no attempt should begin."""
+    """The guard's answer, with all ``stalls`` and ``notes`` so far. No attempt should begin during an ``obstacle``."""
 
     stalls: tuple[Stall, ...] = ()
     notes: tuple[str, ...] = ()
     obstacle: str = ""
     is_settling: bool = False
+
+
+class MigrationResult(Struct, frozen=True, kw_only=True):
+    """The result in the guard's reports to the operator: a sentence for each cancelled statement."""
+
+    stalls: list[str] = []
 
 
 def role_of(job: str) -> str:

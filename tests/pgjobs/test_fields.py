@@ -7,12 +7,15 @@ import pytest
 
 from pgjobs import RESTORE, InvalidArguments, Phase, Report, Request
 from pgjobs.cutover import CutoverResult, NameDataArguments, RestoreArguments, UpgradeArguments
+from pgjobs.migration import GuardArguments, MigrationSettings
 from pgjobs.queries import ArchiveArguments, LogArguments, SamplesArguments
 
 RELEASED = [
     (UpgradeArguments, {"version": "18", "members": 2, "logical": True, "rollback": False}),
     (RestoreArguments, {"time": "latest", "version": "18", "members": 2, "backup": "base_1", "no_server": True}),
     (NameDataArguments, {"identifier": "7"}),
+    (MigrationSettings, {"database": "shop", "role": "", "max_wait": 1.0, "timeout": 600.0}),
+    (GuardArguments, {"message": "failed", "replicas": {}, "succeeded": False}),
     (LogArguments, {"lines": 200}),
     (ArchiveArguments, {"deleted": True}),
     # Released pods decide by which keys are present.

@@ -14,13 +14,17 @@ import struct
 import sys
 from pathlib import Path
 
-NEW_USER, NEW_NETWORK = 0x10000000, 0x40000000
-SET_INTERFACE_FLAGS, UP = 0x8914, 1
+NEW_USER = 0x10000000
+NEW_NETWORK = 0x40000000
+SET_INTERFACE_FLAGS = 0x8914
+UP = 1
 
 
 def isolate() -> None:
-    """Without privileges, a user namespace is needed too. The user keeps the same IDs in it."""
-    user, group, library = os.getuid(), os.getgid(), ctypes.CDLL(None, use_errno=True)
+    """Enter a new network namespace. Without privileges, also enter a user namespace with the same IDs."""
+    user = os.getuid()
+    group = os.getgid()
+    library = ctypes.CDLL(None, use_errno=True)
     if library.unshare(NEW_NETWORK):
         if library.unshare(NEW_USER | NEW_NETWORK):
             raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))

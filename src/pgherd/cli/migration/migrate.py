@@ -8,7 +8,6 @@ import math
 from collections.abc import Awaitable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
 import msgspec
 
@@ -39,10 +38,12 @@ from pgherd.kube.resources import PODS, POSTGRES_OPERATIONS
 from pgherd.plan.operations.migrate import GUARD
 from pgherd.plan.operations.pod_job import job_id
 from pgjobs import MIGRATE, Request
-from pgjobs.migration import FINISH, POLL, SETTLE, GuardStatus, MigrationSettings
+from pgjobs.migration import FINISH, POLL, SETTLE, GuardArguments, GuardStatus, MigrationSettings
 
-GUARD_INTERVAL, CLUSTER_INTERVAL = 0.25, 3.0
-"""Seconds between two questions to the guard, and to the API server."""
+GUARD_INTERVAL = 0.25
+"""Seconds between two requests to the guard."""
+CLUSTER_INTERVAL = 3.0
+"""Seconds between two readings of the members and the operation."""
 RECORDED_WITHIN = 20.0
 INTERRUPTED = "interrupted; the open transaction is rolled back, and earlier ones stay committed"
 SHELL_CANNOT_START = (126, 127)
@@ -51,7 +52,7 @@ NOT_STARTED = "the command could not be started. To fix: check its name, and tha
 
 @dataclass(frozen=True)
 class MigrateOptions:
-    """``retry`` is None unless the user has decided. ``before_retry`` is a shell command."""
+    """The command's options. ``retry`` is None unless the user has decided. ``before_retry`` is a shell command."""
 
     settings: MigrationSettings
     retry: bool | None = None
@@ -99,26 +100,32 @@ async def serve(invocation: Invocation, name: str, options: MigrateOptions, fold
 
 
 async def _await_start(session: Session, operation: PostgresOperation) -> PostgresOperation:
-    loop, last_message = asyncio.get_running_loop(), ""
+    """Return the operation once the operator lets the guard start. Raises PgherdError if it does not."""
+    loop = asyncio.get_running_loop()
+    last_message = ""
     began = loop.time()
     async for current in requests.progress(session, operation):
         if current.is_running and current.step(GUARD):
             return current
-        waited, message = loop.time() - began, current.status.message
+        waited = loop.time() - began
+        message = current.status.message
         if not current.status.phase and waited > TAKEN_UP_WITHIN:
             message = "no operator has picked it up yet. To fix: pgherd doctor"
         if current.is_finished or waited > (operation.spec.starting_deadline_seconds or 0) + CLUSTER_INTERVAL:
             raise PgherdError(f"the migration did not begin: {message}")
         if message != last_message:
-            output.note(f"  {(last_message := message)}")
+            output.note(f"  {message}")
+            last_message = message
         await asyncio.sleep(GUARD_INTERVAL)
     raise AssertionError("a finished operation raises an error")
 
 
 async def _run_guarded(session: Session, operation: PostgresOperation, options: MigrateOptions, tool: Tool) -> Outcome:
+    """Start the guard, run the attempts, and tell the guard their outcome."""
     begun = operation.step(GUARD)
     assert begun is not None
-    pod, first = PODS.at(session.namespace, begun.before["member"]), Request(kind=MIGRATE, id=job_id(operation))
+    pod = PODS.at(session.namespace, begun.before["member"])
+    first = Request(kind=MIGRATE, id=job_id(operation))
     async with (
         conversation(session.kube, pod) as guard,
         open_tunnel(session, pod, guard, first, options.settings) as tunnel,
@@ -127,7 +134,7 @@ async def _run_guarded(session: Session, operation: PostgresOperation, options: 
         await run.read_cluster()
         following = asyncio.create_task(run.follow_cluster())
         try:
-            outcome = await run.attempts(tool)
+            outcome = await run.repeat(tool)
         except (JobError, Unreachable) as error:
             fix = f"see pgherd status {operation.spec.cluster}, check what was committed, and run it again"
             raise PgherdError(f"the migration was stopped, because its guard is gone: {error}. To fix: {fix}") from None
@@ -139,7 +146,7 @@ async def _run_guarded(session: Session, operation: PostgresOperation, options: 
         finally:
             following.cancel()
         with contextlib.suppress(JobError, Unreachable):  # the operator cleans up then
-            await run.ask(FINISH, message=outcome.message, succeeded=not outcome.status)
+            await run.finish(outcome)
         return outcome
 
 
@@ -154,54 +161,54 @@ class _GuardedRun:
         tunnel: Tunnel,
         options: MigrateOptions,
     ) -> None:
-        self._session, self._operation, self._guard = session, operation, guard
-        self._tunnel, self._options, self._guard_status = tunnel, options, GuardStatus()
+        self._session = session
+        self._operation = operation
+        self._guard = guard
+        self._tunnel = tunnel
+        self._options = options
+        self._guard_status = GuardStatus()
         self._replicas: dict[str, str] = {}
         self._stop_reason = ""
         self._message = f"migrating the database {options.settings.database}"
         self._clock = asyncio.get_running_loop().time
         self._deadline = self._clock() + options.settings.timeout
 
-    async def attempts(self, tool: Tool) -> Outcome:
-        options, attempts, has_input = self._options, list[Attempt](), tool.has_input()
+    async def repeat(self, tool: Tool) -> Outcome:
+        """Run the tool until it succeeds, or until another attempt would be unsafe or useless."""
+        options = self._options
+        has_input = tool.has_input()
         retry = True if options.before_retry and options.retry is None else options.retry
+        attempts: list[Attempt] = []
         while True:
-            if obstacle := await self._wait_until_clear(
-                pause_after(len(attempts), options.settings.max_wait) * bool(attempts)
-            ):
+            pause = pause_after(len(attempts), options.settings.max_wait) if attempts else 0
+            if obstacle := await self._wait_until_clear(pause):
                 return gave_up_waiting(obstacle)
-            known, self._message = len(self._guard_status.stalls), f"attempt {len(attempts) + 1} is running"
-            if (
-                attempts
-                and options.before_retry
-                and await self._run_while_guarded(tool.run_shell(options.before_retry, self._tunnel))
-            ):
-                return Outcome(1, "the command of --before-retry has failed")
-            ledger = self._tunnel.ledger = Ledger(self._tunnel.ledger) if retry is None else None
-            status = await self._run_while_guarded(tool.run(self._tunnel))
-            await self._settle()
-            await self._tunnel.disconnect()
+            earlier_stalls = len(self._guard_status.stalls)
+            self._message = f"attempt {len(attempts) + 1} is running"
+            if attempts and options.before_retry:
+                status = await self._run_while_guarded(tool.run_shell(options.before_retry, self._tunnel))
+                if status:
+                    return Outcome(1, "the command of --before-retry has failed")
+            # The commits matter only if the user has left the decision to pgherd.
+            ledger = Ledger(previous=self._tunnel.ledger) if retry is None else None
+            status = await self._attempt(tool, ledger)
             if not self._tunnel.connections:
                 return Outcome(status or 1, NOT_STARTED if status in SHELL_CANNOT_START else NEVER_CONNECTED)
             if ledger and ledger.repetition:
                 return stopped_repetition(ledger.repetition)
-            danger = danger_of(
-                tool.danger(self._tunnel) or self._tunnel.lasting_danger, retry=retry, has_input=has_input
-            )
-            attempts.append(Attempt(status, self._guard_status.stalls[known:], danger))
+            committed = tool.danger(self._tunnel) or self._tunnel.lasting_danger
+            danger = danger_of(committed, retry=retry, has_input=has_input)
+            attempts.append(Attempt(status, self._guard_status.stalls[earlier_stalls:], danger))
             if outcome := outcome_of(attempts, is_late=self._clock() > self._deadline):
                 return outcome
 
-    async def ask(self, kind: str = POLL, **arguments: Any) -> None:
-        """Print what is new."""
-        request = Request(kind=kind, arguments={"message": self._message, "replicas": self._replicas, **arguments})
-        before, self._guard_status = self._guard_status, msgspec.convert(await self._guard.ask(request), GuardStatus)
-        for news in (*self._guard_status.stalls[len(before.stalls) :], *self._guard_status.notes[len(before.notes) :]):
-            output.note(f"pgherd: {news}", style="yellow")
-        if self._stop_reason and kind != FINISH:
-            raise PgherdError(f"the migration was stopped, because {self._stop_reason}")
+    async def finish(self, outcome: Outcome) -> None:
+        """Let the guard clean up, and report the outcome to the operator."""
+        self._message = outcome.message
+        await self._ask(FINISH, succeeded=outcome.status == 0)
 
     async def read_cluster(self) -> None:
+        """Read which replicas need protection, and whether the operation still runs."""
         members = await read_members(self._session, self._operation.spec.cluster, ask_patroni=False)
         self._replicas = {
             row.name: row.address for row in members.rows if row.address and row.healthy and not row.leads
@@ -218,27 +225,49 @@ class _GuardedRun:
             with contextlib.suppress(Unreachable, Overloaded):
                 await self.read_cluster()
 
+    async def _attempt(self, tool: Tool, ledger: Ledger | None) -> int:
+        """Run the tool once, clean up after it, and return its exit status."""
+        self._tunnel.ledger = ledger
+        status = await self._run_while_guarded(tool.run(self._tunnel))
+        await self._settle()
+        await self._tunnel.disconnect()
+        return status
+
+    async def _ask(self, kind: str = POLL, *, succeeded: bool = False) -> None:
+        """Send a request to the guard, and print its new findings. Raises PgherdError if the migration must stop."""
+        arguments = GuardArguments(message=self._message, replicas=self._replicas, succeeded=succeeded)
+        answer = await self._guard.ask(Request.of(kind, arguments))
+        status = msgspec.convert(answer, GuardStatus)
+        new_stalls = status.stalls[len(self._guard_status.stalls) :]
+        new_notes = status.notes[len(self._guard_status.notes) :]
+        self._guard_status = status
+        for finding in (*new_stalls, *new_notes):
+            output.note(f"pgherd: {finding}", style="yellow")
+        if self._stop_reason and kind != FINISH:
+            raise PgherdError(f"the migration was stopped, because {self._stop_reason}")
+
     async def _run_while_guarded(self, work: Awaitable[int]) -> int:
-        """The work is cancelled if the guard fails."""
+        """Return the exit status of the work. Cancel it if the guard fails."""
         task = asyncio.ensure_future(work)
         try:
             while not (await asyncio.wait([task], timeout=GUARD_INTERVAL))[0]:
-                await self.ask()
+                await self._ask()
             return task.result()
         finally:
             task.cancel()
             await asyncio.wait([task])
 
     async def _settle(self) -> None:
-        await self.ask(SETTLE)
+        """Wait until the guard has ended the tool's sessions, and dropped its invalid indexes."""
+        await self._ask(SETTLE)
         while self._guard_status.is_settling:
             await asyncio.sleep(GUARD_INTERVAL / 5)
-            await self.ask()
+            await self._ask()
 
     async def _wait_until_clear(self, pause: float) -> str:
-        """Return the obstacle if it outlasts the deadline."""
+        """Wait for the pause, and until the guard sees no obstacle. Return an obstacle that outlasts the deadline."""
         earliest = self._clock() + pause
-        await self.ask()
+        await self._ask()
         while (obstacle := self._guard_status.obstacle) or self._clock() < earliest:
             if obstacle and pause and self._clock() > self._deadline:
                 return obstacle
@@ -246,5 +275,5 @@ class _GuardedRun:
                 output.note(f"pgherd: {message}")
                 self._message = message
             await asyncio.sleep(GUARD_INTERVAL)
-            await self.ask()
+            await self._ask()
         return ""

@@ -43,7 +43,9 @@ class Neighbour:
     """A container that waits for orders."""
 
     def __init__(self, orders: int, statuses: asyncio.StreamReader, argv: Sequence[str], *, has_input: bool) -> None:
-        self._orders, self._statuses, self._has_input = orders, statuses, has_input
+        self._orders = orders
+        self._statuses = statuses
+        self._has_input = has_input
         self._argv = argv
 
     async def run(self, tunnel: Tunnel) -> int:
@@ -76,7 +78,8 @@ class Neighbours:
     """The containers that wait for their turn."""
 
     def __init__(self, folder: Path, turns: int) -> None:
-        self._folder, self._turns = folder, turns
+        self._folder = folder
+        self._turns = turns
 
     @contextlib.asynccontextmanager
     async def next(self) -> AsyncIterator[Neighbour]:
@@ -127,7 +130,7 @@ def _folder_errors(folder: Path) -> Iterator[None]:
 
 
 def _create_pipe(path: Path) -> None:
-    """The neighbour may be any user."""
+    """Create a named pipe that the neighbour can open as any user."""
     path.unlink(missing_ok=True)
     os.mkfifo(path)
     path.chmod(0o666)
@@ -139,5 +142,5 @@ def _open_new_pipe(path: Path, mode: int) -> int:
 
 
 def _quoted(text: str) -> str:
-    """An order is one line."""
+    """Quote the text for the shell, on the one line that an order may have."""
     return shlex.quote(" ".join(text.splitlines()))

@@ -46,7 +46,7 @@ def urls_in(environment: Mapping[str, str]) -> list[str]:
 
 @dataclass(frozen=True)
 class Program:
-    """A command. ``is_rehearsed`` sends its output to standard error, and spoils the URLs in its environment.
+    """A command. ``is_rehearsed`` sends its output to standard error, and replaces the URLs in its environment.
 
     If it ``is_isolated``, it has a network of its own with only the tunnel.
     """
@@ -67,7 +67,9 @@ class Program:
 
     async def run(self, tunnel: Tunnel) -> int:
         environment = {name: value for name, value in os.environ.items() if not _OTHER_SERVER.fullmatch(name)}
-        environment |= dict.fromkeys(urls_in(environment) if self.is_rehearsed else (), NOWHERE) | tunnel.variables
+        if self.is_rehearsed:
+            environment |= dict.fromkeys(urls_in(environment), NOWHERE)
+        environment |= tunnel.variables
         if self.is_isolated:
             process, listener = await self._start_isolated(self.argv, environment, tunnel.port)
             await tunnel.accept_on(listener)
@@ -84,7 +86,7 @@ class Program:
         return tunnel.danger(self.argv)
 
     def has_input(self) -> bool:
-        """A terminal does not count, and neither does the empty, closed pipe that CI systems often pass."""
+        """True if standard input may have data. A terminal has none, nor has the closed pipe that CI systems pass."""
         try:
             if stat.S_ISCHR(os.fstat(0).st_mode):
                 return False

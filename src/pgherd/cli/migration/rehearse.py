@@ -43,12 +43,13 @@ STALLS, FAILED = 1, 2
 """Exit statuses."""
 LIFETIME = timedelta(hours=12)
 """After this time, the operator deletes the clone of a command line that was killed."""
-INDENT, MAX_STATEMENT_LENGTH = " " * 19, 160
+INDENT = " " * 19
+MAX_STATEMENT_LENGTH = 160
 
 
 @dataclass(frozen=True)
 class RehearseOptions:
-    """``clone`` names an existing writable clone, which is kept."""
+    """The options of the command. ``clone`` names an existing writable clone, which is kept."""
 
     settings: MigrationSettings
     clone: str = ""
@@ -84,6 +85,7 @@ async def rehearse(invocation: Invocation, name: str, options: RehearseOptions, 
 
 @contextlib.asynccontextmanager
 async def _writable_clone(session: Session, name: str, existing: str) -> AsyncIterator[str]:
+    """Yield the name of the ``existing`` clone, or of a new one that is deleted after the block."""
     if existing:
         resource = await find(session, existing)
         require_temporary(resource)
@@ -105,7 +107,9 @@ async def _writable_clone(session: Session, name: str, existing: str) -> AsyncIt
 
 
 async def _measure(session: Session, clone: str, settings: MigrationSettings, tool: Tool) -> Rehearsal:
-    pod = PODS.at(session.namespace, await primary(session, clone, await read_members(session, clone)))
+    """Run the tool once while the clone's primary observes it."""
+    members = await read_members(session, clone)
+    pod = PODS.at(session.namespace, await primary(session, clone, members))
     first = Request(kind=REHEARSE, id=secrets.token_hex(8))
     async with (
         conversation(session.kube, pod) as observer,
@@ -166,7 +170,8 @@ def _details(finding: Finding) -> Iterator[str]:
 
 def _describe_lock(lock: Lock) -> str:
     if lock.blocks == ROWS:
-        return f"locks {f'{lock.rows:,} ' if lock.rows else ''}rows of {lock.table} for {lock.seconds:.2f} s"
+        rows = f"{lock.rows:,} rows" if lock.rows else "rows"
+        return f"locks {rows} of {lock.table} for {lock.seconds:.2f} s"
     return f"blocks {lock.blocks} on {lock.table} for {lock.seconds:.2f} s ({lock.mode})"
 
 

@@ -14,7 +14,7 @@ _FIXES = {
     NO_RETRY: "",
     HAS_INPUT: ". To fix: pass the SQL with --file, or add < /dev/null if the command reads no input",
 }
-"""For the reasons against a retry that say nothing about the data."""
+"""The advice for the reasons against a retry that say nothing about the data."""
 MAX_LONG_HOLDS = 2
 """A statement that holds its lock for too long gets a second attempt, because the first may have met a cold cache."""
 
@@ -43,19 +43,16 @@ def danger_of(committed: str, *, retry: bool | None, has_input: bool) -> str:
     """
     if retry is False:
         return NO_RETRY
-    return ("" if retry else committed) or (HAS_INPUT if has_input else "")
+    if committed and retry is None:
+        return committed
+    return HAS_INPUT if has_input else ""
 
 
 def outcome_of(attempts: Sequence[Attempt], *, is_late: bool) -> Outcome | None:
-    """Return None if the tool should run again."""
+    """Decide how the migration ends after these attempts. Return None if the tool should run again."""
     last = attempts[-1]
     if not last.stalls:
-        if last.status and len(attempts) > 1:
-            fix = "if the tool has recorded the cancellation as a failure, repair that with --before-retry"
-            return Outcome(last.status, f"the retry failed with exit status {last.status}. To fix: {fix}")
-        if last.status:
-            return Outcome(last.status, f"the migration failed by itself, with exit status {last.status}")
-        return Outcome(0, f"migrated in {len(attempts)} attempt{'s' * (len(attempts) > 1)}")
+        return _outcome_without_stall(last.status, len(attempts))
     stall = last.stalls[0]
     if not last.status:
         problem = "the command reported success although a statement was cancelled"
@@ -72,6 +69,15 @@ def outcome_of(attempts: Sequence[Attempt], *, is_late: bool) -> Outcome | None:
     if is_late:
         return gave_up_waiting(stall.blocker)
     return None
+
+
+def _outcome_without_stall(status: int, attempts: int) -> Outcome:
+    if status == 0:
+        return Outcome(0, "migrated in 1 attempt" if attempts == 1 else f"migrated in {attempts} attempts")
+    if attempts == 1:
+        return Outcome(status, f"the migration failed by itself, with exit status {status}")
+    fix = "if the tool has recorded the cancellation as a failure, repair that with --before-retry"
+    return Outcome(status, f"the retry failed with exit status {status}. To fix: {fix}")
 
 
 def gave_up_waiting(blocker: str) -> Outcome:

@@ -27,10 +27,11 @@ _COMMITS = re.compile(r"(commit|end)\b")
 
 
 class SqlFile:
-    """``file`` is a path, or ``-`` for standard input. Raises PgherdError if pgherd cannot run it."""
+    """A migration in a ``file``, or on standard input for ``-``. Raises PgherdError if pgherd cannot run it."""
 
     def __init__(self, file: str) -> None:
-        self._file, self._statements = file, list(statements(_read(file)))
+        self._file = file
+        self._statements = list(statements(_read(file)))
         self._committed = 0
         """Number of statements that are not run again."""
         self._has_chained = False
@@ -67,7 +68,7 @@ class SqlFile:
         return await Program(["sh", "-c", command]).run(tunnel)
 
     async def _continue(self, connection: psycopg.AsyncConnection[Any]) -> int:
-        """The settings that committed statements have made are made again."""
+        """Run the statements that are not committed yet, with the settings of the others. Return the exit status."""
         for number, statement in enumerate(self._statements):
             if number < self._committed and not _SETS.match(statement.command):
                 continue
@@ -83,21 +84,20 @@ class SqlFile:
                 return 1
             is_open = connection.info.transaction_status != TransactionStatus.IDLE
             self._has_chained = is_open and (self._has_chained or bool(_COMMITS.match(statement.command)))
-            self._committed = self._committed if is_open else max(self._committed, number + 1)
+            if not is_open:
+                self._committed = max(self._committed, number + 1)
             if late_error:
-                self._fail(
-                    statement,
-                    late_error,
-                    self._danger_of_failure(statement, late_error, was_open=True) if is_open else "",
-                )
+                danger = self._danger_of_failure(statement, late_error, was_open=True) if is_open else ""
+                self._fail(statement, late_error, danger)
                 return 1
         if self._committed < len(self._statements):
             line = self._statements[self._committed].line
             output.note(f"{self._file}:{line}: this transaction has no COMMIT, so it is rolled back", style="red")
-        return int(self._committed < len(self._statements))
+            return 1
+        return 0
 
     async def _execute(self, connection: psycopg.AsyncConnection[Any], statement: Statement) -> psycopg.Error | None:
-        """A concurrent detachment that was cancelled in its second half can only be completed."""
+        """Run a statement. If it is a concurrent detachment that was cancelled in its second half, finalize it."""
         try:
             return await _complete(connection, statement.text)
         except psycopg.errors.ObjectNotInPrerequisiteState:
@@ -111,7 +111,7 @@ class SqlFile:
         self._failed = statement
 
     def _danger_of_failure(self, statement: Statement, error: psycopg.Error, *, was_open: bool) -> str:
-        """A session that ends during a commit does not tell the result."""
+        """Return why a retry is unsafe, or ''. The result of a commit is unknown if the session ends during it."""
         is_inside = was_open and not _COMMITS.match(statement.command)
         is_resumable = not commits_inside(statement.text) or DETACHES.match(statement.text)
         if not self._has_chained and (is_inside or (isinstance(error, psycopg.errors.QueryCanceled) and is_resumable)):
@@ -144,7 +144,7 @@ async def _restore_setting(connection: psycopg.AsyncConnection[Any], statement: 
 
 
 def _read(file: str) -> str:
-    """Accept UTF-8, and UTF-16 with a BOM as PowerShell writes it."""
+    """Read the file. Accept UTF-8, and UTF-16 with a BOM as PowerShell writes it."""
     try:
         with sys.stdin.buffer if file == "-" else Path(file).expanduser().open("rb") as stream:
             content = stream.read(MAX_FILE_SIZE + 1)

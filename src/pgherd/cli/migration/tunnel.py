@@ -26,13 +26,20 @@ from pgjobs import Goal, Request
 from pgjobs.migration import Login, MigrationSettings
 
 HOST = "127.0.0.1"
+NEVER_CONNECTED = (
+    "the command never connected to the database that pgherd gave it. If it used another one, nothing there was "
+    "guarded. To fix: make the tool read DATABASE_URL, or PGHOST, PGPORT, PGDATABASE, PGUSER and PGPASSWORD"
+)
 
 
 class Tunnel:
     """Forwards local connections to the pod, and counts them. It never follows a failover."""
 
     def __init__(self, session: Session, pod: Ref[Any], login: Login, database: str) -> None:
-        self._session, self._pod, self.login, self.database = session, pod, login, database
+        self._session = session
+        self._pod = pod
+        self.login = login
+        self.database = database
         self._servers: list[asyncio.Server] = []
         self._clients: set[asyncio.Task[Any] | None] = set()
         self.port = self.connections = 0
@@ -54,8 +61,11 @@ class Tunnel:
 
     @property
     def variables(self) -> dict[str, str]:
-        user, password = self.login.user, self.login.password
+        """The environment variables that lead a tool to this tunnel."""
+        user = self.login.user
+        password = self.login.password
         place = f"{HOST}:{self.port}/{quote(self.database, safe='')}"
+        jdbc_options = "?sslmode=disable" if self.allows_plaintext else ""
         return {
             "PGHOST": HOST,
             "PGSSLMODE": "disable" if self.allows_plaintext else "require",
@@ -65,7 +75,7 @@ class Tunnel:
             "PGUSER": user,
             "PGPASSWORD": password,
             "DATABASE_URL": f"postgresql://{user}:{password}@{place}",
-            "FLYWAY_URL": f"jdbc:postgresql://{place}{'?sslmode=disable' * self.allows_plaintext}",
+            "FLYWAY_URL": f"jdbc:postgresql://{place}{jdbc_options}",
             "FLYWAY_USER": user,
             "FLYWAY_PASSWORD": password,
         }
@@ -129,11 +139,12 @@ async def open_tunnel(
 ) -> AsyncIterator[Tunnel]:
     """Begin the conversation, and open a tunnel with its login. Raises PgherdError if that login does not work."""
     try:
-        request = msgspec.structs.replace(first, goal=Goal.SWITCH, arguments=msgspec.to_builtins(settings))
+        request = Request.of(first.kind, settings, id=first.id, goal=Goal.SWITCH)
         login = msgspec.convert(await conversation.ask(request, timeout=120), Login)
     except UnknownJob as error:
         raise UnknownJob(f"{error}. To fix: use pgherd's image of this release") from None
-    tunnel, listener = Tunnel(session, pod, login, settings.database), socket.create_server((HOST, 0))
+    tunnel = Tunnel(session, pod, login, settings.database)
+    listener = socket.create_server((HOST, 0))
     tunnel.port = listener.getsockname()[1]
     await tunnel.accept_on(listener)
     try:
@@ -156,7 +167,8 @@ async def try_login(tunnel: Tunnel) -> None:
         reason = str(error).splitlines()[0].rpartition("FATAL:")[2].strip()
         fix = f"allow members of {tunnel.login.acts_as} from 127.0.0.1 in spec.patroni.pg_hba, and grant CONNECT"
         if "forbidden" in tunnel.failure.lower():
-            reason, fix = tunnel.failure, "grant the verbs get and create on pods/portforward"
+            reason = tunnel.failure
+            fix = "grant the verbs get and create on pods/portforward"
         raise PgherdError(f"the temporary role cannot log in: {reason}. To fix: {fix}") from None
     tunnel.connections = 0
 
@@ -177,9 +189,3 @@ async def _danger_of_extensions(connection: psycopg.AsyncConnection[Any]) -> str
     except psycopg.errors.InsufficientPrivilege:
         return "pgherd cannot read whether the database has dblink"
     return other_sessions.danger_in(str(await installed.fetchall()))
-
-
-NEVER_CONNECTED = (
-    "the command never connected to the database that pgherd gave it. If it used another one, nothing there was "
-    "guarded. To fix: make the tool read DATABASE_URL, or PGHOST, PGPORT, PGDATABASE, PGUSER and PGPASSWORD"
-)

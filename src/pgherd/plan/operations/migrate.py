@@ -15,17 +15,21 @@ from pgherd.plan.operations.pod_job import is_silent, job_id, report_on, step_in
 from pgherd.plan.operations.progress import Progress, failed, pending, running
 from pgherd.plan.operations.steps import EndMigration
 from pgjobs import END_MIGRATION, MIGRATE, Phase, Request
+from pgjobs.migration import MigrationResult, MigrationSettings
 
 GUARD = "guard"
 STARTED_WITHIN = timedelta(seconds=60)
 
 
 def migrate(cluster: Cluster, operation: PostgresOperation) -> Progress:
-    leader, begun = cluster.observed.leader, operation.step(GUARD)
+    leader = cluster.observed.leader
+    begun = operation.step(GUARD)
     if begun is None:
         return _begin(cluster)
-    report, member = report_on(cluster, operation, begun, kind=MIGRATE), begun.before.get("member")
-    for number, stall in enumerate(report.result.get("stalls", ()) if report else (), 1):
+    report = report_on(cluster, operation, begun, kind=MIGRATE)
+    member = begun.before.get("member")
+    stalls = report.result_as(MigrationResult).stalls if report else []
+    for number, stall in enumerate(stalls, 1):
         if operation.step(name := f"cancellation {number}") is None:
             return running(stall, OperationStep(name=name))
     if report is not None and report.phase.is_final:
@@ -49,13 +53,12 @@ def _begin(cluster: Cluster) -> Progress:
 
 
 def _end(cluster: Cluster, operation: PostgresOperation, message: str, *, has_succeeded: bool = False) -> Progress:
-    """Without a primary the operation is pending, because a later one may be needed to get one."""
+    """Clean up and finish. Without a primary, stay pending, because a later operation may be needed to get one."""
     leader = cluster.observed.leader
     if leader is None or not leader.is_healthy:
         return pending(f"{message}; waits for a primary to clean up")
-    request = Request(
-        kind=END_MIGRATION, id=job_id(operation), arguments={"database": operation.spec.arguments["database"]}
-    )
+    settings = MigrationSettings(database=operation.spec.arguments["database"])
+    request = Request.of(END_MIGRATION, settings, id=job_id(operation))
     step = step_in(leader, operation, EndMigration, request=request, outcome=message)
     return Progress(
         OperationPhase.SUCCEEDED if has_succeeded else OperationPhase.FAILED, message, act=(step,), harmless=True

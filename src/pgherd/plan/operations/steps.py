@@ -9,6 +9,7 @@ from typing import Any
 from pgherd.plan.steps import Impact, Manifest, PatchObject, Step
 from pgjobs import ROLLBACK, Goal, Request
 from pgjobs.cutover import CutoverArguments, RestoreArguments
+from pgjobs.migration import MigrationSettings
 
 
 def is_bookkeeping(step: Step) -> bool:
@@ -203,7 +204,7 @@ class EndMigration(SubmitJob):
     outcome: str
 
     def describe(self) -> str:
-        return f"end the migration of {self.request.arguments['database']}: {self.outcome}"
+        return f"end the migration of {self.request.arguments_as(MigrationSettings).database}: {self.outcome}"
 
 
 class DeletePreviousData(SubmitJob):

@@ -7,12 +7,13 @@ concurrent index build that blocks no client, and not a rewrite that blocks all.
 
 from __future__ import annotations
 
+import statistics
 import threading
 import time
-from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
+from typing import NamedTuple
 
 from psycopg.rows import class_row
 
@@ -24,6 +25,8 @@ from pgjobs.migration import MigrationSettings, Stall
 ROLE_PARAMETERS = {"deadlock_timeout": "50ms"}
 """Autovacuum gives way only to a session that has waited this long. The default is longer than an attempt."""
 MAX_STATEMENT_LENGTH = 300
+FORGOTTEN_AFTER = 60.0
+"""Seconds after which a client's last wait no longer counts."""
 MENTIONED_AFTER = 3.0
 """Seconds after which the user learns what a statement waits for."""
 
@@ -80,15 +83,44 @@ class BlockingTime:
     waiting: float = 0
     blockers: list[int] = field(default_factory=list)
 
+    def add(self, seconds: float, blockers: list[int]) -> None:
+        """Count a period in which the session itself waited for these ``blockers``, if any."""
+        self.seconds += seconds
+        if blockers:
+            self.waiting += seconds
+            self.blockers = blockers
+
+    @property
+    def responsible_blockers(self) -> list[int]:
+        """The session's last blockers, if it has waited for at least half of the time."""
+        return self.blockers if self.waiting >= self.seconds / 2 else []
+
+
+class BlockedClient(NamedTuple):
+    """A client's transaction that waits for the migration's session ``blocker``. ``relation`` is 0 for a row lock."""
+
+    transaction: str
+    blocker: int
+    relation: int
+
+
+@dataclass
+class ClientWait:
+    """The time that a client's transaction has spent behind the migration, and when it was last seen there."""
+
+    seconds: float = 0
+    seen_at: float = 0
+
 
 class LockGuard:
     """Watches the sessions of one role. Other threads may read its public attributes."""
 
     def __init__(self, connection: Connection, user: str, settings: MigrationSettings, replicas: ReplicaGuard) -> None:
-        self._connection, self._settings, self._replicas = connection, settings, replicas
+        self._connection = connection
+        self._settings = settings
+        self._replicas = replicas
         self._role = connection.execute("SELECT oid FROM pg_roles WHERE rolname = %s", [user]).fetchall()[0][0]
-        self._waited: dict[str, tuple[float, float]] = {}
-        """Transaction of a client → its seconds behind the migration, and when it was last seen there."""
+        self._client_waits: dict[str, ClientWait] = {}
         self._blocking_times: dict[int, BlockingTime] = {}
         self._cancelled: dict[tuple[int, datetime], float] = {}
         self._waiting_since: dict[int, float] = {}
@@ -98,11 +130,11 @@ class LockGuard:
         self.foreign_indexes: set[int] = set()
         """Indexes that other roles were seen building."""
         self.waits_for = ""
-        """What a statement has been waiting for, while no client waits behind it."""
+        """The blocker of a statement that waits while no client waits behind it."""
 
     @property
     def obstacle(self) -> str:
-        """What the last cancelled statement waited for, while that lasts."""
+        """The blocker of the last cancelled statement, for as long as it exists."""
         return next(iter(list(self._awaited.values())), "") or self._replicas.obstacle
 
     def watch(self, ended: threading.Event) -> None:
@@ -111,8 +143,10 @@ class LockGuard:
             self.check()
 
     def check(self) -> None:
+        """Read the migration's sessions once, and stop those that exceed a limit."""
         now = time.monotonic()
-        elapsed, self._checked_at = now - self._checked_at, now
+        elapsed = now - self._checked_at
+        self._checked_at = now
         with self._connection.cursor(row_factory=class_row(Session)) as cursor:
             sessions = {one.pid: one for one in cursor.execute(_SESSIONS, {"role": self._role}, prepare=True)}
         self._protect_clients(sessions, elapsed)
@@ -125,36 +159,53 @@ class LockGuard:
         if now - self._builds_read_at >= 1:
             self._builds_read_at = now
             self.foreign_indexes |= {oid for (oid,) in self._connection.execute(_BUILDS, [self._role])}
-            self._waited = {key: value for key, value in self._waited.items() if now - value[1] < 60}
+            self._client_waits = {
+                transaction: wait
+                for transaction, wait in self._client_waits.items()
+                if now - wait.seen_at < FORGOTTEN_AFTER
+            }
 
     def _protect_clients(self, sessions: Mapping[int, Session], elapsed: float) -> None:
-        """Waits add up within a client's transaction, because it may meet several locks of the migration."""
-        is_needed = any(one.others_wait for one in sessions.values())
-        victims = self._connection.execute(_BLOCKED_CLIENTS, {"own": list(sessions)}).fetchall() if is_needed else []
-        for transaction in {transaction for transaction, _, _ in victims}:
-            self._waited[transaction] = self._waited.get(transaction, (0, 0))[0] + elapsed, self._checked_at
-        self._blocking_times = {
-            pid: self._blocking_times.get(pid, BlockingTime()) for pid in {pid for _, pid, _ in victims}
-        }
+        """Stop the sessions that block clients of the primary for too long.
+
+        Waits add up within a client's transaction, because it may meet several locks of the migration.
+        """
+        clients = self._blocked_clients(sessions)
+        for transaction in {client.transaction for client in clients}:
+            wait = self._client_waits.setdefault(transaction, ClientWait())
+            wait.seconds += elapsed
+            wait.seen_at = self._checked_at
+        blocking_pids = {client.blocker for client in clients}
+        self._blocking_times = {pid: self._blocking_times.get(pid, BlockingTime()) for pid in blocking_pids}
         for pid, blocking in self._blocking_times.items():
-            session, own = sessions[pid], [(one, relation) for one, blocker, relation in victims if blocker == pid]
-            blocking.seconds += elapsed
-            blocking.waiting += elapsed * bool(session.blockers)
-            blocking.blockers = session.blockers or blocking.blockers
-            if (waited := max(self._waited[transaction][0] for transaction, _ in own)) >= self._settings.max_wait / 2:
-                blockers = blocking.blockers if blocking.waiting >= blocking.seconds / 2 else []
-                relation = Counter(relation for _, relation in own).most_common(1)[0][0]
-                self._stop(session, blockers, relation, LockQueue("", len(own), waited))
+            blocking.add(elapsed, sessions[pid].blockers)
+            queued = [client for client in clients if client.blocker == pid]
+            waited = max(self._client_waits[client.transaction].seconds for client in queued)
+            if waited >= self._settings.max_wait / 2:
+                relation = statistics.mode(client.relation for client in queued)
+                queue = LockQueue(clients=len(queued), waited=waited)
+                self._stop(sessions[pid], blocking.responsible_blockers, relation, queue)
+
+    def _blocked_clients(self, sessions: Mapping[int, Session]) -> list[BlockedClient]:
+        if not any(session.others_wait for session in sessions.values()):
+            return []
+        rows = self._connection.execute(_BLOCKED_CLIENTS, {"own": list(sessions)})
+        return [BlockedClient(*row) for row in rows]
 
     def _protect_readers(self, sessions: Mapping[int, Session]) -> None:
-        """A replica replays an exclusive lock, and keeps it until the transaction ends on the primary."""
-        late = self._replicas.late if sessions else {}
-        holders = self._connection.execute(_HOLDERS, [list(sessions), list(late)]).fetchall() if late else []
+        """Stop the sessions that block readers of a replica for too long.
+
+        A replica replays an exclusive lock, and keeps it until the transaction ends on the primary.
+        """
+        late = self._replicas.late
+        if not sessions or not late:
+            return
+        holders = self._connection.execute(_HOLDERS, [list(sessions), list(late)]).fetchall()
         for pid, relation in dict(holders).items():
-            queue = late[relation]
-            self._stop(sessions[pid], sessions[pid].blockers, relation, queue)
+            self._stop(sessions[pid], sessions[pid].blockers, relation, late[relation])
 
     def _limit_waiting(self, sessions: Mapping[int, Session]) -> None:
+        """Report the statement that has waited longest for a lock, and stop it at the timeout."""
         waiting = [session for session in sessions.values() if session.blockers]
         self._waiting_since = {one.pid: self._waiting_since.get(one.pid, self._checked_at) for one in waiting}
         longest = min(waiting, key=lambda one: self._waiting_since[one.pid], default=None)
@@ -162,7 +213,7 @@ class LockGuard:
         if longest is None or seconds < min(MENTIONED_AFTER, self._settings.timeout):
             self.waits_for = ""
         elif seconds > self._settings.timeout:
-            self._stop(longest, longest.blockers, 0, LockQueue("", 0, 0))
+            self._stop(longest, longest.blockers, relation=0, queue=LockQueue())
         elif not self.waits_for:
             self.waits_for = self._describe(longest.blockers)
 
@@ -193,8 +244,11 @@ class LockGuard:
         self._signal("terminate" if session.is_idle else "cancel", session.pid)
 
     def _describe(self, blockers: Sequence[int]) -> str:
-        other = "a prepared transaction" if 0 in blockers else "another session"
-        return self._replicas.reader_among(blockers) or next(iter(self._transactions(blockers).values()), other)
+        """Name the one of these sessions that the user should look at."""
+        if reader := self._replicas.reader_among(blockers):
+            return reader
+        fallback = "a prepared transaction" if 0 in blockers else "another session"
+        return next(iter(self._transactions(blockers).values()), fallback)
 
     def _transactions(self, pids: Sequence[int]) -> dict[tuple[int, datetime], str]:
         """Describe the open transactions of these sessions, the oldest first."""

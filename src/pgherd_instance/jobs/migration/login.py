@@ -66,7 +66,8 @@ def create(connection: Connection, user: str, settings: MigrationSettings, param
         raise InstanceError("this server is a standby. To fix: migrate its source")
     if acts_as is None:
         raise InstanceError(f"--role: the role {settings.role} does not exist")
-    login, role = Login(user, secrets.token_hex(16), acts_as), sql.Identifier(user)
+    login = Login(user, secrets.token_hex(16), acts_as)
+    role = sql.Identifier(user)
     verifier = connection.pgconn.encrypt_password(login.password.encode(), user.encode(), b"scram-sha-256").decode()
     inherited = dict(line.split("=", 1) for (line,) in connection.execute(_SETTINGS, [acts_as]))
     with connection.transaction():
@@ -85,8 +86,9 @@ def _split_names(listed: str) -> list[str]:
 
 def end_sessions(connection: Connection, user: str, timeout: float = 20.0) -> None:
     """Terminate the role's sessions, and wait until they have rolled back."""
-    deadline, query = time.monotonic() + timeout, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity"
-    while connection.execute(f"{query} WHERE usename = %s", [user]).fetchall() and time.monotonic() < deadline:
+    deadline = time.monotonic() + timeout
+    terminate = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = %s"
+    while connection.execute(terminate, [user]).fetchall() and time.monotonic() < deadline:
         time.sleep(0.02)
 
 
@@ -105,8 +107,10 @@ def drop_invalid_indexes(connection: Connection, user: str, timeout: float, kept
 
 def pending_detachments(connection: Connection) -> Iterator[str]:
     """Yield a sentence for each partition that an interrupted ``DETACH … CONCURRENTLY`` has left."""
+    if connection.info.server_version < 140000:
+        return
     pending = "SELECT inhparent::regclass::text, inhrelid::regclass::text FROM pg_inherits WHERE inhdetachpending"
-    for table, partition in connection.execute(pending) if connection.info.server_version >= 140000 else ():
+    for table, partition in connection.execute(pending):
         yield f"{partition} is half detached. To finish: ALTER TABLE {table} DETACH PARTITION {partition} FINALIZE"
 
 
@@ -115,7 +119,8 @@ def remove(server: Mapping[str, str], user: str, kept: Collection[int] | None = 
 
     ``kept`` are invalid indexes of others. If it is None, all indexes stay.
     """
-    role, notes = sql.Identifier(user), list[str]()
+    role = sql.Identifier(user)
+    notes = list[str]()
     with contextlib.closing(connect(server, user)) as connection:
         # Sessions end first: if a synchronous standby is missing, no change of the role can commit.
         end_sessions(connection, user, timeout=0)
@@ -123,7 +128,8 @@ def remove(server: Mapping[str, str], user: str, kept: Collection[int] | None = 
         try:
             connection.execute(sql.SQL("ALTER ROLE {} NOLOGIN").format(role))
             end_sessions(connection, user)
-            notes += drop_invalid_indexes(connection, user, 5.0, kept) if kept is not None else []
+            if kept is not None:
+                notes += drop_invalid_indexes(connection, user, timeout=5.0, kept=kept)
             for database, owner in connection.execute(_DEPENDENT, [user]).fetchall():
                 with contextlib.closing(connect(server, user, dbname=database)) as other_database:
                     other_database.execute("SET lock_timeout = '200ms'")

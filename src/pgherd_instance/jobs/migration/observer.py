@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from datetime import UTC, datetime
 from importlib import resources
 from pathlib import Path
+from typing import NamedTuple
 
 import psycopg
 from psycopg import sql
@@ -22,6 +23,8 @@ from pgherd_instance.system.errors import InstanceError
 
 INTERVAL = 0.02
 LOGGED_WITHIN = 60.0
+TIME_ZONE_STEP = 900
+"""Seconds of which the offset of every time zone is a multiple."""
 _LOGGING = {
     "log_statement": "all", "log_duration": "on", "log_min_duration_statement": "-1", "lc_messages": "C",
     "log_min_messages": "warning", "log_min_error_statement": "error", "log_error_verbosity": "default",
@@ -58,6 +61,22 @@ WHERE probin = '$libdir/dblink' AND prosrc IN ('dblink_connect', 'dblink_exec', 
 """
 
 
+class LogRow(NamedTuple):
+    """The columns of PostgreSQL's CSV log that a rehearsal needs."""
+
+    time: str
+    user: str
+    pid: str
+    transaction: str
+    severity: str
+    message: str
+    statement: str
+
+
+_LOG_COLUMNS = (0, 1, 3, 9, 11, 13, 19)
+"""The positions of the fields of :class:`LogRow`."""
+
+
 def disable_remote_access(connection: Connection) -> list[str]:
     """Keep the clone from reaching other servers, and return what no longer works in it."""
     found = connection.execute(_REMOTE_ACCESS.encode()).fetchall()
@@ -70,7 +89,9 @@ class Observer:
     """Observes the sessions of one role. ``samples`` and ``sizes`` each need a thread, and have a connection."""
 
     def __init__(self, samples: Connection, sizes: Connection, user: str) -> None:
-        self._samples, self._sizes, self._user = samples, sizes, user
+        self._samples = samples
+        self._sizes = sizes
+        self._user = user
         self._unseen = disable_remote_access(samples)
         self._relations = {oid: Relation(*rest) for oid, *rest in samples.execute(_RELATIONS)}
         self._lockers = tuple(name for (name,) in samples.execute(_LOCKERS, [UNTRIGGERED]))
@@ -98,12 +119,13 @@ class Observer:
         return _LOGGING | _PLANS | {"session_preload_libraries": f"{loaded},auto_explain"}
 
     def sample(self, ended: threading.Event) -> None:
+        """Record the role's locks and the WAL position until the event is set."""
         while not ended.wait(INTERVAL):
             self._sample()
         self._sample()
 
     def measure_sizes(self, ended: threading.Event) -> None:
-        """This takes about a tenth of the time, however many files the database has.
+        """Record the database's size until the event is set. This takes a tenth of the time, however many files it has.
 
         The quickest recent measurement sets the pause, so that one delay on a busy node does not hide a statement.
         """
@@ -114,7 +136,7 @@ class Observer:
             durations.append(time.monotonic() - began)
 
     def finish(self) -> Measurements:
-        """Remove the triggers. Both threads must have ended."""
+        """Remove the triggers, and return the measurements. Both threads must have ended."""
         self._samples.execute("DROP SCHEMA IF EXISTS pgherd_rehearsal CASCADE")
         files = {oid: file for oid, _, _, file in self._samples.execute(_RELATIONS) if oid in self._relations}
         return Measurements(
@@ -134,23 +156,27 @@ class Observer:
         self._samples.execute("SET log_min_messages = warning")
         self._samples.execute(sql.SQL("DO {}").format(f"BEGIN RAISE LOG '{last}'; END"))
         deadline = time.monotonic() + LOGGED_WITHIN
-        while not (logged := next((row[0] for row in self._rows() if row[13] == last), "")):
+        while not (logged := next((row.time for row in self._rows() if row.message == last), "")):
             if time.monotonic() > deadline:
                 raise InstanceError("the statements did not appear in the clone's log")
             time.sleep(0.1)
             self._measure_size()
-        offset = round((_as_utc(logged) - now) / 900) * 900
+        offset = round((_as_utc(logged) - now) / TIME_ZONE_STEP) * TIME_ZONE_STEP
         for row in self._rows():
-            if row[1] == self._user and row[11] in ("LOG", "ERROR", "FATAL"):
-                is_error = row[11] != "LOG"
-                yield Record(_as_utc(row[0]) - offset, int(row[3]), row[9], is_error, row[13], row[19] * is_error)
+            if row.user == self._user and row.severity in ("LOG", "ERROR", "FATAL"):
+                is_error = row.severity != "LOG"
+                at = _as_utc(row.time) - offset
+                statement = row.statement if is_error else ""
+                yield Record(at, int(row.pid), row.transaction, is_error, row.message, statement)
 
-    def _rows(self) -> Iterator[list[str]]:
+    def _rows(self) -> Iterator[LogRow]:
         csv.field_size_limit(sys.maxsize)
         for path, start in self._logs.items():
             with path.open(encoding="utf-8", errors="replace", newline="") as file:
                 file.seek(start)
-                yield from (row for row in csv.reader(file) if len(row) > 19)
+                for columns in csv.reader(file):
+                    if len(columns) > _LOG_COLUMNS[-1]:
+                        yield LogRow(*(columns[position] for position in _LOG_COLUMNS))
 
     def _sample(self) -> None:
         at, wal, locks = self._samples.execute(_SAMPLE, [self._user, self._newest], prepare=True).fetchall()[0]
@@ -161,7 +187,8 @@ class Observer:
             key = (pid, transaction, relation, mode)
             present[key] = self._open.get(key) or Span(*key, self._sampled, at, at)
         self._spans += [span for key, span in present.items() if key not in self._open]
-        self._open, self._sampled = present, at
+        self._open = present
+        self._sampled = at
         _note_change(self._wal, at, wal)
 
     def _measure_size(self) -> None:

@@ -43,19 +43,24 @@ WHERE relation = ANY(%s::oid[]) AND NOT granted AND mode = 'AccessExclusiveLock'
 class LockQueue(NamedTuple):
     """Clients that wait for one table, on a ``replica`` or on the primary. The first has ``waited`` longest."""
 
-    replica: str
-    clients: int
-    waited: float
+    replica: str = ""
+    clients: int = 0
+    waited: float = 0
 
 
 class ReplicaWatcher:
     """Watches one replica in a thread, so that a silent one never delays the guard."""
 
     def __init__(self, name: str, server: Mapping[str, str], user: str, max_wait: float, notes: list[str]) -> None:
-        self._name, self._server, self._user, self._max_wait, self._notes = name, server, user, max_wait, notes
+        self._name = name
+        self._server = server
+        self._user = user
+        self._max_wait = max_wait
+        self._notes = notes
         self._since: dict[str, float] = {}
         self._signalled_pids: list[int] = []
-        self.is_gone, self.was_tried = threading.Event(), False
+        self.is_gone = threading.Event()
+        self.was_tried = False
         self.readers: dict[int, str] = {}
         """Relation → a long transaction that has read it."""
         self.late: dict[int, LockQueue] = {}
@@ -71,16 +76,20 @@ class ReplicaWatcher:
                         self._check(connection)
                         self.was_tried = True
             except psycopg.Error as error:
-                self.readers, self.late, self.was_tried = {}, {}, True
+                self.readers = {}
+                self.late = {}
+                self.was_tried = True
                 self._note(f"readers on {self._name} are not protected: {str(error).splitlines()[0]}")
                 self.is_gone.wait(RECONNECT_AFTER)
 
     def _check(self, connection: Connection) -> None:
-        now, readers, replayed = time.monotonic(), {}, set()
+        """Find the long queries and the waiting readers, and end the queries that hold up the replay."""
+        now = time.monotonic()
+        readers = {}
+        replayed = set()
         queued: dict[int, list[str]] = defaultdict(list)
-        for pid, transaction, relation, granted, is_replay, waits, client in connection.execute(
-            _LOCKS, [self._max_wait / 4], prepare=True
-        ):
+        locks = connection.execute(_LOCKS, [self._max_wait / 4], prepare=True)
+        for pid, transaction, relation, granted, is_replay, waits, client in locks:
             if is_replay:
                 replayed.add(relation)
             elif not granted:
@@ -95,13 +104,18 @@ class ReplicaWatcher:
         }
         self.readers = readers
         self.late = {relation: queue for relation, queue in queues.items() if queue.waited >= self._max_wait / 2}
-        # While the replay waits for one lock, it also keeps the others.
-        for relation in replayed if self.late else ():
-            for pid, _ in connection.execute(_END_HOLDERS, [self._signalled_pids, relation]).fetchall():
-                self._signalled_pids.append(pid)
-                self._note(f"ended a query on {self._name} (pid {pid}): readers waited behind it for a replayed lock")
+        if self.late:
+            # While the replay waits for one lock, it also keeps the others.
+            for relation in replayed:
+                self._end_holders(connection, relation)
         if any(queue.waited > self._max_wait for queue in self.late.values()):
             self._note(f"readers on {self._name} waited longer than the limit, because its replay was late")
+
+    def _end_holders(self, connection: Connection, relation: int) -> None:
+        """Cancel the queries that lock a relation. End their sessions if they are idle, or were cancelled before."""
+        for pid, _ in connection.execute(_END_HOLDERS, [self._signalled_pids, relation]).fetchall():
+            self._signalled_pids.append(pid)
+            self._note(f"ended a query on {self._name} (pid {pid}): readers waited behind it for a replayed lock")
 
     def _note(self, sentence: str) -> None:
         if sentence not in self._notes:
@@ -112,7 +126,10 @@ class ReplicaGuard:
     """All replicas, and the transaction on the primary that mirrors their long queries."""
 
     def __init__(self, primary: Mapping[str, str], user: str, max_wait: float, notes: list[str]) -> None:
-        self._primary, self._user, self._max_wait, self._notes = primary, user, max_wait, notes
+        self._primary = primary
+        self._user = user
+        self._max_wait = max_wait
+        self._notes = notes
         self._connection = connect(primary, user, prepare_threshold=None)
         self._replicas: dict[tuple[str, str], ReplicaWatcher] = {}
         self._held: set[int] = set()
@@ -121,7 +138,8 @@ class ReplicaGuard:
         self._wanted: set[int] = set()
         """Mirrored relations that the migration waits for."""
         self._awaited: set[str] = set()
-        self.interval, self.pid = interval_for(max_wait), self._connection.info.backend_pid
+        self.interval = interval_for(max_wait)
+        self.pid = self._connection.info.backend_pid
 
     def follow(self, addresses: Mapping[str, str]) -> None:
         """Watch exactly these replicas. An address is a host, and may end with a space and a port."""
@@ -135,11 +153,12 @@ class ReplicaGuard:
 
     @property
     def late(self) -> dict[int, LockQueue]:
+        """The readers that have waited too long on any replica, by relation."""
         return {relation: queue for one in self._replicas.values() for relation, queue in one.late.items()}
 
     @property
     def obstacle(self) -> str:
-        """A replica that has not been looked at yet, or a query that the last cancelled statement waited for."""
+        """A replica that has not been checked yet, or a query that the last cancelled statement waited for."""
         untried = (f"the first look at {name}" for (name, _), one in self._replicas.items() if not one.was_tried)
         return next(untried, "") or min(self._awaited & set(self._readers.values()), default="")
 
@@ -149,6 +168,7 @@ class ReplicaGuard:
         return next((readers[one] for one in self._wanted if one in readers), next(iter(readers.values()), ""))
 
     def await_readers(self, blockers: Sequence[int]) -> None:
+        """Make the query that :meth:`reader_among` finds the obstacle to the next attempt."""
         self._awaited = {self.reader_among(blockers)}
 
     def mirror(self, primary: Connection) -> None:
@@ -157,7 +177,10 @@ class ReplicaGuard:
         self._wanted = {relation for relation, is_own in wanted if is_own}
         self._unmirrored |= {relation for relation, is_own in wanted if not is_own}
         needed = self._readers.keys() - self._unmirrored
-        if self._held & self._unmirrored or (self._held - needed and not self._wanted & needed):
+        blocks_others = bool(self._held & self._unmirrored)
+        holds_too_much = bool(self._held - needed)
+        holds_migration_back = bool(self._wanted & needed)
+        if blocks_others or (holds_too_much and not holds_migration_back):
             self._connection.execute("ROLLBACK")
             self._held = set()
         if new := needed - self._held:
@@ -185,5 +208,5 @@ class ReplicaGuard:
 
 
 def interval_for(max_wait: float) -> float:
-    """Return the seconds between two looks."""
+    """Return the seconds between two checks."""
     return min(0.25, max_wait / 16)

@@ -8,7 +8,7 @@ import psycopg
 import pytest
 
 from pgherd_instance.jobs.migration import login
-from pgherd_instance.jobs.migration.conversations import GuardedLogin
+from pgherd_instance.jobs.migration.guarded_login import GuardedLogin
 from pgherd_instance.system.errors import InstanceError
 from pgjobs.migration import MigrationSettings, role_of
 from tests.pgherd_instance.jobs.migration.databases import in_background, server_of

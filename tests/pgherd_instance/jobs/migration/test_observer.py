@@ -11,7 +11,7 @@ import pytest
 from pgdiagnosis.migration.advice import COMMIT_SOONER
 from pgdiagnosis.migration.findings import Verdict, findings
 from pgdiagnosis.migration.measurements import Measurements, Record
-from pgherd_instance.jobs.migration.conversations import ObservedLogin
+from pgherd_instance.jobs.migration.observed_login import ObservedLogin
 from pgjobs import Request
 from pgjobs.migration import READ, STOP, MigrationSettings, role_of
 from tests.pgherd_instance.jobs.migration.databases import server_of

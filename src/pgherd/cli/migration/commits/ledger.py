@@ -144,6 +144,7 @@ class ToolSession:
         return command.purpose in (Purpose.QUERY, Purpose.RECORD, Purpose.BOOKKEEPING, Purpose.SETUP)
 
     def completed(self, command: Command, tag: str) -> None:
+        """Enter a statement that PostgreSQL has confirmed with this tag."""
         if tag == "COMMIT":
             self._commit()
         elif tag == "ROLLBACK":
@@ -172,7 +173,7 @@ class ToolSession:
         transaction.is_bookkeeping = True
 
     def failed(self, command: Command) -> None:
-        """Keep the changes, because a rollback to a savepoint can still save them."""
+        """Enter a failed statement. Earlier changes are kept, because a rollback to a savepoint can still save them."""
         if not command.is_atomic and not self._transaction.is_block:
             if command.can_fail_halfway:
                 self._add(self._change(command, is_certain=False))
@@ -186,6 +187,7 @@ class ToolSession:
         self._transaction.has_failed = True
 
     def ready(self, *, is_in_block: bool) -> None:
+        """Enter a ReadyForQuery message. Outside a transaction block, the transaction has ended."""
         if is_in_block:
             self._transaction.is_block = True
         elif self._transaction.has_failed:
@@ -206,7 +208,8 @@ class ToolSession:
         self._assume_commit()
 
     def _enter(self, command: Command, tag: str) -> None:
-        transaction, purpose = self._transaction, command.purpose
+        transaction = self._transaction
+        purpose = command.purpose
         if _HARMLESS.fullmatch(tag) or (purpose is Purpose.SESSION and tag == "DECLARE CURSOR"):
             return
         if purpose is Purpose.SETUP and tag in ("CREATE TABLE", "CREATE INDEX", "CREATE SCHEMA", "CREATE EXTENSION"):
@@ -225,7 +228,7 @@ class ToolSession:
             self._add(self._change(command, is_certain=True))
 
     def _roll_back(self, command: Command) -> None:
-        """PostgreSQL has the same tag for a rollback to a savepoint. That may keep any change, and undo any record."""
+        """Enter a rollback. One to a savepoint has the same tag, but may keep any change, and undo any record."""
         if command.purpose in (Purpose.ROLLBACK, Purpose.COMMIT):
             self._transaction = Transaction()
             return
@@ -235,7 +238,8 @@ class ToolSession:
 
     def _commit(self) -> None:
         self._give_up_proof()
-        transaction, self._transaction = self._transaction, Transaction()
+        transaction = self._transaction
+        self._transaction = Transaction()
         self._ledger.record(transaction.record)
         self._ledger.has_advanced |= transaction.touches_history
         if transaction.change and transaction.change.last > transaction.record:

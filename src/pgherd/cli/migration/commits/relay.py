@@ -32,7 +32,8 @@ _EXTENDED_PROBE = (
     *_CLOSE_PROBE,
 )
 _ENCRYPTION_REQUESTS = (80877103, 80877104)
-_CANCELLED, _TERMINATED = b"C57014", b"C57P01"
+_CANCELLED = b"C57014"
+_TERMINATED = b"C57P01"
 _AMBIGUOUS_ENCODINGS = (b"SJIS", b"SHIFT_JIS_2004", b"BIG5", b"GBK", b"UHC", b"GB18030", b"JOHAB")
 """In these, a byte of a character can look like a backslash."""
 
@@ -58,7 +59,8 @@ class Relay:
     """Rewrites both directions of a connection. Unless it ``can_probe``, every query counts as a change."""
 
     def __init__(self, ledger: Ledger, *, can_probe: bool) -> None:
-        self._ledger, self._can_probe = ledger, can_probe
+        self._ledger = ledger
+        self._can_probe = can_probe
         self._session = ToolSession(ledger)
         self._greeting = b""
         self._client: Splitter | None = None
@@ -187,7 +189,8 @@ class Relay:
         return released + piece.raw
 
     def _release(self) -> bytes:
-        withheld, self._withheld = self._withheld, b""
+        withheld = self._withheld
+        self._withheld = b""
         return withheld
 
     def _fail(self, fields: list[bytes]) -> None:
