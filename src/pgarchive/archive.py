@@ -3,21 +3,17 @@
 from __future__ import annotations
 
 import contextlib
-import logging
 from collections.abc import Callable, Iterator, Mapping
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import cached_property, partial
 from itertools import groupby
 
-from pgarchive import sentinel, switches, tails
+from pgarchive import switches, tails
 from pgarchive.codec import Codec, codec_of, split_name
 from pgarchive.contents import Contents, Tail, segment_size_of
 from pgarchive.errors import Damaged, Missing
 from pgarchive.names import (
-    BACKUP_DIRECTORY,
-    SENTINEL_SUFFIX,
     WAL_DIRECTORY,
     BackupName,
     Segment,
@@ -27,13 +23,10 @@ from pgarchive.ownership.guard import open_guarded
 from pgarchive.ownership.record import version_in, without_version
 from pgarchive.segment_index import SegmentIndex
 from pgarchive.sentinel import Backup
-from pgarchive.store import PATIENCE, Store, StoredObject, open_store
+from pgarchive.store import PATIENCE, Store, open_store
+from pgarchive.stored_backups import read_sentinels
 from pgarchive.unrecorded import complete_history
 from pgarchive.wal import WalArchive
-
-logger = logging.getLogger(__name__)
-
-REQUESTS_AT_ONCE = 8
 
 
 @dataclass(frozen=True)
@@ -71,35 +64,7 @@ def open_archive(variables: Mapping[str, str], patience: float = PATIENCE) -> Ar
 
 def backups(archive: Archive) -> tuple[Backup, ...]:
     """All base backups that were completed, oldest first. A damaged sentinel is logged. Raises Unavailable."""
-    return _read_sentinels(archive)[0]
-
-
-def _read_sentinels(archive: Archive) -> tuple[tuple[Backup, ...], dict[str, str]]:
-    """Return the backups, and the problem of each one whose sentinel cannot be read."""
-    sentinels = {
-        stored.name.removeprefix(f"{BACKUP_DIRECTORY}/").removesuffix(SENTINEL_SUFFIX): stored
-        for stored in archive.store.listing(BACKUP_DIRECTORY).objects
-        if stored.name.endswith(SENTINEL_SUFFIX)
-    }
-    with ThreadPoolExecutor(REQUESTS_AT_ONCE) as threads:
-        found = list(threads.map(partial(_backup, archive), sentinels, sentinels.values()))
-    sound = sorted((one for one in found if isinstance(one, Backup)), key=lambda one: (one.finished, one.finish_lsn))
-    return tuple(sound), {name: one for name, one in zip(sentinels, found, strict=True) if isinstance(one, str)}
-
-
-def _backup(archive: Archive, name: str, stored: StoredObject) -> Backup | str | None:
-    metadata = None
-    try:
-        document = archive.read(stored.name)
-        with contextlib.suppress(Missing):
-            metadata = archive.read(f"{BackupName.parse(name).directory}/metadata.json")
-        return sentinel.parse(name, document, metadata, stored.modified)
-    except Missing:
-        # Deleted since it was listed.
-        return None
-    except ValueError as error:
-        logger.warning("ignoring %s: %s", stored.name, error)
-        return f"{stored.name}: {error}"
+    return read_sentinels(archive.store)[0]
 
 
 def read_contents(archive: Archive, earlier: Contents | None = None) -> Contents:
@@ -115,7 +80,7 @@ def read_contents(archive: Archive, earlier: Contents | None = None) -> Contents
 
 def list_contents(archive: Archive, earlier: Contents | None = None) -> Contents:
     """Like :func:`read_contents`, without the history."""
-    found, unreadable = _read_sentinels(archive)
+    found, unreadable = read_sentinels(archive.store)
     size = segment_size_of(found)
     known = earlier if earlier and earlier.backups and earlier.segment_size == size else Contents(())
     after = f"{WAL_DIRECTORY}/{BackupName.parse(known.backups[-1].name).start[:-1]}" if known.backups else ""

@@ -9,8 +9,7 @@ from contextlib import suppress
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
-from pgarchive.archiver.disk import STATE
-from pgarchive.names import BACKUP_DIRECTORY, BackupName
+from pgarchive.names import BACKUP_DIRECTORY, STATE_DIRECTORY, BackupName
 from pgarchive.store import Store, StoredObject
 
 FILE = "inventory.json"
@@ -45,7 +44,7 @@ def digests_of_backups(store: Store, names: Sequence[str]) -> dict[str, str]:
 def read(data: Path, store: Store) -> Inventory | None:
     """Return the member's inventory of this store, or None."""
     try:
-        found = Inventory(**json.loads((data.parent / STATE / FILE).read_text()))
+        found = Inventory(**json.loads((data.parent / STATE_DIRECTORY / FILE).read_text()))
     except (OSError, ValueError, TypeError):
         return None
     return found if found.location == str(store) else None
@@ -53,7 +52,7 @@ def read(data: Path, store: Store) -> Inventory | None:
 
 def write(data: Path, inventory: Inventory) -> None:
     """A full volume must not prevent a backup, so it never fails."""
-    unfinished = data.parent / STATE / f"{FILE}.new"
+    unfinished = data.parent / STATE_DIRECTORY / f"{FILE}.new"
     with suppress(OSError):
         unfinished.parent.mkdir(exist_ok=True)
         unfinished.write_text(json.dumps(asdict(inventory)))
@@ -61,4 +60,4 @@ def write(data: Path, inventory: Inventory) -> None:
 
 
 def forget(data: Path) -> None:
-    (data.parent / STATE / FILE).unlink(missing_ok=True)
+    (data.parent / STATE_DIRECTORY / FILE).unlink(missing_ok=True)

@@ -11,6 +11,8 @@ import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
+STATE_DIRECTORY = "archiver"
+"""Local directory next to the data directory, for prefetched WAL, notes and the backup request."""
 WAL_DIRECTORY = "wal_005"
 BACKUP_DIRECTORY = "basebackups_005"
 SENTINEL_SUFFIX = "_backup_stop_sentinel.json"

@@ -16,7 +16,7 @@ from functools import cache, partial
 from itertools import pairwise
 
 from pgarchive import damage, proof
-from pgarchive.archive import REQUESTS_AT_ONCE, Archive
+from pgarchive.archive import Archive
 from pgarchive.contents import Contents, Run
 from pgarchive.encryption import HEAD
 from pgarchive.errors import ArchiveError, Damaged, Missing, Refused
@@ -24,6 +24,7 @@ from pgarchive.listed_parts import SHOWN, ListedParts
 from pgarchive.names import WAL_DIRECTORY, BackupName, Segment, Timeline
 from pgarchive.sentinel import Backup
 from pgarchive.store import StoredObject
+from pgarchive.stored_backups import REQUESTS_AT_ONCE
 from pgarchive.wal_reader import UnreadableWal, WalReader
 from pgarchive.wal_records import Kind
 

@@ -13,7 +13,6 @@ from __future__ import annotations
 import contextlib
 import logging
 import os
-import struct
 import threading
 from collections.abc import Iterable, Iterator, Mapping
 from concurrent.futures import Future
@@ -37,12 +36,9 @@ from pgarchive.names import (
 )
 from pgarchive.ownership.guard import Guard, GuardedStore, open_guarded
 from pgarchive.store import CHUNK, SHORT_PATIENCE, Store
-from pgarchive.wal_records import PAGE, is_written
+from pgarchive.wal_records import LONG_HEADER, PAGE, is_written, system_identifier
 
 logger = logging.getLogger(__name__)
-
-_LONG_HEADER = struct.Struct("<HHIQIIQ")
-"""The first page of a segment: magic, flags, timeline, address, remaining length, padding, system identifier."""
 
 
 class WalArchive:
@@ -237,7 +233,7 @@ def open_archive(variables: Mapping[str, str]) -> WalArchive:
 
 def written_end(file: BinaryIO, segment: Segment, start: int = 0) -> int:
     """Return the end of the written pages that follow the offset ``start``."""
-    while start < segment.size and is_written(os.pread(file.fileno(), _LONG_HEADER.size, start), segment.start + start):
+    while start < segment.size and is_written(os.pread(file.fileno(), LONG_HEADER.size, start), segment.start + start):
         start += PAGE
     return start
 
@@ -262,16 +258,7 @@ def _read_exactly(descriptor: int, count: int) -> bytes:
 def _origin(stored: bytes, file: Path) -> str:
     """Explain a conflict by comparing the system identifiers of both files."""
     with file.open("rb") as local:
-        theirs, ours = system_identifier(stored), system_identifier(local.read(_LONG_HEADER.size))
+        theirs, ours = system_identifier(stored), system_identifier(local.read(LONG_HEADER.size))
     if theirs is None or ours is None or theirs == ours:
         return "another server that came from the same cluster writes there, too"
     return f"it belongs to the cluster with the system identifier {theirs}, this one has {ours}"
-
-
-def system_identifier(segment: bytes) -> int | None:
-    """Return the system identifier from a segment's first page, or None if this is not a first page."""
-    if len(segment) < _LONG_HEADER.size:
-        return None
-    _, flags, _, _, _, _, identifier = _LONG_HEADER.unpack_from(segment)
-    # XLP_LONG_HEADER
-    return int(identifier) if flags & 2 else None

@@ -22,6 +22,8 @@ Pieces = Iterable[bytes | bytearray]
 
 PAGE = 8192
 _PAGE_HEADER = struct.Struct("<HHIQI")
+LONG_HEADER = struct.Struct("<HHIQIIQ")
+"""The first page of a segment: magic, flags, timeline, address, remaining length, padding, system identifier."""
 _SHORT, _LONG = 24, 40
 """Bytes of a page's header; the first page of a segment has the long one."""
 
@@ -65,6 +67,15 @@ class Mark:
     kind: Kind
     transaction: int = 0
     name: str = ""
+
+
+def system_identifier(segment: bytes) -> int | None:
+    """Return the system identifier from a segment's first page, or None if this is not a first page."""
+    if len(segment) < LONG_HEADER.size:
+        return None
+    _, flags, _, _, _, _, identifier = LONG_HEADER.unpack_from(segment)
+    # XLP_LONG_HEADER
+    return int(identifier) if flags & 2 else None
 
 
 def is_written(page: bytes, position: int) -> bool:

@@ -15,6 +15,7 @@ from pgarchive.archiver import disk, trouble
 from pgarchive.archiver.service import push_one
 from pgarchive.errors import ConfigurationError, Unavailable
 from pgarchive.location import locate
+from pgarchive.names import STATE_DIRECTORY
 from pgarchive.store import open_store
 from tests.support.stores.scripted_store import NEEDS_CHECKSUM, Fault, ScriptedStore, lacks_checksum, moved
 
@@ -75,7 +76,7 @@ def test_a_refused_setting_does_not_stop_a_server_that_may_sacrifice_its_archive
     with pytest.raises(ConfigurationError):
         push_one(segment, refused)
     push_one(segment, {**refused, disk.VARIABLE: disk.SACRIFICE})
-    assert (tmp_path / disk.STATE / disk.BACKUP_REQUEST).exists()
+    assert (tmp_path / STATE_DIRECTORY / disk.BACKUP_REQUEST).exists()
 
 
 @pytest.mark.parametrize("given", [KEY, base64.b64encode(KEY.encode()).decode()])

@@ -16,9 +16,10 @@ import pytest
 from pgarchive import restore, switches
 from pgarchive.__main__ import main
 from pgarchive.archive import backups, open_archive, read_contents
-from pgarchive.archiver.disk import BACKUP_REQUEST, STATE, Volume
+from pgarchive.archiver.disk import BACKUP_REQUEST, Volume
 from pgarchive.archiver.service import Service
 from pgarchive.history import Generation, History
+from pgarchive.names import STATE_DIRECTORY
 from pgarchive.ownership import heartbeat, notes, record
 from pgarchive.ownership.guard import NotOwner, require_owner
 from pgarchive.ownership.record import Cluster
@@ -350,6 +351,6 @@ def test_refused_wal_is_kept_at_first_and_never_fills_the_volume(folder: Variabl
     # A sparse file, which takes no space.
     os.truncate(file, volume.total // 8)
     service.push(name)
-    assert name in (data.parent / STATE / BACKUP_REQUEST).read_text()
+    assert name in (data.parent / STATE_DIRECTORY / BACKUP_REQUEST).read_text()
     assert "conflict" in notes.read_verdict(data)
     assert not open_archive(folder).wal.has(name)

@@ -13,8 +13,8 @@ from pgarchive.compression import METHODS
 from pgarchive.errors import ArchiveError, Damaged, ForeignContent, Missing
 from pgarchive.names import SEGMENT_SIZE, WAL_DIRECTORY, Segment, is_segment
 from pgarchive.store import Store, open_store
-from pgarchive.wal import WalArchive, open_archive, system_identifier
-from pgarchive.wal_records import PAGE
+from pgarchive.wal import WalArchive, open_archive
+from pgarchive.wal_records import PAGE, system_identifier
 from tests.support.servers.postgresql_server import binaries
 
 pytestmark = pytest.mark.xdist_group("archive-wal")

@@ -10,7 +10,7 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
-from pgarchive.archiver.disk import STATE
+from pgarchive.names import STATE_DIRECTORY
 
 FILE, EARLIER, ANSWERED, LOCATION = "archived-until", "archived-earlier", "answered", "location"
 RECENT = 70.0
@@ -28,7 +28,7 @@ def note_archived_until(data: Path, until: float | None) -> None:
         _write(data, FILE, until)
         return
     with suppress(FileNotFoundError):
-        (data.parent / STATE / FILE).rename(data.parent / STATE / EARLIER)
+        (data.parent / STATE_DIRECTORY / FILE).rename(data.parent / STATE_DIRECTORY / EARLIER)
 
 
 def note_end_of_primary(data: Path, until: float) -> None:
@@ -53,7 +53,7 @@ def has_recent_answer(data: Path) -> bool:
 
 def forget_other_archives(data: Path, location: str) -> None:
     """Discard the evidence if it is about another location. It never fails."""
-    state = data.parent / STATE
+    state = data.parent / STATE_DIRECTORY
     with suppress(OSError):
         if not (state / LOCATION).exists() or (state / LOCATION).read_text() != location:
             for name in (FILE, EARLIER, ANSWERED):
@@ -64,13 +64,13 @@ def forget_other_archives(data: Path, location: str) -> None:
 
 def _read(data: Path, name: str) -> float | None:
     try:
-        return (data.parent / STATE / name).stat().st_mtime
+        return (data.parent / STATE_DIRECTORY / name).stat().st_mtime
     except OSError:
         return None
 
 
 def _write(data: Path, name: str, value: float) -> None:
-    file = data.parent / STATE / name
+    file = data.parent / STATE_DIRECTORY / name
     if file.exists():
         os.utime(file, (value, value))
         return

@@ -12,11 +12,10 @@ from pathlib import Path
 from typing import NoReturn
 
 from pgarchive import inventory
-from pgarchive.archiver.disk import STATE
 from pgarchive.archiver.wal_directory import WalDirectory
 from pgarchive.errors import ArchiveError
 from pgarchive.inventory import Inventory
-from pgarchive.names import BackupName, Segment, Timeline, history_file
+from pgarchive.names import STATE_DIRECTORY, BackupName, Segment, Timeline, history_file
 from pgarchive.wal import WalArchive
 
 logger = logging.getLogger(__name__)
@@ -59,7 +58,7 @@ class ChainWatch:
         change = self._changed_backup(known) or self._missing_wal(known)
         if change and change not in self._reported:
             logger.info("the archive needs a check: %s", change)
-            (self._data.parent / STATE / CHECK_REQUEST).touch()
+            (self._data.parent / STATE_DIRECTORY / CHECK_REQUEST).touch()
             self._reported.add(change)
 
     def _changed_backup(self, known: Inventory) -> str:

@@ -18,6 +18,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from pgarchive.errors import ConfigurationError
+from pgarchive.names import STATE_DIRECTORY
 
 logger = logging.getLogger(__name__)
 
@@ -27,8 +28,6 @@ FULL = 0.95
 """Fraction of the volume in use at which WAL is discarded."""
 REFUSED_SHARE, REFUSED_FULL = 0.1, 0.8
 """Fractions of the volume: the most that refused WAL may take, and the use at which it is discarded."""
-STATE = "archiver"
-"""Directory next to the data directory, for prefetched WAL and the backup request."""
 BACKUP_REQUEST = "backup-wanted"
 
 
@@ -72,13 +71,13 @@ class Volume:
 
     def give_up_refused(self, name: str) -> None:
         """Like ``give_up``. A conflict can last for months, so only its first file is recorded."""
-        if not (self.data.parent / STATE / BACKUP_REQUEST).exists():
+        if not (self.data.parent / STATE_DIRECTORY / BACKUP_REQUEST).exists():
             request_backup(self.data, f"WAL from {name} on was given up, because the archive is another cluster's")
 
 
 def request_backup(data: Path, reason: str) -> None:
     """Request a base backup because the archive has a gap. The process that takes it removes the request."""
-    state = data.parent / STATE
+    state = data.parent / STATE_DIRECTORY
     state.mkdir(parents=True, exist_ok=True)
     with (state / BACKUP_REQUEST).open("a") as file:
         file.write(f"{reason}\n")

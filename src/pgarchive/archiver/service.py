@@ -13,12 +13,13 @@ from pathlib import Path
 
 from pgarchive.archiver import promotion, trouble
 from pgarchive.archiver.archived_until import archived_until, note_answer, note_end_of_primary
-from pgarchive.archiver.disk import STATE, Volume
+from pgarchive.archiver.disk import Volume
 from pgarchive.archiver.loader import Loader
 from pgarchive.archiver.sender import AHEAD, Sender
 from pgarchive.archiver.standby import is_settled
 from pgarchive.archiver.wal_directory import WalDirectory
 from pgarchive.errors import ArchiveError, ConfigurationError, Postponed, Refused, Unavailable
+from pgarchive.names import STATE_DIRECTORY
 from pgarchive.ownership import heartbeat
 from pgarchive.ownership.guard import Guard, NotOwner
 from pgarchive.wal import WalArchive, open_archive
@@ -89,7 +90,7 @@ class Service:
         self._data, self._archive = data, archive
         self._volume = volume
         self._sender = Sender(archive, self._directory)
-        self._loader = Loader(archive, data.parent / STATE / "ahead")
+        self._loader = Loader(archive, data.parent / STATE_DIRECTORY / "ahead")
         self._fetched = time.monotonic()
         self._asked = -PROBE_INTERVAL
         self._silence: Unavailable | None = None

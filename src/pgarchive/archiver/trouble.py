@@ -12,8 +12,8 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
-from pgarchive.archiver.disk import STATE
 from pgarchive.archiver.wal_directory import READY
+from pgarchive.names import STATE_DIRECTORY
 
 TROUBLE = "trouble.json"
 _STEP = timedelta(minutes=10)
@@ -21,7 +21,7 @@ _STEP = timedelta(minutes=10)
 
 def note(data: Path, problem: object) -> None:
     """Record that archiving fails with ``problem``."""
-    file = data.parent / STATE / TROUBLE
+    file = data.parent / STATE_DIRECTORY / TROUBLE
     previous = read(data)
     now = datetime.now(UTC)
     trouble = {"since": previous.get("since") or _text(now), "problem": str(problem)}
@@ -36,13 +36,13 @@ def note(data: Path, problem: object) -> None:
 
 def end(data: Path) -> None:
     """Record that archiving works again."""
-    (data.parent / STATE / TROUBLE).unlink(missing_ok=True)
+    (data.parent / STATE_DIRECTORY / TROUBLE).unlink(missing_ok=True)
 
 
 def read(data: Path) -> dict[str, Any]:
     """Return ``since``, ``problem`` and optionally ``full`` (when the volume fills up); empty if archiving works."""
     try:
-        trouble = json.loads((data.parent / STATE / TROUBLE).read_text())
+        trouble = json.loads((data.parent / STATE_DIRECTORY / TROUBLE).read_text())
     except (OSError, ValueError):
         return {}
     return trouble if isinstance(trouble, dict) else {}

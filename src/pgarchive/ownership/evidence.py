@@ -9,24 +9,36 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import UTC, datetime, timedelta
+from enum import Enum, auto
 from itertools import islice
 from pathlib import Path
 
-from pgarchive.archive import Archive, backups
-from pgarchive.codec import codec_of, split_name
+from pgarchive.codec import Codec, codec_of, split_name
 from pgarchive.data_directory import CONTROL
 from pgarchive.errors import Damaged, Missing
 from pgarchive.names import BACKUP_DIRECTORY, WAL_DIRECTORY, is_segment
 from pgarchive.ownership import notes
-from pgarchive.ownership.guard import Standing
 from pgarchive.ownership.record import Cluster, with_version, without_version
 from pgarchive.store import SHORT_PATIENCE, Store, open_store
-from pgarchive.wal import system_identifier
+from pgarchive.stored_backups import read_sentinels
+from pgarchive.wal_records import system_identifier
 
 ABANDONED_AFTER = timedelta(hours=26)
 """An idle cluster may write no WAL, but it takes a base backup every day."""
 FILES_TO_SEGMENT = 8
 """Number of a timeline's first files among which a complete segment is expected."""
+
+
+class Standing(Enum):
+    """What a cluster is to an archive whose record does not name it."""
+
+    FIRST = auto()
+    """No other cluster uses the archive."""
+    WRITER = auto()
+    """It wrote there before archives had records, or before the record expired."""
+    NEWCOMER = auto()
+    UNDECIDED = auto()
+    """The pod has no data to compare, as that of a backup proof."""
 
 
 def standing(cluster: Cluster, data: Path, variables: Mapping[str, str], root: Store) -> Standing:
@@ -36,12 +48,15 @@ def standing(cluster: Cluster, data: Path, variables: Mapping[str, str], root: S
             identifier = int.from_bytes(control.read(8), "little")
     except FileNotFoundError:
         return Standing.UNDECIDED
-    used = [archive for archive in _archives(variables, root) if _has_content(archive.store)]
+    codec = codec_of(variables)
+    used = [store for store in _stores(variables, root) if _has_content(store)]
     if not used:
         return Standing.FIRST
     if notes.read_tenure(data, cluster, str(root)).admitted_by:
         return Standing.WRITER
-    if notes.predates_records(data, cluster, str(root)) and any(_has_wal_of(archive, identifier) for archive in used):
+    if notes.predates_records(data, cluster, str(root)) and any(
+        _has_wal_of(store, codec, identifier) for store in used
+    ):
         return Standing.WRITER
     # Spilo's default path names both parts, so its content is from before this cluster was recreated.
     is_named = str(root).endswith(f"/spilo/{cluster.namespace}-{cluster.name}/wal")
@@ -49,26 +64,26 @@ def standing(cluster: Cluster, data: Path, variables: Mapping[str, str], root: S
     return Standing.FIRST if is_named or has_uid or _is_abandoned_by(cluster, used) else Standing.NEWCOMER
 
 
-def _archives(variables: Mapping[str, str], root: Store) -> Iterator[Archive]:
-    """Yield the archive in ``root`` and those of its versions."""
-    codec, above = codec_of(variables), without_version(variables)
+def _stores(variables: Mapping[str, str], root: Store) -> Iterator[Store]:
+    """Yield ``root`` and the stores of its versions."""
+    above = without_version(variables)
     versions = [int(name) for name in root.listing("").directories if name.isdecimal()]
-    yield Archive(root, codec)
+    yield root
     for version in versions if str(root).endswith("/wal") else ():
-        yield Archive(open_store(with_version(above, version), SHORT_PATIENCE), codec)
+        yield open_store(with_version(above, version), SHORT_PATIENCE)
 
 
 def _has_content(store: Store) -> bool:
     return any(next(store.tree(directory), None) for directory in (BACKUP_DIRECTORY, WAL_DIRECTORY))
 
 
-def _has_wal_of(archive: Archive, identifier: int) -> bool:
+def _has_wal_of(store: Store, codec: Codec, identifier: int) -> bool:
     """True if a backup or a timeline has this system identifier, or if that cannot be read."""
     try:
         # WAL-E does not store the identifier of a backup.
-        return any(backup.system_identifier in (0, identifier) for backup in backups(archive)) or any(
-            system_identifier(next(archive.codec.decode(name, archive.store.read(name)), b"")) == identifier
-            for name in _first_segments(archive.store)
+        return any(backup.system_identifier in (0, identifier) for backup in read_sentinels(store)[0]) or any(
+            system_identifier(next(codec.decode(name, store.read(name)), b"")) == identifier
+            for name in _first_segments(store)
         )
     except (Damaged, Missing):
         # The pod may have only a public key. Stopping a cluster that archives today would be worse.
@@ -85,12 +100,12 @@ def _first_segments(store: Store) -> Iterator[str]:
         after = f"{timeline}~"
 
 
-def _is_abandoned_by(cluster: Cluster, archives: Sequence[Archive]) -> bool:
+def _is_abandoned_by(cluster: Cluster, stores: Sequence[Store]) -> bool:
     """True if a cluster of this name took the last backup, and nothing has been written for a day.
 
     Backups name their pod, but not its namespace. While that pod's cluster may be running, it could be another team's.
     """
-    stored = [backup for archive in archives for backup in backups(archive)]
+    stored = [backup for store in stores for backup in read_sentinels(store)[0]]
     newest, limit = max(stored, key=lambda backup: backup.finished, default=None), datetime.now(UTC) - ABANDONED_AFTER
     if (
         newest is None
@@ -98,4 +113,4 @@ def _is_abandoned_by(cluster: Cluster, archives: Sequence[Archive]) -> bool:
         or not re.fullmatch(rf"{re.escape(cluster.name)}-\d+", newest.hostname)
     ):
         return False
-    return all(file.modified < limit for archive in archives for file in archive.store.tree(WAL_DIRECTORY))
+    return all(file.modified < limit for store in stores for file in store.tree(WAL_DIRECTORY))

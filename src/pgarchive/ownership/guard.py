@@ -8,12 +8,12 @@ from __future__ import annotations
 import logging
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from enum import Enum, auto
 from functools import cached_property, partial
 from pathlib import Path
 
 from pgarchive.errors import ArchiveError, Refused
-from pgarchive.ownership import heartbeat, notes, record, twins
+from pgarchive.ownership import evidence, heartbeat, notes, record, twins
+from pgarchive.ownership.evidence import Standing
 from pgarchive.ownership.notes import Tenure
 from pgarchive.ownership.record import Cluster, Record
 from pgarchive.store import Listing, Store, StoredObject, open_store
@@ -29,18 +29,6 @@ TAKE_OVER = "pgarchive owner --take-over"
 
 class NotOwner(ArchiveError):
     """The archive belongs to another cluster. Nothing was written or deleted."""
-
-
-class Standing(Enum):
-    """What a cluster is to an archive whose record does not name it."""
-
-    FIRST = auto()
-    """No other cluster uses the archive."""
-    WRITER = auto()
-    """It wrote there before archives had records, or before the record expired."""
-    NEWCOMER = auto()
-    UNDECIDED = auto()
-    """The pod has no data to compare, as that of a backup proof."""
 
 
 class Guard:
@@ -198,9 +186,6 @@ def open_guarded(variables: Mapping[str, str], patience: float) -> Store:
 
 
 def _standing(cluster: Cluster, data: Path | None, variables: Mapping[str, str], root: Store) -> Standing:
-    # Imported late: it reads archives, and is needed only until the record names the cluster.
-    from pgarchive.ownership import evidence
-
     return Standing.UNDECIDED if data is None else evidence.standing(cluster, data, variables, root)
 
 

@@ -22,7 +22,7 @@ from contextlib import suppress
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
-from pgarchive.archiver.disk import STATE
+from pgarchive.names import STATE_DIRECTORY
 from pgarchive.ownership.record import Cluster
 
 ORIGIN, VERDICT, TENURE = "pgarchive.origin", "ownership.json", "tenure.json"
@@ -72,7 +72,7 @@ def _origin(cluster: Cluster, location: str) -> str:
 
 def note_verdict(data: Path, verdict: dict[str, str]) -> None:
     """Store ``conflict`` or ``warning`` for the status. A full volume must not stop archiving, so it never fails."""
-    file = data.parent / STATE / VERDICT
+    file = data.parent / STATE_DIRECTORY / VERDICT
     with suppress(OSError):
         if not verdict:
             file.unlink(missing_ok=True)
@@ -84,7 +84,7 @@ def note_verdict(data: Path, verdict: dict[str, str]) -> None:
 def read_verdict(data: Path) -> dict[str, str]:
     """Return the last verdict; empty if the cluster is the archive's only writer."""
     try:
-        return dict(json.loads((data.parent / STATE / VERDICT).read_text()))
+        return dict(json.loads((data.parent / STATE_DIRECTORY / VERDICT).read_text()))
     except (OSError, ValueError):
         return {}
 
@@ -93,14 +93,14 @@ def note_tenure(data: Path, cluster: Cluster, location: str, tenure: Tenure) -> 
     """Store the tenure of a volume with data. Like :func:`note_verdict`, it never fails."""
     if (data / "PG_VERSION").exists() and tenure != read_tenure(data, cluster, location):
         with suppress(OSError):
-            (data.parent / STATE).mkdir(exist_ok=True)
-            _write(data.parent / STATE / TENURE, json.dumps({_origin(cluster, location): asdict(tenure)}))
+            (data.parent / STATE_DIRECTORY).mkdir(exist_ok=True)
+            _write(data.parent / STATE_DIRECTORY / TENURE, json.dumps({_origin(cluster, location): asdict(tenure)}))
 
 
 def read_tenure(data: Path, cluster: Cluster, location: str) -> Tenure:
     """Return an empty tenure if the volume's is about another cluster or location."""
     try:
-        return Tenure(**json.loads((data.parent / STATE / TENURE).read_text())[_origin(cluster, location)])
+        return Tenure(**json.loads((data.parent / STATE_DIRECTORY / TENURE).read_text())[_origin(cluster, location)])
     except (OSError, ValueError, KeyError, TypeError):
         return Tenure()
 

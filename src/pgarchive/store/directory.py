@@ -16,7 +16,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from pgarchive.errors import AlreadyStored, Missing, Refused, Unavailable
-from pgarchive.store import CHUNK, Listing, StoredObject
+from pgarchive.store.interface import CHUNK, Listing, StoredObject
 
 INCOMING = ".incoming"
 LEFT_BEHIND = 86400.0

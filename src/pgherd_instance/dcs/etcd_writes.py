@@ -10,9 +10,9 @@ from patroni.dcs import Cluster
 from patroni.exceptions import DCSError
 
 from pgherd_instance.dcs import copies
+from pgherd_instance.dcs.bootstrap_keys import INITIALIZE, OWNER
 from pgherd_instance.dcs.etcd_keys import ABSENT, keys_of
 from pgherd_instance.dcs.kubernetes_api import Api, ApiError
-from pgherd_instance.dcs.writes import INITIALIZE, OWNER
 
 logger = logging.getLogger(__name__)
 

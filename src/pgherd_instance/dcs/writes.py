@@ -8,12 +8,8 @@ from typing import Any, Protocol
 from patroni.dcs import Cluster
 from patroni.dcs.kubernetes import Kubernetes
 
+from pgherd_instance.dcs.bootstrap_keys import INITIALIZE, OWNER
 from pgherd_instance.dcs.kubernetes_api import Api
-
-INITIALIZE = "initialize"
-"""The key with the system identifier of the cluster's data. It is empty during a bootstrap."""
-OWNER = "pgherd.io/bootstrapped-by"
-"""Names the member that bootstraps. It is written together with the empty :data:`INITIALIZE`."""
 
 
 class Writes(Protocol):

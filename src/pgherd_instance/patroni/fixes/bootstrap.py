@@ -29,7 +29,8 @@ from typing import Any
 import psycopg
 from patroni.exceptions import PostgresException
 
-from pgherd_instance.dcs.writes import INITIALIZE, OWNER, writes_of
+from pgherd_instance.dcs.bootstrap_keys import INITIALIZE, OWNER
+from pgherd_instance.dcs.writes import writes_of
 from pgherd_instance.jobs.copy import new_data
 from pgherd_instance.system import supervision
 from pgherd_instance.system.patching import Original, wrap
