@@ -34,7 +34,7 @@ from pgarchive.names import (
     is_segment,
     is_wal_file,
 )
-from pgarchive.ownership.guard import Guard, GuardedStore, open_guarded
+from pgarchive.ownership.guard import GuardedStore, OwnershipGuard, open_guarded
 from pgarchive.store import CHUNK, SHORT_PATIENCE, Store
 from pgarchive.wal_records import LONG_HEADER, PAGE, is_written, system_identifier
 
@@ -203,7 +203,7 @@ class WalArchive:
         return self._store
 
     @property
-    def guard(self) -> Guard | None:
+    def guard(self) -> OwnershipGuard | None:
         """The check of the archive's owner; None outside a cluster."""
         return self._store.guard if isinstance(self._store, GuardedStore) else None
 

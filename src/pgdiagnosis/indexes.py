@@ -18,8 +18,8 @@ from pgdiagnosis.units import counted, number, percent
 
 SELECTIVE = 0.05
 """An index helps a scan that keeps less than this fraction of the rows."""
-MOST_KEYS = 3
-MOST_PARTITIONS = 20
+MAX_KEYS = 3
+MAX_PARTITIONS = 20
 """Up to this number, each partition is indexed by a statement of its own, which blocks no writes."""
 ONLINE = "reads and writes continue meanwhile"
 
@@ -80,7 +80,7 @@ class Proposal:
                 yield Fix(f"REINDEX INDEX CONCURRENTLY {name}", "this index exists, but its creation failed", database)
             elif not table.partitions:
                 yield Fix(index.on(table.sql), note, database)
-            elif len(table.partitions) > MOST_PARTITIONS:
+            elif len(table.partitions) > MAX_PARTITIONS:
                 yield Fix(index.on(table.sql, concurrently=False), "all partitions; writes wait meanwhile", database)
             else:
                 yield from (Fix(index.on(qualified(*one)), ONLINE, database) for one in table.partitions)
@@ -178,7 +178,7 @@ def _best(plan: Plan, terms: Sequence[Term]) -> Index | None:
     if by_test[Test.PATTERN] and plan.trigrams:
         schema = "" if plan.trigrams == "available" else f"{identifier(plan.trigrams)}."
         return Index((by_test[Test.PATTERN][0],), (f" {schema}gin_trgm_ops",), "gin")
-    keys = tuple(dict.fromkeys([*by_test[Test.EQUAL], *by_test[Test.RANGE][:1]]))[:MOST_KEYS]
+    keys = tuple(dict.fromkeys([*by_test[Test.EQUAL], *by_test[Test.RANGE][:1]]))[:MAX_KEYS]
     return Index(keys, ("",) * len(keys)) if keys and not by_test[Test.PATTERN] else None
 
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 
-from pgdiagnosis.indexes import MOST_PARTITIONS
+from pgdiagnosis.indexes import MAX_PARTITIONS
 from pgdiagnosis.plans import Plan, Reference, Table
 from pgdiagnosis.sql_text import identifier, qualified
 
@@ -110,7 +110,7 @@ def tables(plan: Plan) -> str:
                 WHERE attrelid = c.oid AND attname = ANY({compared})) AS types,
             CASE WHEN relispartition THEN {_NAMES.format("pg_partition_root(c.oid)")} END AS root,
             ARRAY(SELECT {_NAMES.format("relid")} FROM pg_partition_tree(oid) WHERE isleaf AND relkind = 'p'
-                LIMIT {MOST_PARTITIONS + 1}) AS partitions
+                LIMIT {MAX_PARTITIONS + 1}) AS partitions
         FROM chosen JOIN pg_class AS c USING (oid) JOIN (SELECT oid AS space, nspname FROM pg_namespace) AS n
             ON space = relnamespace, pg_stat_get_dead_tuples(oid) AS dead) AS t"""
 

@@ -21,7 +21,7 @@ from pgarchive.archiver.wal_directory import WalDirectory
 from pgarchive.errors import ArchiveError, ConfigurationError, Postponed, Refused, Unavailable
 from pgarchive.names import STATE_DIRECTORY
 from pgarchive.ownership import heartbeat
-from pgarchive.ownership.guard import Guard, NotOwner
+from pgarchive.ownership.guard import NotOwner, OwnershipGuard
 from pgarchive.wal import WalArchive, open_archive
 
 logger = logging.getLogger(__name__)
@@ -133,7 +133,7 @@ class Service:
                 self._archive.has_backups()
             note_answer(self._data)
 
-    def _exchange_heartbeat(self, guard: Guard) -> bool:
+    def _exchange_heartbeat(self, guard: OwnershipGuard) -> bool:
         """Send it on a primary, and read it on a standby. Return False if the bucket's policy denies that."""
         guard.require(fresh=True)
         try:

@@ -31,7 +31,7 @@ class NotOwner(ArchiveError):
     """The archive belongs to another cluster. Nothing was written or deleted."""
 
 
-class Guard:
+class OwnershipGuard:
     """Admits a cluster to the place with the record, ``root``. May be used by several threads at once.
 
     ``standing`` is called only if the record does not name the cluster. ``data`` gets the verdict for the status.
@@ -135,11 +135,11 @@ class Guard:
 class GuardedStore:
     """See ``Store``. Methods that change the store also raise NotOwner."""
 
-    def __init__(self, store: Store, guard: Callable[[], Guard]) -> None:
+    def __init__(self, store: Store, guard: Callable[[], OwnershipGuard]) -> None:
         self._store, self._make_guard = store, guard
 
     @cached_property
-    def guard(self) -> Guard:
+    def guard(self) -> OwnershipGuard:
         """Created on first use, because a reader needs no second connection."""
         return self._make_guard()
 
@@ -178,9 +178,9 @@ def open_guarded(variables: Mapping[str, str], patience: float) -> Store:
         return store
     above, data = record.without_version(variables), Path(variables[DATA]) if variables.get(DATA) else None
 
-    def guard() -> Guard:
+    def guard() -> OwnershipGuard:
         root = store if above == variables else open_store(above, patience)
-        return Guard(cluster, root, partial(_standing, cluster, data, variables, root), data)
+        return OwnershipGuard(cluster, root, partial(_standing, cluster, data, variables, root), data)
 
     return GuardedStore(store, guard)
 
@@ -190,7 +190,7 @@ def _standing(cluster: Cluster, data: Path | None, variables: Mapping[str, str],
 
 
 def require_owner(store: Store, *, fresh: bool = False) -> None:
-    """Check before any write, to report a conflict early. Raises like ``Guard.require``."""
+    """Check before any write, to report a conflict early. Raises like ``OwnershipGuard.require``."""
     if isinstance(store, GuardedStore):
         store.guard.require(fresh=fresh)
 

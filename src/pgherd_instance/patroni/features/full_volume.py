@@ -28,7 +28,7 @@ WHERE backend_type = 'client backend' AND backend_xid IS NOT NULL AND pid <> pg_
 """
 
 
-class Guard:
+class FullVolumeGuard:
     """Watches the volume. ``refuses`` is the desired read-only state, and ``applied`` is the one PostgreSQL has."""
 
     def __init__(self) -> None:
@@ -98,4 +98,4 @@ class Guard:
         return {TAG: disk_space.tag(self._volume, full, read_only=self.applied)}
 
 
-GUARD = Guard()
+GUARD = FullVolumeGuard()
