@@ -22,8 +22,8 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from pgherd_instance.jobs.transfer.follow import Report
-from pgherd_instance.jobs.transfer.worker import Worker
+from pgherd_instance.jobs.transfer.report import Report
+from pgherd_instance.jobs.transfer.worker.loop import Worker
 from pgjobs import Phase
 from tests.pgherd_instance.jobs.transfer import load
 from tests.pgherd_instance.jobs.transfer.servers import Move, cluster, managed, run

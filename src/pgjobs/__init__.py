@@ -76,7 +76,7 @@ class Phase(StrEnum):
     START = "start"
     """A migration runs, or an import or export begins."""
 
-    # Imports and exports only. ``pgherd_instance.jobs.transfer.worker`` describes them.
+    # Imports and exports only. ``pgherd_instance.jobs.transfer.report`` describes them.
     BLOCKED = "blocked"
     COPY = "copy"
     COMPARE = "compare"

@@ -25,7 +25,7 @@ QUERIES = {
     pgjobs.CHECK_TRANSFER: "jobs.transfer.main:check_servers",
     pgjobs.COMPARE_TRANSFER: "jobs.transfer.main:compare_tables",
     pgjobs.ABANDON_TRANSFER: "jobs.transfer.main:abandon",
-    pgjobs.FIND_TRANSFER: "jobs.transfer.other_transfers:answer",
+    pgjobs.FIND_TRANSFER: "jobs.transfer.check.other_transfers:answer",
     pgjobs.READ_TRANSFER: "jobs.transfer.main:read_progress",
     pgjobs.REQUEST_BACKUP: "jobs.backup.archive_status:answer",
     pgjobs.READ_ARCHIVE: "jobs.backup.read_archive:answer",

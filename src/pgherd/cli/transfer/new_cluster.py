@@ -30,9 +30,10 @@ from pgherd.desired.names import expand
 from pgherd.desired.redirect import Route, logins
 from pgherd.errors import PgherdError
 from pgherd.facts.secret import Secret
-from pgherd_instance.jobs.transfer import survey, turns
+from pgherd_instance.jobs.transfer.check import survey
+from pgherd_instance.jobs.transfer.check.survey import Survey
 from pgherd_instance.jobs.transfer.request import Request
-from pgherd_instance.jobs.transfer.survey import Survey
+from pgherd_instance.jobs.transfer.rows import subscription_limit
 from pgherd_instance.system.errors import InstanceError
 
 STABLE = [version for version in POSTGRES_VERSIONS if int(version) >= 14 and version not in PREVIEW_VERSIONS]
@@ -134,7 +135,7 @@ def _for_import(name: str, source: Survey, *, way_back: bool) -> dict[str, Any]:
     if int(version) >= 18:
         needed["max_active_replication_origins"] = (count + 2, 10)
     parameters = {key: str(value) for key, (value, default) in needed.items() if value > default}
-    if count > turns.SEATS and int(version) < 16:
+    if count > subscription_limit.SEATS and int(version) < 16:
         parameters["wal_retrieve_retry_interval"] = "500ms"  # each subscription waits this long for its turn
     size = sum(source.sizes.get(database, 0) for database in source.findings.databases)
     return _manifest(name, version, size, parameters | ({"wal_level": "logical"} if way_back else {}))

@@ -15,13 +15,17 @@ import pgjobs
 from pgherd_instance.jobs import runner
 from pgherd_instance.jobs.bootstrap import post_init
 from pgherd_instance.jobs.runner import Job, JobType
-from pgherd_instance.jobs.transfer import check, cleanup, compare, replication, switch, tables
+from pgherd_instance.jobs.transfer.check import preflight
 from pgherd_instance.jobs.transfer.differences import store
-from pgherd_instance.jobs.transfer.follow import Report
+from pgherd_instance.jobs.transfer.ending import cleanup
 from pgherd_instance.jobs.transfer.progress import query as progress
+from pgherd_instance.jobs.transfer.report import Report
 from pgherd_instance.jobs.transfer.request import Request
-from pgherd_instance.jobs.transfer.sides import Server, Transfer, first_line
-from pgherd_instance.jobs.transfer.worker import Worker
+from pgherd_instance.jobs.transfer.rows import compare, replication
+from pgherd_instance.jobs.transfer.servers import tables
+from pgherd_instance.jobs.transfer.servers.sides import Server, Transfer, first_line
+from pgherd_instance.jobs.transfer.switch import handover
+from pgherd_instance.jobs.transfer.worker.loop import Worker
 from pgherd_instance.postgres import connection
 from pgherd_instance.system import whole_files
 from pgherd_instance.system.errors import InstanceError
@@ -42,7 +46,7 @@ def _query(ask: Callable[[Job], object]) -> Callable[[pgjobs.Request], object]:
 
 @_query
 def check_servers(job: Job) -> object:
-    return msgspec.to_builtins(check.run(_transfer(job, "check")))
+    return msgspec.to_builtins(preflight.run(_transfer(job, "check")))
 
 
 @_query
@@ -76,7 +80,7 @@ def compared(transfer: Transfer) -> list[dict[str, object]]:
     results: list[dict[str, object]] = []
     for forward in transfer.links():
         with contextlib.closing(forward):
-            link = forward.back if switch.stage_of([forward]) else forward
+            link = forward.back if handover.stage_of([forward]) else forward
             subscribed = replication.subscribed(link) if link.target.has_state() else {}
             if not replication.subscription(link.target) or not all(subscribed.values()):
                 raise InstanceError(f"{link.target} is not following {link.source.server}, so it cannot be compared")

@@ -14,11 +14,11 @@ from typing import Any
 
 import psycopg
 
-from pgherd_instance.jobs.transfer import sides
-from pgherd_instance.jobs.transfer.follow import Report
-from pgherd_instance.jobs.transfer.replication import store_password
+from pgherd_instance.jobs.transfer.report import Report
 from pgherd_instance.jobs.transfer.request import Request
-from pgherd_instance.jobs.transfer.worker import Worker
+from pgherd_instance.jobs.transfer.rows.replication import store_password
+from pgherd_instance.jobs.transfer.servers import sides
+from pgherd_instance.jobs.transfer.worker.loop import Worker
 from tests.support.platform.platforms import eventually
 from tests.support.servers.postgresql_server import (
     SUPERUSER_PASSWORD,

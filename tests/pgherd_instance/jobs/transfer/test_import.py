@@ -12,8 +12,10 @@ import pytest
 
 from localkube.node.packages import MAJORS
 from pgherd_instance.jobs.backup import integrity
-from pgherd_instance.jobs.transfer import check, cleanup, fence
+from pgherd_instance.jobs.transfer.check import preflight
+from pgherd_instance.jobs.transfer.ending import cleanup
 from pgherd_instance.jobs.transfer.main import compared
+from pgherd_instance.jobs.transfer.servers import fence
 from tests.pgherd_instance.jobs.transfer.servers import (
     PASSWORD,
     Move,
@@ -106,7 +108,7 @@ def test_the_check_names_each_obstacle_with_its_fix(service: Server, local: Serv
     run(service, "postgres", "CREATE ROLE admin LOGIN")
     run(local, "postgres", f"CREATE DATABASE {shop}")
     run(local, shop, "CREATE TABLE mine (); CREATE ROLE admin")
-    findings = check.run(Move.of(local, service, directory, shop).transfer())
+    findings = preflight.run(Move.of(local, service, directory, shop).transfer())
     assert findings.obstacles == [
         "master lacks the rights of stranger, the owner of the table public.theirs. To fix: GRANT stranger TO master",
         f"the trigger note of public.orders would fire for copied rows, too. To fix: in database {shop}: "
@@ -120,7 +122,7 @@ def test_the_check_names_each_obstacle_with_its_fix(service: Server, local: Serv
     assert traces(service, shop) == []
 
     wrong = Move.of(local, service, directory, shop).transfer(url=f"postgresql://master:typo@127.0.0.1:{service.port}")
-    (obstacle,) = check.run(wrong).obstacles
+    (obstacle,) = preflight.run(wrong).obstacles
     assert "password authentication failed" in obstacle
     assert "typo" not in obstacle
 
@@ -140,9 +142,9 @@ def test_fixes_are_worded_for_the_service(local: Server, directory: Path, role: 
         run(service, "postgres", "ALTER ROLE master NOREPLICATION; ALTER ROLE cloudsqlsuperuser RENAME TO it")
         run(service, "postgres", f"ALTER ROLE it RENAME TO {role}")
         move = Move.of(local, service, directory, new_shop(service))
-        obstacles = check.run(move.transfer()).obstacles
+        obstacles = preflight.run(move.transfer()).obstacles
         assert [fix in obstacle for fix, obstacle in zip(fixes, obstacles, strict=True)] == [True, True]
-        assert check.run(move.transfer(method="dump")).obstacles == []
+        assert preflight.run(move.transfer(method="dump")).obstacles == []
 
 
 @pytest.mark.long
@@ -199,7 +201,7 @@ def test_a_visible_password_is_kept(local: Server, directory: Path, encryption: 
         create = f"SET password_encryption = '{encryption}'; CREATE ROLE {role} LOGIN PASSWORD '{PASSWORD}'"
         run(service, "postgres", create)
         move = Move.of(local, service, directory, shop := new_shop(service))
-        assert role not in check.run(move.transfer()).logins
+        assert role not in preflight.run(move.transfer()).logins
         move.reach("switched", stage="switch")
         move.reach("done", stage="confirm")
     assert run(local, shop, "SELECT current_user", role) == [(role,)]
@@ -209,9 +211,9 @@ def test_a_visible_password_is_kept(local: Server, directory: Path, encryption: 
 def test_a_hidden_password_comes_from_the_application(service: Server, local: Server, directory: Path) -> None:
     run(service, "postgres", f"CREATE ROLE web LOGIN PASSWORD '{PASSWORD}'", "master")
     move = Move.of(local, service, directory, shop := new_shop(service))
-    (obstacle,) = check.run(move.transfer(logins=[("db", "web", "guessed", "")])).obstacles
+    (obstacle,) = preflight.run(move.transfer(logins=[("db", "web", "guessed", "")])).obstacles
     assert "refuses the login in Secret db: password authentication failed" in obstacle
-    assert "web" not in check.run(move.transfer(logins=[("db", "web", PASSWORD, shop)])).logins
+    assert "web" not in preflight.run(move.transfer(logins=[("db", "web", PASSWORD, shop)])).logins
     move.reach("ready")
     run(local, "postgres", f"REVOKE CONNECT ON DATABASE {shop} FROM PUBLIC")
     assert "this cluster refuses the login in Secret db" in move.reach("refused", stage="switch")

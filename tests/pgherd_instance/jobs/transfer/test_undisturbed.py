@@ -6,8 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from pgherd_instance.jobs.transfer import check, replication
+from pgherd_instance.jobs.transfer.check import preflight
 from pgherd_instance.jobs.transfer.differences import store
+from pgherd_instance.jobs.transfer.rows import replication
 from tests.pgherd_instance.jobs.transfer.servers import Move, cluster, managed, new_shop, run, traces
 from tests.support.platform.platforms import eventually
 from tests.support.servers.postgresql_server import Server
@@ -149,7 +150,7 @@ def test_the_check_names_triggers_that_the_user_cannot_silence(local: Server, di
         run(service, refusing, create.format("RAISE 'triggers are kept'"))
         run(service, harmless, create.format("NOTIFY reload"))
         move = Move.of(local, service, directory, logging, refusing, harmless)
-        findings = check.run(move.transfer())
+        findings = preflight.run(move.transfer())
         found = {name: [one for one in findings.obstacles if name in one] for name in (logging, refusing, harmless)}
         assert "log_ddl_command_end_o" in found[logging][0]
         assert "write to public.ddl_log" in found[logging][0]
@@ -163,7 +164,7 @@ def test_the_check_names_triggers_that_the_user_cannot_silence(local: Server, di
         assert fix in found[logging][0]
         run(service, "postgres", fix)
         move.reach("cancelled", stage="end")
-        assert check.run(move.transfer()).obstacles == []
+        assert preflight.run(move.transfer()).obstacles == []
 
 
 @pytest.mark.long

@@ -2,7 +2,7 @@
 
 Every column is compared unless this module says why not, so a catalog or column of a future version needs no change.
 OIDs are replaced by names. Of an expression, only the presence is compared, because each version prints it in its own
-way. :mod:`definitions` proves that it was created from the source's current text.
+way. :mod:`schema.definitions` proves that it was created from the source's current text.
 """
 
 from __future__ import annotations

@@ -6,14 +6,14 @@ from collections.abc import Iterator, Sequence
 
 import psycopg
 
-from pgherd_instance.jobs.transfer import announced, roles
-from pgherd_instance.jobs.transfer.differences import objects, of_database, server_settings, store, verdicts
-from pgherd_instance.jobs.transfer.differences.ledger import Outcome
+from pgherd_instance.jobs.transfer.differences import intended, objects, of_database, store, verdicts
 from pgherd_instance.jobs.transfer.differences.of_roles import Roles
 from pgherd_instance.jobs.transfer.differences.review import ordered
-from pgherd_instance.jobs.transfer.differences.server_settings import Settings
+from pgherd_instance.jobs.transfer.properties import roles, server_settings
+from pgherd_instance.jobs.transfer.properties.ledger import Outcome
+from pgherd_instance.jobs.transfer.properties.server_settings import Settings
 from pgherd_instance.jobs.transfer.request import Request
-from pgherd_instance.jobs.transfer.sides import Database, Link, Transfer, first_line
+from pgherd_instance.jobs.transfer.servers.sides import Database, Link, Transfer, first_line
 from pgherd_instance.replication.properties import Key, Kind
 from pgjobs.differences import Difference
 
@@ -57,7 +57,7 @@ def of_source(request: Request, databases: Sequence[Database]) -> list[Differenc
 
 
 def _of_database(source: Database, copied: Roles | None) -> Iterator[Difference]:
-    yield from announced.staying_behind(source)
+    yield from intended.staying_behind(source)
     yield from objects.foresee(source)
     yield from objects.subscriptions(source, None)
     if copied:

@@ -14,13 +14,13 @@ from pgherd_instance.jobs.transfer.differences.catalogs import Reader, Row, unqu
 from pgherd_instance.jobs.transfer.differences.columns import Catalog
 from pgherd_instance.jobs.transfer.differences.verdicts import Finding, Judge, Verdict
 from pgherd_instance.jobs.transfer.request import PREFIX
-from pgherd_instance.jobs.transfer.sides import Database, Link, first_line
+from pgherd_instance.jobs.transfer.servers.sides import Database, Link, first_line
 from pgjobs.differences import Difference
 
 logger = logging.getLogger(__name__)
 
 NOT_DUMPED = ("pg_publication", "pg_seclabel")
-"""Catalogs that :mod:`definitions` leaves out, so that the check knows the result before the copy."""
+"""Catalogs that :mod:`schema.definitions` leaves out, so that the check knows the result before the copy."""
 SUBSCRIPTIONS = """
 SELECT subname::text FROM pg_subscription JOIN pg_database d ON d.oid = subdbid
 WHERE datname = current_database() AND strpos(subname, %s) <> 1

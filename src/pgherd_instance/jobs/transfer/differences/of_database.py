@@ -6,13 +6,14 @@ from collections.abc import Iterator
 
 import psycopg
 
-from pgherd_instance.jobs.transfer.differences import server_settings, verdicts
-from pgherd_instance.jobs.transfer.differences.ledger import Outcome
+from pgherd_instance.jobs.transfer.differences import verdicts
 from pgherd_instance.jobs.transfer.differences.of_roles import Roles, describe, of_property
-from pgherd_instance.jobs.transfer.differences.server_settings import Settings
 from pgherd_instance.jobs.transfer.differences.verdicts import Verdict
-from pgherd_instance.jobs.transfer.new_database import OWNER, READ_ONLY
-from pgherd_instance.jobs.transfer.sides import Database, Link
+from pgherd_instance.jobs.transfer.properties import server_settings
+from pgherd_instance.jobs.transfer.properties.ledger import Outcome
+from pgherd_instance.jobs.transfer.properties.new_database import OWNER, READ_ONLY
+from pgherd_instance.jobs.transfer.properties.server_settings import Settings
+from pgherd_instance.jobs.transfer.servers.sides import Database, Link
 from pgherd_instance.replication.properties import Key, Kind
 from pgjobs.differences import Difference
 

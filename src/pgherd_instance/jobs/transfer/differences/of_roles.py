@@ -12,12 +12,13 @@ from functools import cached_property
 from psycopg import sql
 from psycopg.conninfo import conninfo_to_dict
 
-from pgherd_instance.jobs.transfer import logins, roles, tables
 from pgherd_instance.jobs.transfer.differences import verdicts
-from pgherd_instance.jobs.transfer.differences.ledger import Outcome
 from pgherd_instance.jobs.transfer.differences.verdicts import Finding, Verdict
+from pgherd_instance.jobs.transfer.properties import logins, roles
+from pgherd_instance.jobs.transfer.properties.ledger import Outcome
 from pgherd_instance.jobs.transfer.request import Request
-from pgherd_instance.jobs.transfer.sides import Database
+from pgherd_instance.jobs.transfer.servers import tables
+from pgherd_instance.jobs.transfer.servers.sides import Database
 from pgherd_instance.replication.properties import Key, Kind
 from pgjobs.differences import Difference
 

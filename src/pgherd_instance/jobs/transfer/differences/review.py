@@ -8,19 +8,14 @@ from typing import Generic, TypeVar
 
 from psycopg import sql
 
-from pgherd_instance.jobs.transfer import announced, definitions, new_database, refusals, roles
-from pgherd_instance.jobs.transfer.differences import (
-    columns,
-    objects,
-    of_database,
-    server_settings,
-    since_switch,
-    store,
-)
+from pgherd_instance.jobs.transfer.differences import columns, intended, objects, of_database, since_switch, store
 from pgherd_instance.jobs.transfer.differences.of_roles import Roles
-from pgherd_instance.jobs.transfer.differences.server_settings import Settings
-from pgherd_instance.jobs.transfer.follow import Follower, Report
-from pgherd_instance.jobs.transfer.sides import Database, Link, Transfer
+from pgherd_instance.jobs.transfer.follow.follower import Follower
+from pgherd_instance.jobs.transfer.properties import new_database, roles, server_settings
+from pgherd_instance.jobs.transfer.properties.server_settings import Settings
+from pgherd_instance.jobs.transfer.report import Report
+from pgherd_instance.jobs.transfer.schema import definitions, refusals
+from pgherd_instance.jobs.transfer.servers.sides import Database, Link, Transfer
 from pgherd_instance.system.errors import InstanceError
 from pgjobs import Phase
 from pgjobs.differences import Difference, unaccepted
@@ -149,8 +144,8 @@ class Review:
         state = own, roles.names(copied.outcome.source), copied.administrators, refusals.read(link.target)
         if name not in self._objects or self._objects[name].state != state:
             pending = definitions.missing(entries, link.target)
-            explained, later = announced.objects(link, pending), [entry.address for entry in pending]
-            found = [*announced.differences(link), *objects.compare(link, explained, later, copied.administrators)]
+            explained, later = intended.objects(link, pending), [entry.address for entry in pending]
+            found = [*intended.differences(link), *objects.compare(link, explained, later, copied.administrators)]
             self._objects[name] = Memo(state, found)
         return [*self._properties[name].result, *self._objects[name].result]
 

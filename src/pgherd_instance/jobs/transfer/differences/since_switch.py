@@ -8,13 +8,13 @@ from __future__ import annotations
 import json
 from collections.abc import Sequence
 
-from pgherd_instance.jobs.transfer import roles
 from pgherd_instance.jobs.transfer.differences import verdicts
 from pgherd_instance.jobs.transfer.differences.of_roles import describe
 from pgherd_instance.jobs.transfer.differences.verdicts import Verdict
-from pgherd_instance.jobs.transfer.new_database import READ_ONLY
+from pgherd_instance.jobs.transfer.properties import roles
+from pgherd_instance.jobs.transfer.properties.new_database import READ_ONLY
 from pgherd_instance.jobs.transfer.request import PREFIX
-from pgherd_instance.jobs.transfer.sides import Link
+from pgherd_instance.jobs.transfer.servers.sides import Link
 from pgherd_instance.replication import properties
 from pgherd_instance.replication.properties import Key, Kind
 from pgjobs.differences import NAMED, Difference

@@ -10,7 +10,7 @@ from datetime import UTC, datetime
 
 import msgspec
 
-from pgherd_instance.jobs.transfer.sides import Transfer
+from pgherd_instance.jobs.transfer.servers.sides import Transfer
 from pgherd_instance.system import whole_files
 from pgjobs.differences import Comparison, Difference, unaccepted
 

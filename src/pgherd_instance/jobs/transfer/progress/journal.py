@@ -9,7 +9,7 @@ from pathlib import Path
 
 import msgspec
 
-from pgherd_instance.jobs.transfer.sides import Link
+from pgherd_instance.jobs.transfer.servers.sides import Link
 from pgherd_instance.system import whole_files
 from pgjobs import Phase
 from pgjobs.transfer_progress import DatabaseProgress

@@ -11,11 +11,12 @@ from typing import NamedTuple
 
 import msgspec
 
-from pgherd_instance.jobs.transfer import compare, replication, tables
 from pgherd_instance.jobs.transfer.differences import store
 from pgherd_instance.jobs.transfer.progress import journal
 from pgherd_instance.jobs.transfer.progress.readings import Readings
-from pgherd_instance.jobs.transfer.sides import Database, Link, Server, Transfer
+from pgherd_instance.jobs.transfer.rows import compare, replication
+from pgherd_instance.jobs.transfer.servers import tables
+from pgherd_instance.jobs.transfer.servers.sides import Database, Link, Server, Transfer
 from pgherd_instance.replication.slots import Slots
 from pgherd_instance.system.errors import InstanceError
 from pgjobs import Phase

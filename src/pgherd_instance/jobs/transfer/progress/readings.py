@@ -16,7 +16,7 @@ from typing import Generic, TypeVar
 import msgspec
 import psycopg
 
-from pgherd_instance.jobs.transfer.sides import first_line
+from pgherd_instance.jobs.transfer.servers.sides import first_line
 from pgherd_instance.system import lock, whole_files
 from pgherd_instance.system.errors import InstanceError
 

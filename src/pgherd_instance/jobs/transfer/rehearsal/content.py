@@ -11,22 +11,14 @@ from collections.abc import Sequence
 import psycopg
 from psycopg import sql
 
-from pgherd_instance.jobs.transfer import (
-    definitions,
-    direct,
-    new_database,
-    refusals,
-    remedies,
-    restore,
-    roles,
-    search_path,
-    tables,
-    views,
-)
-from pgherd_instance.jobs.transfer.definitions import DEFERRED, Entry
+from pgherd_instance.jobs.transfer.properties import new_database, roles
 from pgherd_instance.jobs.transfer.rehearsal import scratch
 from pgherd_instance.jobs.transfer.request import Request
-from pgherd_instance.jobs.transfer.sides import Database, Link
+from pgherd_instance.jobs.transfer.rows import direct
+from pgherd_instance.jobs.transfer.schema import definitions, refusals, remedies, restore, search_path, views
+from pgherd_instance.jobs.transfer.schema.definitions import DEFERRED, Entry
+from pgherd_instance.jobs.transfer.servers import tables
+from pgherd_instance.jobs.transfer.servers.sides import Database, Link
 
 FOREIGN_KEY = """
 SELECT CASE WHEN c.relkind = 'r' THEN 'ONLY ' ELSE '' END || c.oid::regclass,

@@ -9,19 +9,15 @@ from typing import LiteralString
 
 from psycopg import errors, sql
 
-from pgherd_instance.jobs.transfer import (
-    announced,
-    cleanup,
-    definitions,
-    fence,
-    replication,
-    search_path,
-    switch,
-    tables,
-)
-from pgherd_instance.jobs.transfer.failures import Failure, concerning
-from pgherd_instance.jobs.transfer.sides import Database, Link, Transfer
-from pgherd_instance.jobs.transfer.tables import Table
+from pgherd_instance.jobs.transfer.differences import intended
+from pgherd_instance.jobs.transfer.ending import cleanup
+from pgherd_instance.jobs.transfer.rows import replication
+from pgherd_instance.jobs.transfer.schema import definitions, search_path
+from pgherd_instance.jobs.transfer.servers import fence, tables
+from pgherd_instance.jobs.transfer.servers.failures import Failure, concerning
+from pgherd_instance.jobs.transfer.servers.sides import Database, Link, Transfer
+from pgherd_instance.jobs.transfer.servers.tables import Table
+from pgherd_instance.jobs.transfer.switch import handover, way_back
 
 NO_WAY_BACK = "pass --no-way-back"
 TRIES = 5
@@ -64,10 +60,10 @@ def fence_and_cleanup(database: Database) -> list[str]:
     return [f"the fence could not be tried on {named} of {database.server}, because of locks"] if busy else []
 
 
-def way_back(transfer: Transfer, link: Link) -> None:
+def try_way_back(transfer: Transfer, link: Link) -> None:
     """Prepare the way back as the switch does, and remove it again. Raises Failure."""
     source = link.source
-    for identity, statement in (announced.pinned(link) or _unpinned_in_indexes(source)).items():
+    for identity, statement in (intended.pinned(link) or _unpinned_in_indexes(source)).items():
         problem = f"for the way back: replication cannot call {identity}, which needs a search_path"
         raise Failure(problem, f"in database {source.name} of {source.server}: {statement}; or {NO_WAY_BACK}")
     for _, name, owner, user in tables.moved(source, UNWRITABLE):
@@ -77,9 +73,9 @@ def way_back(transfer: Transfer, link: Link) -> None:
         with concerning(f"for the way back: {source} cannot follow {link.target.server}", NO_WAY_BACK):
             definitions.dump(link.target)
             _subscribe(transfer, link)
-            replication.replace_slot(link.back, switch.SLOT_WITHIN)
+            replication.replace_slot(link.back, handover.SLOT_WITHIN)
     finally:
-        switch.undo(link)
+        handover.undo(link)
 
 
 def _unpinned_in_indexes(source: Database) -> dict[str, str]:
@@ -100,7 +96,7 @@ def _unpinned_in_indexes(source: Database) -> dict[str, str]:
 
 def _subscribe(transfer: Transfer, link: Link) -> None:
     try:
-        switch.prepare_way_back(transfer, link)
+        way_back.prepare(transfer, link)
     except errors.ConnectionFailure as error:
         reason = " ".join((error.diag.message_primary or "").split())
         fix = f"let it reach {link.target.server}, and correct --address; or {NO_WAY_BACK}"

@@ -10,13 +10,16 @@ from dataclasses import dataclass, field
 import psycopg
 
 from pgarchive.progress import duration
-from pgherd_instance.jobs.transfer import definitions, failures, logins, refusals
-from pgherd_instance.jobs.transfer.definitions import Entry
-from pgherd_instance.jobs.transfer.failures import Failure, Patience
-from pgherd_instance.jobs.transfer.follow import Follower, Report
+from pgherd_instance.jobs.transfer.follow.follower import Follower
+from pgherd_instance.jobs.transfer.properties import logins
 from pgherd_instance.jobs.transfer.rehearsal import content, endings
-from pgherd_instance.jobs.transfer.sides import Link, Transfer
-from pgherd_instance.jobs.transfer.switch import REHEARSED
+from pgherd_instance.jobs.transfer.report import Report
+from pgherd_instance.jobs.transfer.schema import definitions, refusals
+from pgherd_instance.jobs.transfer.schema.definitions import Entry
+from pgherd_instance.jobs.transfer.servers import failures
+from pgherd_instance.jobs.transfer.servers.failures import Failure, Patience
+from pgherd_instance.jobs.transfer.servers.sides import Link, Transfer
+from pgherd_instance.jobs.transfer.switch.handover import REHEARSED
 from pgherd_instance.system.errors import InstanceError
 from pgjobs import Phase
 
@@ -112,5 +115,5 @@ class Rehearsal:
         if not request.replicates and not request.max_rate:
             notes.append(f"their rehearsal took {duration(time.monotonic() - began)}")
         if request.way_back:
-            endings.way_back(self._transfer, link)
+            endings.try_way_back(self._transfer, link)
         return notes

@@ -15,7 +15,7 @@ from subprocess import DEVNULL, PIPE
 import psycopg
 from psycopg import sql
 
-from pgherd_instance.jobs.transfer.sides import SCRATCH, SETTINGS, Database, Link, Server
+from pgherd_instance.jobs.transfer.servers.sides import SCRATCH, SETTINGS, Database, Link, Server
 from pgherd_instance.system.errors import InstanceError
 
 EVICT = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = {} AND usesysid IS NOT NULL"

@@ -1,0 +1,87 @@
+"""Removes what a transfer has created. Each database is cleaned up by its own state, so any step can be the last.
+
+Invariant: a database is dropped only if it is a target that has never been open.
+"""
+
+from __future__ import annotations
+
+import contextlib
+
+import psycopg
+from psycopg import errors, sql
+
+from pgherd_instance.jobs.transfer.rows import replication
+from pgherd_instance.jobs.transfer.servers import fence
+from pgherd_instance.jobs.transfer.servers.sides import Database, Link, Server, Transfer
+
+DISCARDED = "discarded"
+SESSIONS = "SELECT pid FROM pg_stat_activity WHERE datname = %s AND usesysid IS NOT NULL"
+
+
+def discard(link: Link) -> None:
+    """Drop an unfinished copy, and free the source of its slots."""
+    if link.target.has_state():
+        link.target.put(DISCARDED, "true")
+        replication.unsubscribe(link.target)
+    replication.unpublish(link.source)
+    if link.target.has_state():
+        _drop(link.target)
+
+
+def stop_subscriptions(server: Server) -> None:
+    """A subscription must end before its slots are dropped, or it creates new ones."""
+    for database in server.databases():
+        if not database.get("stage") and database.get("source"):
+            database.put(DISCARDED, "true")
+        replication.unsubscribe(database)
+
+
+def clean(server: Server) -> None:
+    """Clean up each database of the server. A decision must have been settled."""
+    for database in server.databases():
+        replication.unsubscribe(database)
+        replication.unpublish(database)
+        if server.is_local:
+            replication.revoke_login(database)
+        if not database.get("stage") and database.get("source"):
+            _drop(database)
+        elif database.get("stage") and fence.is_closed(database):
+            # The retired side keeps its fence, so that a forgotten client fails instead of writing to it.
+            database.drop_state()
+        else:
+            fence.open_(database)
+            fence.remove(database)
+            drop_schema(database)
+    if server.is_local:
+        replication.drop_login(server)
+
+
+def drop_schema(database: Database) -> None:
+    database.run("DROP SCHEMA {name} CASCADE")
+
+
+def abandon(transfer: Transfer) -> None:
+    """Free the other server, because this cluster is being deleted. No database is dropped, and no decision changes.
+
+    Raises psycopg.Error if the other server is unreachable. This cluster's server may be down.
+    """
+    is_undecided = False
+    with contextlib.suppress(psycopg.Error):
+        for database in transfer.local.databases():
+            replication.unsubscribe(database)
+        is_undecided = not any(database.get("stage") for database in transfer.local.databases())
+    for database in transfer.remote.databases():
+        replication.unsubscribe(database)
+        replication.unpublish(database)
+    if is_undecided and not transfer.request.is_export:
+        clean(transfer.remote)
+
+
+def _drop(target: Database) -> None:
+    assert not target.get("stage"), "a database that has been open is never dropped"
+    target.close()
+    with target.server.connect() as session:
+        for (pid,) in session.execute(SESSIONS, (target.name,)).fetchall():
+            with contextlib.suppress(errors.InsufficientPrivilege):
+                session.execute("SELECT pg_terminate_backend(%s::int)", (pid,))
+        session.execute(sql.SQL("DROP DATABASE {}").format(sql.Identifier(target.name)))

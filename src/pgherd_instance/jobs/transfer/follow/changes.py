@@ -1,0 +1,180 @@
+"""Removes the objects from the target that DDL has changed at the source, so that the follower creates them again.
+
+Only the changed objects and those that depend on them are removed. A table among them is copied again.
+
+Invariant: an object is marked as stale before it is touched, and keeps a record until it is gone. So an interruption
+leaves it pending, and no switch is possible meanwhile. If an object cannot be removed, the caller drops the database.
+"""
+
+from __future__ import annotations
+
+import json
+import logging
+import re
+from collections.abc import Callable, Collection, Iterator, Sequence
+from dataclasses import replace
+
+import psycopg
+from psycopg import sql
+
+from pgherd_instance.jobs.transfer.rows import compare, replication
+from pgherd_instance.jobs.transfer.schema import definitions
+from pgherd_instance.jobs.transfer.schema.definitions import DEFERRED, OPTIONAL, RECORD, Entry
+from pgherd_instance.jobs.transfer.servers import tables
+from pgherd_instance.jobs.transfer.servers.sides import Database, Link, Selection, first_line
+
+logger = logging.getLogger(__name__)
+
+REMOVED, BEHIND, FAILED = "removed", "behind", "failed"
+STALE, PRESENT, SINK = "stale", "present before the change", "sink:"
+PART_OF = {"TABLE ATTACH": "TABLE", "ROW SECURITY": "TABLE", "INDEX ATTACH": "INDEX", "SEQUENCE OWNED BY": "SEQUENCE"}
+"""Entries that no statement drops, with the kind of the object of the same name that they belong to."""
+PRIVILEGE = re.compile(
+    r'(ALTER DEFAULT PRIVILEGES .*?)?(GRANT|REVOKE) (.*) (?:TO|FROM) ("(?:[^"]|"")*"|PUBLIC)(?: WITH GRANT OPTION)?;'
+)
+COMMENT = re.compile(r"""(COMMENT ON (?:[^"']|"[^"]*")*?) IS E?'""")
+REFUSALS = (psycopg.ProgrammingError, psycopg.InternalError, psycopg.NotSupportedError)
+
+
+def pending(entries: Sequence[Entry], target: Database) -> list[str]:
+    """Return the keys of the changed objects, tables first."""
+    return sorted(definitions.changed(entries, target), key=lambda key: (not key.startswith("TABLE "), key))
+
+
+def remove(link: Link, entries: Sequence[Entry], is_current: Callable[[], bool]) -> str:
+    """Take the next steps, and return REMOVED, FAILED, or BEHIND if changes of a table are still on their way."""
+    target = link.target
+    if not definitions.programs_for(target.server.programs, target.major):
+        return FAILED
+    _replace_routines(entries, target)
+    with definitions.archive(target) as file:
+        present = definitions.entries_of(target, file)
+        changed = definitions.changed(entries, target)
+        stale = _with_dependents(present, changed)
+        drops = definitions.drop_statements(target, file, stale) if stale else []
+    _mark(target, present, stale)
+    names = {tables.name_of(entry.schema, entry.name) for entry in stale if entry.kind == "TABLE"}
+    if names and replication.subscription(target):
+        _unsubscribe(link, names)
+        if not is_current():
+            return BEHIND
+    with replication.patiently(target):
+        for name, table in target.group(SINK).items():
+            target.run("DROP TABLE IF EXISTS {table}", table=sql.Identifier(*json.loads(table)))
+            target.delete(SINK + name)
+        for entry in stale:
+            if entry.kind in OPTIONAL and _tolerates(target, "\n".join(_reversal(entry))):
+                target.delete(RECORD + entry.key)
+        for statement in drops:
+            _tolerates(target, statement)  # some objects can only be dropped with their table
+    return REMOVED if _delete_records_of_removed(target, changed) else FAILED
+
+
+def _replace_routines(entries: Sequence[Entry], target: Database) -> None:
+    """Replace functions in place if PostgreSQL can, so that the tables that use them stay."""
+    recorded = target.group(RECORD)
+    for entry in entries:
+        if entry.kind in ("FUNCTION", "PROCEDURE") and recorded.get(entry.key, STALE) not in (STALE, entry.checksum):
+            replacing = entry.statement.replace("CREATE ", "CREATE OR REPLACE ", 1)
+            with target.session.transaction():
+                if _tolerates(target, f"SET LOCAL check_function_bodies = off; {replacing}"):
+                    target.put(RECORD + entry.key, entry.checksum)
+
+
+def _with_dependents(present: Sequence[Entry], keys: Collection[str]) -> list[Entry]:
+    """Return the target's entries with these keys, and all that must be removed with them."""
+    by_number = {entry.number: entry for entry in present}
+
+    def wholes(entry: Entry) -> Iterator[str]:
+        for other in (by_number[number] for number in entry.needs if number in by_number):
+            is_whole = other.kind == PART_OF.get(entry.kind) and other.name == entry.name
+            # Changed rows cannot be applied without the index of the replica identity.
+            if is_whole or (entry.is_index and entry.early and other.kind == "TABLE"):
+                yield other.number
+
+    chosen: set[str] = set()
+    more = {entry.number for entry in present if entry.key in keys}
+    while more:
+        chosen |= more
+        dependents = {entry.number for entry in present if entry.needs & more}
+        more = (dependents | {whole for number in more for whole in wholes(by_number[number])}) - chosen
+    return [entry for entry in present if entry.number in chosen]
+
+
+def _mark(target: Database, present: Sequence[Entry], stale: Sequence[Entry]) -> None:
+    with target.session.transaction():
+        before = {*json.loads(target.get(PRESENT) or "[]"), *(entry.key for entry in present)}
+        target.put(PRESENT, json.dumps(sorted(before)))
+        for key in target.group(RECORD).keys() & {entry.key for entry in stale}:
+            target.put(RECORD + key, STALE)
+        for entry in stale:
+            if entry.kind == "TABLE":
+                target.delete(compare.RECORD + tables.name_of(entry.schema, entry.name))
+
+
+def _unsubscribe(link: Link, names: Collection[str]) -> None:
+    """Make the subscription skip the changes of these tables, and of renamed ones.
+
+    It skips a change only if the table exists with all columns of that change. So the old tables get the new columns,
+    and a renamed table gets a placeholder, until the last change has passed.
+    """
+    source, target = link.source, link.target
+    # A table that has just been excluded is still published.
+    with Database(replace(source.server, selection=Selection()), source.name).again() as unfiltered:
+        at_source, published = tables.read(unfiltered), replication.published(source)
+    known = {table.name for table in tables.read(target)}
+    with replication.patiently(target):
+        for table in at_source:
+            if table.name in published - known:
+                with target.session.transaction():
+                    target.put(SINK + table.name, json.dumps(table.parts))
+                    _tolerates(target, sql.SQL("CREATE TABLE {} ()").format(table.identifier).as_string())
+    leaving = [table for table in at_source if table.name in names or target.get(SINK + table.name)]
+    replication.withdraw(source, leaving)
+    replication.refresh(link)
+    columns = {table.name: table.columns for table in tables.read(target)}
+    with replication.patiently(target):
+        for table in leaving:
+            for column in set(table.columns) - set(columns.get(table.name, ())):
+                # A partition refuses this, and gets the column from its parent.
+                add = sql.SQL("ALTER TABLE {} ADD IF NOT EXISTS {} text")
+                _tolerates(target, add.format(table.identifier, sql.Identifier(column)).as_string())
+
+
+def _reversal(entry: Entry) -> Iterator[str]:
+    """Yield the statements that undo a comment or privileges."""
+    if comment := COMMENT.match(entry.statement):
+        yield f"{comment[1]} IS NULL;"
+        return
+    for line in reversed(entry.statement.splitlines()):
+        if found := PRIVILEGE.fullmatch(line):
+            subject, verb, what, role = found.groups("")
+            yield subject + (f"REVOKE {what} FROM {role} CASCADE;" if verb == "GRANT" else f"GRANT {what} TO {role};")
+
+
+def _delete_records_of_removed(target: Database, changed: Collection[str]) -> bool:
+    """Forget the objects that are gone, including those that were dropped with others. False if a stale one remains."""
+    with definitions.archive(target) as file:
+        remaining = {entry.key for entry in definitions.entries_of(target, file)}
+    before, recorded = set(json.loads(target.get(PRESENT))), target.group(RECORD)
+    if stuck := [key for key in remaining if recorded.get(key) == STALE]:
+        logger.warning("cannot remove %s from %s", stuck[0], target)
+        return False
+    with target.session.transaction():
+        # The target never got an optional entry that it refused.
+        for key in (before | {key for key in changed if key.startswith(tuple(OPTIONAL))}) - remaining:
+            target.delete(RECORD + key)
+            target.delete(DEFERRED + key)
+        target.delete(PRESENT)
+    return target.group(RECORD).keys().isdisjoint(changed)
+
+
+def _tolerates(target: Database, statements: str) -> bool:
+    """Run the statements in one transaction, without event triggers. Return False if the target refuses them."""
+    try:
+        with target.session.transaction():
+            target.session.execute(f"SET LOCAL session_replication_role = replica; {statements}".encode())
+    except REFUSALS as error:
+        logger.info("%s: %s", target, first_line(error))
+        return False
+    return True

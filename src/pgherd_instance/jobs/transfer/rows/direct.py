@@ -1,0 +1,176 @@
+"""Copies what logical replication omits: some tables, large objects and sequences.
+
+The source must be fenced for the result to be complete. Each function replaces the target's content, so it is safe to
+repeat.
+"""
+
+from __future__ import annotations
+
+import subprocess
+import time
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+
+import psycopg
+from psycopg import sql
+
+from pgherd_instance.jobs.transfer.rows import consumers
+from pgherd_instance.jobs.transfer.schema import remedies
+from pgherd_instance.jobs.transfer.schema.remedies import AS_REPLICA
+from pgherd_instance.jobs.transfer.servers import failures, tables
+from pgherd_instance.jobs.transfer.servers.failures import Failure
+from pgherd_instance.jobs.transfer.servers.sides import SETTINGS, Database, Link
+from pgherd_instance.jobs.transfer.servers.tables import Table
+from pgherd_instance.replication import sequences
+from pgherd_instance.system.errors import InstanceError
+
+JOBS = 4
+CHUNK = 2**20
+SMALL = 256 * 2**20
+"""Bytes that may be copied while writes are stopped, unless the user chose the dump method."""
+LARGE_OBJECTS = """
+SELECT oid::bigint, pg_get_userbyid(lomowner), obj_description(oid, 'pg_largeobject')
+FROM pg_largeobject_metadata ORDER BY 1
+"""
+LARGE_OBJECT_GRANTS = """
+SELECT m.oid::bigint, r.rolname, a.privilege_type FROM pg_largeobject_metadata m, aclexplode(m.lomacl) a
+LEFT JOIN pg_roles r ON r.oid = a.grantee
+"""
+
+
+@dataclass(frozen=True)
+class Reading:
+    """How a source that takes writes is read: in an exported ``snapshot``, and at ``max_rate`` bytes per second."""
+
+    snapshot: str = ""
+    max_rate: int = 0
+
+
+FENCED = Reading()
+
+
+def copy_rest(link: Link, chosen: Sequence[Table], reading: Reading = FENCED, *, adapts: bool = False) -> None:
+    """Copy these tables as :func:`copy_tables` does, then all large objects and sequences."""
+    copy_tables(link, chosen, reading, adapts=adapts)
+    with failures.concerning(f"cannot copy the large objects of {link.source}"):
+        copy_large_objects(link)
+    with failures.concerning(f"cannot copy the sequences of {link.source}"):
+        copy_sequences(link)
+
+
+def copy_tables(link: Link, chosen: Sequence[Table], reading: Reading = FENCED, *, adapts: bool = False) -> None:
+    """Replace the rows of these tables, several at a time. Raises Failure with a table that the target refuses.
+
+    With ``adapts``, the target's definitions are changed if that lets the rows arrive (:mod:`schema.remedies`).
+    """
+    remedies.lift_unvalidated(link.target, chosen)
+    try:
+        while chosen:
+            with ThreadPoolExecutor(1 if reading.max_rate else JOBS) as pool:
+                outcomes = list(pool.map(lambda table: _copy_table(link, table, reading), chosen))
+            failed = [(table, error) for table, error in zip(chosen, outcomes, strict=True) if error]
+            # One remedy can help several tables.
+            if failed and not any([adapts and remedies.apply(link, error, table) for table, error in failed]):  # noqa: C419
+                raise refused(link, *failed[0])
+            chosen = [table for table, _ in failed]
+    finally:
+        remedies.reinstate(link.target)
+
+
+def try_table(link: Link, table: Table, reading: Reading) -> psycopg.Error | None:
+    """Copy the rows into a temporary table with the same rules, and return what the target refuses."""
+    trial = sql.Identifier("pg_temp", table.parts[1])
+    try:
+        with link.target.again() as target, target.session.transaction(force_rollback=True):
+            target.run(AS_REPLICA)
+            target.run("CREATE TABLE {trial} (LIKE {table} INCLUDING ALL)", trial=trial, table=table.identifier)
+            _stream(Link(link.source, target), table, trial, reading)
+    except psycopg.Error as error:
+        return _unless_transient(error, link, table)
+    return None
+
+
+def refused(link: Link, table: Table, error: psycopg.Error) -> Failure:
+    problem = f"the rows of {table.name} cannot arrive in {link.target}: {failures.message(error)}"
+    return Failure(problem, f"{failures.fix_for(error.sqlstate)}; or pass --exclude-table {'.'.join(table.parts)}")
+
+
+def clear(target: Database, table: Table) -> None:
+    """Delete the rows. TRUNCATE would be faster, but foreign keys forbid it."""
+    with target.session.transaction():
+        target.run(AS_REPLICA)
+        target.run("DELETE FROM {rows}", rows=table.selection)
+
+
+def _copy_table(link: Link, table: Table, reading: Reading) -> psycopg.Error | None:
+    try:
+        with link.target.again() as target, target.session.transaction():
+            if table.columns and consumers.are_present(target):
+                target.run(AS_REPLICA)
+                with consumers.merging(target, table) as new:
+                    _stream(Link(link.source, target), table, new, reading)
+            else:
+                clear(target, table)
+                _stream(Link(link.source, target), table, table.identifier, reading)
+    except psycopg.Error as error:
+        return _unless_transient(error, link, table)
+    return None
+
+
+def _unless_transient(error: psycopg.Error, link: Link, table: Table) -> psycopg.Error:
+    if failures.is_transient(error):
+        error.add_note(f"cannot copy {table.name} to {link.target}")
+        raise error
+    return error
+
+
+def _stream(link: Link, table: Table, into: sql.Identifier, reading: Reading) -> None:
+    source, target = link.source.server, link.target
+    encoding = target.value("SHOW server_encoding")
+    read = table.copy_out(encoding)
+    columns = sql.SQL("({})").format(table.column_list) if table.columns else sql.SQL("")
+    write = sql.SQL("COPY {} {} FROM STDIN (ENCODING {})").format(into, columns, encoding)
+    # psql delivers large blocks. The driver would deliver one row at a time, which is several times slower.
+    command = [str(source.programs / "psql"), "-Xq", "-v", "ON_ERROR_STOP=1", "-c", SETTINGS]
+    if reading.snapshot:
+        begin = sql.SQL("BEGIN ISOLATION LEVEL REPEATABLE READ; SET TRANSACTION SNAPSHOT {}").format(reading.snapshot)
+        command += ["-c", begin.as_string()]
+    command += ["-c", read.as_string(target.session), "-d", source.conninfo(link.source.name, client_encoding="UTF8")]
+    with subprocess.Popen(command, env=source.environment, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as psql:
+        assert psql.stdout is not None
+        assert psql.stderr is not None
+        with target.session.cursor().copy(write) as copy:
+            while block := psql.stdout.read(CHUNK):
+                copy.write(block)
+                if reading.max_rate:
+                    time.sleep(len(block) / reading.max_rate)
+            reason = psql.stderr.read().decode(errors="replace").partition("\n")[0]
+            if psql.wait():
+                raise InstanceError(f"cannot read the table {table.name} of {link.source}: {reason}")
+
+
+def copy_sequences(link: Link) -> None:
+    sequences.copy(link.source.session, link.target.session, tables.sequences(link.source))
+
+
+def copy_large_objects(link: Link) -> None:
+    """Replace all large objects, with their owners, comments and privileges."""
+    source, target = link.source, link.target
+    for oid, *_ in target.run(LARGE_OBJECTS).fetchall():
+        target.run("SELECT lo_unlink(%s::oid)", oid)
+    for oid, owner, comment in source.run(LARGE_OBJECTS).fetchall():
+        with target.session.transaction():
+            target.run("SET LOCAL synchronous_commit = off")  # the decision to switch flushes it
+            target.run("SELECT lo_create(%s::oid)", oid)
+            offset = 0
+            while block := source.value("SELECT lo_get(%s::oid, %s::bigint, %s::int)", oid, offset, CHUNK):
+                target.run("SELECT lo_put(%s::oid, %s::bigint, %s)", oid, offset, block)
+                offset += len(block)
+            if comment:
+                target.run("COMMENT ON LARGE OBJECT {oid} IS {text}", oid=sql.Literal(oid), text=sql.Literal(comment))
+            target.run("ALTER LARGE OBJECT {oid} OWNER TO {owner}", oid=sql.Literal(oid), owner=sql.Identifier(owner))
+    for oid, role, privilege in source.run(LARGE_OBJECT_GRANTS).fetchall():
+        grantee = sql.Identifier(role) if role else sql.SQL("PUBLIC")
+        parts = {"what": sql.SQL(privilege), "oid": sql.Literal(oid), "role": grantee}
+        target.run("GRANT {what} ON LARGE OBJECT {oid} TO {role}", **parts)

@@ -1,0 +1,126 @@
+"""Words an error for the user: PostgreSQL's message, the object, and the fix."""
+
+from __future__ import annotations
+
+import re
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+import psycopg
+
+from pgherd_instance.jobs.transfer.servers.sides import first_line
+from pgherd_instance.system.errors import InstanceError
+
+FIX = ". To fix: "
+UNREACHABLE = "make the server reachable from this cluster's pods, or correct the URL"
+LOCKED = "end the transaction that holds the lock"
+FIXES = {
+    "08": UNREACHABLE,
+    "57": "start the server, or stop the program that ends its sessions",
+    "28": "correct the user and the password in the URL",
+    "22": "correct the rows at the source",
+    "23": "correct the rows at the source",
+    "40": LOCKED,
+    "55P03": LOCKED,
+    "53": "free that resource, or raise its limit",
+    "42501": "grant the privilege to the user of the URL, or to the owner of the object",
+}
+"""Fixes by SQLSTATE or its class. They only word the message; no step depends on them."""
+TRANSIENT = ("08", "40", "53", "55P03", "55006", "57")
+"""Errors that say nothing about the object, and may end by themselves."""
+FUNCTION = re.compile(r"^(?:PL/\w+|SQL) function (\".*?\"(?= )|.*?\))", re.MULTILINE)
+REPEATS, TRANSIENT_REPEATS = 3, 8
+"""Equal errors in a row after which a transfer is blocked. Eight take about two minutes, which outlasts a failover."""
+
+
+class Failure(InstanceError):
+    """A step that PostgreSQL refuses because of the object. It blocks when it occurs twice."""
+
+    def __init__(self, problem: str, fix: str) -> None:
+        super().__init__(f"{problem}{FIX}{fix}")
+
+
+def is_transient(error: Exception) -> bool:
+    if not isinstance(error, psycopg.Error):
+        return not isinstance(error, Failure)
+    return error.sqlstate.startswith(TRANSIENT) if error.sqlstate else isinstance(error, psycopg.OperationalError)
+
+
+def message(error: Exception) -> str:
+    """Return PostgreSQL's message, with the function that raised it."""
+    context = error.diag.context if isinstance(error, psycopg.Error) else ""
+    return first_line(error) + in_function(context or "")
+
+
+def in_function(context: str) -> str:
+    return f", in the function {found[1]}" if (found := FUNCTION.search(context)) else ""
+
+
+def fix_for(sqlstate: str | None, otherwise: str = "remove the cause that this message names") -> str:
+    return FIXES.get(sqlstate or "") or FIXES.get((sqlstate or "")[:2]) or otherwise
+
+
+def describe(error: Exception) -> str:
+    """Return the message, and the place that :func:`concerning` or the database has noted."""
+    places = getattr(error, "__notes__", ())
+    return f"{places[-1]}: {message(error)}" if places else message(error)
+
+
+def with_fix(error: Exception) -> str:
+    if FIX in (text := describe(error)):
+        return text
+    if not isinstance(error, psycopg.Error):
+        return text + FIX + (LOCKED if "holds a lock" in text else fix_for(None))
+    return text + FIX + (UNREACHABLE if is_transient(error) and not error.sqlstate else fix_for(error.sqlstate))
+
+
+@contextmanager
+def concerning(problem: str, otherwise: str = "") -> Iterator[None]:
+    """Raise what PostgreSQL refuses in the block as a Failure. ``otherwise`` is a second fix."""
+    try:
+        yield
+    except psycopg.Error as error:
+        if is_transient(error):
+            error.add_note(problem)
+            raise
+        fix = fix_for(error.sqlstate) + (f"; or {otherwise}" if otherwise else "")
+        raise Failure(f"{problem}: {message(error)}", fix) from None
+
+
+class Repetitions:
+    """Counts how often in a row the same error has occurred."""
+
+    def __init__(self) -> None:
+        self.count = 0
+        self._last = ""
+
+    def reset(self) -> None:
+        self.count, self._last = 0, ""
+
+    def blocks(self, error: Exception) -> bool:
+        """Count the error. True if it will not end without the user. Errors that alternate block later."""
+        kind = re.sub(r"\d+", "", first_line(error))
+        self.count += 1
+        needed = TRANSIENT_REPEATS if is_transient(error) or kind != self._last else REPEATS
+        self._last = kind
+        return self.count >= (2 if isinstance(error, Failure) else needed)
+
+
+class Patience:
+    """Spaces the attempts at a step that has failed, so that they take at most a tenth of the time."""
+
+    def __init__(self) -> None:
+        self._due = 0.0
+
+    @property
+    def is_due(self) -> bool:
+        return time.monotonic() >= self._due
+
+    @contextmanager
+    def attempt(self) -> Iterator[None]:
+        began = time.monotonic()
+        try:
+            yield
+        finally:
+            self._due = began + 10 * (time.monotonic() - began)

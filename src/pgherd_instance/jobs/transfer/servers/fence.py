@@ -1,0 +1,153 @@
+"""Stops writes to a database with the rights of its owner.
+
+``default_transaction_read_only`` alone is not enough, because drivers override it. So each table gets a statement
+trigger, and all triggers call one function. Replacing that function closes or opens all tables in one commit. The
+triggers do not fire for replicated rows, and reads continue.
+
+The setting is still used: it stops DDL, and makes clients with ``target_session_attrs=read-write`` choose the other
+server. Sessions read it only at login, so they are disconnected.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import secrets
+import time
+from typing import LiteralString
+
+from psycopg import errors, sql
+
+from pgherd_instance.jobs.transfer.request import PREFIX
+from pgherd_instance.jobs.transfer.servers import tables
+from pgherd_instance.jobs.transfer.servers.sides import Database
+from pgherd_instance.system.errors import InstanceError
+
+FUNCTION: LiteralString = "CREATE OR REPLACE FUNCTION {name}.fence() RETURNS trigger LANGUAGE plpgsql AS {body}"
+ALLOWS = "BEGIN RETURN NULL; END"
+# The transfer's own sessions write only through an event trigger of the user that they cannot silence.
+REFUSES: LiteralString = """BEGIN
+  IF pg_catalog.strpos(pg_catalog.current_setting('application_name'), {own}) = 1 THEN RETURN NULL; END IF;
+  RAISE EXCEPTION 'cannot write to this copy of the database: pgherd is moving it, or has moved it'
+    USING ERRCODE = 'read_only_sql_transaction', HINT = 'Connect to the other server.';
+END"""
+TRIGGER: LiteralString = """
+CREATE TRIGGER {name} BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON {table}
+FOR EACH STATEMENT EXECUTE PROCEDURE {name}.fence()"""
+NO_TRIGGER: LiteralString = "DROP TRIGGER IF EXISTS {name} ON {table}"
+FENCED = """
+SELECT n.nspname, c.relname FROM pg_trigger t JOIN pg_class c ON c.oid = t.tgrelid
+JOIN pg_namespace n ON n.oid = c.relnamespace WHERE t.tgname = %s AND (t.tgenabled = 'O' OR %s)
+"""
+# Autovacuum has no user. A prepared transaction has no process.
+WRITERS = """
+SELECT DISTINCT l.virtualtransaction, coalesce('process ' || l.pid, 'a prepared transaction')
+FROM pg_locks l LEFT JOIN pg_stat_activity a USING (pid)
+WHERE l.database = (SELECT oid FROM pg_database WHERE datname = current_database()) AND l.locktype = 'relation'
+  AND l.mode NOT IN ('AccessShareLock', 'RowShareLock', 'SIReadLock')
+  AND (l.pid IS NULL OR a.usesysid IS NOT NULL AND strpos(a.application_name, %s) <> 1)
+"""
+CLIENTS = """
+SELECT pid FROM pg_stat_activity
+WHERE datname = current_database() AND usesysid IS NOT NULL AND strpos(application_name, %s) <> 1
+  AND pid NOT IN (SELECT pid FROM pg_stat_replication UNION SELECT coalesce(pid, 0) FROM pg_stat_subscription)
+"""
+FINISH_WITHIN, END_WITHIN = 1.0, 5.0
+"""Seconds that running transactions get before their sessions are disconnected, and afterwards."""
+POLL_INTERVAL = 0.02
+
+
+def install(database: Database) -> None:
+    """Add the missing triggers. They do nothing until :func:`close`."""
+    if database.value("SELECT to_regprocedure(%s)", f"{database.server.name}.fence()") is None:
+        database.run(FUNCTION, body=sql.Literal(ALLOWS))
+    for table in unfenced(database):
+        with tables.locked(database, table):
+            database.run(NO_TRIGGER, table=table.identifier)
+            database.run(TRIGGER, table=table.identifier)
+
+
+def unfenced(database: Database) -> list[tables.Table]:
+    """Return the tables without an enabled trigger. An extension's tables may belong to a superuser, and get none."""
+    fenced = {tables.name_of(*row) for row in database.run(FENCED, database.server.name, False).fetchall()}
+    return [table for table in tables.read(database) if table.name not in fenced and not table.of_extension]
+
+
+def is_closed(database: Database) -> bool:
+    return bool(database.get("closed"))
+
+
+def close(database: Database) -> str:
+    """Refuse new writes, and return a token for :func:`has_held`. Call :func:`drain` to wait for running writes."""
+    token = secrets.token_hex(8)
+    with database.session.transaction():
+        database.run(FUNCTION, body=sql.Literal(sql.SQL(REFUSES).format(own=database.server.name).as_string()))
+        database.run("ALTER DATABASE {it} SET default_transaction_read_only = on", it=sql.Identifier(database.name))
+        database.put("closed", token)
+    return token
+
+
+def has_held(database: Database, token: str) -> bool:
+    """True if nothing has opened the fence since :func:`close`, such as the worker of a previous primary."""
+    return database.get("closed") == token
+
+
+def drain(database: Database) -> None:
+    """Return when no transaction from before :func:`close` can commit a write. Raises InstanceError after a timeout.
+
+    A writer holds a lock on its table until it ends. A transaction that takes the lock later sees the new function.
+    """
+    writers = _await_end(database, _writers(database), FINISH_WITHIN)
+    _disconnect(database)
+    if writers := _await_end(database, {**writers, **_writers(database)}, END_WITHIN):
+        fix = "end it, or grant pg_signal_backend to the user of the URL"
+        raise InstanceError(f"{min(writers.values())} keeps writing to {database}. To fix: {fix}")
+
+
+def open_(database: Database) -> None:
+    """Accept writes, if :func:`close` stopped them."""
+    if is_closed(database):
+        reopen(database)
+    if database.get("stale sessions"):
+        _disconnect(database)
+        database.delete("stale sessions")
+
+
+def reopen(database: Database) -> None:
+    """Commit the part of :func:`open_` that disconnects no client."""
+    with database.session.transaction():
+        database.run(FUNCTION, body=sql.Literal(ALLOWS))
+        database.run("ALTER DATABASE {it} RESET default_transaction_read_only", it=sql.Identifier(database.name))
+        database.put("closed", "")
+        database.put("stale sessions", "true")
+
+
+def has_triggers(database: Database) -> bool:
+    return database.value(FENCED + " LIMIT 1", database.server.name, True) is not None
+
+
+def remove(database: Database) -> None:
+    """Drop the triggers. Each has its own transaction, so that clients never wait for more than one lock."""
+    for row in database.run(FENCED, database.server.name, True).fetchall():
+        database.run(NO_TRIGGER, table=sql.Identifier(*row))
+
+
+def _writers(database: Database) -> dict[str, str]:
+    return dict(database.run(WRITERS, PREFIX).fetchall())
+
+
+def _await_end(database: Database, writers: dict[str, str], seconds: float) -> dict[str, str]:
+    """Return those of the writers that still run after the timeout."""
+    deadline = time.monotonic() + seconds
+    while writers and time.monotonic() < deadline:
+        time.sleep(POLL_INTERVAL)
+        running = _writers(database)
+        # A transaction that was prepared meanwhile may be listed under another id.
+        writers = {key: who for key, who in running.items() if key in writers or not who.startswith("process")}
+    return writers
+
+
+def _disconnect(database: Database) -> None:
+    for (pid,) in database.run(CLIENTS, PREFIX).fetchall():
+        # A service's own sessions cannot be ended. The triggers stop them too.
+        with contextlib.suppress(errors.InsufficientPrivilege):
+            database.run("SELECT pg_terminate_backend(%s::int)", pid)

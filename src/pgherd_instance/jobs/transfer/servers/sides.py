@@ -1,0 +1,361 @@
+"""The two servers of a transfer, and their databases, each with its :mod:`state_storage`.
+
+A session does not fire the user's event triggers (:mod:`pgherd_instance.replication.event_triggers`).
+
+The number of sessions does not grow with the databases. A thread keeps its most recently used ones, and closes an older
+one that is idle. So only a transaction, :meth:`Database.kept` and :meth:`Database.again` keep a session's settings.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import threading
+import time
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Any, LiteralString
+
+import psycopg
+from psycopg import sql
+from psycopg.conninfo import conninfo_to_dict, make_conninfo
+from psycopg.pq import TransactionStatus
+
+from pgherd_instance.jobs.transfer.request import Request
+from pgherd_instance.jobs.transfer.servers import state_storage
+from pgherd_instance.replication import Session, event_triggers
+from pgherd_instance.replication.event_triggers import SILENCE, QuietSession
+from pgherd_instance.system.errors import InstanceError
+
+# These override the settings of the role and the database. Both sides must print values in the same way.
+SETTINGS: LiteralString = """
+SET search_path = pg_catalog; SET statement_timeout = 0; SET lock_timeout = '2s'; SET row_security = off;
+SET idle_in_transaction_session_timeout = 0; SET default_transaction_read_only = off; SET synchronous_commit = on;
+SET default_transaction_isolation = 'read committed'; SET client_min_messages = error; SET timezone = 'GMT';
+SET datestyle = 'ISO, MDY'; SET intervalstyle = postgres; SET extra_float_digits = 3; SET bytea_output = hex;
+SET lc_monetary = 'C'; SET standard_conforming_strings = on; SET xmloption = content; SET array_nulls = on"""
+QUIET: LiteralString = "SET log_statement = none; SET log_min_error_statement = panic"
+"""Keeps password hashes out of this cluster's log."""
+LIBPQ = {"connect_timeout": "10", "keepalives_idle": "10", "keepalives_interval": "5", "keepalives_count": "3"}
+SCRATCH = "pgherd_scratch_"
+"""Prefix of the databases of a rehearsal. They can vanish at any time, so no list of databases has them."""
+LISTED: LiteralString = "SELECT datname FROM pg_database WHERE datallowconn AND datname !~ '^pgherd_scratch_'"
+DATABASES: LiteralString = LISTED + " AND NOT datistemplate ORDER BY 1"
+REACHABLE: LiteralString = LISTED + " AND has_database_privilege(oid, 'CONNECT') ORDER BY 1"
+SERVICE_DATABASES = frozenset({"rdsadmin", "cloudsqladmin", "alloydbadmin", "azure_maintenance", "azure_sys", "_dodb"})
+RECENT = 2
+"""Sessions of databases that a thread keeps open in one server."""
+WRITABLE = "-c default_transaction_read_only=off"
+
+
+@dataclass
+class Selection:
+    """The user's exclusions and the target. They decide which objects of a source stay behind (:mod:`left_out`)."""
+
+    schemas: tuple[str, ...] = ()
+    tables: tuple[str, ...] = ()
+    target: Server | None = None
+    _offered: tuple[float, frozenset[str]] | None = field(default=None, repr=False, compare=False)
+
+    @classmethod
+    def of(cls, request: Request, target: Server | None = None) -> Selection:
+        return cls(request.exclude_schemas, request.exclude_tables, target)
+
+    def extensions(self) -> frozenset[str]:
+        """Return the extensions that the target offers. They are read at most once a minute."""
+        if self.target and (self._offered is None or time.monotonic() > self._offered[0] + 60):
+            rows = self.target.rows("SELECT name FROM pg_available_extensions")
+            self._offered = time.monotonic(), frozenset(name for (name,) in rows)
+        return self._offered[1] if self._offered else frozenset()
+
+
+@dataclass(frozen=True)
+class Server:
+    """``libpq`` holds the connection keywords. ``name`` is :attr:`Request.name`. ``programs`` contains ``pg_dump``.
+
+    ``for_clients`` are the keywords that differ for applications, which cannot use a socket.
+    """
+
+    libpq: Mapping[str, str] = field(repr=False)
+    name: str
+    programs: Path
+    is_local: bool = False
+    application: str = ""
+    for_clients: Mapping[str, str] = field(default_factory=dict)
+    selection: Selection = field(default_factory=Selection, repr=False, compare=False)
+    _kept: dict[int, Session] = field(default_factory=dict, repr=False, compare=False)
+    _recent: dict[int, list[Database]] = field(default_factory=dict, repr=False, compare=False)
+    _options: dict[str, str] = field(default_factory=dict, repr=False, compare=False)
+
+    @classmethod
+    def of_url(cls, request: Request, programs: Path, application: str = "") -> Server:
+        """Return the other server. Raises InstanceError, which never quotes the URL."""
+        try:
+            libpq = {key: str(value) for key, value in conninfo_to_dict(request.url).items()}
+        except psycopg.Error:
+            libpq = {}
+        if not all(libpq.get(key) for key in ("host", "user", "password")):
+            form = "postgresql://USER:PASSWORD@HOST:PORT/DATABASE, with special characters percent-encoded"
+            raise InstanceError(f"the URL of the other server is incomplete. To fix: write it as {form}")
+        return cls({"port": "5432", **libpq}, request.name, programs, application=application)
+
+    def __str__(self) -> str:
+        return "this cluster" if self.is_local else f"{self.libpq['host']}:{self.libpq['port']}"
+
+    def conninfo(self, database: str, **more: str) -> str:
+        """Return a connection string without the password."""
+        keywords = {**LIBPQ, **self.libpq, "dbname": database, "application_name": self.application or self.name}
+        keywords.pop("password", None)
+        if "user" not in more and any(self._options.values()):
+            keywords["options"] = " ".join(
+                [keywords.get("options", "-c standard_conforming_strings=on"), *self._options.values()]
+            )
+        return make_conninfo("", **{**keywords, **more})
+
+    @property
+    def environment(self) -> dict[str, str]:
+        """Variables for ``pg_dump`` and ``psql``. Arguments would show the password in the process list."""
+        options = "-c standard_conforming_strings=on"
+        return {**os.environ, "PGPASSWORD": self.libpq.get("password", ""), "PGOPTIONS": options}
+
+    def connect(self, database: str = "", **more: str) -> Session:
+        """Open a session in autocommit mode. The default is the database of the URL."""
+        session = self._log_in(database or self.libpq.get("dbname", "postgres"), more)
+        try:
+            session.execute(f"{SETTINGS}; {SILENCE}" + (f"; {QUIET}" if self.is_local else ""))
+            if not self._options.get("silent"):
+                self._options["silent"] = event_triggers.login_options(session, always=self.is_local)
+        except BaseException:
+            session.close()
+            raise
+        return session
+
+    def _log_in(self, database: str, more: Mapping[str, str]) -> Session:
+        conninfo = self.conninfo(database, client_encoding="UTF8", **more)
+        try:
+            return QuietSession.connect(conninfo, password=self.libpq.get("password"), autocommit=True)
+        except psycopg.OperationalError as error:
+            # A trigger on logins has tried to write to a fenced database.
+            if "read-only" not in str(error) or "writable" in self._options:
+                raise
+        self._options["writable"] = WRITABLE
+        return self._log_in(database, more)
+
+    def recent(self) -> list[Database]:
+        """Return the databases whose sessions this thread keeps, the most recently used one last."""
+        return self._recent.setdefault(threading.get_ident(), [])
+
+    def has_database(self, name: str) -> bool:
+        query = "SELECT 1 FROM pg_database WHERE datname = %s"
+        for other in self.recent()[-1:]:
+            with contextlib.suppress(psycopg.OperationalError):
+                if other.is_idle:  # saves a login
+                    return other.value(query, name) is not None
+        return bool(self.rows(query, name))
+
+    def rows(self, query: LiteralString, *parameters: object) -> list[tuple[Any, ...]]:
+        """Run one query in a session of its own, or in that of :meth:`one_session`."""
+        kept = self._kept.get(threading.get_ident())
+        with contextlib.nullcontext(kept) if kept else self.connect() as session:
+            return session.execute(query, parameters or None).fetchall()
+
+    @contextlib.contextmanager
+    def one_session(self) -> Iterator[None]:
+        """Run this thread's :meth:`rows` in one session, because a login costs more than most queries."""
+        with self.connect() as session:
+            self._kept[threading.get_ident()] = session
+            try:
+                yield
+            finally:
+                del self._kept[threading.get_ident()]
+
+    def databases(self) -> Iterator[Database]:
+        """Yield the databases that have a state of this transfer. Each is closed when the next one is requested."""
+        for (name,) in self.rows(REACHABLE):
+            if name not in SERVICE_DATABASES and not name.startswith("template"):
+                with contextlib.closing(Database(self, name)) as database:
+                    if database.has_state():
+                        yield database
+
+
+class Database:
+    """One database, with a session that opens on first use. Not thread-safe; other threads use :meth:`again`."""
+
+    def __init__(self, server: Server, name: str, *, is_kept: bool = False) -> None:
+        self.server, self.name = server, name
+        self._session: Session | None = None
+        self._is_kept = is_kept
+        self._among: list[Database] = []
+
+    def __str__(self) -> str:
+        it = "a scratch database" if self.name.startswith(SCRATCH) else f"database {self.name}"
+        return f"{it} of {self.server}"
+
+    @property
+    def session(self) -> Session:
+        if self._session is None:
+            if not self._is_kept:
+                self._among = self.server.recent()
+                idle = [other for other in self._among if other.is_idle]
+                for other in idle[: max(0, len(self._among) + 1 - RECENT)]:
+                    other.close()
+            self._session = self.server.connect(self.name)
+        self._among[:] = [*(other for other in self._among if other is not self), self]
+        return self._session
+
+    @property
+    def is_idle(self) -> bool:
+        """True if the session can be closed without an effect."""
+        busy = (TransactionStatus.ACTIVE, TransactionStatus.INTRANS, TransactionStatus.INERROR)
+        return not self._is_kept and self._session is not None and self._session.info.transaction_status not in busy
+
+    @property
+    def major(self) -> int:
+        return self.session.info.server_version // 10000
+
+    def close(self) -> None:
+        """Close the session. The next statement opens a new one."""
+        if self._session is not None:
+            self._session.close()
+            self._session = None
+            self._among[:] = [other for other in self._among if other is not self]
+
+    @contextlib.contextmanager
+    def kept(self) -> Iterator[Session]:
+        """Keep the session, with its settings, while other databases are used."""
+        session, before = self.session, self._is_kept
+        self._is_kept = True
+        try:
+            yield session
+        finally:
+            self._is_kept = before
+
+    def again(self) -> contextlib.closing[Database]:
+        """Return the same database with another session, which stays open until it is closed."""
+        return contextlib.closing(Database(self.server, self.name, is_kept=True))
+
+    def run(self, statement: LiteralString, *parameters: object, **parts: sql.Composable) -> psycopg.Cursor[Any]:
+        """Run a statement in which ``{name}`` is the transfer's name and other braces are ``parts``."""
+        composed = sql.SQL(statement).format(name=sql.Identifier(self.server.name), **parts)
+        with self.naming_errors(parts.get("table")):
+            return self.session.execute(composed, parameters or None)
+
+    @contextlib.contextmanager
+    def naming_errors(self, table: sql.Composable | None = None) -> Iterator[None]:
+        """Note the place on an error, because PostgreSQL's message often lacks it."""
+        try:
+            yield
+        except psycopg.Error as error:
+            error.add_note(f"{table.as_string()} in {self}" if table else str(self))
+            raise
+
+    def value(self, statement: LiteralString, *parameters: object, **parts: sql.Composable) -> Any:
+        """Return the first column of the first row, or None."""
+        row = self.run(statement, *parameters, **parts).fetchone()
+        return row[0] if row else None
+
+    def exists(self) -> bool:
+        return self._session is not None or self.server.has_database(self.name)
+
+    def has_state(self) -> bool:
+        return self.exists() and state_storage.of(self.session, self.server.name) is not None
+
+    def begin(self, **values: str) -> None:
+        """Create the state of a copy with these values, unless it exists."""
+        if not self.has_state():
+            with self.naming_errors():
+                state_storage.create_table(self.session, self.server.name, values)
+
+    def keep_state_in_catalog(self) -> None:
+        """Create the state of a database that clients write to, or convert that of a copy."""
+        with self.naming_errors():
+            state_storage.keep_in_catalog(self.session, self.server.name)
+
+    def drop_state(self) -> None:
+        state_storage.drop(self.session, self.server.name)
+
+    def get(self, key: str) -> str:
+        """Return a value of the state; empty if there is none."""
+        found = state_storage.of(self.session, self.server.name) if self.exists() else None
+        return found.get(key) if found else ""
+
+    def put(self, key: str, value: str) -> None:
+        self._state().put({key: value})
+
+    def put_all(self, values: Mapping[str, str]) -> None:
+        self._state().put(values)
+
+    def group(self, prefix: str) -> dict[str, str]:
+        """Return the values whose keys start with the prefix, by the rest of the key."""
+        return {key.removeprefix(prefix): value for key, value in self._state().starting_with(prefix).items()}
+
+    def delete(self, key: str) -> None:
+        self._state().delete(key)
+
+    def _state(self) -> state_storage.InTable | state_storage.InCatalog:
+        """Without a state, the table's statements raise psycopg.Error."""
+        return state_storage.of(self.session, self.server.name) or state_storage.InTable(self.session, self.server.name)
+
+
+@dataclass(frozen=True)
+class Link:
+    """A database and its copy."""
+
+    source: Database
+    target: Database
+
+    @property
+    def back(self) -> Link:
+        return Link(self.target, self.source)
+
+    def close(self) -> None:
+        self.source.close()
+        self.target.close()
+
+
+@dataclass(frozen=True)
+class Transfer:
+    """A request with its servers. ``directory`` is private to the pod and is not on its data volume."""
+
+    request: Request
+    local: Server
+    remote: Server
+    directory: Path
+
+    def __post_init__(self) -> None:
+        source = replace(self.source, selection=Selection.of(self.request, self.target))
+        object.__setattr__(self, "local" if self.request.is_export else "remote", source)
+
+    @property
+    def source(self) -> Server:
+        return self.local if self.request.is_export else self.remote
+
+    @property
+    def target(self) -> Server:
+        return self.remote if self.request.is_export else self.local
+
+    def links(self) -> list[Link]:
+        """Return the requested databases, and all that have been started. The caller closes them."""
+        pairs = {database.get("source"): database.name for database in self.target.databases()}
+        pairs.pop("", None)
+        if not any(database.get("stage") for database in self.target.databases()):
+            for source, target in requested(self.request, self.source):
+                pairs.setdefault(source, target)
+        return [Link(Database(self.source, old), Database(self.target, new)) for old, new in sorted(pairs.items())]
+
+
+def requested(request: Request, source: Server) -> list[tuple[str, str]]:
+    """Return the names of each requested database at the source and at the target."""
+    if request.databases:
+        return [(old, new or old) for old, _, new in (entry.partition("=") for entry in request.databases)]
+    in_url = source.libpq.get("dbname", "postgres")
+    if in_url != "postgres":
+        return [(in_url, in_url)]
+    return [(name, name) for (name,) in source.rows(DATABASES) if name not in {"postgres", *SERVICE_DATABASES}]
+
+
+def first_line(error: Exception) -> str:
+    """Describe an error without the statement or the row, which may hold secrets."""
+    primary = error.diag.message_primary if isinstance(error, psycopg.Error) else None
+    return (primary or str(error)).strip().partition("\n")[0]

@@ -1,0 +1,235 @@
+"""Moves the writes from one side to the other.
+
+The decision is one commit in a target, after all rows of all databases. Before it, any failure opens the source again.
+After it, :func:`settle` completes the switch, however often it is interrupted.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import time
+from collections.abc import Callable, Iterator, Sequence
+
+import psycopg
+
+from pgherd_instance.jobs.transfer.follow.follower import Follower
+from pgherd_instance.jobs.transfer.properties import logins
+from pgherd_instance.jobs.transfer.rows import compare, direct, replication
+from pgherd_instance.jobs.transfer.schema import definitions, refusals, restore, views
+from pgherd_instance.jobs.transfer.schema.definitions import Definitions, Entry
+from pgherd_instance.jobs.transfer.servers import fence, tables
+from pgherd_instance.jobs.transfer.servers.failures import Failure
+from pgherd_instance.jobs.transfer.servers.sides import Database, Link, Transfer
+from pgherd_instance.jobs.transfer.switch import way_back
+from pgherd_instance.replication import catch_up, limits
+from pgherd_instance.system.errors import InstanceError
+
+SWITCHED, RETURNED = "switched", "returned"
+"""Values of the state's ``stage``. ``settled`` gets the same value once both sides have followed the decision."""
+CATCHES_UP_WITHIN = 30.0
+SLOT_WITHIN = 10
+REPLICAS_WITHIN = 2.0
+REHEARSED = "rehearsed"
+"""Key of the target's state for what :mod:`rehearsal` has tried."""
+BEHIND = """
+SELECT count(*) FROM pg_stat_replication r WHERE flush_lsn < %s::pg_lsn
+  AND NOT EXISTS (SELECT FROM pg_replication_slots WHERE active_pid = r.pid AND slot_type = 'logical')
+"""
+
+
+def stage_of(links: Sequence[Link]) -> str:
+    """Return the latest decision; empty before the switch.
+
+    A decision counts only if the side that takes over has it. If a failover has lost it there, rows may be lost too.
+    """
+    for link in links:
+        is_cleaned = link.target.get("stage") == RETURNED and not link.source.has_state()
+        if is_cleaned or link.source.get("stage") == RETURNED:
+            return RETURNED
+    return SWITCHED if any(link.target.get("stage") for link in links) else ""
+
+
+def forward(transfer: Transfer, followers: Sequence[Follower], last: Callable[[Sequence[Link]], None]) -> float:
+    """Decide the switch, and return the monotonic time at which writes stopped. Every follower must be ready.
+
+    ``last`` runs after the last rows, while writes are stopped.
+    Raises InstanceError or psycopg.Error. The decision may have been committed anyway.
+    """
+    request, links = transfer.request, [follower.link for follower in followers]
+    baselines = {link.target.name: Definitions() for link in links}
+    for link in links:
+        fence.install(link.source)
+        if request.replicates and views.materialized(link):
+            with _as_rehearsed(link):
+                direct.copy_tables(link, tables.copied_directly(link.source, replicates=True))
+                _refresh_views(link)
+        if request.way_back:
+            views.record_content(link)
+            way_back.prepare(transfer, link)
+            baselines[link.target.name].of(link.target)
+    if refused := next(logins.obstacles_at_target(transfer, links), None):
+        raise InstanceError(str(refused))
+    for follower in followers:
+        follower.definitions.of(follower.link.source)  # now, so that the pause needs no dump
+    with _paused(links, replicates=request.replicates) as began:
+        for follower in followers:
+            with _as_rehearsed(follower.link):
+                _complete(follower.link, follower.definitions.of(follower.link.source), replicates=request.replicates)
+        last(links)
+        for link in links if request.way_back else ():
+            link.target.put("definitions", definitions.checksum(baselines[link.target.name].of(link.target)))
+            replication.replace_slot(link.back, SLOT_WITHIN)
+    links[0].target.put("stage", SWITCHED)
+    _await_replicas(links[0].target)
+    return began
+
+
+def _complete(link: Link, entries: Sequence[Entry], *, replicates: bool) -> None:
+    """Give the target the remaining rows and definitions of the fenced source."""
+    late, expected = restore.wanted(entries, link.target), link.target.group(definitions.DEFERRED)
+    new = (one.key for one in late if one.early or (replicates and one.key not in expected))
+    if key := next(iter(definitions.changed(entries, link.target)), "") or next(new, ""):
+        raise InstanceError(f"{key} has just changed in {link.source}")
+    _copy_the_rest(link, replicates=replicates)
+    restore.create_late(link, late, restore.Mode.FINAL)
+    restore.create_unvalidated(link, restore.unvalidated(entries, link.target))
+    if not replicates:
+        _refresh_views(link)
+
+
+def _refresh_views(link: Link) -> None:
+    """The user has accepted each refusal that is recorded."""
+    views.require_refreshed(link, {refusal.key for refusal in refusals.read(link.target)})
+
+
+@contextlib.contextmanager
+def _as_rehearsed(link: Link) -> Iterator[None]:
+    """Rows can have changed since the rehearsal. If the target refuses them, the next rehearsal looks for a remedy."""
+    try:
+        yield
+    except Failure:
+        link.target.put(REHEARSED, "outdated")
+        raise
+
+
+def back(links: Sequence[Link], current: Sequence[Definitions]) -> float:
+    """Decide to return to the source. ``current`` are the definitions of the targets. Otherwise as :func:`forward`."""
+    returning = [link.back for link in links]
+    for link, known in zip(links, current, strict=True):
+        if reason := way_back.watch(link, known):
+            raise InstanceError(reason)
+    for link in returning:
+        compare.prove_small(link, compare.unproven(link, tables.replicated(link.source)))
+        for table in compare.unproven(link, tables.replicated(link.source)):
+            compare.run(link, table)
+        views.require_refreshed(link, views.unchanged(link.back))
+        fence.install(link.source)
+    with _paused(returning, replicates=True) as began:
+        for link, known in zip(links, current, strict=True):
+            if reason := way_back.watch(link, known):
+                raise InstanceError(reason)
+            _copy_the_rest(link.back, replicates=True, adapts=True)
+    returning[0].target.put("stage", RETURNED)
+    _await_replicas(returning[0].target)
+    return began
+
+
+def settle(links: Sequence[Link], stage: str, opened: Callable[[], None] = lambda: None) -> None:
+    """Follow a decision. The links point to the side that takes over, which opens even if the other is unreachable.
+
+    ``opened`` is called as soon as that side takes writes.
+    """
+
+    def is_behind(database: Database) -> bool:
+        # A database without a state has been cleaned up already.
+        return database.has_state() and database.get("settled") != stage
+
+    opening = [link.target for link in links if is_behind(link.target)]
+    for target in opening:
+        target.put("stage", stage)
+    for target in opening:
+        replication.unsubscribe(target)
+        target.keep_state_in_catalog()
+        fence.open_(target)
+    opened()
+    for link in links:
+        if is_behind(link.source):
+            fence.close(link.source)  # again, in case a failover has lost it
+            link.source.put("stage", stage)
+            replication.enable(link.back)
+            replication.unpublish(link.source)
+            link.source.put("settled", stage)
+    for target in opening:
+        target.put("settled", stage)
+
+
+def undo(link: Link) -> None:
+    """Remove the traces of an attempt to switch that ended without a decision."""
+    if link.source.get("stage"):
+        link.source.delete("settled")
+        link.source.delete("stage")
+    replication.unsubscribe(link.source)
+    fence.open_(link.source)
+    if link.target.has_state() and link.target.get("way back"):
+        replication.unpublish(link.target)
+        link.target.delete("way back")
+
+
+@contextlib.contextmanager
+def _paused(links: Sequence[Link], *, replicates: bool) -> Iterator[float]:
+    """Stop the writes, and wait for the last change. If the block fails, the writes continue."""
+    for link in links if replicates else ():
+        _require_current(link)
+    began = time.monotonic()
+    try:
+        tokens = [fence.close(link.source) for link in links]
+        for link in links:
+            fence.drain(link.source)
+            if unfenced := fence.unfenced(link.source):
+                raise InstanceError(f"the table {unfenced[0].name} has just been created in {link.source}")
+        _await_replicas(links[0].source)
+        for link in links if replicates else ():
+            _require_current(link)
+        yield began
+        for link, token in zip(links, tokens, strict=True):
+            if not fence.has_held(link.source, token):
+                raise InstanceError(f"{link.source} was opened for writes in between")
+    except BaseException:
+        for link in links:
+            # If this fails too, the next round of the worker repeats it.
+            with contextlib.suppress(psycopg.Error), link.source.again() as source:
+                fence.open_(source)
+        raise
+
+
+def _require_current(link: Link) -> None:
+    if not replication.catches_up(link, CATCHES_UP_WITHIN):
+        raise InstanceError(f"{link.target} did not catch up within {CATCHES_UP_WITHIN:.0f} s")
+
+
+def _await_replicas(side: Database) -> None:
+    """Give this cluster's replicas time to receive a fence or a decision, so that a failover does not undo it."""
+    if side.server.is_local:
+        position = side.value("SELECT pg_current_wal_lsn()::text")
+        catch_up.within(REPLICAS_WITHIN, lambda: not side.value(BEHIND, position))
+
+
+def _copy_the_rest(link: Link, *, replicates: bool, adapts: bool = False) -> None:
+    """Make the target equal to the fenced source. ``adapts`` is as for :func:`direct.copy_tables`."""
+    with_rows = [table for table in tables.read(link.source) if table.has_rows]
+    remaining = [table for table in with_rows if table.unreplicated or not replicates]
+    replicated = [table for table in with_rows if replicates and not table.unreplicated]
+    if replicated:
+        subscribed, published = replication.subscribed(link), replication.published(link.source)
+        if behind := [one.name for one in replicated if not subscribed.get(one.name) or one.name not in published]:
+            raise InstanceError(f"the table {behind[0]} of {link.source} is not replicated yet")
+    unproven, ambiguous = set(compare.unproven(link, replicated)), limits.ambiguous_tables(link.source.session)
+    for table in (one for one in replicated if one in unproven or one.oid in ambiguous):
+        result = compare.run(link, table, is_fenced=True)
+        if result is None or result.difference:
+            remaining.append(table)
+    if replicates and remaining:
+        sizes = tables.sizes(link.source)
+        if large := [table.name for table in remaining if sizes[table.name] > direct.SMALL]:
+            raise InstanceError(f"the table {large[0]} of {link.source} is too large to copy while writes are stopped")
+    direct.copy_rest(link, remaining, adapts=adapts)

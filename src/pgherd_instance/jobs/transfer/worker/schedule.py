@@ -1,0 +1,157 @@
+"""Decides which databases a round of the worker visits, because a visit reads whole catalogs of the source.
+
+A database that is ready rests. The worker then only glances at it: it lets the target catch up, and reads statistics
+that tell whether a catalog has changed. Of many databases, a round glances at a few. Statistics can be late or lost, so
+a switch is always preceded by a visit of every database.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import time
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+
+import psycopg
+
+from pgherd_instance.jobs.transfer.check import preflight
+from pgherd_instance.jobs.transfer.follow.follower import Follower
+from pgherd_instance.jobs.transfer.report import Report
+from pgherd_instance.jobs.transfer.rows import compare, replication, subscription_limit
+from pgherd_instance.jobs.transfer.schema import catalogs, definitions
+from pgherd_instance.jobs.transfer.servers.sides import Link, Transfer
+from pgherd_instance.jobs.transfer.switch import handover
+from pgjobs import Phase
+
+GLANCES = 60
+"""Glances after which a database is visited anyway."""
+THRIFT = 100
+"""If temporary tables keep the catalogs changing, reading them takes at most one in so many seconds."""
+LONGEST_PAUSE = 120.0
+SHOWN = 3
+RECORDS = "SELECT count(*), sum(xmin::text::bigint) FROM {name}.state"
+
+
+@dataclass
+class Rest:
+    """What a database looked like at its last visit. ``next_reading`` is a monotonic time."""
+
+    report: Report
+    source: catalogs.Activity
+    target: object
+    entries: object
+    glances: int = 0
+    next_reading: float = 0.0
+
+
+class Visits:
+    """``advance`` takes the next steps of a database. What is remembered here only saves work.
+
+    ``visited`` is the number of databases that the last round has visited.
+    """
+
+    def __init__(self, transfer: Transfer, advance: Callable[[Follower], Report]) -> None:
+        self._transfer, self._advance = transfer, advance
+        self._resting: dict[Follower, Rest] = {}
+        self._waiting: set[Follower] = set()
+        self._checked: dict[Follower, str] = {}
+        self.visited = 0
+
+    def wake_all(self) -> None:
+        self._resting.clear()
+
+    def round(self, followers: Sequence[Follower]) -> dict[Follower, Report]:
+        """Return the report of each database that has begun. An obstacle ends the round."""
+        self.visited = 0
+        self._glance(followers)
+        reports = {one: self._resting[one].report for one in followers if one in self._resting}
+        is_copying = False
+        for follower in (one for one in followers if one not in self._resting):
+            if is_copying and follower in self._waiting:
+                continue  # one database at a time, so that the source stays usable
+            self.visited += 1
+            handover.undo(follower.link)
+            hold = follower.discard_if_outdated()
+            is_new = not hold and not follower.link.target.has_state()
+            if is_new and is_copying:
+                self._waiting.add(follower)
+                continue
+            self._waiting.discard(follower)
+            activity = catalogs.activity(follower.link.source)
+            if blocked := self._check(follower, is_new=is_new):
+                return reports | {follower: blocked}
+            reports[follower] = report = hold or self._advance(follower)
+            is_copying |= report.phase == Phase.COPY
+            if report.phase == Phase.READY:
+                self._resting[follower] = Rest(
+                    report, activity, _of_target(follower.link), follower.definitions.entries
+                )
+        return reports
+
+    def _check(self, follower: Follower, *, is_new: bool) -> Report | None:
+        """Check everything once, and then a database before it begins and after its definitions have changed."""
+        checksum = definitions.checksum(follower.definitions.of(follower.link.source))
+        if not self._checked:
+            obstacles = preflight.run(self._transfer, foresees=False).obstacles
+        elif is_new or self._checked.get(follower, checksum) != checksum:
+            obstacles = preflight.of_link(self._transfer.request, follower.link).obstacles
+        else:
+            obstacles = []
+        if not obstacles:
+            self._checked[follower] = checksum
+        return blocked_by(obstacles)
+
+    def _glance(self, followers: Sequence[Follower]) -> None:
+        """End the rest of those that have changed. The dictionary has the order of the last glances."""
+        self._resting = {one: rest for one, rest in self._resting.items() if one in followers}
+        for follower in list(self._resting)[: subscription_limit.SEATS]:
+            rest = self._resting.pop(follower)
+            if self._is_unchanged(follower, rest):
+                self._resting[follower] = rest
+
+    def _is_unchanged(self, follower: Follower, rest: Rest) -> bool:
+        link, began = follower.link, time.monotonic()
+        rest.glances += 1
+        now = catalogs.activity(link.source)
+        if rest.glances > GLANCES or now.rest != rest.source.rest or _of_target(link) != rest.target:
+            return False
+        if now.objects != rest.source.objects and began >= rest.next_reading:
+            if follower.definitions.of(link.source) is not rest.entries:
+                return False
+            rest.source, rest.next_reading = now, began + THRIFT * (time.monotonic() - began)
+        return not self._transfer.request.replicates or replication.catches_up(link, 2.0)
+
+
+def blocked_by(obstacles: Sequence[str]) -> Report | None:
+    more = f" (and {len(obstacles) - SHOWN} more; --check lists all)" if len(obstacles) > SHOWN else ""
+    return Report(Phase.BLOCKED, ". ".join(obstacles[:SHOWN]) + more) if obstacles else None
+
+
+def _of_target(link: Link) -> object:
+    """A comparison on request voids a result in the state."""
+    target = link.target
+    return target.run(RECORDS).fetchall(), compare.timeline(target), catalogs.activity(target)
+
+
+def pause(links: Sequence[Link], phase: Phase, seconds: float) -> None:
+    """Sleep between two rounds. If they read whole catalogs, sleep longer for many or large ones.
+
+    During the copy, the longer pause ends as soon as a table is complete.
+    """
+    time.sleep(seconds)
+    if phase in (Phase.READY, Phase.COMPARE):
+        return
+    with contextlib.suppress(psycopg.Error):  # the next round reports it
+        sides = (side for link in links for side in (link.source, link.target) if side.server.is_local)
+        local = next((side for side in sides if side.exists()), None)
+        if local is None:
+            return
+        weight = len(links) / 10 + local.value("SELECT pg_relation_size('pg_class')") / 2**20
+        end = time.monotonic() + min(LONGEST_PAUSE, seconds * weight) - seconds
+        copying = _copies(links) if phase == Phase.COPY else None
+        while time.monotonic() < end and (copying is None or (copying and copying == _copies(links))):
+            time.sleep(min(1.0, seconds))
+
+
+def _copies(links: Sequence[Link]) -> list[list[int]]:
+    return sorted(seat.copies for seat in subscription_limit.seats(links[0].target).values() if seat.copies)
