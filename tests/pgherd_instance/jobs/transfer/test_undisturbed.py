@@ -188,9 +188,10 @@ def test_state_in_tables_is_taken_over(local: Server, directory: Path) -> None:
         move = Move.of(local, service, directory, shop, direction="export")
         move.reach("ready")
         (link,) = move.transfer().links()
-        values = link.source.group("") | {"password": "earlier secret"}
+        values = link.source.storage().starting_with("") | {"password": "earlier secret"}
         link.source.drop_state()
-        link.source.begin(**values)
+        link.source.create_state()
+        link.source.storage().put(values)
         for side in (link.target, link.source):
             side.run("CREATE TABLE {name}.marks (id int PRIMARY KEY, mark bigint NOT NULL)")
         link.source.run("ALTER PUBLICATION {name} ADD TABLE {name}.marks; INSERT INTO {name}.marks VALUES (1, 1)")

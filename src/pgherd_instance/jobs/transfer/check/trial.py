@@ -18,9 +18,9 @@ from pgherd_instance.jobs.transfer.rehearsal import scratch
 from pgherd_instance.jobs.transfer.request import Request
 from pgherd_instance.jobs.transfer.schema import definitions, refusals, restore
 from pgherd_instance.jobs.transfer.schema.definitions import OPTIONAL, Entry
-from pgherd_instance.jobs.transfer.schema.refusals import Refusal
 from pgherd_instance.jobs.transfer.servers import failures, left_out
 from pgherd_instance.jobs.transfer.servers.sides import Link
+from pgherd_instance.jobs.transfer.servers.state import Refusal
 from pgherd_instance.postgres.obstacles import Obstacle
 from pgherd_instance.system.errors import InstanceError
 
@@ -73,7 +73,7 @@ def _tried(link: Link, entries: Sequence[Entry], deadline: float) -> tuple[list[
     """Return the refusals, and the number of entries for which there was no time."""
     waiting = iter(sorted(entries, key=lambda entry: not entry.early))
     with scratch.database(link.target.server, lambda new: create_database(Link(link.source, new))) as database:
-        database.begin()
+        database.create_state()
         in_time = itertools.takewhile(lambda _: time.monotonic() < deadline, itertools.count())
         refused = restore.attempt(Link(link.source, database), (one for _, one in zip(in_time, waiting, strict=False)))
     return refused, len(list(waiting))

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
 
-from pgherd_instance.jobs.transfer.schema import refusals, remedies, views
+from pgherd_instance.jobs.transfer.schema import refusals, views
 from pgherd_instance.jobs.transfer.schema.definitions import Entry
 from pgherd_instance.jobs.transfer.servers import left_out
 from pgherd_instance.jobs.transfer.servers.left_out import Address, Cause, Why
@@ -89,7 +89,7 @@ def objects(link: Link, pending: Sequence[Entry] = ()) -> set[Identity]:
 
 def pinned(link: Link) -> dict[str, str]:
     """Return the functions that have a search_path only at the target, with the statement that has set it."""
-    if not (recorded := link.target.group(remedies.PINNED)):
+    if not (recorded := link.target.state.pinned_functions.all()):
         return {}
     names = {*link.target.run(WITH_PATH).fetchall()} - {*link.source.run(WITH_PATH).fetchall()}
     return {name: statement for name, statement in recorded.items() if (name,) in names}
@@ -97,7 +97,7 @@ def pinned(link: Link) -> dict[str, str]:
 
 def _weakened(link: Link) -> set[Identity]:
     """A constraint of a partitioned table has the same name in each partition."""
-    if not (recorded := {name.rpartition(" on ")[0] for name in link.target.group(remedies.WEAKENED)}):
+    if not (recorded := {name.rpartition(" on ")[0] for name in link.target.state.weakened_constraints.all()}):
         return set()
     found = {*link.target.run(UNVALIDATED).fetchall()} - {*link.source.run(UNVALIDATED).fetchall()}
     return {(kind, name) for kind, name in found if name.rpartition(" on ")[0] in recorded}

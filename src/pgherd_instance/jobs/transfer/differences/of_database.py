@@ -93,7 +93,7 @@ def _of_locale(link: Link) -> Iterator[Verdict]:
         if old_version and new_version and old_version != new_version:
             what = f"its locale has version {old_version} at the source, and {new_version} at the target"
             yield Verdict(what, "Some texts can sort in another order. The indexes are built for the target's version")
-    elif link.target.get("created"):
+    elif link.target.state.was_created.get():
         yield _lacking(old)
     else:
         fix = "drop the target's database before the copy, so that it is created like the source"

@@ -5,7 +5,6 @@ The record has no values, only the properties that already differed at the switc
 
 from __future__ import annotations
 
-import json
 from collections.abc import Sequence
 
 from pgherd_instance.jobs.transfer.differences import verdicts
@@ -19,7 +18,6 @@ from pgherd_instance.replication import properties
 from pgherd_instance.replication.properties import Key, Kind
 from pgjobs.differences import NAMED, Difference
 
-RECORD = "differed at the switch"
 CONSEQUENCE = "The way back does not carry this change to the source"
 
 
@@ -41,14 +39,15 @@ def _differing(links: Sequence[Link]) -> set[tuple[str, Key]]:
 
 
 def record(links: Sequence[Link]) -> None:
-    links[0].target.put(RECORD, json.dumps([[database, *key] for database, key in sorted(_differing(links))]))
+    links[0].target.state.differed_at_switch.set([(database, *key) for database, key in sorted(_differing(links))])
 
 
 def find(links: Sequence[Link]) -> list[Difference]:
     """Return notes. There are none if the switch has left no record."""
-    if not (recorded := links[0].target.get(RECORD)):
+    recorded = links[0].target.state.differed_at_switch
+    if not recorded.is_set():
         return []
-    known = {(database, Key(Kind(kind), role, name)) for database, kind, role, name in json.loads(recorded)}
+    known = {(database, Key(kind, role, name)) for database, kind, role, name in recorded.get()}
     found: dict[str, list[verdicts.Finding]] = {}
     for database, key in sorted(_differing(links) - known):
         verdict = Verdict(f"{describe(key)} has changed since the switch", CONSEQUENCE, "repeat it on the other side")

@@ -14,14 +14,13 @@ from pgherd_instance.jobs.transfer.rows import replication
 from pgherd_instance.jobs.transfer.servers import fence
 from pgherd_instance.jobs.transfer.servers.sides import Database, Link, Server, Transfer
 
-DISCARDED = "discarded"
 SESSIONS = "SELECT pid FROM pg_stat_activity WHERE datname = %s AND usesysid IS NOT NULL"
 
 
 def discard(link: Link) -> None:
     """Drop an unfinished copy, and free the source of its slots."""
     if link.target.has_state():
-        link.target.put(DISCARDED, "true")
+        link.target.state.is_discarded.set(True)
         replication.unsubscribe(link.target)
     replication.unpublish(link.source)
     if link.target.has_state():
@@ -31,8 +30,8 @@ def discard(link: Link) -> None:
 def stop_subscriptions(server: Server) -> None:
     """A subscription must end before its slots are dropped, or it creates new ones."""
     for database in server.databases():
-        if not database.get("stage") and database.get("source"):
-            database.put(DISCARDED, "true")
+        if not database.state.decision.get() and database.state.source_name.get():
+            database.state.is_discarded.set(True)
         replication.unsubscribe(database)
 
 
@@ -43,9 +42,9 @@ def clean(server: Server) -> None:
         replication.unpublish(database)
         if server.is_local:
             replication.revoke_login(database)
-        if not database.get("stage") and database.get("source"):
+        if not database.state.decision.get() and database.state.source_name.get():
             _drop(database)
-        elif database.get("stage") and fence.is_closed(database):
+        elif database.state.decision.get() and fence.is_closed(database):
             # The retired side keeps its fence, so that a forgotten client fails instead of writing to it.
             database.drop_state()
         else:
@@ -69,7 +68,7 @@ def abandon(transfer: Transfer) -> None:
     with contextlib.suppress(psycopg.Error):
         for database in transfer.local.databases():
             replication.unsubscribe(database)
-        is_undecided = not any(database.get("stage") for database in transfer.local.databases())
+        is_undecided = not any(database.state.decision.get() for database in transfer.local.databases())
     for database in transfer.remote.databases():
         replication.unsubscribe(database)
         replication.unpublish(database)
@@ -78,7 +77,7 @@ def abandon(transfer: Transfer) -> None:
 
 
 def _drop(target: Database) -> None:
-    assert not target.get("stage"), "a database that has been open is never dropped"
+    assert not target.state.decision.get(), "a database that has been open is never dropped"
     target.close()
     with target.server.connect() as session:
         for (pid,) in session.execute(SESSIONS, (target.name,)).fetchall():

@@ -8,7 +8,6 @@ leaves it pending, and no switch is possible meanwhile. If an object cannot be r
 
 from __future__ import annotations
 
-import json
 import logging
 import re
 from collections.abc import Callable, Collection, Iterator, Sequence
@@ -17,16 +16,16 @@ from dataclasses import replace
 import psycopg
 from psycopg import sql
 
-from pgherd_instance.jobs.transfer.rows import compare, replication
+from pgherd_instance.jobs.transfer.rows import replication
 from pgherd_instance.jobs.transfer.schema import definitions
-from pgherd_instance.jobs.transfer.schema.definitions import DEFERRED, OPTIONAL, RECORD, Entry
+from pgherd_instance.jobs.transfer.schema.definitions import OPTIONAL, Entry
 from pgherd_instance.jobs.transfer.servers import tables
 from pgherd_instance.jobs.transfer.servers.sides import Database, Link, Selection, first_line
+from pgherd_instance.jobs.transfer.servers.state import STALE
 
 logger = logging.getLogger(__name__)
 
 REMOVED, BEHIND, FAILED = "removed", "behind", "failed"
-STALE, PRESENT, SINK = "stale", "present before the change", "sink:"
 PART_OF = {"TABLE ATTACH": "TABLE", "ROW SECURITY": "TABLE", "INDEX ATTACH": "INDEX", "SEQUENCE OWNED BY": "SEQUENCE"}
 """Entries that no statement drops, with the kind of the object of the same name that they belong to."""
 PRIVILEGE = re.compile(
@@ -59,12 +58,12 @@ def remove(link: Link, entries: Sequence[Entry], is_current: Callable[[], bool])
         if not is_current():
             return BEHIND
     with replication.patiently(target):
-        for name, table in target.group(SINK).items():
-            target.run("DROP TABLE IF EXISTS {table}", table=sql.Identifier(*json.loads(table)))
-            target.delete(SINK + name)
+        for name, table in target.state.placeholders.all().items():
+            target.run("DROP TABLE IF EXISTS {table}", table=sql.Identifier(*table))
+            target.state.placeholders.delete(name)
         for entry in stale:
             if entry.kind in OPTIONAL and _tolerates(target, "\n".join(_reversal(entry))):
-                target.delete(RECORD + entry.key)
+                target.state.definitions.delete(entry.key)
         for statement in drops:
             _tolerates(target, statement)  # some objects can only be dropped with their table
     return REMOVED if _delete_records_of_removed(target, changed) else FAILED
@@ -72,13 +71,13 @@ def remove(link: Link, entries: Sequence[Entry], is_current: Callable[[], bool])
 
 def _replace_routines(entries: Sequence[Entry], target: Database) -> None:
     """Replace functions in place if PostgreSQL can, so that the tables that use them stay."""
-    recorded = target.group(RECORD)
+    recorded = target.state.definitions.all()
     for entry in entries:
         if entry.kind in ("FUNCTION", "PROCEDURE") and recorded.get(entry.key, STALE) not in (STALE, entry.checksum):
             replacing = entry.statement.replace("CREATE ", "CREATE OR REPLACE ", 1)
             with target.session.transaction():
                 if _tolerates(target, f"SET LOCAL check_function_bodies = off; {replacing}"):
-                    target.put(RECORD + entry.key, entry.checksum)
+                    target.state.definitions.set(entry.key, entry.checksum)
 
 
 def _with_dependents(present: Sequence[Entry], keys: Collection[str]) -> list[Entry]:
@@ -103,13 +102,13 @@ def _with_dependents(present: Sequence[Entry], keys: Collection[str]) -> list[En
 
 def _mark(target: Database, present: Sequence[Entry], stale: Sequence[Entry]) -> None:
     with target.session.transaction():
-        before = {*json.loads(target.get(PRESENT) or "[]"), *(entry.key for entry in present)}
-        target.put(PRESENT, json.dumps(sorted(before)))
-        for key in target.group(RECORD).keys() & {entry.key for entry in stale}:
-            target.put(RECORD + key, STALE)
+        before = {*target.state.present_before_change.get(), *(entry.key for entry in present)}
+        target.state.present_before_change.set(sorted(before))
+        for key in target.state.definitions.all().keys() & {entry.key for entry in stale}:
+            target.state.definitions.set(key, STALE)
         for entry in stale:
             if entry.kind == "TABLE":
-                target.delete(compare.RECORD + tables.name_of(entry.schema, entry.name))
+                target.state.proofs.delete(tables.name_of(entry.schema, entry.name))
 
 
 def _unsubscribe(link: Link, names: Collection[str]) -> None:
@@ -127,9 +126,10 @@ def _unsubscribe(link: Link, names: Collection[str]) -> None:
         for table in at_source:
             if table.name in published - known:
                 with target.session.transaction():
-                    target.put(SINK + table.name, json.dumps(table.parts))
+                    target.state.placeholders.set(table.name, table.parts)
                     _tolerates(target, sql.SQL("CREATE TABLE {} ()").format(table.identifier).as_string())
-    leaving = [table for table in at_source if table.name in names or target.get(SINK + table.name)]
+    placeholders = target.state.placeholders.all()
+    leaving = [table for table in at_source if table.name in names or table.name in placeholders]
     replication.withdraw(source, leaving)
     replication.refresh(link)
     columns = {table.name: table.columns for table in tables.read(target)}
@@ -156,17 +156,17 @@ def _delete_records_of_removed(target: Database, changed: Collection[str]) -> bo
     """Forget the objects that are gone, including those that were dropped with others. False if a stale one remains."""
     with definitions.archive(target) as file:
         remaining = {entry.key for entry in definitions.entries_of(target, file)}
-    before, recorded = set(json.loads(target.get(PRESENT))), target.group(RECORD)
+    before, recorded = set(target.state.present_before_change.get()), target.state.definitions.all()
     if stuck := [key for key in remaining if recorded.get(key) == STALE]:
         logger.warning("cannot remove %s from %s", stuck[0], target)
         return False
     with target.session.transaction():
         # The target never got an optional entry that it refused.
         for key in (before | {key for key in changed if key.startswith(tuple(OPTIONAL))}) - remaining:
-            target.delete(RECORD + key)
-            target.delete(DEFERRED + key)
-        target.delete(PRESENT)
-    return target.group(RECORD).keys().isdisjoint(changed)
+            target.state.definitions.delete(key)
+            target.state.deferred.delete(key)
+        target.state.present_before_change.delete()
+    return target.state.definitions.all().keys().isdisjoint(changed)
 
 
 def _tolerates(target: Database, statements: str) -> bool:

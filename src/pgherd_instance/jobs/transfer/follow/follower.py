@@ -27,7 +27,7 @@ from pgherd_instance.jobs.transfer.rows import (
     subscription_limit,
 )
 from pgherd_instance.jobs.transfer.rows.replication_errors import Diagnosis
-from pgherd_instance.jobs.transfer.schema import definitions, remedies, restore, triggers
+from pgherd_instance.jobs.transfer.schema import remedies, restore, triggers
 from pgherd_instance.jobs.transfer.schema.definitions import Definitions, Entry
 from pgherd_instance.jobs.transfer.servers import fence, tables
 from pgherd_instance.jobs.transfer.servers.sides import Link, Transfer
@@ -64,14 +64,14 @@ class Follower:
     def discard_if_outdated(self) -> Report | None:
         """Drop the parts of the copy that can no longer become equal. Return a report if the next steps must wait."""
         link, limit = self.link, self._transfer.request.max_retained_wal
-        if link.source.get(publisher_guard.EXCEEDED) == str(limit):
+        if link.source.state.exceeded_limit.get() == limit:
             cleanup.discard(link)
             released = (
                 f"{link.source} retained more than {readable(limit)} of WAL, so its slots and its copy were dropped"
             )
             return Report(Phase.PAUSED, f"{released}. To fix: raise --max-retained-wal, which starts the copy again")
-        if link.source.get(publisher_guard.EXCEEDED):
-            link.source.delete(publisher_guard.EXCEEDED)
+        if link.source.state.exceeded_limit.get() is not None:
+            link.source.state.exceeded_limit.delete()
         if not link.target.has_state():
             return None
         reason = self._outdated()
@@ -85,20 +85,20 @@ class Follower:
         if reason:
             logger.warning("copying %s again, because %s", link.source, reason)
             link.source.keep_state_in_catalog()
-            link.source.put("again", reason)
+            link.source.state.restart_reason.set(reason)
             cleanup.discard(link)
             self._failures, self._began = 0, None
         return None
 
     def _outdated(self) -> str:
         link = self.link
-        if link.target.get(cleanup.DISCARDED):
-            return link.source.get("again") or "the previous copy was dropped"
-        if link.target.get("method") != self._transfer.request.method:
+        if link.target.state.is_discarded.get():
+            return link.source.state.restart_reason.get() or "the previous copy was dropped"
+        if link.target.state.method.get() != self._transfer.request.method:
             return "the method has changed"
         if replication.subscription(link.target) and not (link.source.has_state() and replication.has_slot(link)):
             return "its replication slot was lost"
-        if self._failures >= STUCK_AFTER and link.target.get("failed over"):
+        if self._failures >= STUCK_AFTER and link.target.state.has_failed_over.get():
             return "a failover of the target lost changes"
         return ""
 
@@ -125,7 +125,7 @@ class Follower:
         return self._complete([entry for entry in missing if not entry.early]) or self._compare(replicated)
 
     def _report(self, phase: Phase, text: str) -> Report:
-        again = self.link.source.get("again") if phase is Phase.COPY else ""
+        again = self.link.source.state.restart_reason.get() if phase is Phase.COPY else ""
         return Report(
             phase, f"{self.link.source.name}: {text}" + (f" (started again, because {again})" if again else "")
         )
@@ -136,10 +136,12 @@ class Follower:
             is_new = not target.exists()
             if is_new:
                 create_database(self.link)
-            method = self._transfer.request.method
-            target.begin(
-                source=source.name, method=method, created="true" if is_new else "", timeline=compare.timeline(target)
-            )
+            with target.session.transaction():
+                target.create_state()
+                target.state.source_name.set(source.name)
+                target.state.method.set(self._transfer.request.method)
+                target.state.was_created.set(is_new)
+                target.state.timeline.set(compare.timeline(target))
         source.keep_state_in_catalog()
         if not fence.is_closed(target):
             fence.close(target)
@@ -166,21 +168,22 @@ class Follower:
         link = self.link
         subscribed = replication.subscribed(link)
         unfinished = [table for table in replicated if not subscribed.get(table.name)]
-        if link.target.get("timeline") != (timeline := compare.timeline(link.target)):
+        if link.target.state.timeline.get() != (timeline := compare.timeline(link.target)):
             # The copy of a table may depend on a slot that the previous primary has already dropped.
             replication.slots(link.source).disconnect()
             replication.withdraw(link.source, unfinished)
-            link.target.put("failed over", "true")
-            link.target.put("timeline", timeline)
-        if exceeded := link.source.get(publisher_guard.COPY_EXCEEDED):
+            link.target.state.has_failed_over.set(True)
+            link.target.state.timeline.set(timeline)
+        exceeded = link.source.state.copy_exceeded_limit.get()
+        if exceeded is not None:
             replication.withdraw(link.source, unfinished)
         if self._failures >= TRIES:
             # PostgreSQL 10 omits TRUNCATE, so new rows can collide with those that it has removed.
             replication.withdraw(link.source, compare.rewritten(link, replicated))
         if subscribed.keys() - replication.published(link.source):
             replication.refresh(link)
-        if exceeded not in ("", str(self._transfer.request.max_retained_wal)):
-            link.source.delete(publisher_guard.COPY_EXCEEDED)
+        if exceeded not in (None, self._transfer.request.max_retained_wal):
+            link.source.state.copy_exceeded_limit.delete()
 
     def _start_copies(self, replicated: Sequence[Table]) -> Report | None:
         """Hand the next tables to the subscription. Return a report if they must wait."""
@@ -188,8 +191,8 @@ class Follower:
         subscribed, published = replication.subscribed(link), replication.published(link.source)
         rate.store(link.target, request.max_rate)
         waiting = [table for table in replicated if table.name not in subscribed]
-        if waiting and (limit := link.source.get(publisher_guard.COPY_EXCEEDED)):
-            problem = f"the copy of a table made {link.source.server} retain more than {readable(int(limit))} of WAL"
+        if waiting and (limit := link.source.state.copy_exceeded_limit.get()) is not None:
+            problem = f"the copy of a table made {link.source.server} retain more than {readable(limit)} of WAL"
             kept = f"{sum(subscribed.values())} of {len(replicated)} tables are complete and keep following"
             return self._report(Phase.PAUSED, f"{problem}; {kept}. To fix: raise --max-retained-wal")
         if not waiting or self._failures >= STUCK_AFTER:
@@ -209,8 +212,8 @@ class Follower:
                 chosen.append(table)
         remedies.lift_unvalidated(link.target, chosen)
         for table in chosen:
-            link.target.delete(compare.RECORD + table.name)
-            link.target.delete("analyzed")
+            link.target.state.proofs.delete(table.name)
+            link.target.state.is_analyzed.delete()
             direct.clear(link.target, table)
             if request.max_rate:
                 rate.install(link.target, table)
@@ -252,7 +255,7 @@ class Follower:
         return self._report(Phase.COPY, text)
 
     def _lagging(self, replicated: Sequence[Table], *, is_current: bool) -> Report | None:
-        if self._failures >= STUCK_AFTER and not self.link.target.get("failed over"):
+        if self._failures >= STUCK_AFTER and not self.link.target.state.has_failed_over.get():
             if problem := self._diagnosis.of_changes(replicated):
                 return self._report(Phase.BLOCKED, problem)
             self._failures = 0
@@ -267,7 +270,7 @@ class Follower:
         target = self.link.target
         rate.remove(target)
         remedies.reinstate(target)
-        deferred = target.group(definitions.DEFERRED)
+        deferred = target.state.deferred.all()
         if late := [entry for entry in late if entry.key not in deferred]:
             self._say(self._report(Phase.COPY, f"creating {len(late)} indexes, constraints and other objects"))
             indexes = [entry for entry in late if entry.is_index]
@@ -277,10 +280,10 @@ class Follower:
                     return waiting
                 restore.create_late(self.link, indexes[start : start + step])
             restore.create(self.link, [entry for entry in late if not entry.is_index], restore.Mode.DEFERRING)
-        if not target.get("analyzed"):
+        if not target.state.is_analyzed.get():
             with replication.patiently(target):
                 target.run("ANALYZE")
-            target.put("analyzed", "true")
+            target.state.is_analyzed.set(True)
         return None
 
     def _find_differences(self, replicated: Sequence[Table]) -> Report | None:
@@ -316,7 +319,7 @@ class Follower:
         if any(self._busy[table.name] < TRIES for table in busy):
             return self._report(Phase.COMPARE, f"waiting for a moment to compare {busy[0].name}")
         if not busy:
-            link.target.delete("failed over")
+            link.target.state.has_failed_over.delete()
         self._began = None
         postponed = f"; too busy, and compared during the switch: {', '.join(t.name for t in busy)}" if busy else ""
         return Report(Phase.READY, f"{link.source.name}: {len(replicated) - len(busy)} tables are equal{postponed}")

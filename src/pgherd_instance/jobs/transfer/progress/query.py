@@ -143,17 +143,18 @@ def _originals(source: Database) -> dict[str, Original]:
 def _copies(link: Link) -> dict[str, Copy]:
     if not link.target.has_state():
         return {}
-    subscribed, results = replication.subscribed(link), link.target.group(compare.RECORD)
+    subscribed, results = replication.subscribed(link), link.target.state.proofs.all()
     timeline = compare.timeline(link.target)
     # Small tables are filled before the subscription exists.
     filled = set() if replication.subscription(link.target) else _filled(link.target)
 
     def state_of(name: str) -> TableState:
-        if results.get(name) == "":
+        proof = results.get(name)
+        if proof is None and name in results:
             return TableState.DIFFERS
         if not subscribed.get(name):
             return TableState.COPYING if name in subscribed or name in filled else TableState.WAITING
-        return TableState.EQUAL if results.get(name, "").startswith(f"{timeline} ") else TableState.COPIED
+        return TableState.EQUAL if proof and proof.timeline == timeline else TableState.COPIED
 
     return {name: Copy(size, state_of(name)) for name, size in tables.sizes(link.target).items()}
 

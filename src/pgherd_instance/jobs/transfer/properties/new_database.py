@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from functools import partial
-
 from psycopg import errors, sql
 
 from pgherd_instance.jobs.transfer.properties import ledger
@@ -20,8 +18,6 @@ SELECT pg_encoding_to_char(encoding), datcollate::text, datctype::text, coalesce
 FROM pg_database d, to_jsonb(d) j WHERE datname = %s
 """
 PROVIDERS = {"i": "LOCALE_PROVIDER icu ICU_LOCALE {}", "b": "LOCALE_PROVIDER builtin BUILTIN_LOCALE {}", "c": ""}
-RECORD = "properties"
-"""Key of the state for the record of changes (:mod:`ledger`)."""
 OWNER, PUBLIC_OWNER = Key(Kind.OWNER), Key(Kind.OWNER, name="public")
 READ_ONLY = Key(Kind.SETTING, name="default_transaction_read_only")
 """The fence sets and resets it."""
@@ -56,7 +52,7 @@ def create_database(link: Link) -> None:
 def read(side: Database) -> Properties:
     """Return the properties of the database, without those that a transfer needs for itself."""
     found = properties.of_database(side.session, side.name)
-    if side.get("closed"):
+    if side.state.fence_token.get():
         found.pop(READ_ONLY, None)
     return {key: value for key, value in found.items() if not key.role.startswith(PREFIX)}
 
@@ -82,7 +78,9 @@ def copy_properties(link: Link, settings: Settings | None = None) -> Outcome:
         if wanted[key] != limits.PARSING[key.name]:
             refusals[key] = "it would change the copied rows"
             del wanted[key]
-    record = Ledger(target, target.name, ledger.decode(target.get(RECORD)), partial(target.put, RECORD))
+    record = Ledger(
+        target, target.name, ledger.decode(target.state.property_ledger.get()), target.state.property_ledger.set
+    )
     refusals |= record.apply(wanted, read(target))
     return Outcome(found, read(target), refusals, frozenset(record.previous))
 
@@ -90,7 +88,7 @@ def copy_properties(link: Link, settings: Settings | None = None) -> Outcome:
 def _copy_owners(link: Link, owner: str) -> dict[Key, str]:
     """A database that existed keeps its owner. Before version 15, pg_dump omits the owner of the schema ``public``."""
     target, changes = link.target, {}
-    if target.get("created") and read(target)[OWNER] != owner:
+    if target.state.was_created.get() and read(target)[OWNER] != owner:
         changes[OWNER] = owner
     old, new = link.source.value(SCHEMA_OWNER), target.value(SCHEMA_OWNER)
     if target.major < 15 and old and new and old != new:

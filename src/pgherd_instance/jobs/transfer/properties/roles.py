@@ -14,6 +14,7 @@ from collections.abc import Collection, Sequence
 
 from psycopg import sql
 
+from pgherd_instance.jobs.transfer.decision import Decision
 from pgherd_instance.jobs.transfer.properties import ledger, logins, new_database
 from pgherd_instance.jobs.transfer.properties.ledger import Ledger, Outcome
 from pgherd_instance.jobs.transfer.request import PREFIX, Request
@@ -32,8 +33,6 @@ SELECT rolname::text, coalesce(shobj_description(r.oid, 'pg_authid'), '') FROM p
   AND (pg_has_role(r.oid, 'MEMBER') OR current_setting('server_version_num')::int < 160000)
 """
 OWNERS = "SELECT DISTINCT pg_get_userbyid(refobjid)::text FROM pg_shdepend WHERE deptype = 'o'"
-RELEASED = "role:"
-"""Prefix of the state's keys in which earlier releases recorded the roles that they created."""
 
 
 def read(side: Database) -> Properties:
@@ -166,21 +165,21 @@ def _ledger(target: Database) -> Ledger:
 
 def adopt_released(target: Database) -> None:
     """Add the roles that an earlier release has created for this database to the record."""
-    if adopted := target.group(RELEASED):
+    if adopted := target.state.released_roles.all():
         record = _ledger(target)
         of_them = (key for key in read(target) if key.role in adopted and key.name not in POWERS)
         with target.session.transaction():
             record.save(ledger.encode({**{key: None for key in of_them if not _is_password(key)}, **record.previous}))
             for role in adopted:
-                target.delete(RELEASED + role)
+                target.state.released_roles.delete(role)
 
 
 def before_cleanup(server: Server) -> None:
     """Call this while the target's databases have their state. After a switch, :func:`remove` takes nothing back."""
     for database in server.databases():
         adopt_released(database)
-        if stage := database.get("stage"):
-            _keep(database, has_returned=stage == "returned")
+        if decision := database.state.decision.get():
+            _keep(database, has_returned=decision is Decision.RETURNED)
 
 
 def _keep(target: Database, *, has_returned: bool) -> None:

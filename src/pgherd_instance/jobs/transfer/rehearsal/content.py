@@ -15,8 +15,8 @@ from pgherd_instance.jobs.transfer.properties import new_database, roles
 from pgherd_instance.jobs.transfer.rehearsal import scratch
 from pgherd_instance.jobs.transfer.request import Request
 from pgherd_instance.jobs.transfer.rows import direct
-from pgherd_instance.jobs.transfer.schema import definitions, refusals, remedies, restore, search_path, views
-from pgherd_instance.jobs.transfer.schema.definitions import DEFERRED, Entry
+from pgherd_instance.jobs.transfer.schema import refusals, remedies, restore, search_path, views
+from pgherd_instance.jobs.transfer.schema.definitions import Entry
 from pgherd_instance.jobs.transfer.servers import tables
 from pgherd_instance.jobs.transfer.servers.sides import Database, Link
 
@@ -55,7 +55,7 @@ def _complete(request: Request, link: Link, entries: Sequence[Entry]) -> None:
     mode = restore.Mode.DEFERRING if request.replicates else restore.Mode.PLAIN
     restore.create_late(link, restore.wanted(entries, target), mode)
     # The replicated tables have moved on since the snapshot, so only the source can tell a violation from that.
-    deferred = target.group(DEFERRED)
+    deferred = target.state.deferred.all()
     violated = [entry for entry in restore.wanted(entries, target) if entry.key in deferred]
     restore.create(link, [entry for entry in violated if _has_orphans(source, entry)])
     for refusal in (*views.refresh(link, adapts=True), *views.broken(link)):
@@ -68,7 +68,7 @@ def forget_refusals(target: Database, entries: Sequence[Entry], *, is_first: boo
     Before the first rehearsal, the follower has just built the indexes, which can take hours.
     """
     present = {(entry.key, entry.checksum): entry for entry in entries}
-    restored = target.group(definitions.RECORD)
+    restored = target.state.definitions.all()
     for refusal in refusals.read(target):
         entry = present.get((refusal.key, refusal.checksum))
         if not entry or not (refusal.key in restored if refusal.is_partial else is_first and entry.is_index):

@@ -19,11 +19,10 @@ from pgherd_instance.jobs.transfer.schema.definitions import Entry
 from pgherd_instance.jobs.transfer.servers import failures
 from pgherd_instance.jobs.transfer.servers.failures import Failure, Patience
 from pgherd_instance.jobs.transfer.servers.sides import Link, Transfer
-from pgherd_instance.jobs.transfer.switch.handover import REHEARSED
+from pgherd_instance.jobs.transfer.servers.state import REHEARSAL_BEGUN
 from pgherd_instance.system.errors import InstanceError
 from pgjobs import Phase
 
-NOTES = "notes of the rehearsal"
 SHOWN = 3
 LONG = 60.0
 """Seconds after which each error of a rehearsal blocks."""
@@ -54,7 +53,7 @@ class Rehearsal:
         attempt = self._attempts.get(link.target.name)
         if attempt is None or attempt.stamp != stamp:
             attempt = self._attempts[link.target.name] = _Attempt(stamp)
-        is_rehearsed = link.target.get(REHEARSED) == stamp
+        is_rehearsed = link.target.state.rehearsal.get() == stamp
         if (not is_rehearsed and not attempt.failure) or (self._problem(link, attempt) and attempt.patience.is_due):
             self._attempt(link, entries, attempt)
         if problem := self._problem(link, attempt):
@@ -62,7 +61,7 @@ class Rehearsal:
             if not attempt.failure:
                 self._refused[link.target.name] = blocked
             return blocked
-        return report._replace(message=report.message + link.target.get(NOTES))
+        return report._replace(message=report.message + link.target.state.rehearsal_notes.get())
 
     def is_complete(self, follower: Follower, report: Report | None) -> bool:
         """True if this report of :meth:`after` says that the database is ready, or only lacks an acceptance."""
@@ -89,16 +88,16 @@ class Rehearsal:
         return attempt.failure or ". ".join(found[:SHOWN]) + more
 
     def _attempt(self, link: Link, entries: Sequence[Entry], attempt: _Attempt) -> None:
-        if not self._problem(link, attempt) or not link.target.get(REHEARSED):
+        if not self._problem(link, attempt) or not link.target.state.rehearsal.get():
             self._say(link, Report(Phase.COMPARE, f"{link.source.name}: rehearsing the switch"))
         attempt.failure, self._logins_work = "", False
-        content.forget_refusals(link.target, entries, is_first=not link.target.get(REHEARSED))
-        link.target.put(REHEARSED, "begun")
+        content.forget_refusals(link.target, entries, is_first=not link.target.state.rehearsal.get())
+        link.target.state.rehearsal.set(REHEARSAL_BEGUN)
         began = time.monotonic()
         try:
             with attempt.patience.attempt():
-                link.target.put(NOTES, "".join(f"; {note}" for note in self._rehearse(link, entries)))
-                link.target.put(REHEARSED, attempt.stamp)
+                link.target.state.rehearsal_notes.set("".join(f"; {note}" for note in self._rehearse(link, entries)))
+                link.target.state.rehearsal.set(attempt.stamp)
         except (psycopg.Error, InstanceError) as error:
             # The worker would repeat a long rehearsal at once, and keep the source busy.
             if not isinstance(error, Failure) and time.monotonic() - began < LONG:

@@ -23,6 +23,7 @@ from pgherd_instance.jobs.transfer.rows import rate, replication
 from pgherd_instance.jobs.transfer.schema import search_path
 from pgherd_instance.jobs.transfer.servers import tables
 from pgherd_instance.jobs.transfer.servers.sides import Database, Link
+from pgherd_instance.jobs.transfer.servers.state import Proof
 from pgherd_instance.jobs.transfer.servers.tables import Table
 
 RANGE = 100_000
@@ -41,7 +42,6 @@ GROUP BY 1
 BEGIN: LiteralString = "BEGIN ISOLATION LEVEL REPEATABLE READ"
 CATCHES_UP_WITHIN, HELD_FOR = 10.0, 1.0
 """Seconds to wait for the target before the table is locked, and while it is."""
-RECORD = "equal:"
 SHOWN = 3
 
 
@@ -59,13 +59,13 @@ def timeline(target: Database) -> str:
 
 def unproven(link: Link, replicated: Sequence[Table]) -> list[Table]:
     """Return the tables without a valid result."""
-    recorded, now = link.target.group(RECORD), timeline(link.target)
-    return [table for table in replicated if recorded.get(table.name) != f"{now} {table.file}"]
+    recorded, now = link.target.state.proofs.all(), timeline(link.target)
+    return [table for table in replicated if recorded.get(table.name) != Proof(now, table.file)]
 
 
 def rewritten(link: Link, replicated: Sequence[Table]) -> list[Table]:
     """Return the tables that were equal, and have been truncated or rewritten at the source since."""
-    files = {name: stamp.partition(" ")[2] for name, stamp in link.target.group(RECORD).items() if stamp}
+    files = {name: proof.file for name, proof in link.target.state.proofs.all().items() if proof}
     return [table for table in replicated if files.get(table.name, table.file) != table.file]
 
 
@@ -74,7 +74,7 @@ def run(link: Link, table: Table, *, is_fenced: bool = False, max_rate: int = 0)
 
     With ``is_fenced``, the source takes no writes and the target has caught up. ``max_rate`` is in bytes per second.
     """
-    stamp = f"{timeline(link.target)} {table.file}"
+    proof = Proof(timeline(link.target), table.file)
     pauses = rate.pauses(link.target, table, max_rate)
     with _readers(link) as (source, target):
         if not is_fenced and not _take_snapshots(link, [table], source, target):
@@ -83,7 +83,7 @@ def run(link: Link, table: Table, *, is_fenced: bool = False, max_rate: int = 0)
         with ThreadPoolExecutor(2) as pool:
             old, new = pool.map(partial(_checksums, table, width), (source, target), (pauses, sql.SQL("")))
     result = Result(sum(count for count, _ in old.values()), _difference(table, width, old, new))
-    link.target.put(RECORD + table.name, "" if result.difference else stamp)
+    link.target.state.proofs.set(table.name, None if result.difference else proof)
     return result
 
 
@@ -104,7 +104,7 @@ def prove_small(link: Link, chosen: Sequence[Table], max_rate: int = 0) -> None:
             with ThreadPoolExecutor(2) as pool:
                 old, new = pool.map(partial(_totals, quiet), (source, target))
         equal = (table for number, table in enumerate(quiet) if old.get(number) == new.get(number))
-        link.target.put_all({RECORD + table.name: f"{now} {table.file}" for table in equal})
+        link.target.state.proofs.update({table.name: Proof(now, table.file) for table in equal})
         keep_to(max_rate, quiet, sizes)
 
 

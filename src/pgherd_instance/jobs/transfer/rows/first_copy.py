@@ -41,9 +41,9 @@ def start(transfer: Transfer, link: Link, replicated: Sequence[Table], say: Call
     replication.unpublish(source)
     replication.publish(link)
     small = replication.add_all(source, small)
-    for name in link.target.group(compare.RECORD):
-        link.target.delete(compare.RECORD + name)
-    link.target.delete("analyzed")
+    for name in link.target.state.proofs.all():
+        link.target.state.proofs.delete(name)
+    link.target.state.is_analyzed.delete()
     prepared = "".join(f", and for {one}" for one in tables.prepared_transactions(source)[:1])
     say(f"waiting for the source's running transactions to end{prepared}")
     copied: set[str] = set()

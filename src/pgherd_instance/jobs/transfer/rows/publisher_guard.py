@@ -29,8 +29,6 @@ from pgherd_instance.replication.slots import Slots
 logger = logging.getLogger(__name__)
 
 INTERVAL = 2.0
-EXCEEDED, COPY_EXCEEDED = "exceeded", "copy exceeded"
-"""Keys of the state, for the main slot and for that of a table's copy. The value is the limit that was exceeded."""
 PUBLISHED = "SELECT prrelid FROM pg_publication_rel r JOIN pg_publication p ON p.oid = r.prpubid WHERE pubname = %s"
 OVERVIEW = """
 SELECT database::text, max(pg_current_wal_lsn() - restart_lsn),
@@ -145,8 +143,9 @@ def _limit_wal(source: Database, limit: int) -> None:
     for slot, retained in slots.retained().items():
         if retained > limit:
             is_of_copy = replication.is_of_copy(slot)
+            exceeded = source.state.copy_exceeded_limit if is_of_copy else source.state.exceeded_limit
             try:
-                source.put(COPY_EXCEEDED if is_of_copy else EXCEEDED, str(limit))
+                exceeded.set(limit)
             finally:  # a full disk may refuse the record
                 (replication.named_slot(source, slot) if is_of_copy else slots).drop()
 

@@ -16,7 +16,6 @@ from pgherd_instance.jobs.transfer.servers.sides import Database
 from pgherd_instance.jobs.transfer.servers.tables import Table
 from pgherd_instance.system.errors import InstanceError
 
-RATE = "rate"
 SINCE = 14
 """The first version of a target that reports the progress of a COPY."""
 FUNCTION: LiteralString = """
@@ -55,15 +54,19 @@ PAUSE = 0.02
 
 def store(target: Database, max_rate: int) -> None:
     """Set the limit, also for the copies that are running with a trigger."""
-    if (target.get(RATE) or "0") != str(max_rate):
-        target.put(RATE, str(max_rate))
+    if (target.state.max_rate.get() or 0) != max_rate:
+        target.state.max_rate.set(max_rate)
 
 
 def install(target: Database, table: Table) -> None:
     """Limit the copy of a table that has not begun. Raises InstanceError if the target is too old."""
     if target.major < SINCE:
         raise InstanceError(f"PostgreSQL {target.major} cannot limit the rate of a copy. To fix: pass --max-rate 0")
-    body = sql.SQL(BODY).format(name=sql.Identifier(target.server.name), key=RATE).as_string(target.session)
+    body = (
+        sql.SQL(BODY)
+        .format(name=sql.Identifier(target.server.name), key=target.state.max_rate.key)
+        .as_string(target.session)
+    )
     target.run(FUNCTION, body=sql.Literal(body))
     target.run(TRIGGER, it=sql.Identifier(_trigger(target)), table=table.identifier)
 

@@ -188,7 +188,7 @@ def new_slot(link: Link) -> Iterator[str]:
 
 
 def _drop_slots(link: Link) -> None:
-    link.source.put("subscriber", str(link.target.value("SELECT system_identifier FROM pg_control_system()")))
+    link.source.state.subscriber_id.set(link.target.value("SELECT system_identifier FROM pg_control_system()"))
     slots(link.source).drop()
 
 
@@ -197,7 +197,7 @@ def slots(source: Database) -> Slots:
 
     Each table that is being copied has one too, named after the subscriber's system identifier.
     """
-    of_copies = rf"pg_\d+_sync_\d+_{source.get('subscriber') or 'none'}$"
+    of_copies = rf"pg_\d+_sync_\d+_{source.state.subscriber_id.get() or 'none'}$"
     return Slots(source.session, f"^({re.escape(source.server.name)}|{of_copies})", of_database=True)
 
 

@@ -36,7 +36,6 @@ NEXT_SETTINGS = re.compile(r"(?:\n+SET default_\w+ = [^\n]*;)*\s*\Z")
 DROPS = re.compile(r"^(?:DROP|ALTER|CREATE OR REPLACE VIEW) .*?;$", re.MULTILINE | re.DOTALL)
 OPTIONAL = frozenset({"ACL", "DEFAULT ACL", "COMMENT"})
 """Entries that may refer to an object that is not transferred."""
-RECORD, DEFERRED = "definition:", "deferred:"
 NAMES = """
 SELECT n.nspname, c.relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
 WHERE c.oid = ANY (%s::oid[]) AND c.relkind IN ('r', 'p') AND n.nspname <> ALL (%s)
@@ -173,14 +172,14 @@ def checksum(entries: Sequence[Entry]) -> str:
 
 def missing(entries: Sequence[Entry], target: Database) -> list[Entry]:
     """Return the entries that the target lacks."""
-    restored = target.group(RECORD)
+    restored = target.state.definitions.all()
     return [entry for entry in entries if entry.key not in restored]
 
 
 def changed(entries: Sequence[Entry], target: Database) -> list[str]:
     """Return the keys of the objects that were altered or dropped since the target got them."""
     present = {entry.key: entry.checksum for entry in entries}
-    return [key for key, recorded in target.group(RECORD).items() if present.get(key) != recorded]
+    return [key for key, recorded in target.state.definitions.all().items() if present.get(key) != recorded]
 
 
 def _listed(listing: str) -> set[str]:

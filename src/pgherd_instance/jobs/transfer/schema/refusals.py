@@ -5,44 +5,21 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator
 
-import msgspec
-
 from pgherd_instance.jobs.transfer.servers.sides import Database
+from pgherd_instance.jobs.transfer.servers.state import Refusal
 from pgjobs.differences import Difference
-
-REFUSED = "refused:"
-
-
-class Refusal(msgspec.Struct, frozen=True, kw_only=True):
-    """``key`` and ``checksum`` are those of a definition. The refusal of a view's query or refresh has no checksum.
-
-    ``cause`` is the key of the refused definition that this one needs, if any. ``is_partial`` means that the object
-    exists, but without its owner, a privilege or a comment. ``is_essential`` means that rows cannot arrive without it.
-    ``is_unvalidated`` means that rows violate a constraint, and that the switch adds it as NOT VALID.
-    """
-
-    key: str
-    message: str
-    fix: str
-    checksum: str = ""
-    sqlstate: str = ""
-    cause: str = ""
-    consequence: str = "It does not exist after the switch"
-    is_partial: bool = False
-    is_essential: bool = False
-    is_unvalidated: bool = False
 
 
 def read(target: Database) -> list[Refusal]:
-    return [msgspec.json.decode(text, type=Refusal) for _, text in sorted(target.group(REFUSED).items())]
+    return [refusal for _, refusal in sorted(target.state.refusals.all().items())]
 
 
 def record(target: Database, refusal: Refusal) -> None:
-    target.put(REFUSED + refusal.key, msgspec.json.encode(refusal).decode())
+    target.state.refusals.set(refusal.key, refusal)
 
 
 def forget(target: Database, key: str) -> None:
-    target.delete(REFUSED + key)
+    target.state.refusals.delete(key)
 
 
 def differences(database: str, refusals: Iterable[Refusal]) -> Iterator[Difference]:

@@ -11,7 +11,6 @@ Invariant: a constraint is dropped in the transaction that records how to add it
 from __future__ import annotations
 
 import contextlib
-import json
 from collections.abc import Collection, Iterator
 from typing import LiteralString
 
@@ -20,10 +19,9 @@ from psycopg import errors, sql
 
 from pgherd_instance.jobs.transfer.schema import search_path
 from pgherd_instance.jobs.transfer.servers.sides import Database, Link
+from pgherd_instance.jobs.transfer.servers.state import LiftedConstraint
 from pgherd_instance.jobs.transfer.servers.tables import Table
 
-LIFTED, WEAKENED, PINNED = "lifted:", "weakened:", "pinned:"
-"""Prefixes of the state's keys. The values of the last two are the statements that make the same change elsewhere."""
 AS_REPLICA: LiteralString = "SET LOCAL session_replication_role = replica; SET LOCAL lock_timeout = '1min'"
 """Turns off triggers, foreign keys and the fence."""
 # An inherited constraint can only be dropped from the table that defines it.
@@ -60,7 +58,7 @@ def pin(link: Link, sqlstate: str, context: str) -> bool:
             statement = search_path.pinning_statement(source, function)
         with _changing(target):
             target.session.execute(statement.encode())
-            target.put(PINNED + function.identity, statement)
+            target.state.pinned_functions.set(function.identity, statement)
     return bool(called)
 
 
@@ -72,24 +70,26 @@ def lift_unvalidated(target: Database, chosen: Collection[Table]) -> None:
 
 def reinstate(target: Database) -> None:
     """Add the lifted constraints again. No copy of a table may be running."""
-    for identity, text in target.group(LIFTED).items():
-        lifted = json.loads(text)
+    for identity, lifted in target.state.lifted_constraints.all().items():
         with _changing(target):
-            target.delete(LIFTED + identity)
+            target.state.lifted_constraints.delete(identity)
             # DDL at the source may have replaced the table, or only the constraint.
-            if target.run(OWNER_EXISTS, lifted["owner"], lifted["owner"]).rowcount:
-                _tries(target, lifted["add"], errors.DuplicateObject)
-                if lifted["validate"] and not _tries(target, lifted["validate"], errors.CheckViolation):
-                    target.put(WEAKENED + identity, f"{lifted['drop']}; {lifted['add']}")
+            if target.run(OWNER_EXISTS, lifted.owner, lifted.owner).rowcount:
+                _tries(target, lifted.add, errors.DuplicateObject)
+                if lifted.validate and not _tries(target, lifted.validate, errors.CheckViolation):
+                    target.state.weakened_constraints.set(identity, f"{lifted.drop}; {lifted.add}")
 
 
 def repeat(rehearsed: Database, target: Database) -> None:
     """Make the changes in the target that a scratch database needed."""
-    for prefix in (PINNED, WEAKENED):
-        for identity, statement in rehearsed.group(prefix).items():
+    for needed, made in (
+        (rehearsed.state.pinned_functions, target.state.pinned_functions),
+        (rehearsed.state.weakened_constraints, target.state.weakened_constraints),
+    ):
+        for identity, statement in needed.all().items():
             with _changing(target):
                 target.session.execute(statement.encode())
-                target.put(prefix + identity, statement)
+                made.set(identity, statement)
 
 
 def _lift(target: Database, chosen: Collection[Table], name: str | None, domain: str | None) -> bool:
@@ -102,7 +102,7 @@ def _lift(target: Database, chosen: Collection[Table], name: str | None, domain:
             add += f"; COMMENT ON CONSTRAINT {it} ON {'DOMAIN ' if of_domain else ''}{owner_name} IS {comment}"
         drop, validate = f"{alter} DROP CONSTRAINT {it}", f"{alter} VALIDATE CONSTRAINT {it}" if is_valid else ""
         with _changing(target):
-            target.put(LIFTED + identity, json.dumps({"owner": owner, "drop": drop, "add": add, "validate": validate}))
+            target.state.lifted_constraints.set(identity, LiftedConstraint(owner, drop, add, validate))
             target.session.execute(drop.encode())
     return bool(found)
 

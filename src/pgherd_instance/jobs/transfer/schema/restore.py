@@ -18,11 +18,11 @@ import psycopg
 from psycopg import errors, sql
 
 from pgherd_instance.jobs.transfer.schema import definitions, refusals, remedies
-from pgherd_instance.jobs.transfer.schema.definitions import DEFERRED, OPTIONAL, RECORD, Entry
-from pgherd_instance.jobs.transfer.schema.refusals import Refusal
+from pgherd_instance.jobs.transfer.schema.definitions import OPTIONAL, Entry
 from pgherd_instance.jobs.transfer.servers import failures, left_out
 from pgherd_instance.jobs.transfer.servers.failures import Failure
 from pgherd_instance.jobs.transfer.servers.sides import Database, Link
+from pgherd_instance.jobs.transfer.servers.state import Refusal
 
 INDEX_JOBS = 2
 OWNERSHIP = re.compile(r"^ALTER [^\n]* OWNER TO [^\n]*;\Z", re.MULTILINE)
@@ -91,7 +91,7 @@ def create_unvalidated(link: Link, entries: Sequence[Entry]) -> None:
         with failures.concerning(f"cannot create {entry.key} in {target}"), target.session.transaction():
             target.run(remedies.AS_REPLICA)
             target.session.execute(_not_valid(entry))
-            target.put(RECORD + entry.key, entry.checksum)
+            target.state.definitions.set(entry.key, entry.checksum)
 
 
 def failure(target: Database, refusal: Refusal, among: Sequence[Refusal]) -> Failure:
@@ -129,7 +129,7 @@ def _attempt(link: Link, entry: Entry, mode: Mode) -> Refusal | None:
             error.add_note(f"cannot create {entry.key} in {target}")
             raise
         if mode is Mode.DEFERRING and isinstance(error, errors.ForeignKeyViolation):
-            target.put(DEFERRED + entry.key, "true")
+            target.state.deferred.set(entry.key, True)
             return None
         if mode is not Mode.FINAL and remedies.apply(link, error):
             return _attempt(link, entry, mode)
@@ -140,7 +140,7 @@ def _create(entry: Entry, target: Database) -> Refusal | None:
     """Return the refusal of a part of the entry. Raises psycopg.Error if the object itself is refused."""
     partial = None
     with target.session.transaction():
-        target.put(RECORD + entry.key, entry.checksum)
+        target.state.definitions.set(entry.key, entry.checksum)
         try:
             with target.session.transaction():
                 target.session.execute(entry.statement.encode())

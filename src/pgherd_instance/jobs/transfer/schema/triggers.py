@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import json
 import secrets
 from collections.abc import Iterator
 from typing import LiteralString
@@ -17,7 +16,6 @@ from pgherd_instance.postgres.obstacles import Obstacle, in_database
 from pgherd_instance.replication import event_triggers
 from pgherd_instance.replication.event_triggers import Trigger
 
-SUSPENDED = "suspended event triggers"
 SCRATCH: tuple[LiteralString, ...] = ("CREATE TABLE {it}.scratch ()", "DROP TABLE {it}.scratch")
 """A transfer runs neither command at its source. They keep the trial from locking a table of the user."""
 TRIAL: tuple[LiteralString, ...] = (
@@ -49,7 +47,7 @@ def suspended(target: Database) -> Iterator[None]:
     resume(target)
     if triggers := event_triggers.owned(target.session):
         with target.session.transaction():
-            target.put(SUSPENDED, json.dumps(triggers))
+            target.state.suspended_triggers.set(triggers)
             event_triggers.disable(target.session, triggers)
     try:
         yield
@@ -59,10 +57,10 @@ def suspended(target: Database) -> Iterator[None]:
 
 
 def resume(target: Database) -> None:
-    if recorded := target.get(SUSPENDED):
+    if recorded := target.state.suspended_triggers.get():
         with target.session.transaction():
-            event_triggers.enable(target.session, [Trigger(*one) for one in json.loads(recorded)])
-            target.delete(SUSPENDED)
+            event_triggers.enable(target.session, recorded)
+            target.state.suspended_triggers.delete()
 
 
 def findings(request: Request, source: Database) -> Iterator[Obstacle | str]:

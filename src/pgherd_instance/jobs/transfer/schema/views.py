@@ -13,10 +13,10 @@ import psycopg
 from psycopg import errors, sql
 
 from pgherd_instance.jobs.transfer.schema import remedies
-from pgherd_instance.jobs.transfer.schema.refusals import Refusal
 from pgherd_instance.jobs.transfer.servers import failures, tables
 from pgherd_instance.jobs.transfer.servers.failures import Failure
 from pgherd_instance.jobs.transfer.servers.sides import Database, Link
+from pgherd_instance.jobs.transfer.servers.state import Refusal
 from pgjobs.differences import Difference
 
 VIEWS: LiteralString = """
@@ -32,7 +32,6 @@ SET LOCAL bytea_output TO DEFAULT; SET LOCAL xmloption TO DEFAULT; SET LOCAL row
 SET LOCAL array_nulls TO DEFAULT"""
 """The content of a materialized view depends on the settings of the database."""
 STATE: LiteralString = "SELECT (pg_relation_filenode({text}), count(*), sum(xmin::text::bigint))::text FROM {view}"
-CONTENT = "view:"
 View = tuple[str, str, str]
 """The schema, the name and the owner."""
 
@@ -67,12 +66,12 @@ def require_refreshed(link: Link, skipped: Collection[str] = ()) -> None:
 
 def record_content(link: Link) -> None:
     """Record the state of the target's materialized views for :func:`unchanged`."""
-    link.target.put_all({CONTENT + key: state for key, state in _states(link).items()})
+    link.target.state.views_at_switch.update(_states(link))
 
 
 def unchanged(link: Link) -> set[str]:
     """Return the keys of those that were not refreshed since. On the way back, the source keeps its own content."""
-    recorded = link.target.group(CONTENT)
+    recorded = link.target.state.views_at_switch.all()
     return {key for key, state in _states(link).items() if recorded.get(key) == state}
 
 

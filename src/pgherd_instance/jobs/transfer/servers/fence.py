@@ -73,7 +73,7 @@ def unfenced(database: Database) -> list[tables.Table]:
 
 
 def is_closed(database: Database) -> bool:
-    return bool(database.get("closed"))
+    return bool(database.state.fence_token.get())
 
 
 def close(database: Database) -> str:
@@ -82,13 +82,13 @@ def close(database: Database) -> str:
     with database.session.transaction():
         database.run(FUNCTION, body=sql.Literal(sql.SQL(REFUSES).format(own=database.server.name).as_string()))
         database.run("ALTER DATABASE {it} SET default_transaction_read_only = on", it=sql.Identifier(database.name))
-        database.put("closed", token)
+        database.state.fence_token.set(token)
     return token
 
 
 def has_held(database: Database, token: str) -> bool:
     """True if nothing has opened the fence since :func:`close`, such as the worker of a previous primary."""
-    return database.get("closed") == token
+    return database.state.fence_token.get() == token
 
 
 def drain(database: Database) -> None:
@@ -107,9 +107,9 @@ def open_(database: Database) -> None:
     """Accept writes, if :func:`close` stopped them."""
     if is_closed(database):
         reopen(database)
-    if database.get("stale sessions"):
+    if database.state.has_stale_sessions.get():
         _disconnect(database)
-        database.delete("stale sessions")
+        database.state.has_stale_sessions.delete()
 
 
 def reopen(database: Database) -> None:
@@ -117,8 +117,8 @@ def reopen(database: Database) -> None:
     with database.session.transaction():
         database.run(FUNCTION, body=sql.Literal(ALLOWS))
         database.run("ALTER DATABASE {it} RESET default_transaction_read_only", it=sql.Identifier(database.name))
-        database.put("closed", "")
-        database.put("stale sessions", "true")
+        database.state.fence_token.set("")
+        database.state.has_stale_sessions.set(True)
 
 
 def has_triggers(database: Database) -> bool:

@@ -1,4 +1,4 @@
-"""The two servers of a transfer, and their databases, each with its :mod:`state_storage`.
+"""The two servers of a transfer, and their databases, each with its :mod:`state`.
 
 A session does not fire the user's event triggers (:mod:`pgherd_instance.replication.event_triggers`).
 
@@ -24,6 +24,7 @@ from psycopg.pq import TransactionStatus
 
 from pgherd_instance.jobs.transfer.request import Request
 from pgherd_instance.jobs.transfer.servers import state_storage
+from pgherd_instance.jobs.transfer.servers.state import TransferState
 from pgherd_instance.replication import Session, event_triggers
 from pgherd_instance.replication.event_triggers import SILENCE, QuietSession
 from pgherd_instance.system.errors import InstanceError
@@ -258,14 +259,18 @@ class Database:
     def exists(self) -> bool:
         return self._session is not None or self.server.has_database(self.name)
 
-    def has_state(self) -> bool:
-        return self.exists() and state_storage.of(self.session, self.server.name) is not None
+    @property
+    def state(self) -> TransferState:
+        return TransferState(self)
 
-    def begin(self, **values: str) -> None:
-        """Create the state of a copy with these values, unless it exists."""
+    def has_state(self) -> bool:
+        return self.find_storage() is not None
+
+    def create_state(self) -> None:
+        """Create the empty state of a copy, unless it has one."""
         if not self.has_state():
             with self.naming_errors():
-                state_storage.create_table(self.session, self.server.name, values)
+                state_storage.create_table(self.session, self.server.name)
 
     def keep_state_in_catalog(self) -> None:
         """Create the state of a database that clients write to, or convert that of a copy."""
@@ -275,27 +280,14 @@ class Database:
     def drop_state(self) -> None:
         state_storage.drop(self.session, self.server.name)
 
-    def get(self, key: str) -> str:
-        """Return a value of the state; empty if there is none."""
-        found = state_storage.of(self.session, self.server.name) if self.exists() else None
-        return found.get(key) if found else ""
+    def find_storage(self) -> state_storage.Storage | None:
+        """Return the storage of the state; None if the state or the database does not exist."""
+        return state_storage.find(self.session, self.server.name) if self.exists() else None
 
-    def put(self, key: str, value: str) -> None:
-        self._state().put({key: value})
-
-    def put_all(self, values: Mapping[str, str]) -> None:
-        self._state().put(values)
-
-    def group(self, prefix: str) -> dict[str, str]:
-        """Return the values whose keys start with the prefix, by the rest of the key."""
-        return {key.removeprefix(prefix): value for key, value in self._state().starting_with(prefix).items()}
-
-    def delete(self, key: str) -> None:
-        self._state().delete(key)
-
-    def _state(self) -> state_storage.InTable | state_storage.InCatalog:
-        """Without a state, the table's statements raise psycopg.Error."""
-        return state_storage.of(self.session, self.server.name) or state_storage.InTable(self.session, self.server.name)
+    def storage(self) -> state_storage.Storage:
+        """Return the storage of the state. If there is none, its statements raise psycopg.Error."""
+        found = state_storage.find(self.session, self.server.name)
+        return found or state_storage.InTable(self.session, self.server.name)
 
 
 @dataclass(frozen=True)
@@ -337,9 +329,9 @@ class Transfer:
 
     def links(self) -> list[Link]:
         """Return the requested databases, and all that have been started. The caller closes them."""
-        pairs = {database.get("source"): database.name for database in self.target.databases()}
+        pairs = {database.state.source_name.get(): database.name for database in self.target.databases()}
         pairs.pop("", None)
-        if not any(database.get("stage") for database in self.target.databases()):
+        if not any(database.state.decision.get() for database in self.target.databases()):
             for source, target in requested(self.request, self.source):
                 pairs.setdefault(source, target)
         return [Link(Database(self.source, old), Database(self.target, new)) for old, new in sorted(pairs.items())]

@@ -1,4 +1,4 @@
-"""The state of a transfer in one database: text values by key, in the transfer's schema.
+"""Stores the :mod:`state` of one database as text values by key, in the transfer's schema.
 
 The state is written in the database's own transactions. So it is never ahead of the rows that it describes, even after
 a crash or a failover. It has two forms:
@@ -99,22 +99,26 @@ class InCatalog:
         return dict(json.loads(row[1].removeprefix(COMMENT))) if row else {}
 
 
-def of(session: Session, name: str) -> InTable | InCatalog | None:
+Storage = InTable | InCatalog
+
+
+def find(session: Session, name: str) -> Storage | None:
     """Return the state of the transfer with this name, if the database has one."""
     ((has_table, has_function),) = session.execute(FORM, {"name": name}).fetchall()
-    return InTable(session, name) if has_table else InCatalog(session, name) if has_function else None
+    if has_table:
+        return InTable(session, name)
+    return InCatalog(session, name) if has_function else None
 
 
-def create_table(session: Session, name: str, values: Mapping[str, str]) -> None:
+def create_table(session: Session, name: str) -> None:
     with session.transaction():
         for statement in ("CREATE SCHEMA IF NOT EXISTS {name}", TABLE):
             session.execute(sql.SQL(statement).format(name=sql.Identifier(name)))
-        InTable(session, name).put(values)
 
 
 def keep_in_catalog(session: Session, name: str) -> None:
     """Create an empty state in the catalog, or move the table's values there."""
-    if isinstance(present := of(session, name), InCatalog):
+    if isinstance(present := find(session, name), InCatalog):
         return
     schema, catalog = sql.Identifier(name), InCatalog(session, name)
     with session.transaction():

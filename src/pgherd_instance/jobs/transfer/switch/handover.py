@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterator, Sequence
 
 import psycopg
 
+from pgherd_instance.jobs.transfer.decision import Decision
 from pgherd_instance.jobs.transfer.follow.follower import Follower
 from pgherd_instance.jobs.transfer.properties import logins
 from pgherd_instance.jobs.transfer.rows import compare, direct, replication
@@ -20,33 +21,30 @@ from pgherd_instance.jobs.transfer.schema.definitions import Definitions, Entry
 from pgherd_instance.jobs.transfer.servers import fence, tables
 from pgherd_instance.jobs.transfer.servers.failures import Failure
 from pgherd_instance.jobs.transfer.servers.sides import Database, Link, Transfer
+from pgherd_instance.jobs.transfer.servers.state import REHEARSAL_OUTDATED
 from pgherd_instance.jobs.transfer.switch import way_back
 from pgherd_instance.replication import catch_up, limits
 from pgherd_instance.system.errors import InstanceError
 
-SWITCHED, RETURNED = "switched", "returned"
-"""Values of the state's ``stage``. ``settled`` gets the same value once both sides have followed the decision."""
 CATCHES_UP_WITHIN = 30.0
 SLOT_WITHIN = 10
 REPLICAS_WITHIN = 2.0
-REHEARSED = "rehearsed"
-"""Key of the target's state for what :mod:`rehearsal` has tried."""
 BEHIND = """
 SELECT count(*) FROM pg_stat_replication r WHERE flush_lsn < %s::pg_lsn
   AND NOT EXISTS (SELECT FROM pg_replication_slots WHERE active_pid = r.pid AND slot_type = 'logical')
 """
 
 
-def stage_of(links: Sequence[Link]) -> str:
+def stage_of(links: Sequence[Link]) -> Decision:
     """Return the latest decision; empty before the switch.
 
     A decision counts only if the side that takes over has it. If a failover has lost it there, rows may be lost too.
     """
     for link in links:
-        is_cleaned = link.target.get("stage") == RETURNED and not link.source.has_state()
-        if is_cleaned or link.source.get("stage") == RETURNED:
-            return RETURNED
-    return SWITCHED if any(link.target.get("stage") for link in links) else ""
+        is_cleaned = link.target.state.decision.get() == Decision.RETURNED and not link.source.has_state()
+        if is_cleaned or link.source.state.decision.get() == Decision.RETURNED:
+            return Decision.RETURNED
+    return Decision.SWITCHED if any(link.target.state.decision.get() for link in links) else Decision.NONE
 
 
 def forward(transfer: Transfer, followers: Sequence[Follower], last: Callable[[Sequence[Link]], None]) -> float:
@@ -77,16 +75,18 @@ def forward(transfer: Transfer, followers: Sequence[Follower], last: Callable[[S
                 _complete(follower.link, follower.definitions.of(follower.link.source), replicates=request.replicates)
         last(links)
         for link in links if request.way_back else ():
-            link.target.put("definitions", definitions.checksum(baselines[link.target.name].of(link.target)))
+            link.target.state.definitions_at_switch.set(
+                definitions.checksum(baselines[link.target.name].of(link.target))
+            )
             replication.replace_slot(link.back, SLOT_WITHIN)
-    links[0].target.put("stage", SWITCHED)
+    links[0].target.state.decision.set(Decision.SWITCHED)
     _await_replicas(links[0].target)
     return began
 
 
 def _complete(link: Link, entries: Sequence[Entry], *, replicates: bool) -> None:
     """Give the target the remaining rows and definitions of the fenced source."""
-    late, expected = restore.wanted(entries, link.target), link.target.group(definitions.DEFERRED)
+    late, expected = restore.wanted(entries, link.target), link.target.state.deferred.all()
     new = (one.key for one in late if one.early or (replicates and one.key not in expected))
     if key := next(iter(definitions.changed(entries, link.target)), "") or next(new, ""):
         raise InstanceError(f"{key} has just changed in {link.source}")
@@ -108,7 +108,7 @@ def _as_rehearsed(link: Link) -> Iterator[None]:
     try:
         yield
     except Failure:
-        link.target.put(REHEARSED, "outdated")
+        link.target.state.rehearsal.set(REHEARSAL_OUTDATED)
         raise
 
 
@@ -129,12 +129,12 @@ def back(links: Sequence[Link], current: Sequence[Definitions]) -> float:
             if reason := way_back.watch(link, known):
                 raise InstanceError(reason)
             _copy_the_rest(link.back, replicates=True, adapts=True)
-    returning[0].target.put("stage", RETURNED)
+    returning[0].target.state.decision.set(Decision.RETURNED)
     _await_replicas(returning[0].target)
     return began
 
 
-def settle(links: Sequence[Link], stage: str, opened: Callable[[], None] = lambda: None) -> None:
+def settle(links: Sequence[Link], stage: Decision, opened: Callable[[], None] = lambda: None) -> None:
     """Follow a decision. The links point to the side that takes over, which opens even if the other is unreachable.
 
     ``opened`` is called as soon as that side takes writes.
@@ -142,11 +142,11 @@ def settle(links: Sequence[Link], stage: str, opened: Callable[[], None] = lambd
 
     def is_behind(database: Database) -> bool:
         # A database without a state has been cleaned up already.
-        return database.has_state() and database.get("settled") != stage
+        return database.has_state() and database.state.settled.get() != stage
 
     opening = [link.target for link in links if is_behind(link.target)]
     for target in opening:
-        target.put("stage", stage)
+        target.state.decision.set(stage)
     for target in opening:
         replication.unsubscribe(target)
         target.keep_state_in_catalog()
@@ -155,24 +155,24 @@ def settle(links: Sequence[Link], stage: str, opened: Callable[[], None] = lambd
     for link in links:
         if is_behind(link.source):
             fence.close(link.source)  # again, in case a failover has lost it
-            link.source.put("stage", stage)
+            link.source.state.decision.set(stage)
             replication.enable(link.back)
             replication.unpublish(link.source)
-            link.source.put("settled", stage)
+            link.source.state.settled.set(stage)
     for target in opening:
-        target.put("settled", stage)
+        target.state.settled.set(stage)
 
 
 def undo(link: Link) -> None:
     """Remove the traces of an attempt to switch that ended without a decision."""
-    if link.source.get("stage"):
-        link.source.delete("settled")
-        link.source.delete("stage")
+    if link.source.state.decision.get():
+        link.source.state.settled.delete()
+        link.source.state.decision.delete()
     replication.unsubscribe(link.source)
     fence.open_(link.source)
-    if link.target.has_state() and link.target.get("way back"):
+    if link.target.has_state() and link.target.state.has_way_back.get():
         replication.unpublish(link.target)
-        link.target.delete("way back")
+        link.target.state.has_way_back.delete()
 
 
 @contextlib.contextmanager

@@ -11,6 +11,7 @@ from functools import partial
 import psycopg
 
 from pgherd_instance.jobs.transfer.check import preflight
+from pgherd_instance.jobs.transfer.decision import Decision
 from pgherd_instance.jobs.transfer.differences import since_switch, store
 from pgherd_instance.jobs.transfer.differences.review import Review
 from pgherd_instance.jobs.transfer.ending import abandonment, cleanup
@@ -26,7 +27,6 @@ from pgherd_instance.jobs.transfer.schema.definitions import Definitions
 from pgherd_instance.jobs.transfer.servers import failures, fence
 from pgherd_instance.jobs.transfer.servers.sides import Link, Server, Transfer, first_line
 from pgherd_instance.jobs.transfer.switch import handover, way_back
-from pgherd_instance.jobs.transfer.switch.handover import RETURNED, SWITCHED
 from pgherd_instance.jobs.transfer.worker import schedule
 from pgherd_instance.system.errors import InstanceError
 from pgjobs import NO_WAY_BACK, Phase
@@ -127,22 +127,22 @@ class Worker:
         self._evict(transfer.target)
         links = self._links()
         # A decision is committed in the first database, so the others need no login in each round.
-        if self._is_undecided and links and not links[0].target.get("stage"):
+        if self._is_undecided and links and not links[0].target.state.decision.get():
             return self._before_switch(links)
-        if {link.target.get("stage") for link in links} - {""} == {SWITCHED}:
+        if {link.target.state.decision.get() for link in links} - {""} == {Decision.SWITCHED}:
             self._guard.watch([link.target for link in links], [link.source for link in links])
-            if any(link.target.get("settled") != SWITCHED for link in links):
+            if any(link.target.state.settled.get() != Decision.SWITCHED for link in links):
                 self._moved = _names(links)  # now, because the source may be unreachable
-                handover.settle(links, SWITCHED)
+                handover.settle(links, Decision.SWITCHED)
         self._evict(transfer.source)
         stage = handover.stage_of(links)
         if stage or any(link.target.has_state() for link in links):
-            self._moved = _names(links) if stage == SWITCHED else {}
-        if stage == RETURNED:
-            handover.settle([link.back for link in links], RETURNED)
+            self._moved = _names(links) if stage == Decision.SWITCHED else {}
+        if stage == Decision.RETURNED:
+            handover.settle([link.back for link in links], Decision.RETURNED)
             left = since_switch.warning(links)
             return self._end(Report(Phase.DONE, f"returned to {transfer.source} with every row{self._pause}{left}"))
-        if stage == SWITCHED:
+        if stage == Decision.SWITCHED:
             return self._after_switch(links)
         for link in links:
             if link.source.exists():
@@ -201,11 +201,11 @@ class Worker:
         if not self._transfer.request.is_export:
             self._prepare()
         began = handover.forward(self._transfer, self._followers, self._review.before_decision)
-        handover.settle(self._links(), SWITCHED, partial(self._opened, began, _names(self._links())))
+        handover.settle(self._links(), Decision.SWITCHED, partial(self._opened, began, _names(self._links())))
 
     def _return(self) -> None:
         began = handover.back(self._links(), self._targets)
-        handover.settle([link.back for link in self._links()], RETURNED, partial(self._opened, began, {}))
+        handover.settle([link.back for link in self._links()], Decision.RETURNED, partial(self._opened, began, {}))
 
     def _opened(self, began: float, moved: dict[str, str]) -> None:
         """Report at once, because clients cannot write until the operator has changed their Secrets."""
@@ -228,7 +228,7 @@ class Worker:
 
     def _after_switch(self, links: Sequence[Link]) -> Report:
         transfer, wanted = self._transfer, self._transfer.request.stage
-        handover.settle(links, SWITCHED)
+        handover.settle(links, Decision.SWITCHED)
         for link in links:
             fence.open_(link.target)  # after an attempt to return that ended without a decision
         if wanted in ("confirm", "end"):
@@ -268,13 +268,13 @@ class Worker:
             unreachable = f"{transfer.remote} is unreachable ({first_line(error)})"
         else:
             return None
-        states = [(one.get("settled"), fence.is_closed(one)) for one in transfer.local.databases()]
+        states = [(one.state.settled.get(), fence.is_closed(one)) for one in transfer.local.databases()]
         if not states and transfer.request.stage == "end":
             return Report(Phase.CANCELLED, f"cancelled; no copy was in progress, and {unreachable}")
-        if set(states) == {(SWITCHED, transfer.request.is_export)}:
+        if set(states) == {(Decision.SWITCHED, transfer.request.is_export)}:
             report = Report(Phase.DONE, "complete")
             if not transfer.request.is_export:
-                self._moved = {one.get("source"): one.name for one in transfer.local.databases()}
+                self._moved = {one.state.source_name.get(): one.name for one in transfer.local.databases()}
         elif transfer.request.is_export and set(states) == {("", False)} and transfer.request.stage == "end":
             report = Report(Phase.CANCELLED, "cancelled")
         elif transfer.request.abandons:

@@ -259,7 +259,7 @@ def test_roles_of_an_earlier_release_are_updated_and_removed(own: Server, direct
         assert told(listed(move)) == {("role veteran", "can log in only at the target")}
         (link,) = move.transfer().links()
         with closing(link):
-            link.target.put("role:veteran", "true")
+            link.target.storage().put({"role:veteran": "true"})
         move.reach("ready")
         assert told(listed(move)) == set()
         move.reach("cancelled", stage="end")

@@ -83,7 +83,7 @@ def test_a_transfer_is_abandoned_if_the_other_server_is_gone(local: Server, dire
             move.reach("ready")
     # The workers died right after the decision, and right before it.
     with contextlib.closing(Database(moves[1].transfer().local, decided)) as database:
-        database.put("stage", "switched")
+        database.storage().put({"stage": "switched"})
     with contextlib.closing(Database(moves[2].transfer().local, exported)) as database:
         fence.install(database)
         fence.close(database)

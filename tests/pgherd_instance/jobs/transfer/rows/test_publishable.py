@@ -86,7 +86,7 @@ def publishing(conninfo: str) -> Iterator[sides.Database]:
     libpq = {key: str(value) for key, value in psycopg.conninfo.conninfo_to_dict(conninfo).items()}
     server = sides.Server(libpq, f"pgherd_transfer_{secrets.token_hex(4)}", Path())
     with sides.Database(server, "shop").again() as source:
-        source.begin()
+        source.create_state()
         replication.publish(sides.Link(source, source))
         for table in tables.replicated(source):
             replication.add(source, table)

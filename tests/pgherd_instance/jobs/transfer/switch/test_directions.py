@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from pgherd_instance.jobs.transfer.decision import Decision
 from pgherd_instance.jobs.transfer.ending import cleanup
 from pgherd_instance.jobs.transfer.main import compared
 from pgherd_instance.jobs.transfer.properties.roles import RETURNED_RECORD
@@ -46,7 +47,7 @@ def test_a_return_ends_although_its_cleanup_was_interrupted(service: Server, loc
     move.reach("switched", stage="switch")
     (link,) = move.transfer().links()
     handover.back([link], [Definitions()])
-    handover.settle([link.back], handover.RETURNED)
+    handover.settle([link.back], Decision.RETURNED)
     link.close()
     cleanup.clean(link.source.server)
     assert "with every row" in move.reach("done", stage="back")
