@@ -32,8 +32,6 @@ END_MIGRATION = "end-migration"
 """Kinds of queries."""
 MIGRATE, REHEARSE = "migrate", "rehearse"
 """Kinds of conversations (:mod:`pgjobs.migration`)."""
-NO_WAY_BACK = "there is no way back: "
-"""Precedes the reason in the report of a switched transfer. Released pods write it too."""
 HEARTBEAT = 15.0
 """Seconds after which a working job repeats its report."""
 Fields = TypeVar("Fields", bound=msgspec.Struct)
@@ -155,9 +153,3 @@ def group_of(kind: str) -> str:
 def annotation_of(kind: str) -> str:
     """Return the pod annotation with the last report of this kind of job."""
     return f"pgherd.io/{group_of(kind)}"
-
-
-def transfer_request(kind: str, arguments: dict[str, Any]) -> Request:
-    """Return the request for an import or export. Its ``stage`` refines the goal, and its ``token`` is the id."""
-    goal = {"follow": Goal.PREPARE, "end": Goal.CANCEL}.get(arguments.get("stage", "follow"), Goal.SWITCH)
-    return Request(kind=kind, id=arguments.get("token", ""), goal=goal, arguments=arguments)

@@ -13,6 +13,7 @@ from typing import Any
 import msgspec
 
 from pgjobs import ABANDON_TRANSFER, CHECK_TRANSFER, COMPARE_TRANSFER, TRANSFER, Goal, Report
+from pgjobs.transfer import CheckResult, TransferResult
 
 FIRST = "-first"
 """Suffix that tells the report of a check from that of the work after it."""
@@ -21,6 +22,8 @@ TRANSFER_MODES = {"start": TRANSFER, "check": CHECK_TRANSFER, "compare": COMPARE
 """Argument of ``transfer.sh`` → kind of request."""
 IGNORED_IN_TRANSFERS = {"exclude_schemas": "exclude schemas", "exclude_tables": "exclude tables"}
 """Arguments without which ``transfer.sh`` would move something else than requested → what it cannot do."""
+NO_WAY_BACK = "there is no way back: "
+"""Precedes the reason in the message of a switched transfer. Released commands look for it, so pods still write it."""
 
 
 def name_of(job: str, goal: Goal | None) -> str:
@@ -45,11 +48,22 @@ def decode(text: str) -> Report | None:
         return None
 
 
-def staying_in(findings: Mapping[str, Any]) -> list[str]:
-    """Return the databases that a transfer leaves at its source. A released check has them only in a note."""
+def transfer_result(report: Report) -> TransferResult:
+    """Read the result of a transfer. A released pod has the reason against the way back only in its message."""
+    result = report.result_as(TransferResult)
+    if result.no_way_back is not None:
+        return result
+    return msgspec.structs.replace(result, no_way_back=report.message.partition(NO_WAY_BACK)[2])
+
+
+def check_result(answer: Mapping[str, Any]) -> CheckResult:
+    """Read the check of a transfer. A released pod has the databases that stay only in a note."""
+    result = msgspec.convert(answer, CheckResult)
+    if "staying" in answer:
+        return result
     start = "these databases are not moved: "
-    listed = (note.removeprefix(start).split(", ") for note in findings["notes"] if note.startswith(start))
-    return list(findings["staying"]) if "staying" in findings else next(listed, [])
+    listed = (note.removeprefix(start).split(", ") for note in result.notes if note.startswith(start))
+    return msgspec.structs.replace(result, staying=next(listed, []))
 
 
 def is_about(report: Report, job: str, *, check: bool) -> bool:

@@ -7,6 +7,7 @@ from enum import StrEnum
 import msgspec
 
 from pgjobs.differences import Comparison
+from pgjobs.transfer import TransferRequest
 
 PAGE_SIZE = 25
 MOST_OBJECTS = 500
@@ -37,6 +38,13 @@ class Selection(msgspec.Struct, frozen=True, kw_only=True):
     search: str = ""
     page: int = 1
     difference: str = ""
+
+
+class ProgressRequest(TransferRequest, frozen=True, kw_only=True):
+    """The arguments of the query. With ``is_switched``, it reads the lag of the way back."""
+
+    selection: Selection = Selection()
+    is_switched: bool = False
 
 
 class TableProgress(msgspec.Struct, frozen=True, array_like=True):

@@ -7,9 +7,10 @@ nowhere else.
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from datetime import UTC, datetime
-from typing import Any
+
+import msgspec
 
 from pgherd.act import jobs
 from pgherd.desired import redirect
@@ -21,7 +22,8 @@ from pgherd.kube.client import Kube
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import PODS, SECRETS
 from pgherd.plan.operations.steps import AbandonTransfer, RedirectSecrets, RunTransfer
-from pgjobs import ABANDON_TRANSFER, TRANSFER, Phase, Report, annotation_of, released, transfer_request
+from pgjobs import ABANDON_TRANSFER, TRANSFER, Phase, Report, annotation_of, released
+from pgjobs.transfer import Stage, TransferRequest
 
 STARTED_WITHIN, ABANDONED_WITHIN = 60.0, 45.0
 TransferStep = RunTransfer | RedirectSecrets | AbandonTransfer
@@ -38,18 +40,20 @@ async def run(kube: Kube, step: TransferStep) -> None:
 
 
 def arguments_of(
-    request: Mapping[str, Any], namespace: str, cluster: str, url: Secret, applications: Sequence[SecretObject]
-) -> dict[str, Any]:
-    """Add the URL and what the applications' Secrets contribute to the request. Never print the result."""
-    route = redirect.Route.of(request["direction"], namespace, cluster, url, {})
+    request: TransferRequest, namespace: str, cluster: str, url: Secret, applications: Sequence[SecretObject]
+) -> TransferRequest:
+    """Add the URL and what the applications' Secrets contribute to the request."""
+    route = redirect.Route.of(request.direction, namespace, cluster, url, {})
     logins = [login for secret in applications for login in redirect.logins(secret, route)]
-    arguments = {**request, "url": url.reveal().strip(), "logins": logins}
-    for secret in applications if request["stage"] == "switch" else ():
+    arguments = msgspec.structs.replace(request, url=url.reveal().strip(), logins=tuple(logins))
+    for secret in applications if request.stage == Stage.SWITCH else ():
         if (keys := redirect.unnamed(secret, route)) and not redirect.stated(secret):
             name = secret.metadata.name
             problem = f"the key {keys[0]} of Secret {name} leads to the source, but its database is unknown"
             fix = f"kubectl -n {namespace} annotate secret {name} {redirect.DATABASES}=DATABASE"
-            return arguments | {"refusal": f"{problem}. To fix: {fix}, then request the switch again"}
+            return msgspec.structs.replace(
+                arguments, refusal=f"{problem}. To fix: {fix}, then request the switch again"
+            )
     return arguments
 
 
@@ -61,13 +65,13 @@ async def _start(kube: Kube, step: RunTransfer) -> None:
     else:
         arguments = arguments_of(step.request, step.namespace, step.cluster, url, await _labelled(kube, step))
         try:
-            await jobs.submit(kube, ref, transfer_request(TRANSFER, arguments), STARTED_WITHIN)
+            await jobs.submit(kube, ref, arguments.as_job(TRANSFER), STARTED_WITHIN)
         except JobError as error:
             problem = str(error)
         else:
             return
     at = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
-    report = released.encode(TRANSFER, Report(id=step.request["token"], phase=Phase.UNSTARTED, message=problem, at=at))
+    report = released.encode(TRANSFER, Report(id=step.request.token, phase=Phase.UNSTARTED, message=problem, at=at))
     await kube.patch(ref, {"metadata": {"annotations": {annotation_of(TRANSFER): json.dumps(report)}}})
 
 
@@ -87,8 +91,9 @@ async def _abandon(kube: Kube, step: AbandonTransfer) -> None:
     problem = "no member is running"
     if step.member:
         try:
-            arguments = {**step.request, "url": (await _url(kube, step)).reveal().strip()}
-            request = transfer_request(ABANDON_TRANSFER, arguments)
+            url = await _url(kube, step)
+            arguments = msgspec.structs.replace(step.request, url=url.reveal().strip())
+            request = arguments.as_job(ABANDON_TRANSFER)
             await jobs.submit(kube, PODS.at(step.namespace, step.member), request, ABANDONED_WITHIN)
             problem = ""
         except Fenced:
@@ -96,7 +101,7 @@ async def _abandon(kube: Kube, step: AbandonTransfer) -> None:
         except PgherdError as error:
             problem = str(error)
     if problem:
-        names = f"pgherd_transfer_{step.request['id']}"
+        names = step.request.name
         fix = f"drop its replication slots and subscriptions whose names start with {names} or contain _sync_"
         raise PgherdError(f"cannot clean up the other server: {problem}. To fix: {fix}")
 

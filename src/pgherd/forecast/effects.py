@@ -74,6 +74,7 @@ from pgherd.plan.store_steps import ReleaseLock
 from pgherd.plan.volumes.growth import ADJUSTED
 from pgherd.plan.volumes.provider import AdjustVolume
 from pgjobs import TRANSFER, Goal, Phase, Report, annotation_of
+from pgjobs.transfer import Stage
 
 PATRONI_DEFAULTS = {
     "max_connections": "100",
@@ -262,9 +263,9 @@ def _drop_previous_data(world: World, step: DeletePreviousData | NameData) -> No
 
 def _transfer(world: World, step: RunTransfer) -> None:
     """Let the worker reach the requested stage."""
-    phase = {"follow": Phase.READY, "switch": Phase.SWITCHED}.get(step.request["stage"], Phase.DONE)
+    phase = {Stage.FOLLOW: Phase.READY, Stage.SWITCH: Phase.SWITCHED}.get(step.request.stage, Phase.DONE)
     moved = {"database": "database"} if phase is Phase.SWITCHED else None
-    report = Report(id=step.request["token"], phase=phase, message=str(phase), result={"moved": moved})
+    report = Report(id=step.request.token, phase=phase, message=str(phase), result={"moved": moved})
     _annotate_member(world, step.member, annotation_of(TRANSFER), report)
 
 

@@ -144,7 +144,7 @@ def selection_of(asked: Mapping[str, str]) -> Selection:
 def id_of(state: State) -> str:
     """Return the id of the transfer that the page shows: the requested one, or else the last."""
     last = _last(state)
-    return last.spec.arguments["id"] if last is not None else str(state.request["id"])
+    return last.spec.arguments["id"] if last is not None else state.request.id
 
 
 def summary(state: State, unaccepted: int | None = None) -> Summary:
@@ -158,7 +158,7 @@ def summary(state: State, unaccepted: int | None = None) -> Summary:
     if operation is None:
         return Summary(direction, "unknown", f"No {direction}", f"This cluster has no record of an {direction}.")
     if unaccepted is None:
-        unaccepted = int(report.result.get("unaccepted") or 0) if report else 0
+        unaccepted = state.reported.unaccepted
     mark, title = _phase_of(state.phase or "")
     if state.phase is Phase.READY and unaccepted:
         needs = "difference needs" if unaccepted == 1 else "differences need"

@@ -13,12 +13,15 @@ import os
 import sys
 from collections.abc import Sequence
 
+import msgspec
+
 import pgjobs
 from pgherd_instance.jobs import main, runner
 from pgherd_instance.system.errors import InstanceError
 from pgjobs import Goal, Phase, Request
 from pgjobs.cutover import CutoverArguments, RestoreArguments, UpgradeArguments
 from pgjobs.released import TRANSFER_MODES
+from pgjobs.transfer import TransferRequest
 
 logger = logging.getLogger(__name__)
 
@@ -84,10 +87,10 @@ def transfer(arguments: Sequence[str]) -> int:
     if not arguments or arguments[0] not in TRANSFER_MODES:
         raise InstanceError("usage: transfer check|compare|start|abandon")
     try:
-        given = json.loads(sys.stdin.read())
-        request = pgjobs.transfer_request(TRANSFER_MODES[arguments[0]], given)
-    except (ValueError, TypeError, AttributeError):
+        given = msgspec.json.decode(sys.stdin.read(), type=TransferRequest)
+    except msgspec.MsgspecError:
         raise InstanceError("standard input must be a JSON object with the keys id and url") from None
+    request = given.as_job(TRANSFER_MODES[arguments[0]])
     result = main.handle(request)
     sys.stdout.write("" if request.kind == pgjobs.TRANSFER else json.dumps(result))
     return 0

@@ -15,7 +15,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NoReturn
+from typing import TYPE_CHECKING, NoReturn
 
 import msgspec
 
@@ -95,10 +95,10 @@ class Job:
         raised = [one for one, name in GOAL_FILES.items() if (self.directory / name).exists()]
         return max(map(order.index, [self.request.goal, *raised])) >= order.index(goal)
 
-    def say(self, phase: Phase, message: str, fields: msgspec.Struct | None = None, /, **result: Any) -> None:
+    def say(self, phase: Phase, message: str, fields: msgspec.Struct | None = None, /) -> None:
         """Report progress. A new phase or result is published at once, and a new message at a limited rate."""
         request, message = self.request, message[:LONGEST_MESSAGE]
-        result = result if fields is None else msgspec.to_builtins(fields)
+        result = {} if fields is None else msgspec.to_builtins(fields)
         with self._lock:
             self.report = Report(id=request.id, goal=request.goal, phase=phase, message=message, result=result)
             is_news = self._published is None or (self._published.phase, self._published.result) != (phase, result)

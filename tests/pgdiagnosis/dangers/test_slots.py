@@ -10,8 +10,8 @@ import pytest
 
 from pgdiagnosis.care import Advice
 from pgdiagnosis.dangers.slots import SLOTS, TRANSFER, UPGRADE, Owners, Slot, of_consumers, on_slots
-from pgherd_instance.jobs.transfer.request import Request
 from pgherd_instance.system import lock
+from pgjobs.transfer import TransferRequest
 from tests.pgdiagnosis.dangers.databases import Database
 from tests.pgdiagnosis.dangers.slots import age_wal, drop_all, logical, physical, write_wal
 from tests.support.host.polling import eventually
@@ -67,7 +67,7 @@ def test_a_consumer_that_polls_has_not_stalled(database: Database) -> None:
 
 @pytest.mark.system
 def test_slots_of_copies_and_imports_count_only_without_their_worker(database: Database) -> None:
-    worker = Request(id="ab12", url="").name
+    worker = TransferRequest(id="ab12", url="").name
     assert (worker.startswith(TRANSFER), lock.SLOTS) == (True, UPGRADE)
     database.run(logical(f"{worker}_0f"), logical("pg_1_sync_2_3"), logical("cdc"))
     write_wal(database)

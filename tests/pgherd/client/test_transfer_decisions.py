@@ -21,7 +21,7 @@ from pgherd.facts.metadata import Metadata
 from pgherd.facts.operations import OperationSpec, OperationStatus, OperationStep, PostgresOperation
 from pgherd.facts.secret import Secret
 from pgherd.plan.operations.transfer import current_request, request_of
-from pgjobs import NO_WAY_BACK, Phase, Report
+from pgjobs import Phase, Report
 
 MOVED = {"moved": {"shop": "shop"}}
 REPORTS = (
@@ -29,7 +29,7 @@ REPORTS = (
     Report(id="", phase=Phase.BLOCKED, result={"moved": {}}),
     Report(id="", phase=Phase.INTERRUPTED),
     Report(id="", phase=Phase.SWITCHED, message="the source follows it", result=MOVED),
-    Report(id="", phase=Phase.SWITCHED, message=f"{NO_WAY_BACK}the slot is lost", result=MOVED),
+    Report(id="", phase=Phase.SWITCHED, result={**MOVED, "no_way_back": "the slot is lost"}),
 )
 
 

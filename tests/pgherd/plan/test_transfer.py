@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import dataclasses
-import json
 import re
 from typing import Any
 
@@ -12,8 +11,9 @@ import pytest
 
 from pgherd.api.manifest.transfer import Transfer
 from pgherd.plan.operations.transfer import request_of, transfer_id
-from pgherd_instance.jobs.transfer.request import Request
+from pgjobs import TRANSFER
 from pgjobs.differences import Difference
+from pgjobs.transfer import TransferRequest
 from tests.pgherd.plan.transfers import IMPORT, RUNNING, SECTION, reporting
 from tests.pgherd.plan.worlds import LEADER, REPLICA, One, lines, plan
 from tests.support.kube.operation_objects import operation
@@ -104,14 +104,14 @@ def test_only_operations_that_replace_the_data_wait() -> None:
 def test_exclusions_and_accepted_differences_reach_the_pod() -> None:
     lists = {"excludeSchemas": ["audit"], "excludeTables": ["public.log"], "accepted": ["1a2b3c"]}
     sent = request_of("Import", "abc", Transfer.model_validate({**SECTION, **lists}))
-    request = Request.of(json.loads(json.dumps({**sent, "url": ""})))
+    request = sent.as_job(TRANSFER).arguments_as(TransferRequest)
     assert (request.exclude_schemas, request.exclude_tables) == (("audit",), ("public.log",))
     assert request.accepted == ("1a2b3c",)
 
 
 def test_a_section_without_newer_fields_keeps_its_released_token() -> None:
     """Otherwise an update of the operator would restart the worker, and a released command would miss its reports."""
-    assert request_of("Import", "abc", Transfer.model_validate(SECTION), "uid")["token"] == "d2b0d10143fb541d"
+    assert request_of("Import", "abc", Transfer.model_validate(SECTION), "uid").token == "d2b0d10143fb541d"
 
 
 def planned(members: list[One], *operations: Any, section: Any = SECTION, **around: Any) -> str:
@@ -135,7 +135,7 @@ def new_id(generation: int, *operations: Any, **annotations: str) -> str:
 def test_each_import_of_a_cluster_has_its_own_names() -> None:
     first, second, released = new_id(2), new_id(5), transfer_id("u", "Import")
     assert len({first, second, released}) == 3
-    tokens = {request_of("Import", one, None, "uid")["token"] for one in (first, released)}
+    tokens = {request_of("Import", one, None, "uid").token for one in (first, released)}
     assert len(tokens) == 1, "a released command finds the reports"
 
 

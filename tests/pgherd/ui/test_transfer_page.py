@@ -16,8 +16,10 @@ from pgherd.ui import transfer_view
 from pgherd.ui.clock import Clock
 from pgherd.ui.permissions import RIGHTS, Offers
 from pgherd.ui.rendering import TEMPLATES
-from pgjobs import NO_WAY_BACK, Phase, Report
+from pgjobs import Phase, Report
 from pgjobs.differences import Comparison, Difference
+from pgjobs.released import NO_WAY_BACK
+from pgjobs.transfer import Stage, TransferRequest
 from pgjobs.transfer_progress import PAGE_SIZE, DatabaseProgress, Progress, TableProgress, Tables, TableState
 
 MARKUP = '"><img src=x onerror=alert(1)>'
@@ -30,7 +32,7 @@ def state(phase: Phase, steps: tuple[str, ...], stage: str = "follow", message: 
     operation = as_operation({"metadata": {"name": "one"}, "spec": {"arguments": {"id": "a"}}, "status": status})
     resource = {"metadata": {"name": "acid-a"}, "spec": {} if stage == "end" else {way: {"secretName": "old"}}}
     report = Report(id="token", phase=phase, message=message)
-    return State(resource, way, operation, (), {"id": "a", "stage": stage}, "acid-a-0", report)
+    return State(resource, way, operation, (), TransferRequest(id="a", stage=Stage(stage)), "acid-a-0", report)
 
 
 def render(seen: State, details: Details, offers: Offers | None = None, **asked: str) -> str:

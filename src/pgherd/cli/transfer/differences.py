@@ -6,17 +6,14 @@ from collections.abc import Collection, Sequence
 
 from pgherd.cli import output
 from pgherd.client.transfers.state import State
-from pgherd.plan.operations.transfer import differences_in
 from pgjobs.differences import Difference, unaccepted
 
 
 def print_reported(state: State, then: str = "") -> bool:
     """Print those of the worker's report. ``then`` follows the accepting flags. Return True if any is not accepted."""
-    if state.report is None:
-        return False
-    found, accepted = differences_in(state.report), state.request["accepted"]
+    found, accepted = state.reported.differences, state.request.accepted or ()
     open_ = print_all(found, accepted, f"{state.command} {{}} {then}".strip())
-    if (more := state.report.result.get("unaccepted", 0) - len(open_)) > 0:
+    if (more := state.reported.unaccepted - len(open_)) > 0:
         output.say(f"{more} more differences need acceptance. They are listed once these are fixed or accepted.")
     return bool(open_)
 

@@ -12,6 +12,8 @@ from functools import partial
 from typing import Any
 from urllib.parse import urlsplit
 
+import msgspec
+
 from pgherd.api.types import POSTGRES_VERSIONS, PREVIEW_VERSIONS
 from pgherd.cli import output
 from pgherd.cli.invocation import confirm
@@ -31,9 +33,6 @@ from pgherd.desired.redirect import Route, logins
 from pgherd.errors import PgherdError
 from pgherd.facts.secret import Secret
 from pgherd_instance.jobs.transfer.check import survey
-from pgherd_instance.jobs.transfer.check.survey import Survey
-from pgherd_instance.jobs.transfer.request import Request
-from pgherd_instance.jobs.transfer.rows import subscription_limit
 from pgherd_instance.system.errors import InstanceError
 
 STABLE = [version for version in POSTGRES_VERSIONS if int(version) >= 14 and version not in PREVIEW_VERSIONS]
@@ -78,9 +77,10 @@ async def create(session: Session, name: str, options: TransferOptions, url: Sec
     request = request_for("import", secrets.token_hex(4), {**fields, "secretName": "none"})
     apps = await applications.secrets_of(session, name, options.app_secrets)
     route = partial(Route.of, "import", session.namespace, name, url)
-    request |= {"url": url.reveal(), "logins": [login for one in apps for login in logins(one, route({}))]}
+    app_logins = tuple(login for one in apps for login in logins(one, route({})))
+    request = msgspec.structs.replace(request, url=url.reveal(), logins=app_logins)
     try:
-        source = await asyncio.to_thread(survey.run, Request.of(request))
+        source = await asyncio.to_thread(survey.run, request)
     except InstanceError as error:
         if "password authentication failed" in str(error):
             raise PgherdError(f"{error}. To fix: correct the user or the password") from None
@@ -100,7 +100,7 @@ async def create(session: Session, name: str, options: TransferOptions, url: Sec
     output.say(f"{name} does not exist, so the import creates it:")
     sys.stdout.write(dump(manifest))
     if options.mode == "check":
-        differences.print_all(source.findings.differences, request["accepted"], "add {} to the command")
+        differences.print_all(source.findings.differences or (), request.accepted or (), "add {} to the command")
         output.say("no obstacles at the source; its extensions and locales are checked when the cluster exists")
         return None
     question = f"Create {session.namespace}/{name} on {session.server}, and start the import?"
@@ -122,7 +122,7 @@ async def _require_valid(session: Session, manifest: Mapping[str, Any]) -> None:
         raise PgherdError(f"cannot create the cluster: {faults[0]}")
 
 
-def _for_import(name: str, source: Survey, *, way_back: bool) -> dict[str, Any]:
+def _for_import(name: str, source: survey.Survey, *, way_back: bool) -> dict[str, Any]:
     """Keep the source's version if it is supported, because the applications are known to work with it."""
     is_kept = str(source.major) in (*STABLE, *PREVIEW_VERSIONS)
     if not is_kept and source.major > int(STABLE[-1]):
@@ -135,7 +135,7 @@ def _for_import(name: str, source: Survey, *, way_back: bool) -> dict[str, Any]:
     if int(version) >= 18:
         needed["max_active_replication_origins"] = (count + 2, 10)
     parameters = {key: str(value) for key, (value, default) in needed.items() if value > default}
-    if count > subscription_limit.SEATS and int(version) < 16:
+    if source.takes_turns and int(version) < 16:
         parameters["wal_retrieve_retry_interval"] = "500ms"  # each subscription waits this long for its turn
     size = sum(source.sizes.get(database, 0) for database in source.findings.databases)
     return _manifest(name, version, size, parameters | ({"wal_level": "logical"} if way_back else {}))
@@ -151,7 +151,7 @@ def _manifest(name: str, version: str, size: int, parameters: Mapping[str, str])
     return {"apiVersion": "acid.zalan.do/v1", "kind": "postgresql", "metadata": {"name": name}, "spec": spec}
 
 
-async def _standby_steps(session: Session, name: str, url: str, source: Survey) -> str:
+async def _standby_steps(session: Session, name: str, url: str, source: survey.Survey) -> str:
     """Return a shell script. Raises PgherdError if the source cannot have a standby."""
     if reason := source.no_standby or (str(source.major) not in STABLE and f"it needs one of {', '.join(STABLE)}"):
         reason = reason if source.major else source.findings.obstacles[0].partition(". To fix")[0]

@@ -25,8 +25,8 @@ from pgherd.errors import Forbidden, PgherdError
 from pgherd.facts.config_and_storage import SecretObject
 from pgherd.facts.secret import Secret
 from pgherd.kube.resources import PODS
-from pgjobs import CHECK_TRANSFER, COMPARE_TRANSFER, released, transfer_request
-from pgjobs.differences import Difference
+from pgjobs import CHECK_TRANSFER, COMPARE_TRANSFER, released
+from pgjobs.transfer import CompareResult, Stage, TransferRequest
 
 CHECKED_WITHIN, COMPARED_WITHIN = 600.0, 86400.0
 NOT_COMPARED = "the image of this cluster compares only rows, and names no other difference between source and target"
@@ -46,26 +46,29 @@ async def check(
     """Print the findings, except those that were ``said``. Raises PgherdError if there are obstacles."""
     apps = await applications.secrets_of(session, state.name, options.app_secrets)
     apps = [one for one in apps if one.metadata.name not in options.released_secrets]
-    request = request_for(state.direction, state.request["id"], section) | {"stage": "follow"}
+    request = request_for(state.direction, state.request.id, section)
+    request = msgspec.structs.replace(request, stage=Stage.FOLLOW)
     arguments = arguments_of(request, session.namespace, state.name, url, apps)
-    findings = await _submit(session, state, CHECK_TRANSFER, arguments, CHECKED_WITHIN)
-    route = redirect.Route.of(state.direction, session.namespace, state.name, url, findings["databases"])
-    found = applications.review(apps if route.databases else (), route, state.name, released.staying_in(findings))
-    notes = [*findings["notes"], *found.notes, *([] if "differences" in findings else [NOT_COMPARED])]
-    obstacles = [*findings["obstacles"], *found.obstacles]
+    findings = released.check_result(await _submit(session, state, CHECK_TRANSFER, arguments, CHECKED_WITHIN))
+    route = redirect.Route.of(state.direction, session.namespace, state.name, url, findings.databases)
+    found = applications.review(apps if route.databases else (), route, state.name, findings.staying)
+    notes = [*findings.notes, *found.notes, *([NOT_COMPARED] if findings.differences is None else [])]
+    obstacles = [*findings.obstacles, *found.obstacles]
     require_no_obstacles(state.name, options, obstacles, [note for note in notes if note not in said])
     if options.mode == "check":
-        known = msgspec.convert(findings.get("differences", []), list[Difference])
-        differences.print_all(known, request["accepted"], "add {} to the command")
-    return Checked(dict(findings["logins"]), found.secrets)
+        differences.print_all(findings.differences or (), request.accepted or (), "add {} to the command")
+    return Checked(dict(findings.logins), found.secrets)
 
 
 async def has_unknown_database(session: Session, state: State) -> bool:
     """True if the operator would refuse the switch, because a labelled Secret does not name its database."""
     try:
         if apps := await applications.secrets_of(session, state.name):
-            url, request = await stored_url.read(session, state), {**state.request, "stage": "switch"}
-            return "refusal" in arguments_of(request, session.namespace, state.name, url, apps)
+            url, request = (
+                await stored_url.read(session, state),
+                msgspec.structs.replace(state.request, stage=Stage.SWITCH),
+            )
+            return bool(arguments_of(request, session.namespace, state.name, url, apps).refusal)
     except Forbidden as refusal:
         session.unread.add("whether the applications' Secrets name their databases", refusal)
     return False
@@ -74,14 +77,15 @@ async def has_unknown_database(session: Session, state: State) -> bool:
 async def compare(session: Session, state: State) -> None:
     """Print the result for each table. Raises PgherdError if one differs."""
     arguments = arguments_of(state.request, session.namespace, state.name, await stored_url.read(session, state), ())
-    found = (await _submit(session, state, COMPARE_TRANSFER, arguments, COMPARED_WITHIN))["tables"]
-    results = [one["difference"] or ("too busy to compare" if one["rows"] is None else "equal") for one in found]
-    rows = [(one["database"], one["table"], one["rows"], said) for one, said in zip(found, results, strict=True)]
+    answer = await _submit(session, state, COMPARE_TRANSFER, arguments, COMPARED_WITHIN)
+    found = msgspec.convert(answer, CompareResult).tables
+    results = [one.difference or ("too busy to compare" if one.rows is None else "equal") for one in found]
+    rows = [(one.database, one.table, one.rows, said) for one, said in zip(found, results, strict=True)]
     output.table(("DATABASE", "TABLE", "ROWS", "RESULT"), rows)
-    if differing := sum(bool(one["difference"]) for one in found):
+    if differing := sum(bool(one.difference) for one in found):
         raise PgherdError(f"tables that differ: {differing}. Before the switch, they are copied again")
 
 
-async def _submit(session: Session, state: State, kind: str, arguments: dict[str, Any], seconds: float) -> Any:
+async def _submit(session: Session, state: State, kind: str, arguments: TransferRequest, seconds: float) -> Any:
     leader = await primary(session, state.name, await read_members(session, state.name))
-    return await submit(session.kube, PODS.at(session.namespace, leader), transfer_request(kind, arguments), seconds)
+    return await submit(session.kube, PODS.at(session.namespace, leader), arguments.as_job(kind), seconds)

@@ -19,7 +19,7 @@ from pgherd.facts.jobs import URL
 from pgherd.facts.secret import Secret
 from pgherd.kube.resources import PODS, SECRETS
 from pgherd.plan.operations.transfer import END
-from pgjobs import FIND_TRANSFER, TRANSFER, Phase, transfer_request
+from pgjobs import FIND_TRANSFER, TRANSFER, Phase
 
 
 async def read(session: Session, state: State) -> Secret:
@@ -44,7 +44,7 @@ async def replace(session: Session, state: State, section: Section, url: Secret)
     # The operator reads no Secret while the worker reports.
     if state.report is not None and not state.report.phase.is_final:
         apps = await applications.secrets_of(session, state.name)
-        request = transfer_request(TRANSFER, arguments_of(state.request, session.namespace, state.name, url, apps))
+        request = arguments_of(state.request, session.namespace, state.name, url, apps).as_job(TRANSFER)
         await jobs.submit(session.kube, PODS.at(session.namespace, state.leader), request, STARTED_WITHIN)
 
 
@@ -70,7 +70,7 @@ async def require_same_transfer(session: Session, state: State, section: Section
 
 async def _has_objects(session: Session, state: State, url: Secret) -> bool:
     """True if the server has objects of this transfer, so that it is the same one at another address."""
-    request = transfer_request(FIND_TRANSFER, arguments_of(state.request, session.namespace, state.name, url, ()))
+    request = arguments_of(state.request, session.namespace, state.name, url, ()).as_job(FIND_TRANSFER)
     try:
         if not state.leader:
             raise JobError("the cluster has no primary")

@@ -17,7 +17,8 @@ from pgherd.client.transfers.state import NEEDS_USER, Say, State, Stopped, Watch
 from pgherd.errors import Forbidden, PgherdError
 from pgherd.kube.resources import POSTGRESQLS, SECRETS
 from pgherd.plan.operations.transfer import ABANDONED, has_switched
-from pgjobs import NO_WAY_BACK, Phase
+from pgjobs import Phase
+from pgjobs.transfer import Stage
 
 QUESTIONS = {
     "switch": "Move the writes to the target? The source becomes read-only, and its sessions are closed. {effect}",
@@ -74,11 +75,11 @@ def _refusal_before_switch(state: State, mode: str) -> str:
 
 
 def _refusal_after_switch(state: State, mode: str) -> str:
-    reason = state.report.message.partition(NO_WAY_BACK)[2] if state.report is not None else ""
+    reason = state.reported.no_way_back
     if mode == "abandon":
         return f"--abandon only ends a cleanup that fails. To fix: {state.command} --confirm"
     if mode in ("back", "cancel") and reason:
-        return f"the writes have moved, and {NO_WAY_BACK}{reason}. To fix: {_detour(state)}"
+        return f"the writes have moved, and there is no way back: {reason}. To fix: {_detour(state)}"
     return f"the writes have moved. To fix: {state.command} --back, or --confirm" if mode == "cancel" else ""
 
 
@@ -103,7 +104,7 @@ async def prepare(session: Session, name: str, direction: str, mode: str, change
     if not section.get("wayBack"):
         effect += " There is no way back without --way-back."
     # A cancellation can meet a switch that is being decided.
-    may_move = mode == "back" or (not state.is_redirected and (mode == "switch" or state.stage == "switch"))
+    may_move = mode == "back" or (not state.is_redirected and (mode == "switch" or state.stage == Stage.SWITCH))
     secrets = await applications.secrets_of(session, name) if may_move else []
     deployments = tuple(await applications.readers(session, secrets))
     question = QUESTIONS[mode].format(direction=direction, effect=effect)
@@ -148,11 +149,11 @@ async def _steps(session: Session, decision: Decision, watch: Watch) -> str:
     elif mode == "cancel" and state.operation is not None and not (state.is_ending or state.has_returned):
         state = await _stop_switch(session, watch)
     elif mode == "abandon":
-        patch = {"metadata": {"annotations": {ABANDONED.format(state.direction): state.request["id"]}}}
+        patch = {"metadata": {"annotations": {ABANDONED.format(state.direction): state.request.id}}}
         await session.kube.patch(POSTGRESQLS.at(session.namespace, state.name), patch)
 
     def removed(now: State) -> None:
-        if now.operation is not None and now.stage not in (state.stage, "end"):
+        if now.operation is not None and now.stage not in (state.stage, Stage.END):
             raise PgherdError(f"another request has replaced --{mode}. To see it: {now.command}")
 
     # A section that was added during the cleanup belongs to the next transfer.
@@ -169,7 +170,7 @@ async def _move(session: Session, decision: Decision, watch: Watch) -> State:
         state = await manifest.edit(session, state, decision.changes, "follow" if mode == "switch" else "switch")
         if mode == "switch":
             state = await watch.until_phase(Phase.READY, Phase.SWITCHED)
-        elif decision.state.stage == "back":
+        elif decision.state.stage == Stage.BACK:
             await watch.until(_has_answered)
     await manifest.edit(session, state, decision.changes, mode)
     try:
@@ -191,7 +192,7 @@ async def _until_returned(watch: Watch) -> State:
     def is_reached(state: State) -> bool:
         if state.report is not None and state.phase in NEEDS_USER and not state.has_returned:
             raise Stopped(state.report.message, state)
-        if state.stage != "back":
+        if state.stage != Stage.BACK:
             raise PgherdError(f"another request has replaced --back. To see it: {state.command}")
         return state.has_returned
 

@@ -13,6 +13,7 @@ from pgherd.client.transfers import applications
 from pgherd.client.transfers.state import State
 from pgherd.plan.operations.transfer import has_switched
 from pgjobs import Phase
+from pgjobs.transfer import Stage
 
 AVAILABLE_WITHIN = 60.0
 MOVING = (Phase.SWITCH, Phase.SWITCHED, Phase.DONE)
@@ -38,8 +39,8 @@ class Interruption:
             (one for one in (state.operation, *state.finished) if one and one.metadata.uid == self._uid), None
         )
         has_moved = operation is not None and has_switched(operation) != self._was_redirected
-        stopped_for = state.report.result.get("stopped_for") if state.report is not None else None
-        if stopped_for is not None and not self._is_timed and state.stage in ("switch", "back"):
+        stopped_for = state.reported.stopped_for
+        if stopped_for is not None and not self._is_timed and state.stage in (Stage.SWITCH, Stage.BACK):
             self._began, self._is_timed = previous - stopped_for, True
         elif not self._is_moving and (has_moved or state.phase is Phase.SWITCH):
             # Released pods do not report when the writes stopped. It was after the last other phase.

@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Any
 
 from pgherd.client.objects import Object
 from pgherd.client.operations import requests
@@ -20,6 +19,8 @@ from pgherd.facts.jobs import job_report
 from pgherd.facts.operations import PostgresOperation
 from pgherd.plan.operations import transfer
 from pgjobs import TRANSFER, Phase, Report
+from pgjobs.released import transfer_result
+from pgjobs.transfer import Stage, TransferRequest, TransferResult
 
 Say = Callable[[str], None]
 PAUSE, SHORT_PAUSE = 0.5, 0.1
@@ -38,7 +39,7 @@ class State:
     direction: str
     operation: PostgresOperation | None
     finished: tuple[PostgresOperation, ...]
-    request: Mapping[str, Any]
+    request: TransferRequest
     leader: str = ""
     report: Report | None = None
 
@@ -61,8 +62,13 @@ class State:
         return section
 
     @property
-    def stage(self) -> str:
-        return str(self.request["stage"])
+    def stage(self) -> Stage:
+        return self.request.stage
+
+    @property
+    def reported(self) -> TransferResult:
+        """The facts in the report. Without a report, all are unknown."""
+        return transfer_result(self.report) if self.report is not None else TransferResult()
 
     @property
     def phase(self) -> Phase | None:
@@ -75,18 +81,18 @@ class State:
 
     @property
     def is_switched(self) -> bool:
-        return self.is_redirected or (self.report is not None and bool(self.report.result.get("moved")))
+        return self.is_redirected or bool(self.reported.moved)
 
     @property
     def has_returned(self) -> bool:
         """True if ``back`` has returned the writes, and only the cleanup is left."""
         was_switched = self.operation is not None and self.operation.step(transfer.SWITCHED) is not None
-        return self.stage == "back" and was_switched and not self.is_switched
+        return self.stage == Stage.BACK and was_switched and not self.is_switched
 
     @property
     def is_ending(self) -> bool:
         """True while both servers are cleaned up after the section was removed."""
-        return self.operation is not None and self.stage == "end"
+        return self.operation is not None and self.stage == Stage.END
 
     @property
     def is_complete(self) -> bool:
@@ -122,7 +128,7 @@ async def read_state(session: ReadingSession, name: str, direction: str) -> Stat
     members = await read_members(session, name, ask_patroni=False)
     leader = members.leader.name if members.leader else ""
     reports = (
-        job_report(pod.metadata.annotations, TRANSFER, request["token"])
+        job_report(pod.metadata.annotations, TRANSFER, request.token)
         for pod in members.pods
         if pod.metadata.name == leader
     )
@@ -188,7 +194,7 @@ class Watch:
             if state.report is not None and state.phase in NEEDS_USER:
                 raise Stopped(state.report.message, state)
             # A confirmation does not undo the switch that the caller waits for.
-            if state.stage != stage and stage in ("switch", "back") and state.stage != "end":
+            if state.stage != stage and stage in (Stage.SWITCH, Stage.BACK) and state.stage != Stage.END:
                 raise PgherdError(f"another request has replaced --{stage}. To see it: {state.command}")
             return False
 

@@ -10,6 +10,7 @@ from pydantic import ValidationError
 from pgherd.api.manifest.transfer import Transfer
 from pgherd.errors import PgherdError
 from pgherd.plan.operations.transfer import request_of
+from pgjobs.transfer import TransferRequest
 
 
 def parsed(direction: str, section: Mapping[str, Any] | None) -> Transfer | None:
@@ -23,6 +24,6 @@ def parsed(direction: str, section: Mapping[str, Any] | None) -> Transfer | None
         raise PgherdError(f"{place}: {first['msg']}{fix}") from None
 
 
-def request_for(direction: str, identifier: str, section: Mapping[str, Any]) -> dict[str, Any]:
+def request_for(direction: str, identifier: str, section: Mapping[str, Any]) -> TransferRequest:
     """Return the request for a query. Raises PgherdError if the section is invalid."""
     return request_of(direction.capitalize(), identifier, parsed(direction, section))

@@ -15,7 +15,7 @@ from pgherd.kube.jobs import submit
 from pgherd.kube.resources import PODS
 from pgjobs import READ_TRANSFER, Request
 from pgjobs.differences import Difference, unaccepted
-from pgjobs.transfer_progress import Progress, Selection
+from pgjobs.transfer_progress import Progress, ProgressRequest, Selection
 
 TIMEOUT = 45.0
 """Seconds. The pod waits ten for each reading of a server that does not answer."""
@@ -39,8 +39,10 @@ async def read_details(session: Session, state: State, selection: Selection) -> 
     """Ask the primary's pod. The caller needs ``pods/exec``, but no right to read Secrets."""
     if not state.leader:
         return _from_report(state, f"{MISSING}, because the cluster has no primary.")
-    arguments = {**state.request, "selection": selection, "is_switched": state.is_switched}
-    pod, request = PODS.at(session.namespace, state.leader), Request(kind=READ_TRANSFER, arguments=arguments)
+    arguments = ProgressRequest(
+        **msgspec.structs.asdict(state.request), selection=selection, is_switched=state.is_switched
+    )
+    pod, request = PODS.at(session.namespace, state.leader), Request.of(READ_TRANSFER, arguments)
     try:
         progress = msgspec.convert(await submit(session.kube, pod, request, timeout=TIMEOUT, reads=True), Progress)
     except UnknownJob:
@@ -63,9 +65,5 @@ def accepted_in(state: State) -> frozenset[str]:
 
 
 def _from_report(state: State, problem: str) -> Details:
-    result = state.report.result if state.report is not None else {}
-    try:
-        differences = msgspec.convert(result.get("differences"), list[Difference] | None)
-    except msgspec.ValidationError:
-        differences = None
-    return Details(None, problem, differences or None, int(result.get("unaccepted") or 0))
+    reported = state.reported
+    return Details(None, problem, reported.differences or None, reported.unaccepted)

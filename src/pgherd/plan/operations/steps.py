@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any
 
 from pgherd.plan.steps import Impact, Manifest, PatchObject, Step
 from pgjobs import ROLLBACK, Goal, Request
 from pgjobs.cutover import CutoverArguments, RestoreArguments
 from pgjobs.migration import MigrationSettings
+from pgjobs.transfer import Stage, TransferRequest
 
 
 def is_bookkeeping(step: Step) -> bool:
@@ -253,7 +253,7 @@ class RunTransfer(PodStep):
 
     cluster: str
     secret: str
-    request: Mapping[str, Any] = field(hash=False)
+    request: TransferRequest
     again: bool = False
     """A worker had this request, and has fallen silent."""
     moves_writes: bool = False
@@ -268,11 +268,11 @@ class RunTransfer(PodStep):
 
     def describe(self) -> str:
         goal = {
-            "follow": "copy and follow the databases",
-            "switch": "move the writes to the target",
-            "back": "return the writes to the source",
-        }.get(self.request["stage"], "clean up both servers")
-        return f"{self.request['direction']} in {self.member}: {goal}"
+            Stage.FOLLOW: "copy and follow the databases",
+            Stage.SWITCH: "move the writes to the target",
+            Stage.BACK: "return the writes to the source",
+        }.get(self.request.stage, "clean up both servers")
+        return f"{self.request.direction} in {self.member}: {goal}"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -301,10 +301,10 @@ class AbandonTransfer(Step):
     namespace: str
     member: str
     secret: str
-    request: Mapping[str, Any] = field(hash=False)
+    request: TransferRequest
 
     def describe(self) -> str:
-        return f"{self.request['direction']}: drop the slots and subscriptions on the other server"
+        return f"{self.request.direction}: drop the slots and subscriptions on the other server"
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -33,7 +33,9 @@ from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step
 from pgjobs import TRANSFER, Report
 from pgjobs import Phase as JobPhase
-from pgjobs.differences import Difference, unaccepted
+from pgjobs.differences import unaccepted
+from pgjobs.released import transfer_result
+from pgjobs.transfer import Stage, TransferRequest
 
 ACTIONS = ("Import", "Export")
 COMPLETED = "pgherd.io/{}-completed"
@@ -77,7 +79,7 @@ def next_id(
     return begun if is_own and not has_ended else transfer_id(uid, action, generation)
 
 
-def request_of(action: str, identifier: str, section: Transfer | None, operation_uid: str = "") -> dict[str, Any]:
+def request_of(action: str, identifier: str, section: Transfer | None, operation_uid: str = "") -> TransferRequest:
     """Return the request for the pod, without the URL. Its ``token`` changes with the section.
 
     For a section without newer fields, the token is the one that released operators and commands compute.
@@ -97,26 +99,18 @@ def request_of(action: str, identifier: str, section: Transfer | None, operation
         lists = section.model_dump(include={"exclude_schemas", "exclude_tables", "accepted"})
         request |= {key: names for key, names in lists.items() if names}
     token = _digest(json.dumps([request, operation_uid], sort_keys=True))[:16]
-    return {"accepted": [], **request, "id": identifier, "token": token}
+    return msgspec.convert({"accepted": [], **request, "id": identifier, "token": token}, TransferRequest)
 
 
 def current_request(
     operation: PostgresOperation, section: Transfer | None, annotations: Mapping[str, str]
-) -> dict[str, Any]:
+) -> TransferRequest:
     """Return the request of an unfinished operation. ``section`` and ``annotations`` are those of the cluster."""
     action, identifier = operation.spec.action, operation.spec.arguments["id"]
     request = request_of(action, identifier, None if operation.step(END) else section, operation.metadata.uid)
-    if request["stage"] == "end" and annotations.get(ABANDONED.format(action.lower())) == identifier:
-        request |= {"abandons": True, "token": _digest(request["token"])[:16]}
+    if request.stage == Stage.END and annotations.get(ABANDONED.format(action.lower())) == identifier:
+        return msgspec.structs.replace(request, abandons=True, token=_digest(request.token)[:16])
     return request
-
-
-def differences_in(report: Report) -> list[Difference]:
-    """Return the first differences between source and target. Released pods report none."""
-    try:
-        return msgspec.convert(report.result.get("differences") or [], list[Difference])
-    except msgspec.ValidationError:
-        return []
 
 
 def plan_transfers(cluster: Cluster) -> Iterator[Step | Blocked]:
@@ -191,7 +185,7 @@ def _progress(cluster: Cluster, operation: PostgresOperation) -> Progress:
     if leader is None or not leader.is_healthy:
         return _running("waiting for a healthy primary") if has_begun else pending("there is no healthy primary")
     request = current_request(operation, section, _annotations(cluster))
-    report = job_report(leader.annotations, TRANSFER, request["token"])
+    report = job_report(leader.annotations, TRANSFER, request.token)
     secret = section.secret_name if section is not None else arguments["secretName"]
     if report is not None and (followed := _follow_writes(cluster, operation, report, secret)):
         return followed
@@ -204,24 +198,25 @@ def _progress(cluster: Cluster, operation: PostgresOperation) -> Progress:
             secret=secret,
             request=request,
             again=report is not None,
-            moves_writes=request["stage"] == ("back" if has_switched(operation) else "switch"),
+            moves_writes=request.stage == (Stage.BACK if has_switched(operation) else Stage.SWITCH),
         )
         return Progress(Phase.RUNNING, report.message if report else f"starting in {leader.name}", act=(run,))
     is_new = report.phase in STEPS and operation.step(report.phase) is None
     return _running(_message(report, request), *([OperationStep(name=str(report.phase))] if is_new else []))
 
 
-def _message(report: Report, request: Mapping[str, Any]) -> str:
+def _message(report: Report, request: TransferRequest) -> str:
     """Add to the report what users of the manifest see nowhere else."""
-    direction, sentences = request["direction"], [report.message]
-    if moved := report.result.get("moved"):
-        for name in (entry.partition("=")[0] for entry in request.get("databases", ())):
+    direction, sentences = request.direction, [report.message]
+    result = transfer_result(report)
+    if moved := result.moved:
+        for name in (entry.partition("=")[0] for entry in request.databases):
             if name not in moved:
                 fix = f"finish this {direction}, then start another"
                 sentences.append(f"Database {name} is not moved, because it was added after the switch. To fix: {fix}")
-    elif open_ := unaccepted(differences_in(report), request["accepted"]):
+    elif open_ := unaccepted(result.differences, request.accepted or ()):
         named = [f"{one.id} ({one.object}: {one.what})" for one in open_[:NAMED]]
-        if more := max(report.result.get("unaccepted", 0), len(open_)) - len(named):
+        if more := max(result.unaccepted, len(open_)) - len(named):
             named.append(f"and {more} more")
         sentences.append(f"Fix these differences, or add their ids to spec.{direction}.accepted: {'; '.join(named)}")
     return ". ".join(sentences)
@@ -256,7 +251,7 @@ def before_deletion(observed: Observed) -> Iterator[Step]:
 
 def _follow_writes(cluster: Cluster, operation: PostgresOperation, report: Report, secret: str) -> Progress | None:
     """Redirect the applications before the status shows that the writes have moved, or that the transfer has ended."""
-    moved = report.result.get("moved")
+    moved = transfer_result(report).moved
     redirect = RedirectSecrets(
         reason=report.message,
         namespace=operation.metadata.namespace,
@@ -281,7 +276,7 @@ def _ended(cluster: Cluster, operation: PostgresOperation, report: Report) -> Pr
         progress = succeeded(report.message)
         if section is not None:
             notes = {COMPLETED.format(direction): operation.metadata.name, MOVED.format(direction): _subject(section)}
-    elif report.phase is JobPhase.CANCELLED and report.result.get("moved") is None and operation.step(SWITCHED):
+    elif report.phase is JobPhase.CANCELLED and transfer_result(report).moved is None and operation.step(SWITCHED):
         # A previous worker cleaned up, and was replaced before its report arrived.
         progress = succeeded("complete" if has_switched(operation) else "returned to the source with every row")
     elif report.phase is JobPhase.CANCELLED:

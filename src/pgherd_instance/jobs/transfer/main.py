@@ -1,9 +1,8 @@
-"""The job ``transfer``, and the queries that check, compare or abandon one. Their arguments are a :class:`Request`."""
+"""The job ``transfer`` and its queries. :mod:`pgjobs.transfer` has their arguments and results."""
 
 from __future__ import annotations
 
 import contextlib
-import dataclasses
 import os
 from collections.abc import Callable
 
@@ -20,7 +19,6 @@ from pgherd_instance.jobs.transfer.differences import store
 from pgherd_instance.jobs.transfer.ending import cleanup
 from pgherd_instance.jobs.transfer.progress import query as progress
 from pgherd_instance.jobs.transfer.report import Report
-from pgherd_instance.jobs.transfer.request import Request
 from pgherd_instance.jobs.transfer.rows import compare, replication
 from pgherd_instance.jobs.transfer.servers import tables
 from pgherd_instance.jobs.transfer.servers.sides import Server, Transfer, first_line
@@ -30,6 +28,8 @@ from pgherd_instance.postgres import connection
 from pgherd_instance.system import whole_files
 from pgherd_instance.system.errors import InstanceError
 from pgjobs import Phase
+from pgjobs.transfer import ComparedTable, CompareResult, TransferRequest
+from pgjobs.transfer_progress import ProgressRequest
 
 LONGEST_MESSAGE = 1500
 
@@ -37,7 +37,8 @@ LONGEST_MESSAGE = 1500
 def _query(ask: Callable[[Job], object]) -> Callable[[pgjobs.Request], object]:
     def answer(request: pgjobs.Request) -> object:
         try:
-            return ask(Job(msgspec.structs.replace(request, kind=pgjobs.TRANSFER)))
+            job = Job(msgspec.structs.replace(request, kind=pgjobs.TRANSFER))
+            return msgspec.to_builtins(ask(job))
         except psycopg.Error as error:
             raise InstanceError(first_line(error)) from None
 
@@ -46,38 +47,37 @@ def _query(ask: Callable[[Job], object]) -> Callable[[pgjobs.Request], object]:
 
 @_query
 def check_servers(job: Job) -> object:
-    return msgspec.to_builtins(preflight.run(_transfer(job, "check")))
+    return preflight.run(_transfer(job, "check"))
 
 
 @_query
 def compare_tables(job: Job) -> object:
-    return {"tables": compared(_transfer(job, "compare"))}
+    return CompareResult(compared(_transfer(job, "compare")))
 
 
 @_query
 def read_progress(job: Job) -> object:
-    """Use the worker's URL, so that the caller needs no right to read its Secret."""
-    try:
-        job.request.arguments["url"] = (job.directory / "url").read_text()
-    except FileNotFoundError:
-        raise InstanceError("the worker is not running in this pod yet") from None
-    return progress.answer(_transfer(job, "progress"), job.request.arguments)
+    """Read the progress with the worker's URL, so that the caller needs no right to read its Secret."""
+    request = job.request.arguments_as(ProgressRequest)
+    url = _url_of_worker(job)
+    if not url:
+        raise InstanceError("the worker is not running in this pod yet")
+    return progress.read(_transfer(job, "progress", url), request.selection, is_switched=request.is_switched)
 
 
 @_query
 def abandon(job: Job) -> object:
     """Stop the worker and free the other server, before the cluster is deleted."""
     # The Secret may have been deleted together with the cluster.
-    if not job.request.arguments.get("url") and (job.directory / "url").is_file():
-        job.request.arguments["url"] = (job.directory / "url").read_text()
+    url = _url_of_worker(job)
     runner.kill(job)
-    cleanup.abandon(_transfer(job))
+    cleanup.abandon(_transfer(job, default_url=url))
     return {}
 
 
-def compared(transfer: Transfer) -> list[dict[str, object]]:
-    """Compare every replicated table. ``rows`` is None if the table was too busy."""
-    results: list[dict[str, object]] = []
+def compared(transfer: Transfer) -> list[ComparedTable]:
+    """Compare every replicated table."""
+    results: list[ComparedTable] = []
     for forward in transfer.links():
         with contextlib.closing(forward):
             link = forward.back if handover.stage_of([forward]) else forward
@@ -87,14 +87,26 @@ def compared(transfer: Transfer) -> list[dict[str, object]]:
             for table in tables.replicated(link.source):
                 is_copied = table.name in subscribed
                 result = compare.run(link, table, max_rate=transfer.request.max_rate) if is_copied else None
-                found = dataclasses.asdict(result) if result else {"rows": None, "difference": ""}
-                results.append({"database": link.source.name, "table": table.name, **found})
+                if result is None:
+                    results.append(ComparedTable(link.source.name, table.name))
+                else:
+                    results.append(ComparedTable(link.source.name, table.name, result.rows, result.difference))
     return results
 
 
-def _transfer(job: Job, query: str = "") -> Transfer:
-    """Raises InstanceError if the URL is invalid. The sessions of a ``query`` get their own name."""
-    request, programs = Request.of(job.request.arguments), connection.programs()
+def _url_of_worker(job: Job) -> str:
+    """Return the URL with which a worker runs in this pod; empty if none does."""
+    try:
+        return (job.directory / "url").read_text()
+    except FileNotFoundError:
+        return ""
+
+
+def _transfer(job: Job, query: str = "", default_url: str = "") -> Transfer:
+    """Return the job's transfer. A ``query`` names its own sessions. Raises InstanceError if the URL is invalid."""
+    request = job.request.arguments_as(TransferRequest)
+    request = msgspec.structs.replace(request, url=request.url or default_url)
+    programs = connection.programs()
     application = f"{request.name}_{query}" if query else ""
     _, over_network = connection.replication()
     address = {key: over_network[key] for key in ("host", "port")}
@@ -108,8 +120,10 @@ def _work(job: Job) -> None:
     transfer, directory = _transfer(job), job.directory
 
     def say(report: Report) -> None:
-        result = {"moved": report.moved, "stopped_for": report.stopped_for, **store.reported(transfer)}
-        job.say(report.phase, report.message[:LONGEST_MESSAGE], **result)
+        result = msgspec.structs.replace(
+            store.reported(transfer), moved=report.moved, stopped_for=report.stopped_for, no_way_back=report.no_way_back
+        )
+        job.say(report.phase, report.message[:LONGEST_MESSAGE], result)
 
     def prepare() -> None:
         post_init.run(os.environ.get("HUMAN_ROLE") or "zalandos", make_conninfo("", **connection.local()))

@@ -17,23 +17,20 @@ cancelled    The transfer ended before the switch and is cleaned up.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from typing import NamedTuple
 
 from pgjobs import Phase
 
 
 class Report(NamedTuple):
-    """A phase with a sentence for the user.
-
-    ``moved`` maps the databases whose writes go to the target to their names there. It is None while that is unknown.
-    ``stopped_for`` are the seconds for which no side took writes, if this worker has moved them.
-    """
+    """A phase with a sentence for the user. :class:`pgjobs.transfer.TransferResult` describes the other fields."""
 
     phase: Phase
     message: str
-    moved: Mapping[str, str] | None = None
+    moved: dict[str, str] | None = None
     stopped_for: float | None = None
+    no_way_back: str = ""
 
 
 Say = Callable[[Report], None]

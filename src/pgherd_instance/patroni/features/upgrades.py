@@ -11,11 +11,11 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-from pgherd_instance.jobs.transfer.request import PREFIX
 from pgherd_instance.system import lock
 from pgherd_instance.system.patching import Original, wrap
 from pgherd_instance.system.reexec import OTHER_DATA
 from pgherd_instance.system.volume import VolumeLayout
+from pgjobs.transfer import PREFIX
 
 
 def install() -> None:

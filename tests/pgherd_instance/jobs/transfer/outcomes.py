@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from dataclasses import replace
+
+from msgspec.structs import replace
 
 from pgherd_instance.jobs.transfer.differences import store
 from tests.pgherd_instance.jobs.transfer.servers import Move, run

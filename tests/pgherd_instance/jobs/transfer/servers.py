@@ -8,17 +8,18 @@ import os
 import secrets
 import threading
 from collections.abc import Iterator
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
 import psycopg
+from msgspec.structs import replace
 
 from pgherd_instance.jobs.transfer.report import Report
-from pgherd_instance.jobs.transfer.request import Request
 from pgherd_instance.jobs.transfer.rows.replication import store_password
 from pgherd_instance.jobs.transfer.servers import sides
 from pgherd_instance.jobs.transfer.worker.loop import Worker
+from pgjobs.transfer import TransferRequest
 from tests.support.platform.platforms import eventually
 from tests.support.servers.postgresql_server import (
     SUPERUSER_PASSWORD,
@@ -97,14 +98,15 @@ class Move:
     local: Server
     remote: Server
     directory: Path
-    request: Request
+    request: TransferRequest
     reports: list[Report] = field(default_factory=list)
 
     @classmethod
     def of(cls, local: Server, remote: Server, directory: Path, *databases: str, **options: Any) -> Move:
         url = f"postgresql://master:{IN_URL}@{remote.host}:{remote.port}/postgres"
         address = f"{local.host}:{local.port}"
-        request = Request(id=secrets.token_hex(4), url=url, databases=databases, address=address, **options)
+        options = {"accepted": (), **options}
+        request = TransferRequest(id=secrets.token_hex(4), url=url, databases=databases, address=address, **options)
         return cls(local, remote, directory, request)
 
     def transfer(self, **changes: Any) -> sides.Transfer:

@@ -157,7 +157,7 @@ def test_a_difference_is_reported_and_repaired(service: Server, local: Server, d
             local, shop, "BEGIN READ WRITE; SET session_replication_role = replica; DELETE FROM still WHERE id > 1; END"
         )
         client.progress()
-        assert {row["table"]: row["difference"] for row in compared(move.transfer()) if row["difference"]} == {
+        assert {row.table: row.difference for row in compared(move.transfer()) if row.difference} == {
             "public.still": "2 rows at the source, 1 at the target; the checksums differ for id 200000 to 299999"
         }
         move.reach("ready")

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 
 from pgarchive.progress import duration, readable
-from pgherd_instance.jobs.transfer.request import PREFIX, Request
 from pgherd_instance.jobs.transfer.rows import subscription_limit
 from pgherd_instance.jobs.transfer.servers import tables
 from pgherd_instance.jobs.transfer.servers.services import Service
 from pgherd_instance.jobs.transfer.servers.sides import Database, Server
 from pgherd_instance.postgres.obstacles import Obstacle
+from pgjobs.transfer import PREFIX, TransferRequest
 
 SESSIONS = 7
 """Of the ten connections that a transfer may hold in a server, the most that are no WAL senders."""
@@ -74,7 +74,7 @@ def of_turns(databases: int, subscriber: Mapping[str, str]) -> Iterator[str]:
     )
 
 
-def estimate(request: Request, databases: Sequence[Database]) -> str:
+def estimate(request: TransferRequest, databases: Sequence[Database]) -> str:
     size = count = relations = 0
     for database in databases:
         sizes = tables.sizes(database)

@@ -9,10 +9,10 @@ import psycopg
 from psycopg import sql
 
 import pgjobs
-from pgherd_instance.jobs.transfer.request import PREFIX, Request
 from pgherd_instance.jobs.transfer.servers.sides import Database, Server, first_line
 from pgherd_instance.postgres.obstacles import Obstacle, in_database
 from pgherd_instance.system.errors import InstanceError
+from pgjobs.transfer import PREFIX, TransferRequest
 
 # Only the catalog is read, because another user may own the schema. A closed fence raises that error.
 OTHERS = """
@@ -50,7 +50,7 @@ def findings_at_target(source: Database, target: Database) -> Iterator[Obstacle 
 
 def answer(request: pgjobs.Request) -> list[str]:
     """Return the databases of the URL's server that have objects of the request's transfer."""
-    given = Request.of(request.arguments)
+    given = request.arguments_as(TransferRequest)
     server = Server.of_url(given, Path(), f"{given.name}_find")
     try:
         return [database.name for database in server.databases()]

@@ -10,7 +10,6 @@ from psycopg import sql
 from pgarchive.progress import readable
 from pgherd_instance.jobs.transfer.check import other_transfers
 from pgherd_instance.jobs.transfer.properties.new_database import LOCALE
-from pgherd_instance.jobs.transfer.request import PREFIX, Request
 from pgherd_instance.jobs.transfer.rows import direct
 from pgherd_instance.jobs.transfer.schema import triggers
 from pgherd_instance.jobs.transfer.servers import left_out, services, tables
@@ -18,6 +17,7 @@ from pgherd_instance.jobs.transfer.servers.sides import Database, Link
 from pgherd_instance.jobs.transfer.servers.tables import Table
 from pgherd_instance.postgres.obstacles import Obstacle, in_database
 from pgherd_instance.replication import limits
+from pgjobs.transfer import PREFIX, TransferRequest
 
 Finding = Obstacle | str
 """A string is a note."""
@@ -55,7 +55,7 @@ WHERE database = current_database() AND strpos(slot_name, %s) <> 1 AND slot_name
 """
 
 
-def find(request: Request, link: Link) -> Iterator[Finding]:
+def find(request: TransferRequest, link: Link) -> Iterator[Finding]:
     yield from of_source(request, link.source)
     yield from other_transfers.findings_at_target(link.source, link.target)
     yield from _of_target(link)
@@ -64,7 +64,7 @@ def find(request: Request, link: Link) -> Iterator[Finding]:
     yield from _of_extensions(link)
 
 
-def of_exclusions(request: Request, sources: Sequence[Database]) -> Iterator[Finding]:
+def of_exclusions(request: TransferRequest, sources: Sequence[Database]) -> Iterator[Finding]:
     """A name that matches nothing is probably misspelled. Once the copy has begun, the object may have been dropped."""
     unknown = {f"schema {name}" for name in request.exclude_schemas}
     unknown |= {f"table {name}" for name in request.exclude_tables}
@@ -76,7 +76,7 @@ def of_exclusions(request: Request, sources: Sequence[Database]) -> Iterator[Fin
         yield problem if sources[0].has_state() else Obstacle(problem, f"correct --exclude-{name.partition(' ')[0]}")
 
 
-def of_source(request: Request, source: Database) -> Iterator[Finding]:
+def of_source(request: TransferRequest, source: Database) -> Iterator[Finding]:
     """Yield the findings that do not depend on the target."""
     found, sizes = tables.read(source), tables.sizes(source)
     counts = f"{len(sizes)} tables, {len(tables.sequences(source))} sequences, {readable(sum(sizes.values()))}"
@@ -154,7 +154,7 @@ def _of_target(link: Link) -> Iterator[Finding]:
             yield Obstacle(f"{target.server} lacks the collation {name}", "use a target image that has it")
 
 
-def _of_subscribers(request: Request, link: Link) -> Iterator[Finding]:
+def _of_subscribers(request: TransferRequest, link: Link) -> Iterator[Finding]:
     """Yield what would stop the replicated changes, or falsify them."""
     target = link.target
     for side in (target, *([link.source] if request.way_back else [])):

@@ -5,9 +5,10 @@ from __future__ import annotations
 import contextlib
 import shutil
 from collections.abc import Collection, Iterable, Iterator, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass
 
 import psycopg
+from msgspec.structs import replace
 from psycopg import sql
 
 from pgarchive.progress import readable
@@ -15,7 +16,6 @@ from pgherd_instance.jobs.transfer.check import capacity, per_database, trial
 from pgherd_instance.jobs.transfer.check.per_database import DUMP, Finding
 from pgherd_instance.jobs.transfer.differences import forecast
 from pgherd_instance.jobs.transfer.properties import logins, roles
-from pgherd_instance.jobs.transfer.request import Request
 from pgherd_instance.jobs.transfer.rows import rate, replication, subscription_limit
 from pgherd_instance.jobs.transfer.schema import definitions
 from pgherd_instance.jobs.transfer.servers import services, tables
@@ -30,7 +30,7 @@ from pgherd_instance.jobs.transfer.servers.sides import (
     requested,
 )
 from pgherd_instance.postgres.obstacles import Obstacle
-from pgjobs.differences import Difference
+from pgjobs.transfer import CheckResult, TransferRequest
 
 OLDEST = 10
 COPY_WORKERS = 2
@@ -49,26 +49,12 @@ SELECT count(*) FROM pg_stat_replication WHERE NOT EXISTS (
 """
 
 
-@dataclass(frozen=True)
-class Findings:
-    """``logins`` maps each role that will have no password at the target to its flags.
-
-    ``databases`` maps the names at the source to those at the target. ``differences`` are those known so far.
-    ``staying`` are the other databases of the source.
-    """
-
-    obstacles: list[str]
-    notes: list[str]
-    logins: dict[str, list[str]] = field(default_factory=dict)
-    databases: dict[str, str] = field(default_factory=dict)
-    differences: list[Difference] = field(default_factory=list)
-    staying: list[str] = field(default_factory=list)
-
-    @classmethod
-    def of(cls, found: Iterable[Finding]) -> Findings:
-        found = list(found)
-        obstacles = dict.fromkeys(str(one) for one in found if isinstance(one, Obstacle))
-        return cls(list(obstacles), [one for one in found if isinstance(one, str)])
+def result_of(findings: Iterable[Finding]) -> CheckResult:
+    """Separate the obstacles from the notes."""
+    findings = list(findings)
+    obstacles = dict.fromkeys(str(one) for one in findings if isinstance(one, Obstacle))
+    notes = [one for one in findings if isinstance(one, str)]
+    return CheckResult(list(obstacles), notes, differences=[])
 
 
 @dataclass(frozen=True)
@@ -109,34 +95,34 @@ class Facts:
             yield Obstacle(problem, self.service.parameter.format(name=name, value=needed))
 
 
-def run(transfer: Transfer, *, foresees: bool = True) -> Findings:
+def run(transfer: Transfer, *, foresees: bool = True) -> CheckResult:
     """Check both servers and each database. With ``foresees``, also try the definitions and list the differences."""
     try:
         found = list(of_remote(transfer.request, transfer.remote))
     except psycopg.OperationalError as error:
         fix = "correct the URL, and allow this cluster's pods in the server's firewall and pg_hba.conf"
-        return Findings.of([Obstacle(f"cannot connect to {transfer.remote}: {first_line(error)}", fix)])
+        return result_of([Obstacle(f"cannot connect to {transfer.remote}: {first_line(error)}", fix)])
     with transfer.source.one_session(), transfer.target.one_session():
         return _of_servers(transfer, found, foresees=foresees)
 
 
-def _of_servers(transfer: Transfer, found: list[Finding], *, foresees: bool) -> Findings:
+def _of_servers(transfer: Transfer, found: list[Finding], *, foresees: bool) -> CheckResult:
     request, source, target = transfer.request, Facts.of(transfer.source), Facts.of(transfer.target)
     if target.major < source.major:
         problem = f"{target.server} runs PostgreSQL {target.major}, which is older than the source's {source.major}"
         found.append(Obstacle(problem, f"use a target with version {source.major} or newer"))
     if found:
-        return Findings.of(found)
+        return result_of(found)
     with contextlib.ExitStack() as stack:
         links = [stack.enter_context(contextlib.closing(link)) for link in transfer.links()]
         names = [(link.source.name, link.target.name) for link in links]
         # A database that has been started keeps its name at the target, whatever is requested later.
         repeated = requested(request, source.server) if request.databases else ()
         if found := [*of_names(source.server, names), *_of_repetitions(repeated)]:
-            return Findings.of(found)
+            return result_of(found)
         findings = replace(_of_links(transfer, source, target, links), databases=dict(names))
         if foresees:
-            tried = Findings.of([trial.UNTRIED] if findings.obstacles else trial.findings(request, links))
+            tried = result_of([trial.UNTRIED] if findings.obstacles else trial.findings(request, links))
             findings = replace(
                 findings, obstacles=findings.obstacles + tried.obstacles, notes=findings.notes + tried.notes
             )
@@ -146,7 +132,7 @@ def _of_servers(transfer: Transfer, found: list[Finding], *, foresees: bool) -> 
         return replace(findings, notes=notes, differences=differences, staying=staying(source.server, dict(names)))
 
 
-def of_remote(request: Request, remote: Server) -> Iterator[Finding]:
+def of_remote(request: TransferRequest, remote: Server) -> Iterator[Finding]:
     """Yield the obstacles that make further checks pointless. Raises psycopg.OperationalError if it is unreachable."""
     with remote.connect() as session:
         asks_password, major = session.pgconn.used_password, session.info.server_version // 10000
@@ -179,7 +165,7 @@ def _of_repetitions(names: Iterable[tuple[str, str]]) -> Iterator[Finding]:
             yield Obstacle(f"the database {name} is named twice", "give each source its own target in --database")
 
 
-def of_source(request: Request, source: Facts, databases: Sequence[Database]) -> Iterator[Finding]:
+def of_source(request: TransferRequest, source: Facts, databases: Sequence[Database]) -> Iterator[Finding]:
     """Yield the findings about the source as a whole."""
     names = [database.name for database in databases]
     if request.replicates:
@@ -197,9 +183,9 @@ def of_source(request: Request, source: Facts, databases: Sequence[Database]) ->
     yield capacity.estimate(request, databases)
 
 
-def of_link(request: Request, link: Link) -> Findings:
+def of_link(request: TransferRequest, link: Link) -> CheckResult:
     """Check one database, after :func:`run` has passed."""
-    return Findings.of(per_database.find(request, link))
+    return result_of(per_database.find(request, link))
 
 
 def staying(source: Server, moved: Collection[str]) -> list[str]:
@@ -215,7 +201,7 @@ def _postgres_has_tables(source: Server) -> bool:
     return False
 
 
-def _of_links(transfer: Transfer, source: Facts, target: Facts, links: Sequence[Link]) -> Findings:
+def _of_links(transfer: Transfer, source: Facts, target: Facts, links: Sequence[Link]) -> CheckResult:
     request = transfer.request
     found: list[Finding] = [f"from {source} to {target.major} of {target.server}"]
     found += _of_writer(target, creates=True)
@@ -233,10 +219,10 @@ def _of_links(transfer: Transfer, source: Facts, target: Facts, links: Sequence[
     present = {name for (name,) in target.server.rows("SELECT rolname FROM pg_roles")}
     found += logins.obstacles_at_target(transfer, links, present - roles.created(target.server))
     hidden = roles.without_password(links[0], request, [link.source.name for link in links])
-    return replace(Findings.of(found), logins=hidden)
+    return replace(result_of(found), logins=hidden)
 
 
-def _of_old_versions(request: Request, source: Facts, target: Facts) -> Iterator[Finding]:
+def _of_old_versions(request: TransferRequest, source: Facts, target: Facts) -> Iterator[Finding]:
     if request.max_rate and target.major < rate.SINCE:
         yield Obstacle(
             f"PostgreSQL {target.major} cannot limit the rate of a copy",
@@ -277,7 +263,7 @@ def _of_publisher(facts: Facts, databases: int) -> Iterator[Finding]:
     yield from facts.at_least("max_wal_senders", running + server.rows(OTHER_SENDERS, server.name)[0][0])
 
 
-def _of_subscriber(request: Request, facts: Facts, databases: int) -> Iterator[Finding]:
+def _of_subscriber(request: TransferRequest, facts: Facts, databases: int) -> Iterator[Finding]:
     allowed = {facts.service.admin, "pg_create_subscription"}
     if not facts.is_superuser and allowed.isdisjoint(facts.groups):
         group = facts.service.admin or "pg_create_subscription"
@@ -305,7 +291,7 @@ def _of_writer(facts: Facts, *, creates: bool) -> Iterator[Finding]:
         yield Obstacle(problem, grant if facts.major >= 15 else "connect as the server's administrator")
 
 
-def _of_way_back(request: Request, found: Iterable[Finding]) -> Iterator[Finding]:
+def _of_way_back(request: TransferRequest, found: Iterable[Finding]) -> Iterator[Finding]:
     """Without ``way_back``, the obstacles are notes, because their fixes can need a restart before the switch."""
     if not request.replicates:
         yield Obstacle("the dump method has no way back", "pass --no-way-back")

@@ -6,14 +6,16 @@ import contextlib
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
+import msgspec
 import psycopg
 
 from pgherd_instance.jobs.transfer.check import per_database, preflight
-from pgherd_instance.jobs.transfer.check.preflight import Facts, Findings
+from pgherd_instance.jobs.transfer.check.preflight import Facts, result_of
 from pgherd_instance.jobs.transfer.differences import forecast
-from pgherd_instance.jobs.transfer.request import Request
+from pgherd_instance.jobs.transfer.rows import subscription_limit
 from pgherd_instance.jobs.transfer.servers.sides import Database, Selection, Server, first_line, requested
 from pgherd_instance.system.errors import InstanceError
+from pgjobs.transfer import CheckResult, TransferRequest
 
 SIZES = "SELECT datname, pg_database_size(oid) FROM pg_database WHERE has_database_privilege(oid, 'CONNECT')"
 TABLESPACES = "SELECT 1 FROM pg_tablespace WHERE spcname NOT IN ('pg_default', 'pg_global')"
@@ -24,19 +26,24 @@ UNTRIED = "the definitions could not be tried, because the cluster does not exis
 class Survey:
     """``sizes`` are the bytes of all databases. ``no_standby`` is the reason against physical replication, if any."""
 
-    findings: Findings
+    findings: CheckResult
     major: int = 0
     sizes: dict[str, int] = field(default_factory=dict)
     settings: dict[str, str] = field(default_factory=dict)
     no_standby: str = ""
 
+    @property
+    def takes_turns(self) -> bool:
+        """True if there are more databases than subscriptions may run at a time."""
+        return len(self.findings.databases) > subscription_limit.SEATS
 
-def run(request: Request) -> Survey:
+
+def run(request: TransferRequest) -> Survey:
     """Raises InstanceError if the source cannot be read."""
     source = replace(Server.of_url(request, Path(), f"{request.name}_check"), selection=Selection.of(request))
     try:
         if found := list(preflight.of_remote(request, source)):
-            return Survey(Findings.of(found))
+            return Survey(result_of(found))
         facts = Facts.of(source)
         findings = _findings(request, facts)
         return Survey(findings, facts.major, dict(source.rows(SIZES)), facts.settings, _no_standby(facts))
@@ -44,10 +51,10 @@ def run(request: Request) -> Survey:
         raise InstanceError(f"cannot read {source}: {first_line(error)}") from None
 
 
-def _findings(request: Request, source: Facts) -> Findings:
+def _findings(request: TransferRequest, source: Facts) -> CheckResult:
     names = requested(request, source.server)
     if found := list(preflight.of_names(source.server, names)):
-        return Findings.of(found)
+        return result_of(found)
     with contextlib.ExitStack() as stack:
         databases = [stack.enter_context(contextlib.closing(Database(source.server, old))) for old, _ in names]
         found = [f"from {source}", *(one for each in databases for one in per_database.of_source(request, each))]
@@ -55,7 +62,7 @@ def _findings(request: Request, source: Facts) -> Findings:
         found.append(UNTRIED)
         differences = forecast.of_source(request, databases)
     staying = preflight.staying(source.server, dict(names))
-    return replace(Findings.of(found), databases=dict(names), differences=differences, staying=staying)
+    return msgspec.structs.replace(result_of(found), databases=dict(names), differences=differences, staying=staying)
 
 
 def _no_standby(source: Facts) -> str:

@@ -15,7 +15,6 @@ from psycopg import errors
 from pgherd_instance.jobs.transfer.check.per_database import Finding
 from pgherd_instance.jobs.transfer.properties.new_database import create_database
 from pgherd_instance.jobs.transfer.rehearsal import scratch
-from pgherd_instance.jobs.transfer.request import Request
 from pgherd_instance.jobs.transfer.schema import definitions, refusals, restore
 from pgherd_instance.jobs.transfer.schema.definitions import OPTIONAL, Entry
 from pgherd_instance.jobs.transfer.servers import failures, left_out
@@ -23,6 +22,7 @@ from pgherd_instance.jobs.transfer.servers.sides import Link
 from pgherd_instance.jobs.transfer.servers.state import Refusal
 from pgherd_instance.postgres.obstacles import Obstacle
 from pgherd_instance.system.errors import InstanceError
+from pgjobs.transfer import TransferRequest
 
 WITHIN = 120.0
 """Seconds for all databases. The user waits for the answer."""
@@ -30,7 +30,7 @@ LATER = "the worker tries them before it copies rows"
 UNTRIED = "the definitions are tried in a scratch database once these obstacles are fixed"
 
 
-def findings(request: Request, links: Sequence[Link]) -> Iterator[Finding]:
+def findings(request: TransferRequest, links: Sequence[Link]) -> Iterator[Finding]:
     """Try the databases whose copy has not begun."""
     deadline, untried = time.monotonic() + WITHIN, []
     scratch.drop_abandoned(links[0].target.server)
@@ -43,7 +43,7 @@ def findings(request: Request, links: Sequence[Link]) -> Iterator[Finding]:
         yield f"there was no time to try the definitions of {', '.join(untried)}; {LATER}"
 
 
-def _of_database(request: Request, link: Link, deadline: float) -> Iterator[Finding]:
+def _of_database(request: TransferRequest, link: Link, deadline: float) -> Iterator[Finding]:
     name = link.source.name
     try:
         entries = [restore.without_owner(one) for one in definitions.dump(link.source) if one.kind not in OPTIONAL]

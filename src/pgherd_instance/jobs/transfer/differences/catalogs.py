@@ -15,8 +15,8 @@ from typing import Any, NamedTuple
 
 from pgherd_instance.jobs.transfer.differences import columns
 from pgherd_instance.jobs.transfer.differences.columns import Catalog
-from pgherd_instance.jobs.transfer.request import PREFIX
 from pgherd_instance.jobs.transfer.servers.sides import Database
+from pgjobs.transfer import PREFIX
 
 REFERENCES_SINCE = 14
 # A new copy has no statistics, and a nested loop would then be quadratic.

@@ -12,10 +12,10 @@ from pgherd_instance.jobs.transfer.differences.review import ordered
 from pgherd_instance.jobs.transfer.properties import roles, server_settings
 from pgherd_instance.jobs.transfer.properties.ledger import Outcome
 from pgherd_instance.jobs.transfer.properties.server_settings import Settings
-from pgherd_instance.jobs.transfer.request import Request
 from pgherd_instance.jobs.transfer.servers.sides import Database, Link, Transfer, first_line
 from pgherd_instance.replication.properties import Key, Kind
 from pgjobs.differences import Difference
+from pgjobs.transfer import TransferRequest
 
 SUPERUSER = "postgres"
 """The superuser of a new cluster."""
@@ -45,7 +45,7 @@ def _before_copy(transfer: Transfer, links: Sequence[Link]) -> Iterator[Differen
         yield from _of_database(link.source, copied)
 
 
-def of_source(request: Request, databases: Sequence[Database]) -> list[Difference]:
+def of_source(request: TransferRequest, databases: Sequence[Database]) -> list[Difference]:
     """Return what is known before the cluster exists: the objects that no copy has, and the powers that roles lose."""
     found = roles.read(databases[0])
     moved = {key: value for key, value in found.items() if key.name not in roles.POWERS or key.role == SUPERUSER}

@@ -13,9 +13,9 @@ from pgherd_instance.jobs.transfer.differences import catalogs, privileges, verd
 from pgherd_instance.jobs.transfer.differences.catalogs import Reader, Row, unquoted
 from pgherd_instance.jobs.transfer.differences.columns import Catalog
 from pgherd_instance.jobs.transfer.differences.verdicts import Finding, Judge, Verdict
-from pgherd_instance.jobs.transfer.request import PREFIX
 from pgherd_instance.jobs.transfer.servers.sides import Database, Link, first_line
 from pgjobs.differences import Difference
+from pgjobs.transfer import PREFIX
 
 logger = logging.getLogger(__name__)
 

@@ -16,11 +16,11 @@ from pgherd_instance.jobs.transfer.differences import verdicts
 from pgherd_instance.jobs.transfer.differences.verdicts import Finding, Verdict
 from pgherd_instance.jobs.transfer.properties import logins, roles
 from pgherd_instance.jobs.transfer.properties.ledger import Outcome
-from pgherd_instance.jobs.transfer.request import Request
 from pgherd_instance.jobs.transfer.servers import tables
 from pgherd_instance.jobs.transfer.servers.sides import Database
 from pgherd_instance.replication.properties import Key, Kind
 from pgjobs.differences import Difference
+from pgjobs.transfer import TransferRequest
 
 OWNERS = """
 SELECT pg_get_userbyid(owner)::text, bool_or(is_table), bool_or(is_secured), bool_or(is_forced) FROM (
@@ -101,7 +101,7 @@ class Roles:
     logins: Collection[str]
 
     @classmethod
-    def of(cls, request: Request, source: Database, outcome: Outcome, databases: Sequence[str]) -> Roles:
+    def of(cls, request: TransferRequest, source: Database, outcome: Outcome, databases: Sequence[str]) -> Roles:
         system, user = roles.of_system(source, outcome.source, request), str(conninfo_to_dict(request.url)["user"])
         return cls(outcome, system, user, {login.user for login in logins.of(request, databases)})
 

@@ -19,6 +19,7 @@ from pgherd_instance.jobs.transfer.servers.sides import Database, Link, Transfer
 from pgherd_instance.system.errors import InstanceError
 from pgjobs import Phase
 from pgjobs.differences import Difference, unaccepted
+from pgjobs.transfer import Stage
 
 SHOWN = 3
 CATALOGS = """
@@ -60,7 +61,7 @@ class Review:
     def ready(self, followers: Sequence[Follower], text: str) -> Report:
         """Report on a transfer whose rows are ready. The phase is BLOCKED if a requested switch must wait."""
         request = self._transfer.request
-        is_switching = request.stage == "switch"
+        is_switching = request.stage == Stage.SWITCH
         copied = [follower.definitions.entries for follower in followers]
         found = self._compare(followers) if self._is_held or not is_switching else []
         if is_switching and not self._holding(found):

@@ -12,11 +12,11 @@ from pgherd_instance.jobs.transfer.differences.of_roles import describe
 from pgherd_instance.jobs.transfer.differences.verdicts import Verdict
 from pgherd_instance.jobs.transfer.properties import roles
 from pgherd_instance.jobs.transfer.properties.new_database import READ_ONLY
-from pgherd_instance.jobs.transfer.request import PREFIX
 from pgherd_instance.jobs.transfer.servers.sides import Link
 from pgherd_instance.replication import properties
 from pgherd_instance.replication.properties import Key, Kind
 from pgjobs.differences import NAMED, Difference
+from pgjobs.transfer import PREFIX
 
 CONSEQUENCE = "The way back does not carry this change to the source"
 

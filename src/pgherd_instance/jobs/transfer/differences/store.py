@@ -13,6 +13,7 @@ import msgspec
 from pgherd_instance.jobs.transfer.servers.sides import Transfer
 from pgherd_instance.system import whole_files
 from pgjobs.differences import Comparison, Difference, unaccepted
+from pgjobs.transfer import TransferResult
 
 REPORTED = 30
 
@@ -30,14 +31,14 @@ def write(transfer: Transfer, differences: Iterable[Difference]) -> None:
     whole_files.write(transfer.directory / _file(transfer), msgspec.json.encode(comparison).decode(), 0o600)
 
 
-def reported(transfer: Transfer) -> dict[str, object]:
+def reported(transfer: Transfer) -> TransferResult:
     """Return the start of the list for the job's report, whose size is limited."""
     if (comparison := read(transfer)) is None:
-        return {}
+        return TransferResult()
     waiting = unaccepted(comparison.differences, transfer.request.accepted or ())
     first = [*dict.fromkeys([*waiting, *comparison.differences])][:REPORTED]
     short = [msgspec.structs.replace(one, objects=()) for one in first]
-    return {"differences": msgspec.to_builtins(short), "unaccepted": len(waiting)}
+    return TransferResult(differences=tuple(short), unaccepted=len(waiting))
 
 
 def delete(transfer: Transfer) -> None:

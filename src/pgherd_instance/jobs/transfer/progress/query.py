@@ -18,7 +18,6 @@ from pgherd_instance.jobs.transfer.rows import compare, replication
 from pgherd_instance.jobs.transfer.servers import tables
 from pgherd_instance.jobs.transfer.servers.sides import Database, Link, Server, Transfer
 from pgherd_instance.replication.slots import Slots
-from pgherd_instance.system.errors import InstanceError
 from pgjobs import Phase
 from pgjobs.differences import Comparison
 from pgjobs.transfer_progress import (
@@ -55,15 +54,6 @@ SELECT c.oid, n.nspname, c.relname FROM pg_class c JOIN pg_namespace n ON n.oid 
 WHERE c.relkind = 'r' AND n.nspname !~ %s AND pg_relation_size(c.oid) > 0
 """
 ORDER = {state: rank for rank, state in enumerate(TableState)}
-
-
-def answer(transfer: Transfer, arguments: Mapping[str, object]) -> Progress:
-    """Answer a request with the further arguments ``selection`` and ``is_switched``."""
-    try:
-        selection = msgspec.convert(arguments.get("selection", {}), Selection)
-    except msgspec.ValidationError as error:
-        raise InstanceError(f"the argument selection is invalid: {error}") from None
-    return read(transfer, selection, is_switched=bool(arguments.get("is_switched")))
 
 
 def read(transfer: Transfer, selection: Selection, *, is_switched: bool) -> Progress:

@@ -7,9 +7,9 @@ from dataclasses import dataclass, field
 
 import psycopg
 
-from pgherd_instance.jobs.transfer.request import Request
 from pgherd_instance.jobs.transfer.servers.sides import Link, Server, Transfer, first_line
 from pgherd_instance.postgres.obstacles import Obstacle
+from pgjobs.transfer import TransferRequest
 
 
 @dataclass(frozen=True)
@@ -22,13 +22,13 @@ class Login:
     database: str
 
 
-def of(request: Request, databases: Sequence[str]) -> list[Login]:
+def of(request: TransferRequest, databases: Sequence[str]) -> list[Login]:
     """Return the logins for these databases of the source."""
     given = (Login(secret, user, password, name or databases[0]) for secret, user, password, name in request.logins)
     return [login for login in given if login.database in databases]
 
 
-def obstacles_at_source(request: Request, source: Server, databases: Sequence[str]) -> Iterator[Obstacle]:
+def obstacles_at_source(request: TransferRequest, source: Server, databases: Sequence[str]) -> Iterator[Obstacle]:
     """A password that the source refuses must not become the role's password at the target."""
     for login in of(request, databases):
         if reason := _refusal(source, login, login.database):

@@ -7,10 +7,10 @@ from psycopg import errors, sql
 from pgherd_instance.jobs.transfer.properties import ledger
 from pgherd_instance.jobs.transfer.properties.ledger import Ledger, Outcome
 from pgherd_instance.jobs.transfer.properties.server_settings import Settings
-from pgherd_instance.jobs.transfer.request import PREFIX
 from pgherd_instance.jobs.transfer.servers.sides import Database, Link
 from pgherd_instance.replication import limits, properties
 from pgherd_instance.replication.properties import Key, Kind, Properties
+from pgjobs.transfer import PREFIX
 
 LOCALE = """
 SELECT pg_encoding_to_char(encoding), datcollate::text, datctype::text, coalesce(j ->> 'datlocprovider', 'c'),

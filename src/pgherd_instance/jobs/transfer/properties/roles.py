@@ -17,11 +17,11 @@ from psycopg import sql
 from pgherd_instance.jobs.transfer.decision import Decision
 from pgherd_instance.jobs.transfer.properties import ledger, logins, new_database
 from pgherd_instance.jobs.transfer.properties.ledger import Ledger, Outcome
-from pgherd_instance.jobs.transfer.request import PREFIX, Request
 from pgherd_instance.jobs.transfer.servers import services
 from pgherd_instance.jobs.transfer.servers.sides import Database, Link, Server
 from pgherd_instance.replication import properties
 from pgherd_instance.replication.properties import Key, Kind, Properties
+from pgjobs.transfer import PREFIX, TransferRequest
 
 POWERS = ("SUPERUSER", "REPLICATION")
 FLAGS = ("CREATEDB", "CREATEROLE", "BYPASSRLS")
@@ -54,7 +54,7 @@ def having(found: Properties, *attributes: str) -> set[str]:
     return {key.role for key in found if key.kind is Kind.ATTRIBUTE and key.name in attributes}
 
 
-def of_system(source: Database, found: Properties, request: Request) -> set[str]:
+def of_system(source: Database, found: Properties, request: TransferRequest) -> set[str]:
     """Return the roles that run the source server. Their copies are empty, and exist so that grants can name them."""
     if source.server.is_local:
         system = having(found, *POWERS) - {name for (name,) in source.run(OWNERS).fetchall()} | {"pooler"}
@@ -71,7 +71,7 @@ def created(target: Server) -> set[str]:
     return {key.role for _, text in records for key in ledger.decode(text) if key.kind is Kind.ROLE}
 
 
-def without_password(link: Link, request: Request, databases: Sequence[str]) -> dict[str, list[str]]:
+def without_password(link: Link, request: TransferRequest, databases: Sequence[str]) -> dict[str, list[str]]:
     """Return the flags of each role that will be new at the target, can log in, and has no known password."""
     found = read(link.source)
     known = {login.user for login in logins.of(request, databases)} | of_system(link.source, found, request)
@@ -86,14 +86,14 @@ def without_password(link: Link, request: Request, databases: Sequence[str]) -> 
     }
 
 
-def copy(link: Link, request: Request) -> None:
+def copy(link: Link, request: TransferRequest) -> None:
     """Copy the roles, and the properties of the database."""
     adopt_released(link.target)
     copy_roles(link, request, [link.source.name])
     new_database.copy_properties(link)
 
 
-def copy_roles(link: Link, request: Request, databases: Sequence[str], *, passwords: bool = True) -> Outcome:
+def copy_roles(link: Link, request: TransferRequest, databases: Sequence[str], *, passwords: bool = True) -> Outcome:
     """Make the target's roles like the source's. Any database of the target will do.
 
     If the source hides a password, that of an application's Secret for one of the ``databases`` is used. The check has

@@ -13,12 +13,12 @@ from psycopg import sql
 
 from pgherd_instance.jobs.transfer.properties import new_database, roles
 from pgherd_instance.jobs.transfer.rehearsal import scratch
-from pgherd_instance.jobs.transfer.request import Request
 from pgherd_instance.jobs.transfer.rows import direct
 from pgherd_instance.jobs.transfer.schema import refusals, remedies, restore, search_path, views
 from pgherd_instance.jobs.transfer.schema.definitions import Entry
 from pgherd_instance.jobs.transfer.servers import tables
 from pgherd_instance.jobs.transfer.servers.sides import Database, Link
+from pgjobs.transfer import TransferRequest
 
 FOREIGN_KEY = """
 SELECT CASE WHEN c.relkind = 'r' THEN 'ONLY ' ELSE '' END || c.oid::regclass,
@@ -30,7 +30,7 @@ WHERE k.oid = %s AND (a.attrelid, a.attnum, b.attrelid, b.attnum, o.oid) = (c.oi
 """
 
 
-def rehearse(request: Request, link: Link, entries: Sequence[Entry]) -> None:
+def rehearse(request: TransferRequest, link: Link, entries: Sequence[Entry]) -> None:
     """Record in the target what it refuses. Raises Failure if rows cannot arrive."""
     roles.copy(link, request)
     restore.create(link, [entry for entry in restore.wanted(entries, link.target) if entry.early])
@@ -45,7 +45,7 @@ def rehearse(request: Request, link: Link, entries: Sequence[Entry]) -> None:
             refusals.record(link.target, refusal)
 
 
-def _complete(request: Request, link: Link, entries: Sequence[Entry]) -> None:
+def _complete(request: TransferRequest, link: Link, entries: Sequence[Entry]) -> None:
     source, target = link.source, link.target
     chosen = tables.copied_directly(source, replicates=request.replicates)
     with source.session.transaction():

@@ -22,6 +22,7 @@ from pgherd_instance.jobs.transfer.servers.sides import Link, Transfer
 from pgherd_instance.jobs.transfer.servers.state import REHEARSAL_BEGUN
 from pgherd_instance.system.errors import InstanceError
 from pgjobs import Phase
+from pgjobs.transfer import Stage
 
 SHOWN = 3
 LONG = 60.0
@@ -71,7 +72,7 @@ class Rehearsal:
 
     def of_logins(self, links: Sequence[Link]) -> Report | None:
         """Return a report if the target refuses the login of an application. The switch tries them itself."""
-        if not self._logins_work and self._transfer.request.stage != "switch":
+        if not self._logins_work and self._transfer.request.stage != Stage.SWITCH:
             if refused := next(logins.obstacles_at_target(self._transfer, links), None):
                 return Report(Phase.BLOCKED, str(refused))
             self._logins_work = True

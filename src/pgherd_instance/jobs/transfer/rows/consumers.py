@@ -13,9 +13,9 @@ from typing import LiteralString
 
 from psycopg import errors, sql
 
-from pgherd_instance.jobs.transfer.request import PREFIX
 from pgherd_instance.jobs.transfer.servers.sides import Database
 from pgherd_instance.jobs.transfer.servers.tables import Table
+from pgjobs.transfer import PREFIX
 
 IS_READ = """
 SELECT EXISTS (SELECT FROM pg_publication WHERE strpos(pubname, %s) <> 1) OR EXISTS (

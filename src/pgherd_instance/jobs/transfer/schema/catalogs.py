@@ -11,8 +11,8 @@ from typing import NamedTuple
 
 from psycopg import sql
 
-from pgherd_instance.jobs.transfer.request import PREFIX
 from pgherd_instance.jobs.transfer.servers.sides import Database
+from pgjobs.transfer import PREFIX
 
 # No dump contains temporary objects, TOAST tables or the transfer's own objects.
 SCHEMAS = f"(SELECT oid FROM pg_namespace WHERE nspname !~ '^(pg_toast|pg_temp_|{PREFIX})')"  # noqa: S608

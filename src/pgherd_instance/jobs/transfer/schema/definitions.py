@@ -18,12 +18,12 @@ from pathlib import Path
 
 from psycopg import sql
 
-from pgherd_instance.jobs.transfer.request import PREFIX
 from pgherd_instance.jobs.transfer.schema import catalogs
 from pgherd_instance.jobs.transfer.servers import left_out
 from pgherd_instance.jobs.transfer.servers.failures import Failure
 from pgherd_instance.jobs.transfer.servers.sides import Database
 from pgherd_instance.system.errors import InstanceError
+from pgjobs.transfer import PREFIX
 
 OMITTED = ("--no-publications", "--no-subscriptions", "--no-security-labels", "--no-tablespaces")
 HEADER = re.compile(

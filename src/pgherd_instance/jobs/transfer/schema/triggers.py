@@ -10,11 +10,11 @@ from typing import LiteralString
 import psycopg
 from psycopg import errors, sql
 
-from pgherd_instance.jobs.transfer.request import PREFIX, Request
 from pgherd_instance.jobs.transfer.servers.sides import Database, first_line
 from pgherd_instance.postgres.obstacles import Obstacle, in_database
 from pgherd_instance.replication import event_triggers
 from pgherd_instance.replication.event_triggers import Trigger
+from pgjobs.transfer import PREFIX, TransferRequest
 
 SCRATCH: tuple[LiteralString, ...] = ("CREATE TABLE {it}.scratch ()", "DROP TABLE {it}.scratch")
 """A transfer runs neither command at its source. They keep the trial from locking a table of the user."""
@@ -63,7 +63,7 @@ def resume(target: Database) -> None:
             target.state.suspended_triggers.delete()
 
 
-def findings(request: Request, source: Database) -> Iterator[Obstacle | str]:
+def findings(request: TransferRequest, source: Database) -> Iterator[Obstacle | str]:
     """Try the transfer's kinds of DDL with the triggers that the user cannot silence, and roll that back."""
     firing = [one for one in event_triggers.firing(source.session) if not (one.is_owned or one.name.startswith(PREFIX))]
     if not firing:

@@ -17,10 +17,10 @@ from typing import LiteralString
 
 from psycopg import errors, sql
 
-from pgherd_instance.jobs.transfer.request import PREFIX
 from pgherd_instance.jobs.transfer.servers import tables
 from pgherd_instance.jobs.transfer.servers.sides import Database
 from pgherd_instance.system.errors import InstanceError
+from pgjobs.transfer import PREFIX
 
 FUNCTION: LiteralString = "CREATE OR REPLACE FUNCTION {name}.fence() RETURNS trigger LANGUAGE plpgsql AS {body}"
 ALLOWS = "BEGIN RETURN NULL; END"

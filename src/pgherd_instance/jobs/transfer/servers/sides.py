@@ -22,12 +22,12 @@ from psycopg import sql
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 from psycopg.pq import TransactionStatus
 
-from pgherd_instance.jobs.transfer.request import Request
 from pgherd_instance.jobs.transfer.servers import state_storage
 from pgherd_instance.jobs.transfer.servers.state import TransferState
 from pgherd_instance.replication import Session, event_triggers
 from pgherd_instance.replication.event_triggers import SILENCE, QuietSession
 from pgherd_instance.system.errors import InstanceError
+from pgjobs.transfer import TransferRequest
 
 # These override the settings of the role and the database. Both sides must print values in the same way.
 SETTINGS: LiteralString = """
@@ -60,7 +60,7 @@ class Selection:
     _offered: tuple[float, frozenset[str]] | None = field(default=None, repr=False, compare=False)
 
     @classmethod
-    def of(cls, request: Request, target: Server | None = None) -> Selection:
+    def of(cls, request: TransferRequest, target: Server | None = None) -> Selection:
         return cls(request.exclude_schemas, request.exclude_tables, target)
 
     def extensions(self) -> frozenset[str]:
@@ -73,7 +73,7 @@ class Selection:
 
 @dataclass(frozen=True)
 class Server:
-    """``libpq`` holds the connection keywords. ``name`` is :attr:`Request.name`. ``programs`` contains ``pg_dump``.
+    """``libpq`` holds the connection keywords. ``name`` is :attr:`TransferRequest.name`. ``programs`` contains ``pg_dump``.
 
     ``for_clients`` are the keywords that differ for applications, which cannot use a socket.
     """
@@ -90,7 +90,7 @@ class Server:
     _options: dict[str, str] = field(default_factory=dict, repr=False, compare=False)
 
     @classmethod
-    def of_url(cls, request: Request, programs: Path, application: str = "") -> Server:
+    def of_url(cls, request: TransferRequest, programs: Path, application: str = "") -> Server:
         """Return the other server. Raises InstanceError, which never quotes the URL."""
         try:
             libpq = {key: str(value) for key, value in conninfo_to_dict(request.url).items()}
@@ -310,7 +310,7 @@ class Link:
 class Transfer:
     """A request with its servers. ``directory`` is private to the pod and is not on its data volume."""
 
-    request: Request
+    request: TransferRequest
     local: Server
     remote: Server
     directory: Path
@@ -337,7 +337,7 @@ class Transfer:
         return [Link(Database(self.source, old), Database(self.target, new)) for old, new in sorted(pairs.items())]
 
 
-def requested(request: Request, source: Server) -> list[tuple[str, str]]:
+def requested(request: TransferRequest, source: Server) -> list[tuple[str, str]]:
     """Return the names of each requested database at the source and at the target."""
     if request.databases:
         return [(old, new or old) for old, _, new in (entry.partition("=") for entry in request.databases)]

@@ -14,11 +14,11 @@ from typing import Any, LiteralString
 
 from psycopg import errors, sql
 
-from pgherd_instance.jobs.transfer.request import PREFIX
 from pgherd_instance.jobs.transfer.servers import left_out
 from pgherd_instance.jobs.transfer.servers.sides import Database
 from pgherd_instance.replication import publishable
 from pgherd_instance.system.errors import InstanceError
+from pgjobs.transfer import PREFIX
 
 # Of an extension's tables, only those that it marks as configuration hold user data, as in pg_dump.
 TABLES = """

@@ -29,7 +29,8 @@ from pgherd_instance.jobs.transfer.servers.sides import Link, Server, Transfer, 
 from pgherd_instance.jobs.transfer.switch import handover, way_back
 from pgherd_instance.jobs.transfer.worker import schedule
 from pgherd_instance.system.errors import InstanceError
-from pgjobs import NO_WAY_BACK, Phase
+from pgjobs import Phase
+from pgjobs.released import NO_WAY_BACK
 
 logger = logging.getLogger(__name__)
 
@@ -242,7 +243,7 @@ class Worker:
         if not max(reasons):
             self._review.after_switch(links)
         outlook = f"{NO_WAY_BACK}{reason}" if (reason := max(reasons)) else f"{transfer.source} follows it"
-        return Report(Phase.SWITCHED, f"{transfer.target} takes the writes{self._pause}; {outlook}")
+        return Report(Phase.SWITCHED, f"{transfer.target} takes the writes{self._pause}; {outlook}", no_way_back=reason)
 
     def _end(self, report: Report) -> Report:
         """Clean up the target last, because its state holds the decision."""

@@ -16,9 +16,9 @@ from localkube.node.packages import MAJORS
 from pgherd_instance.jobs.bootstrap import post_init
 from pgherd_instance.jobs.transfer.check import preflight, survey
 from pgherd_instance.jobs.transfer.differences import store
-from pgherd_instance.jobs.transfer.request import Request
 from pgherd_instance.jobs.transfer.worker.loop import Worker
 from pgjobs.differences import Difference
+from pgjobs.transfer import TransferRequest
 from tests.pgherd_instance.jobs.transfer import object_zoo
 from tests.pgherd_instance.jobs.transfer.servers import PASSWORD, Move, cluster, connect, managed, new_shop, run
 from tests.support.platform.platforms import eventually
@@ -222,7 +222,7 @@ def test_a_catalog_that_cannot_be_read_is_reported(service: Server, local: Serve
 def test_an_earlier_operator_gets_a_warning(service: Server, local: Server, directory: Path) -> None:
     shop = new_shop(service, "CREATE PUBLICATION feed")
     move = Move.of(local, service, directory, shop, method="dump")
-    move.request = Request.of({"id": move.request.id, "url": move.request.url, "databases": [shop], "method": "dump"})
+    move.request = TransferRequest(id=move.request.id, url=move.request.url, databases=(shop,), method="dump")
     assert any(note.startswith("publication feed") for note in preflight.run(move.transfer()).notes)
     assert "Warning" in move.reach("ready")
     move.reach("switched", stage="switch")

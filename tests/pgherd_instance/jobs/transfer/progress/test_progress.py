@@ -10,7 +10,7 @@ import pytest
 from pgherd_instance.jobs.transfer.progress import query
 from pgherd_instance.jobs.transfer.progress.readings import Readings
 from pgherd_instance.system.errors import InstanceError
-from pgjobs.transfer_progress import PAGE_SIZE, Progress, TableState
+from pgjobs.transfer_progress import PAGE_SIZE, Progress, Selection, TableState
 from tests.pgherd_instance.jobs.transfer.servers import Move, connect, new_shop, run
 from tests.support.platform.platforms import eventually
 from tests.support.servers.postgresql_server import Server
@@ -22,7 +22,7 @@ DO $$BEGIN FOR n IN 1..26 LOOP EXECUTE format('CREATE TABLE %I (id int PRIMARY K
 
 
 def shown(move: Move, *, is_switched: bool = False, **selection: object) -> Progress:
-    return query.answer(move.transfer(), {"selection": selection, "is_switched": is_switched})
+    return query.read(move.transfer(), Selection(**selection), is_switched=is_switched)
 
 
 @pytest.mark.long

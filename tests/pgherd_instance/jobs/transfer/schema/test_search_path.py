@@ -34,7 +34,7 @@ def test_an_index_whose_function_is_inlined(service: Server, local: Server, dire
     run(service, shop, "ALTER FUNCTION ll_to_earth RESET search_path")
     move = Move.of(local, service, directory, shop)
     assert "3 tables are equal" in move.reach("ready")
-    assert [table["difference"] for table in compared(move.transfer())] == ["", "", ""]
+    assert [table.difference for table in compared(move.transfer())] == ["", "", ""]
 
     blocked = move.reach("blocked", way_back=True)
     assert "for the way back: replication cannot call public.ll_to_earth" in blocked

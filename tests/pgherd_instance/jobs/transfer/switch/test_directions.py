@@ -32,7 +32,7 @@ def test_the_way_back_keeps_the_rows_of_both_sides(service: Server, local: Serve
         client.progress()
         assert "follows it" in move.reach("switched", stage="switch")
         client.progress()
-        assert [row["difference"] for row in compared(move.transfer())] == ["", ""]
+        assert [row.difference for row in compared(move.transfer())] == ["", ""]
         assert "with every row" in move.reach("done", stage="back")
         client.progress()
     client.assert_complete(service)
