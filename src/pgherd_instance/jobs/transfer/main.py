@@ -22,7 +22,6 @@ from pgherd_instance.jobs.transfer.report import Report
 from pgherd_instance.jobs.transfer.rows import compare, replication
 from pgherd_instance.jobs.transfer.servers import tables
 from pgherd_instance.jobs.transfer.servers.sides import Server, Transfer, first_line
-from pgherd_instance.jobs.transfer.switch import handover
 from pgherd_instance.jobs.transfer.worker.loop import Worker
 from pgherd_instance.postgres import connection
 from pgherd_instance.system import whole_files
@@ -80,7 +79,7 @@ def compared(transfer: Transfer) -> list[ComparedTable]:
     results: list[ComparedTable] = []
     for forward in transfer.links():
         with contextlib.closing(forward):
-            link = forward.back if handover.stage_of([forward]) else forward
+            link = forward.back if forward.target.state.decision.get() else forward
             subscribed = replication.subscribed(link) if link.target.has_state() else {}
             if not replication.subscription(link.target) or not all(subscribed.values()):
                 raise InstanceError(f"{link.target} is not following {link.source.server}, so it cannot be compared")

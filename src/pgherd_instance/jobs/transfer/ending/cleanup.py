@@ -10,6 +10,8 @@ import contextlib
 import psycopg
 from psycopg import errors, sql
 
+from pgherd_instance.jobs.transfer.decision import Disposal, disposal
+from pgherd_instance.jobs.transfer.properties import roles
 from pgherd_instance.jobs.transfer.rows import replication
 from pgherd_instance.jobs.transfer.servers import fence
 from pgherd_instance.jobs.transfer.servers.sides import Database, Link, Server, Transfer
@@ -27,10 +29,27 @@ def discard(link: Link) -> None:
         _drop(link.target)
 
 
-def stop_subscriptions(server: Server) -> None:
+def clean_both(transfer: Transfer) -> None:
+    """Clean up both servers. The target comes last, because its state holds the decision."""
+    _stop_subscriptions(transfer.target)
+    _stop_subscriptions(transfer.source)
+    roles.before_cleanup(transfer.target)
+    clean(transfer.source)
+    clean(transfer.target)
+    roles.remove(transfer.target)
+
+
+def clean_alone(local: Server) -> None:
+    """Clean up only this cluster."""
+    roles.before_cleanup(local)
+    clean(local)
+    roles.remove(local)
+
+
+def _stop_subscriptions(server: Server) -> None:
     """A subscription must end before its slots are dropped, or it creates new ones."""
     for database in server.databases():
-        if not database.state.decision.get() and database.state.source_name.get():
+        if _disposal_of(database) is Disposal.DROP:
             database.state.is_discarded.set(True)
         replication.unsubscribe(database)
 
@@ -42,15 +61,15 @@ def clean(server: Server) -> None:
         replication.unpublish(database)
         if server.is_local:
             replication.revoke_login(database)
-        if not database.state.decision.get() and database.state.source_name.get():
-            _drop(database)
-        elif database.state.decision.get() and fence.is_closed(database):
-            # The retired side keeps its fence, so that a forgotten client fails instead of writing to it.
-            database.drop_state()
-        else:
-            fence.open_(database)
-            fence.remove(database)
-            drop_schema(database)
+        match _disposal_of(database):
+            case Disposal.DROP:
+                _drop(database)
+            case Disposal.KEEP_CLOSED:
+                database.drop_state()
+            case Disposal.OPEN:
+                fence.open_(database)
+                fence.remove(database)
+                drop_schema(database)
     if server.is_local:
         replication.drop_login(server)
 
@@ -74,6 +93,10 @@ def abandon(transfer: Transfer) -> None:
         replication.unpublish(database)
     if is_undecided and not transfer.request.is_export:
         clean(transfer.remote)
+
+
+def _disposal_of(database: Database) -> Disposal:
+    return disposal(database.state.for_decision(), is_target=database.state.source_name.is_set())
 
 
 def _drop(target: Database) -> None:

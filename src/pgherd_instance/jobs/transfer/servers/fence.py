@@ -107,6 +107,11 @@ def open_(database: Database) -> None:
     """Accept writes, if :func:`close` stopped them."""
     if is_closed(database):
         reopen(database)
+    end_stale_sessions(database)
+
+
+def end_stale_sessions(database: Database) -> None:
+    """Disconnect the sessions that are still read-only after :func:`reopen`."""
     if database.state.has_stale_sessions.get():
         _disconnect(database)
         database.state.has_stale_sessions.delete()

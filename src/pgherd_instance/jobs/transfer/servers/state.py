@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from pgherd_instance.jobs.transfer.decision import Decision
+from pgherd_instance.jobs.transfer.decision import DatabaseState, Decision
 from pgherd_instance.jobs.transfer.servers.state_keys import FLAG, NUMBER, TEXT, Codec, Key, Prefix, State, as_json
 from pgherd_instance.replication.event_triggers import Trigger
 from pgherd_instance.replication.properties import Kind
@@ -152,3 +152,14 @@ class TransferState(State):
     """In the first database: each property that differed, as database, kind, role and name."""
     no_way_back = Key("no way back", TEXT)
     """The reason why the way back has ended."""
+
+    def for_decision(self) -> DatabaseState:
+        """Read the facts that decide which side accepts writes."""
+        if self.holder.find_storage() is None:
+            return DatabaseState()
+        return DatabaseState(
+            has_state=True,
+            decision=self.decision.get(),
+            settled=self.settled.get(),
+            is_closed=self.fence_token.is_set(),
+        )

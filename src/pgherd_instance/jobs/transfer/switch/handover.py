@@ -35,18 +35,6 @@ SELECT count(*) FROM pg_stat_replication r WHERE flush_lsn < %s::pg_lsn
 """
 
 
-def stage_of(links: Sequence[Link]) -> Decision:
-    """Return the latest decision; empty before the switch.
-
-    A decision counts only if the side that takes over has it. If a failover has lost it there, rows may be lost too.
-    """
-    for link in links:
-        is_cleaned = link.target.state.decision.get() == Decision.RETURNED and not link.source.has_state()
-        if is_cleaned or link.source.state.decision.get() == Decision.RETURNED:
-            return Decision.RETURNED
-    return Decision.SWITCHED if any(link.target.state.decision.get() for link in links) else Decision.NONE
-
-
 def forward(transfer: Transfer, followers: Sequence[Follower], last: Callable[[Sequence[Link]], None]) -> float:
     """Decide the switch, and return the monotonic time at which writes stopped. Every follower must be ready.
 
@@ -134,7 +122,7 @@ def back(links: Sequence[Link], current: Sequence[Definitions]) -> float:
     return began
 
 
-def settle(links: Sequence[Link], stage: Decision, opened: Callable[[], None] = lambda: None) -> None:
+def settle(links: Sequence[Link], decision: Decision, opened: Callable[[], None] = lambda: None) -> None:
     """Follow a decision. The links point to the side that takes over, which opens even if the other is unreachable.
 
     ``opened`` is called as soon as that side takes writes.
@@ -142,11 +130,11 @@ def settle(links: Sequence[Link], stage: Decision, opened: Callable[[], None] = 
 
     def is_behind(database: Database) -> bool:
         # A database without a state has been cleaned up already.
-        return database.has_state() and database.state.settled.get() != stage
+        return database.has_state() and database.state.settled.get() != decision
 
     opening = [link.target for link in links if is_behind(link.target)]
     for target in opening:
-        target.state.decision.set(stage)
+        target.state.decision.set(decision)
     for target in opening:
         replication.unsubscribe(target)
         target.keep_state_in_catalog()
@@ -155,12 +143,12 @@ def settle(links: Sequence[Link], stage: Decision, opened: Callable[[], None] = 
     for link in links:
         if is_behind(link.source):
             fence.close(link.source)  # again, in case a failover has lost it
-            link.source.state.decision.set(stage)
+            link.source.state.decision.set(decision)
             replication.enable(link.back)
             replication.unpublish(link.source)
-            link.source.state.settled.set(stage)
+            link.source.state.settled.set(decision)
     for target in opening:
-        target.state.settled.set(stage)
+        target.state.settled.set(decision)
 
 
 def undo(link: Link) -> None:
