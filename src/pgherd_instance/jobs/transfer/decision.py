@@ -155,10 +155,10 @@ def must_open(target: Side) -> bool:
 
 
 def _before_switch(stage: Stage, source: Databases, target: Databases, attempt: Attempt) -> Action:
+    if stage in (Stage.CONFIRM, Stage.BACK) and not any(one.has_state for one in target):
+        return Action.CLEAN_UP  # the target may be open, after a cleanup without the source
     if any(one.is_closed or one.decision for one in source):
         return Action.REOPEN_SOURCE
-    if stage in (Stage.CONFIRM, Stage.BACK) and not any(one.has_state for one in target):
-        return Action.CLEAN_UP
     if stage == Stage.END:
         return Action.CANCEL
     if stage == Stage.SWITCH and attempt is Attempt.READY:
@@ -186,8 +186,9 @@ def _ending_alone(request: TransferRequest, local: Databases) -> Action | None:
     begun = tuple(one for one in local if one.has_state)
     if not begun:
         return Action.CANCEL_UNSTARTED if is_removed else None
+    is_switched = latest_decision(begun) is Decision.SWITCHED and _is_settled(begun, Decision.SWITCHED)
     # After a switch, this cluster is closed as a source, and open as a target.
-    if _is_settled(begun, Decision.SWITCHED) and all(one.is_closed == request.is_export for one in begun):
+    if is_switched and all(one.is_closed == request.is_export for one in begun):
         return Action.CONFIRM_ALONE
     if is_removed and request.is_export and not any(one.settled or one.is_closed for one in begun):
         return Action.CANCEL_ALONE

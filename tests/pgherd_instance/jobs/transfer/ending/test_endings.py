@@ -14,6 +14,7 @@ from pgherd_instance.jobs.transfer.servers import fence
 from pgherd_instance.jobs.transfer.servers.sides import Database
 from pgherd_instance.jobs.transfer.worker.loop import Worker
 from tests.pgherd_instance.jobs.transfer.servers import Move, managed, new_shop, run, traces
+from tests.support.host.addresses import free_port
 from tests.support.platform.platforms import eventually
 from tests.support.servers.postgresql_server import Server
 
@@ -72,6 +73,20 @@ def test_a_database_of_another_transfer_is_refused(local: Server, service: Serve
     second.reach("cancelled", stage="end")
     assert traces(service, photos) == retired
     run(local, photos, WRITE, "app")
+
+
+def test_a_repeated_confirmation_keeps_the_source_closed(local: Server, service: Server, directory: Path) -> None:
+    """The first worker could not reach the source, and died before its report."""
+    shop = new_shop(service)
+    move = Move.of(local, service, directory, shop, method="dump")
+    move.reach("switched", stage="switch")
+    url = move.request.url
+    unreachable = url.replace(str(service.port), str(free_port(service.host)))
+    assert "is unreachable" in move.reach("done", stage="confirm", url=unreachable)
+    move.reach("done", url=url)
+    run(local, shop, WRITE, "app")
+    with pytest.raises(psycopg.errors.ReadOnlySqlTransaction):
+        run(service, shop, WRITE, "app")
 
 
 def test_a_transfer_is_abandoned_if_the_other_server_is_gone(local: Server, directory: Path) -> None:
