@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from pgherd.client.transfers import applications, manifest
-from pgherd.client.transfers.decisions import QUESTIONS, refusal
+from pgherd.client.transfers.decisions import QUESTIONS, opposite_outcome, refusal
 from pgherd.client.transfers.section import Edit
 from pgherd.client.transfers.state import State
 from pgherd.client.transfers.validation import parsed
@@ -67,6 +67,24 @@ def test_advice_never_goes_in_a_circle() -> None:
             recommended = set(re.findall(r"--(\w+)", advice)) & QUESTIONS.keys()
             assert recommended, (mode, state)
             assert recommended <= allowed, (mode, state)
+
+
+@pytest.mark.parametrize(
+    ("phase", "steps", "failing"),
+    [
+        ("Failed", "copy end", ["confirm"]),
+        ("Failed", "switched end", ["confirm"]),
+        ("Succeeded", "copy end switched", ["cancel"]),
+        ("Succeeded", "copy end", ["cancel"]),
+        ("Succeeded", "switched back end", []),
+    ],
+)
+def test_a_command_fails_if_the_opposite_has_happened(phase: str, steps: str, failing: list[str]) -> None:
+    status = OperationStatus(phase=phase, steps=tuple(OperationStep(name=name) for name in steps.split()))
+    ended = PostgresOperation(
+        metadata=Metadata(name="acid-import-1"), spec=OperationSpec(action="Import"), status=status
+    )
+    assert [mode for mode in QUESTIONS if opposite_outcome(mode, ended)] == failing
 
 
 def test_without_a_way_back_the_refusal_names_the_export() -> None:

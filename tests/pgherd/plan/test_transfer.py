@@ -76,6 +76,34 @@ def test_a_worker_that_finds_nothing_left_does_not_change_the_outcome(recorded, 
     assert steps([reporting(LEADER, "cancelled")], begun)[-1] == f"set the phase to {ending}"
 
 
+def with_steps(names: str) -> Any:
+    status = {**RUNNING, "steps": [{"name": name} for name in names.split()]}
+    return operation("Import", status=status, id="abc", secretName="old")
+
+
+@pytest.mark.parametrize(
+    ("recorded", "phase", "moved", "is_too_late"),
+    [
+        ("copy end switched", "done", {"shop": "shop"}, True),
+        ("copy end switched", "cancelled", None, True),
+        ("copy end", "done", None, True),
+        ("switched back end switched", "done", {"shop": "shop"}, True),
+        ("copy end", "cancelled", {}, False),
+        ("switched end", "done", {"shop": "shop"}, False),
+        ("switched back end", "done", {}, False),
+        ("switched back end", "cancelled", None, False),
+    ],
+)
+def test_a_cancellation_is_never_silently_a_confirmation(recorded, phase, moved, is_too_late):
+    ending = steps([reporting(LEADER, phase, section=None, moved=moved)], with_steps(recorded), section=None)[-1]
+    assert ("not cancelled, because the switch came first" in ending) is is_too_late
+
+
+def test_a_switch_that_overtook_the_cancellation_is_recorded_before_the_end() -> None:
+    members = [reporting(LEADER, "done", section=None, moved={"shop": "shop"})]
+    assert "'name': 'switched'" in planned(members, with_steps("copy end"), section=None)
+
+
 def test_the_applications_follow_the_writes_before_the_status_shows_it() -> None:
     switched = operation("Import", status={**RUNNING, "steps": [{"name": "switched"}]}, id="abc", secretName="old")
     moved, point = {"shop": "shop"}, "import: copying; redirect any labelled Secrets (copying)"

@@ -15,8 +15,9 @@ from pgherd.client.transfers.interruption import Interruption
 from pgherd.client.transfers.section import Edit
 from pgherd.client.transfers.state import NEEDS_USER, Say, State, Stopped, Watch, read_state
 from pgherd.errors import Forbidden, PgherdError
+from pgherd.facts.operations import PostgresOperation
 from pgherd.kube.resources import POSTGRESQLS, SECRETS
-from pgherd.plan.operations.transfer import ABANDONED, has_switched
+from pgherd.plan.operations.transfer import ABANDONED, has_returned, has_switched
 from pgjobs import Phase
 from pgjobs.transfer import Stage
 
@@ -148,6 +149,9 @@ async def _steps(session: Session, decision: Decision, watch: Watch) -> str:
             return state.report.message
     elif mode == "cancel" and state.operation is not None and not (state.is_ending or state.has_returned):
         state = await _stop_switch(session, watch)
+    elif mode == "confirm" and state.is_switched != state.is_redirected:
+        # Until the status shows the switch, removing the section means a cancellation.
+        state = await watch.until(lambda now: now.is_switched == now.is_redirected)
     elif mode == "abandon":
         patch = {"metadata": {"annotations": {ABANDONED.format(state.direction): state.request.id}}}
         await session.kube.patch(POSTGRESQLS.at(session.namespace, state.name), patch)
@@ -159,7 +163,22 @@ async def _steps(session: Session, decision: Decision, watch: Watch) -> str:
     # A section that was added during the cleanup belongs to the next transfer.
     if not state.is_ending:
         await manifest.write(session, state, removed)
-    return await finish(session, watch)
+    result = await finish(session, watch)
+    if watch.result is not None and (problem := opposite_outcome(mode, watch.result)):
+        raise PgherdError(f"{result}\n{problem}")
+    return result
+
+
+def opposite_outcome(mode: str, ended: PostgresOperation) -> str:
+    """Return a warning if a cancellation has ended as a confirmation, or the reverse; otherwise nothing."""
+    is_completed = ended.status.phase == "Succeeded"
+    if mode == "cancel" and is_completed and not has_returned(ended):
+        return "--cancel came too late, and the source is read-only. To fix: connect the applications to the target"
+    if mode == "confirm" and not is_completed:
+        return (
+            "--confirm found no switch, as can happen after a failover. To fix: keep using the source, and start again"
+        )
+    return ""
 
 
 async def _move(session: Session, decision: Decision, watch: Watch) -> State:

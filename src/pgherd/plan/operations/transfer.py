@@ -14,6 +14,7 @@ import json
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
+from itertools import takewhile
 from typing import Any
 
 import msgspec
@@ -56,6 +57,7 @@ OF_CLUSTER = 8
 """Characters at the start of an id that identify the cluster. The ids of released operators have no others."""
 NAMED = 10
 """Differences that the status names."""
+TOO_LATE = "not cancelled, because the switch came first"
 DEFAULT_WAL = "10Gi"
 
 
@@ -163,7 +165,7 @@ def transfer(cluster: Cluster, operation: PostgresOperation) -> Progress:
     if progress.phase is not Phase.RUNNING or resource is None:
         return progress
     if _section(cluster, action) is None and not operation.step(END):
-        progress = replace(progress, steps=(*progress.steps, OperationStep(name=END)))
+        progress = replace(progress, steps=(OperationStep(name=END), *progress.steps))
     identifier, name = operation.spec.arguments["id"], BEGUN.format(action.lower())
     if identifier.startswith(transfer_id(resource.metadata.uid, action)) and (
         resource.metadata.annotations.get(name) != identifier
@@ -224,7 +226,22 @@ def _message(report: Report, request: TransferRequest) -> str:
 
 def has_switched(operation: PostgresOperation) -> bool:
     """True if the writes and the applications' Secrets have moved to the target."""
-    return [step.name for step in operation.status.steps if step.name in (SWITCHED, BACK)][-1:] == [SWITCHED]
+    return _ends_switched(operation.status.steps)
+
+
+def _ends_switched(steps: Iterable[OperationStep]) -> bool:
+    return [step.name for step in steps if step.name in (SWITCHED, BACK)][-1:] == [SWITCHED]
+
+
+def has_returned(operation: PostgresOperation) -> bool:
+    """True if the writes had moved, and are at the source again."""
+    return operation.step(SWITCHED) is not None and not has_switched(operation)
+
+
+def _is_cancellation(cluster: Cluster, operation: PostgresOperation) -> bool:
+    """True if the section was removed while the status showed the writes at the source."""
+    before_removal = takewhile(lambda step: step.name != END, operation.status.steps)
+    return _own_section(cluster, operation) is None and not _ends_switched(before_removal)
 
 
 def unfinished(observed: Observed) -> list[PostgresOperation]:
@@ -261,6 +278,9 @@ def _follow_writes(cluster: Cluster, operation: PostgresOperation, report: Repor
         moved=moved,
     )
     if ended := _ended(cluster, operation, report):
+        if moved and not has_switched(operation):
+            # The steps must show where the writes are, also if only the last report tells.
+            return Progress(Phase.RUNNING, report.message, (OperationStep(name=SWITCHED),), (redirect,), harmless=True)
         return replace(ended, act=(replace(redirect, is_last=True), *ended.act), harmless=True)
     # An old report may be from an earlier time as the leader.
     if moved is not None and not is_silent(cluster, report) and bool(moved) != has_switched(operation):
@@ -285,6 +305,8 @@ def _ended(cluster: Cluster, operation: PostgresOperation, report: Report) -> Pr
         progress = failed("cancelled before it began")
     else:
         return None
+    if progress.phase is Phase.SUCCEEDED and _is_cancellation(cluster, operation) and not has_returned(operation):
+        progress = replace(progress, message=f"{TOO_LATE}: {progress.message}")
     obsolete = (name.format(direction) for name in (BEGUN, ABANDONED))
     notes |= {name: None for name in obsolete if name in _annotations(cluster)}
     return replace(progress, act=(annotate(cluster, notes, report.message),) if notes else ())

@@ -21,7 +21,9 @@ The source has committed ``RETURNED``, and later  **writes**  closed
 * **Only that side's record counts.** If a failover has lost it, rows may be lost too, so the other side opens again.
 * **A side that cannot be read may have decided.** So a closed side stays closed, unless it has a decision of its own
   to settle. Only the worker that has closed it opens it without asking, if it fails before it tries to decide.
-* **A cancellation never undoes a decision**, because the target may have newer rows.
+* **A cancellation never undoes a decision**, because the target may have newer rows. The worker then confirms,
+  and reports that the writes have moved. Only the operator knows whether the user had seen the switch. If not, it ends
+  the operation as "not cancelled", and ``--cancel`` fails.
 """
 
 from __future__ import annotations
@@ -217,10 +219,13 @@ def disposal(database: DatabaseState, *, is_target: bool) -> Disposal:
 
 def has_moved(source: Side, target: Side) -> bool | None:
     """True if the applications belong at the target, False if at the source, and None if that is unknown."""
+    if isinstance(target, Unknown):
+        return None
     if must_open(target):
         return True
-    if isinstance(source, Unknown) or isinstance(target, Unknown):
-        return None
+    if isinstance(source, Unknown):
+        is_serving = latest_decision(target) is Decision.SWITCHED and not any(one.is_closed for one in target)
+        return True if is_serving else None
     decision = valid_decision(source, target)
     if not decision and not any(one.has_state for one in target):
         return None

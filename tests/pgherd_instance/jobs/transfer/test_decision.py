@@ -16,6 +16,7 @@ from pgherd_instance.jobs.transfer.decision import (
     Side,
     Unknown,
     decide,
+    has_moved,
 )
 from pgjobs.transfer import Stage, TransferRequest
 from tests.pgherd_instance.jobs.transfer.model import ALONE, ON_BOTH_SERVERS, SOURCES, START, TARGETS, Run, World
@@ -50,6 +51,8 @@ def test_each_action_has_its_evidence_in_any_combination(direction: str) -> None
             assert not records(source, Decision.RETURNED), case
         if action in (Action.FOLLOW, Action.SWITCH, Action.REOPEN_SOURCE, Action.CANCEL):
             assert records(target, Decision.NONE), case
+        if action is Action.CONFIRM or (action is Action.CONFIRM_ALONE and not request.is_export):
+            assert has_moved(source, target), f"a cancellation could pass for this confirmation: {case}"
         if action is Action.SWITCH:
             assert (request.stage, attempt) == (Stage.SWITCH, Attempt.READY), case
         if action is Action.RETURN:

@@ -135,7 +135,7 @@ class Worker:
             Action.CLEAN_UP: lambda: self._end(Phase.DONE, "nothing is left to move or to clean up"),
             Action.CANCEL_UNSTARTED: lambda: self._cancel_unstarted(seen),
             Action.CANCEL_ALONE: lambda: self._end_alone(seen, Report(Phase.CANCELLED, "cancelled", moved={})),
-            Action.CONFIRM_ALONE: lambda: self._confirm_alone(seen),
+            Action.CONFIRM_ALONE: lambda: self._end_alone(seen, Report(Phase.DONE, "complete", self._moved)),
             Action.ABANDON: lambda: self._end_alone(seen, abandonment.settle(self._transfer, opens=False)),
             Action.OPEN_AND_ABANDON: lambda: self._end_alone(seen, abandonment.settle(self._transfer, opens=True)),
         }
@@ -149,8 +149,12 @@ class Worker:
     def _note_writer(self, seen: Observation) -> None:
         """Update what the reports say about the writes, and guard a switched target even if the source is unknown."""
         is_moved = has_moved(seen.source, seen.target)
+        was_moved = bool(self._moved)
         if is_moved is not None:
             self._moved = self._names() if is_moved else {}
+        if is_moved and not was_moved and self._transfer.request.stage == Stage.END:
+            # After the cleanup, the next worker could not tell this from a cancellation.
+            self._say(Report(Phase.SWITCHED, f"{self._transfer.target} takes the writes"))
         if not isinstance(seen.target, Unknown) and latest_decision(seen.target) is Decision.SWITCHED:
             self._guard_publisher(self._links_back())
 
@@ -272,11 +276,6 @@ class Worker:
 
     def _cancel_unstarted(self, seen: Observation) -> Report:
         return Report(Phase.CANCELLED, f"cancelled; no copy was in progress, and {self._unreachable(seen)}")
-
-    def _confirm_alone(self, seen: Observation) -> Report:
-        # Only a target knows the names of both sides.
-        moved = self._moved if self._transfer.request.is_export else self._names()
-        return self._end_alone(seen, Report(Phase.DONE, "complete", moved))
 
     def _end_alone(self, seen: Observation, outcome: Report) -> Report:
         local = self._transfer.local
