@@ -10,7 +10,7 @@ from pgjobs.differences import Comparison
 from pgjobs.transfer import TransferRequest
 
 PAGE_SIZE = 25
-MOST_OBJECTS = 500
+MAX_OBJECTS = 500
 
 
 class TableState(StrEnum):
@@ -31,7 +31,7 @@ class Selection(msgspec.Struct, frozen=True, kw_only=True):
     """Selects one ``page`` of the tables whose names contain ``search``.
 
     ``database`` is a name at the source. The default is the first database that is not ready. ``difference`` is the
-    id of the only difference whose objects are listed, up to :data:`MOST_OBJECTS`.
+    id of the only difference whose objects are listed, up to :data:`MAX_OBJECTS`.
     """
 
     database: str = ""

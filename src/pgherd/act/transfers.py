@@ -25,7 +25,8 @@ from pgherd.plan.operations.steps import AbandonTransfer, RedirectSecrets, RunTr
 from pgjobs import ABANDON_TRANSFER, TRANSFER, Phase, Report, annotation_of, released
 from pgjobs.transfer import Stage, TransferRequest
 
-STARTED_WITHIN, ABANDONED_WITHIN = 60.0, 45.0
+STARTED_WITHIN = 60.0
+ABANDONED_WITHIN = 45.0
 TransferStep = RunTransfer | RedirectSecrets | AbandonTransfer
 
 
@@ -46,14 +47,15 @@ def arguments_of(
     route = redirect.Route.of(request.direction, namespace, cluster, url, {})
     logins = [login for secret in applications for login in redirect.logins(secret, route)]
     arguments = msgspec.structs.replace(request, url=url.reveal().strip(), logins=tuple(logins))
-    for secret in applications if request.stage == Stage.SWITCH else ():
-        if (keys := redirect.unnamed(secret, route)) and not redirect.stated(secret):
-            name = secret.metadata.name
-            problem = f"the key {keys[0]} of Secret {name} leads to the source, but its database is unknown"
-            fix = f"kubectl -n {namespace} annotate secret {name} {redirect.DATABASES}=DATABASE"
-            return msgspec.structs.replace(
-                arguments, refusal=f"{problem}. To fix: {fix}, then request the switch again"
-            )
+    if request.stage == Stage.SWITCH:
+        for secret in applications:
+            if (keys := redirect.unnamed(secret, route)) and not redirect.stated(secret):
+                name = secret.metadata.name
+                problem = f"the key {keys[0]} of Secret {name} leads to the source, but its database is unknown"
+                fix = f"kubectl -n {namespace} annotate secret {name} {redirect.DATABASES}=DATABASE"
+                return msgspec.structs.replace(
+                    arguments, refusal=f"{problem}. To fix: {fix}, then request the switch again"
+                )
     return arguments
 
 
@@ -77,7 +79,8 @@ async def _start(kube: Kube, step: RunTransfer) -> None:
 
 async def _redirect(kube: Kube, step: RedirectSecrets) -> None:
     """Raises Conflict if a Secret has changed in between."""
-    url, route = await _url(kube, step), None
+    url = await _url(kube, step)
+    route = None
     if step.moved is not None:
         route = redirect.Route.of(step.direction, step.namespace, step.cluster, url, step.moved)
     for secret in await _labelled(kube, step):

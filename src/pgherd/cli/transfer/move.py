@@ -26,7 +26,10 @@ class Move:
     """One command's work on a cluster's import or export. ``said`` are notes that it has already printed."""
 
     def __init__(self, session: Session, state: State, options: TransferOptions, said: Collection[str]) -> None:
-        self._session, self._state, self._options, self._said = session, state, options, said
+        self._session = session
+        self._state = state
+        self._options = options
+        self._said = said
 
     async def check(self, url: Secret | None) -> queries.Checked:
         """Print the findings on what the options would start or change. Raises PgherdError if there are obstacles."""
@@ -69,7 +72,9 @@ class Move:
 
     async def decide(self, url: Secret | None) -> None:
         """Switch, return, confirm, cancel or abandon."""
-        session, state, options = self._session, self._state, self._options
+        session = self._session
+        state = self._state
+        options = self._options
         if reason := decisions.refusal(state, options.mode):
             raise PgherdError(reason)
         if options.mode in ("switch", "back"):
@@ -87,7 +92,7 @@ class Move:
         return self._state.section is None or self._state.is_complete
 
     def _new_section(self) -> Section:
-        """Nothing is taken from the section of a completed transfer."""
+        """Build the section from the options. Nothing is taken from the section of a completed transfer."""
         return self._options.edit.applied_to({"secretName": self._state.own_secret})
 
     def _require_no_cleanup(self) -> None:
@@ -97,7 +102,8 @@ class Move:
             raise PgherdError(f"the previous {state.direction} of {state.name} is being cleaned up. To fix: {fix}")
 
     async def _begin(self, url: Secret) -> None:
-        session, state = self._session, self._state
+        session = self._session
+        state = self._state
         checked = await self.check(url)
         question = f"Start the {state.direction} of {state.name} on {session.server}?"
         confirm(f"{question} The source keeps taking writes.", yes=self._options.yes)
@@ -118,7 +124,9 @@ class Move:
 
     async def _update(self, url: Secret | None) -> None:
         """Store the URL and label the Secrets. What a check can refuse is checked before it gets into the manifest."""
-        session, state, options = self._session, self._state, self._options
+        session = self._session
+        state = self._state
+        options = self._options
         section = manifest.edited(state, options.edit)
         if (options.app_secrets or options.released_secrets) and state.is_switched:
             raise PgherdError("--app-secret comes too late, because the writes have moved. To fix: edit the Secret")

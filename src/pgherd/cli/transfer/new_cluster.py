@@ -38,8 +38,10 @@ from pgherd_instance.system.errors import InstanceError
 STABLE = [version for version in POSTGRES_VERSIONS if int(version) >= 14 and version not in PREVIEW_VERSIONS]
 """Versions that an import keeps. Older ones lack some of its features, such as a limit on the rate."""
 GIB = 2**30
-ROOM, FOR_WAL = 2, 2 * GIB
-"""The volume has this many times the databases' size, plus these bytes."""
+ROOM = 2
+"""The volume has this many times the databases' size."""
+FOR_WAL = 2 * GIB
+"""Further bytes of the volume."""
 AT_LEAST = {
     "max_connections": 100,
     "max_locks_per_transaction": 64,
@@ -156,7 +158,8 @@ async def _standby_steps(session: Session, name: str, url: str, source: survey.S
     if reason := source.no_standby or (str(source.major) not in STABLE and f"it needs one of {', '.join(STABLE)}"):
         reason = reason if source.major else source.findings.obstacles[0].partition(". To fix")[0]
         raise PgherdError(f"a standby is not possible: {reason}. To fix: omit --method")
-    config, parts = await readable(session), urlsplit(url)
+    config = await readable(session)
+    parts = urlsplit(url)
     parameters = {key: source.settings[key] for key, default in AT_LEAST.items() if int(source.settings[key]) > default}
     manifest = _manifest(name, str(source.major), sum(source.sizes.values()), parameters)
     manifest["spec"]["standby"] = {"standby_host": parts.hostname, "standby_port": str(parts.port or 5432)}

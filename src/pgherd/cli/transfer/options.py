@@ -18,7 +18,9 @@ from pgherd.facts.secret import Secret
 
 @dataclass(frozen=True)
 class TransferOptions:
-    """``mode`` is one of the flags such as ``switch``, or empty. ``edit`` changes the manifest's section.
+    """The options of one command.
+
+    ``mode`` is one of the flags such as ``switch``, or empty. ``edit`` changes the manifest's section.
 
     ``app_secrets`` are each ``NAME`` or ``NAME=DATABASE``. ``released_secrets`` lose their label.
     """

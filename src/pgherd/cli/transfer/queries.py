@@ -28,13 +28,17 @@ from pgherd.kube.resources import PODS
 from pgjobs import CHECK_TRANSFER, COMPARE_TRANSFER, released
 from pgjobs.transfer import CompareResult, Stage, TransferRequest
 
-CHECKED_WITHIN, COMPARED_WITHIN = 600.0, 86400.0
+CHECKED_WITHIN = 600.0
+COMPARED_WITHIN = 86400.0
 NOT_COMPARED = "the image of this cluster compares only rows, and names no other difference between source and target"
 
 
 @dataclass(frozen=True)
 class Checked:
-    """``hidden`` are the roles without a password, with their flags. ``secrets`` are the applications'."""
+    """The results of a check that the start needs.
+
+    ``hidden`` are the roles without a password, with their flags. ``secrets`` are the applications'.
+    """
 
     hidden: Mapping[str, list[str]]
     secrets: Sequence[SecretObject]
@@ -64,10 +68,8 @@ async def has_unknown_database(session: Session, state: State) -> bool:
     """True if the operator would refuse the switch, because a labelled Secret does not name its database."""
     try:
         if apps := await applications.secrets_of(session, state.name):
-            url, request = (
-                await stored_url.read(session, state),
-                msgspec.structs.replace(state.request, stage=Stage.SWITCH),
-            )
+            url = await stored_url.read(session, state)
+            request = msgspec.structs.replace(state.request, stage=Stage.SWITCH)
             return bool(arguments_of(request, session.namespace, state.name, url, apps).refusal)
     except Forbidden as refusal:
         session.unread.add("whether the applications' Secrets name their databases", refusal)

@@ -23,7 +23,7 @@ from pgjobs import FIND_TRANSFER, TRANSFER, Phase
 
 
 async def read(session: Session, state: State) -> Secret:
-    """Raises NotFound if the Secret is missing."""
+    """Return the stored URL. Raises NotFound if the Secret is missing."""
     return (await session.kube.get(SECRETS.at(session.namespace, _name(state)))).data.get(URL, Secret(""))
 
 
@@ -55,8 +55,10 @@ async def require_same_transfer(session: Session, state: State, section: Section
     steps = state.operation.status.steps if state.operation is not None else ()
     if all(step.name in (Phase.START, END) for step in steps):
         return stored
-    (old_server, old), (new_server, new) = _place(stored), _place(url.reveal())
-    it, end = f"the {state.direction} of {state.name}", "--confirm" if state.is_switched else "--cancel"
+    (old_server, old) = _place(stored)
+    (new_server, new) = _place(url.reveal())
+    it = f"the {state.direction} of {state.name}"
+    end = "--confirm" if state.is_switched else "--cancel"
     fix = f"end it with {state.command} {end}, then repeat this command"
     if stored and old != new and state.direction == "import" and not state.is_ending:
         named = {entry.partition("=")[0] for entry in section.get("databases") or ()}

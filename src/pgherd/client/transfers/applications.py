@@ -24,7 +24,10 @@ PAUSE = 0.3
 
 
 class Review(NamedTuple):
-    """The findings name keys, never values. ``secrets`` have the annotations that the operator needs."""
+    """The effects of a switch on the Secrets.
+
+    It names keys, never values. ``secrets`` have the annotations that the operator needs.
+    """
 
     obstacles: list[str]
     notes: list[str]
@@ -68,8 +71,10 @@ def review(secrets: Sequence[SecretObject], route: Route, cluster: str, staying:
 
 
 def _obstacle(secret: SecretObject, route: Route, cluster: str, staying: Sequence[str]) -> str:
-    name, other = secret.metadata.name, secret.metadata.labels.get(LABEL, cluster)
-    it, leave = f"Secret {name}", f"pass --no-app-secret {name}" if LABEL in secret.metadata.labels else "omit it"
+    name = secret.metadata.name
+    other = secret.metadata.labels.get(LABEL, cluster)
+    it = f"Secret {name}"
+    leave = f"pass --no-app-secret {name}" if LABEL in secret.metadata.labels else "omit it"
     if reason := redirect.unusable(secret) or (other != cluster and f"it follows the cluster {other}"):
         return f"{it} cannot be redirected, because {reason}. To fix: name another Secret"
     renamed = [old for old, new in route.databases.items() if old != new]
@@ -144,7 +149,8 @@ async def is_available(session: Session, name: str, seconds: float) -> bool:
     while asyncio.get_running_loop().time() < end:
         with suppress(PgherdError):
             deployment = await session.kube.get(DEPLOYMENTS.whole().at(session.namespace, name))
-            status, wanted = deployment.get("status") or {}, deployment["spec"].get("replicas", 1)
+            status = deployment.get("status") or {}
+            wanted = deployment["spec"].get("replicas", 1)
             counts = {status.get(key, 0) for key in ("replicas", "updatedReplicas", "availableReplicas")}
             if status.get("observedGeneration", 0) >= deployment["metadata"]["generation"] and counts == {wanted}:
                 return True
@@ -154,7 +160,10 @@ async def is_available(session: Session, name: str, seconds: float) -> bool:
 
 def _secret_names(node: Any) -> Iterator[str]:
     """Yield the Secrets that variables and volumes refer to."""
-    for key, value in node.items() if isinstance(node, dict) else enumerate(node) if isinstance(node, list) else ():
+    if not isinstance(node, dict | list):
+        return
+    children = node.items() if isinstance(node, dict) else enumerate(node)
+    for key, value in children:
         if key in ("secretKeyRef", "secretRef", "secret") and isinstance(value, dict):
             yield value.get("name") or value.get("secretName", "")
         else:

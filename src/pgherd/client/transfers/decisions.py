@@ -38,7 +38,10 @@ ADDED_USERS = "pgherd.io/added-users"
 
 @dataclass(frozen=True)
 class Decision:
-    """What :func:`carry_out` does once the user has answered ``question``. ``secrets`` are the applications'."""
+    """A request that :func:`carry_out` executes once the user has answered ``question``.
+
+    ``secrets`` are the applications'.
+    """
 
     state: State
     mode: str
@@ -50,7 +53,8 @@ class Decision:
 
 def refusal(state: State, mode: str) -> str:
     """Return why the mode is not allowed now, with the fix; empty if it is."""
-    it, command = f"the {state.direction} of {state.name}", state.command
+    it = f"the {state.direction} of {state.name}"
+    command = state.command
     if state.operation is None and state.section is None:
         option = "--from" if state.direction == "import" else "--to"
         return f"{state.name} has no {state.direction}. To start one: {command} {option} URL"
@@ -142,7 +146,8 @@ async def carry_out(session: Session, decision: Decision, say: Say) -> str:
 
 
 async def _steps(session: Session, decision: Decision, watch: Watch) -> str:
-    state, mode = decision.state, decision.mode
+    state = decision.state
+    mode = decision.mode
     if mode in ("switch", "back") and not state.has_returned:
         state = await _move(session, decision, watch)
         if state.report is not None and state.phase is Phase.SWITCHED:
@@ -182,7 +187,8 @@ def opposite_outcome(mode: str, ended: PostgresOperation) -> str:
 
 
 async def _move(session: Session, decision: Decision, watch: Watch) -> State:
-    state, mode = decision.state, decision.mode
+    state = decision.state
+    mode = decision.mode
     is_running = state.stage == mode and state.phase not in NEEDS_USER
     if not is_running and (mode == "back") == state.is_switched:
         # The worker tries once for each request, so an earlier one is withdrawn first.
@@ -238,7 +244,8 @@ def _has_answered(state: State) -> bool:
 
 async def finish(session: Session, watch: Watch) -> str:
     """Wait for the cleanup, remove what the commands have created, and return the result."""
-    loop, failing_since = asyncio.get_running_loop(), None
+    loop = asyncio.get_running_loop()
+    failing_since = None
 
     def gives_up(state: State) -> bool:
         nonlocal failing_since
@@ -264,7 +271,8 @@ async def finish(session: Session, watch: Watch) -> str:
 
 async def _remove_own(session: Session, watch: Watch) -> list[str]:
     """Delete the stored URL, release the applications' Secrets, and return sentences on what stays."""
-    state, ref = watch.state, SECRETS.at(session.namespace, watch.state.own_secret)
+    state = watch.state
+    ref = SECRETS.at(session.namespace, watch.state.own_secret)
     other = await read_state(session, state.name, "export" if state.direction == "import" else "import")
     last = watch.result or next(iter(state.finished), None)
     # The operator releases them only if a worker has reported the end.
@@ -281,8 +289,6 @@ async def _remove_own(session: Session, watch: Watch) -> list[str]:
     await session.kube.delete(ref)
     kept = [name for name in added.split(",") if name in (state.resource["spec"].get("users") or ())]
     is_moved = last is not None and has_switched(last)
-    return (
-        [f"these roles stay in spec.users, where the import added them: {', '.join(kept)}"]
-        if kept and not is_moved
-        else []
-    )
+    if is_moved or not kept:
+        return []
+    return [f"these roles stay in spec.users, where the import added them: {', '.join(kept)}"]

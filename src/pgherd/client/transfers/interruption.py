@@ -20,10 +20,15 @@ MOVING = (Phase.SWITCH, Phase.SWITCHED, Phase.DONE)
 
 
 class Interruption:
-    """``state`` is from before the writes move. ``secrets`` and ``deployments`` are the applications'."""
+    """Follows the applications through one move of the writes.
+
+    ``state`` is from before the writes move. ``secrets`` and ``deployments`` are the applications'.
+    """
 
     def __init__(self, session: Session, state: State, secrets: Sequence[str], deployments: Sequence[str]) -> None:
-        self._session, self._secrets, self._deployments = session, secrets, deployments
+        self._session = session
+        self._secrets = secrets
+        self._deployments = deployments
         self._uid = state.operation.metadata.uid if state.operation is not None else ""
         self._was_redirected = state.is_redirected
         self._began: float | None = None
@@ -41,7 +46,8 @@ class Interruption:
         has_moved = operation is not None and has_switched(operation) != self._was_redirected
         stopped_for = state.reported.stopped_for
         if stopped_for is not None and not self._is_timed and state.stage in (Stage.SWITCH, Stage.BACK):
-            self._began, self._is_timed = previous - stopped_for, True
+            self._began = previous - stopped_for
+            self._is_timed = True
         elif not self._is_moving and (has_moved or state.phase is Phase.SWITCH):
             # Released pods do not report when the writes stopped. It was after the last other phase.
             self._began = previous

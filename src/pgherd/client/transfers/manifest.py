@@ -19,7 +19,8 @@ FIXED_BY_SWITCH = ("databases", "excludeSchemas", "excludeTables", "method", "wa
 
 async def write(session: Session, state: State, change: Callable[[State], Section | None]) -> State:
     """Store what ``change`` returns for the current state; None removes the section. Return the new state."""
-    direction, ref = state.direction, POSTGRESQLS.whole().at(session.namespace, state.name)
+    direction = state.direction
+    ref = POSTGRESQLS.whole().at(session.namespace, state.name)
     for _ in range(ATTEMPTS):
         state = await read_state(session, state.name, direction)
         if (section := change(state)) == state.section:

@@ -11,7 +11,10 @@ Section = dict[str, Any]
 
 @dataclass(frozen=True)
 class Edit:
-    """``values`` replace fields, and None removes one. ``added`` and ``removed`` are entries of lists."""
+    """A change of the section.
+
+    ``values`` replace fields, and None removes one. ``added`` and ``removed`` are entries of lists.
+    """
 
     values: Mapping[str, Any] = field(default_factory=dict)
     added: Mapping[str, Sequence[str]] = field(default_factory=dict)

@@ -1,4 +1,4 @@
-"""What the manifest, the operation and the primary's pod say about an import or export. No Secret is read."""
+"""Reads an import or export from the manifest, the operation and the primary's pod. No Secret is read."""
 
 from __future__ import annotations
 
@@ -23,8 +23,10 @@ from pgjobs.released import transfer_result
 from pgjobs.transfer import Stage, TransferRequest, TransferResult
 
 Say = Callable[[str], None]
-PAUSE, SHORT_PAUSE = 0.5, 0.1
-"""Seconds between two readings. The short pause applies while clients cannot write."""
+PAUSE = 0.5
+"""Seconds between two readings."""
+SHORT_PAUSE = 0.1
+"""Seconds between two readings while clients cannot write."""
 TAKEN_UP_WITHIN = 60.0
 PER_USER = 0.1
 """Further seconds for each user, whose Secret the operator may create first."""
@@ -33,7 +35,10 @@ NEEDS_USER = (Phase.BLOCKED, Phase.PAUSED, Phase.REFUSED, Phase.UNSTARTED)
 
 @dataclass(frozen=True)
 class State:
-    """``operation`` is the unfinished one. ``report`` is the leader's on ``request``, which has no URL."""
+    """One observation of an import or export.
+
+    ``operation`` is the unfinished one. ``report`` is the leader's on ``request``, which has no URL.
+    """
 
     resource: Object
     direction: str
@@ -110,9 +115,14 @@ class Stopped(PgherdError):
 
 
 async def read_state(session: ReadingSession, name: str, direction: str) -> State:
-    """Raises PgherdError if the cluster does not exist, or if its section is invalid."""
-    resource, action = await find(session, name), direction.capitalize()
-    metadata, section = resource["metadata"], parsed(direction, resource["spec"].get(direction))
+    """Read the manifest, the operation and the report.
+
+    Raises PgherdError if the cluster does not exist, or if its section is invalid.
+    """
+    resource = await find(session, name)
+    action = direction.capitalize()
+    metadata = resource["metadata"]
+    section = parsed(direction, resource["spec"].get(direction))
     annotations = metadata.get("annotations") or {}
     operations = [
         one
@@ -144,8 +154,12 @@ class Watch:
     def __init__(
         self, session: ReadingSession, state: State, say: Say, seen: Callable[[State, float], None] | None = None
     ) -> None:
-        self._session, self._say, self._seen = session, say, seen
-        self._operation, self._message, self._read_at = state.operation, "", asyncio.get_running_loop().time()
+        self._session = session
+        self._say = say
+        self._seen = seen
+        self._operation = state.operation
+        self._message = ""
+        self._read_at = asyncio.get_running_loop().time()
         self.state = state
         requested = state.operation.spec.arguments if state.operation is not None else state.section
         self.secret_name = str((requested or {}).get("secretName", ""))
@@ -174,7 +188,8 @@ class Watch:
 
     async def until_begun(self) -> None:
         """Wait for the operation of a new section. Raises PgherdError if no operator creates it."""
-        loop, known = asyncio.get_running_loop(), {one.metadata.uid for one in self.state.finished}
+        loop = asyncio.get_running_loop()
+        known = {one.metadata.uid for one in self.state.finished}
         end = loop.time() + TAKEN_UP_WITHIN + len(self.state.resource["spec"].get("users") or ()) * PER_USER
         while self._operation is None:
             if loop.time() > end:

@@ -14,7 +14,7 @@ from pgjobs.transfer import TransferRequest
 
 
 def parsed(direction: str, section: Mapping[str, Any] | None) -> Transfer | None:
-    """Raises PgherdError if the section is invalid."""
+    """Return the model of the section. Raises PgherdError if the section is invalid."""
     try:
         return Transfer.model_validate(section) if section is not None else None
     except ValidationError as error:

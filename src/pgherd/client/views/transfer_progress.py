@@ -42,7 +42,8 @@ async def read_details(session: Session, state: State, selection: Selection) -> 
     arguments = ProgressRequest(
         **msgspec.structs.asdict(state.request), selection=selection, is_switched=state.is_switched
     )
-    pod, request = PODS.at(session.namespace, state.leader), Request.of(READ_TRANSFER, arguments)
+    pod = PODS.at(session.namespace, state.leader)
+    request = Request.of(READ_TRANSFER, arguments)
     try:
         progress = msgspec.convert(await submit(session.kube, pod, request, timeout=TIMEOUT, reads=True), Progress)
     except UnknownJob:

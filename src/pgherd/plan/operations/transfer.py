@@ -108,7 +108,8 @@ def current_request(
     operation: PostgresOperation, section: Transfer | None, annotations: Mapping[str, str]
 ) -> TransferRequest:
     """Return the request of an unfinished operation. ``section`` and ``annotations`` are those of the cluster."""
-    action, identifier = operation.spec.action, operation.spec.arguments["id"]
+    action = operation.spec.action
+    identifier = operation.spec.arguments["id"]
     request = request_of(action, identifier, None if operation.step(END) else section, operation.metadata.uid)
     if request.stage == Stage.END and annotations.get(ABANDONED.format(action.lower())) == identifier:
         return msgspec.structs.replace(request, abandons=True, token=_digest(request.token)[:16])
@@ -117,13 +118,15 @@ def current_request(
 
 def plan_transfers(cluster: Cluster) -> Iterator[Step | Blocked]:
     """Create the operation for a new section."""
-    resource, operations = cluster.observed.resource, cluster.observed.operations
+    resource = cluster.observed.resource
+    operations = cluster.observed.operations
     if resource is None:
         return
     is_busy = bool(unfinished(cluster.observed))
     open_actions = {one.spec.action for one in operations or () if not one.is_finished}
     for action in ACTIONS:
-        section, field = _section(cluster, action), f"spec.{action.lower()}"
+        section = _section(cluster, action)
+        field = f"spec.{action.lower()}"
         if _is_completed(cluster, action):
             yield from _after_completion(cluster, action, section)
         elif section is None or action in open_actions:
@@ -135,7 +138,9 @@ def plan_transfers(cluster: Cluster) -> Iterator[Step | Blocked]:
         elif is_busy:
             yield Blocked(field, "another import or export has not ended")
         else:
-            is_busy, taken, number = True, {operation.metadata.name for operation in operations}, 1
+            is_busy = True
+            taken = {operation.metadata.name for operation in operations}
+            number = 1
             while (name := f"{cluster.observed.key.name}-{action.lower()}-{number}") in taken:
                 number += 1
             metadata = resource.metadata
@@ -147,7 +152,8 @@ def plan_transfers(cluster: Cluster) -> Iterator[Step | Blocked]:
 
 
 def _after_completion(cluster: Cluster, action: str, section: Transfer | None) -> Iterator[Step | Blocked]:
-    direction, field = action.lower(), f"spec.{action.lower()}"
+    direction = action.lower()
+    field = f"spec.{action.lower()}"
     if section is None:
         notes: dict[str, str | None] = dict.fromkeys(name.format(direction) for name in (COMPLETED, MOVED))
         yield annotate(cluster, notes, f"{field} was removed")
@@ -158,7 +164,8 @@ def _after_completion(cluster: Cluster, action: str, section: Transfer | None) -
 
 def transfer(cluster: Cluster, operation: PostgresOperation) -> Progress:
     """Keep a worker running on the leader, and report its progress."""
-    action, resource = operation.spec.action, cluster.observed.resource
+    action = operation.spec.action
+    resource = cluster.observed.resource
     if not {"id", "secretName"} <= operation.spec.arguments.keys():
         return failed(f"the operator creates this operation. To fix: run pgherd {action.lower()}")
     progress = _progress(cluster, operation)
@@ -166,7 +173,8 @@ def transfer(cluster: Cluster, operation: PostgresOperation) -> Progress:
         return progress
     if _section(cluster, action) is None and not operation.step(END):
         progress = replace(progress, steps=(OperationStep(name=END), *progress.steps))
-    identifier, name = operation.spec.arguments["id"], BEGUN.format(action.lower())
+    identifier = operation.spec.arguments["id"]
+    name = BEGUN.format(action.lower())
     if identifier.startswith(transfer_id(resource.metadata.uid, action)) and (
         resource.metadata.annotations.get(name) != identifier
     ):
@@ -176,8 +184,10 @@ def transfer(cluster: Cluster, operation: PostgresOperation) -> Progress:
 
 
 def _progress(cluster: Cluster, operation: PostgresOperation) -> Progress:
-    action, arguments = operation.spec.action, operation.spec.arguments
-    section, has_begun = _own_section(cluster, operation), operation.status.phase == Phase.RUNNING
+    action = operation.spec.action
+    arguments = operation.spec.arguments
+    section = _own_section(cluster, operation)
+    has_begun = operation.status.phase == Phase.RUNNING
     if not has_begun and (section is None or _is_completed(cluster, action)):
         return failed("cancelled before it began")
     for other in cluster.observed.operations or ():
@@ -209,7 +219,8 @@ def _progress(cluster: Cluster, operation: PostgresOperation) -> Progress:
 
 def _message(report: Report, request: TransferRequest) -> str:
     """Add to the report what users of the manifest see nowhere else."""
-    direction, sentences = request.direction, [report.message]
+    direction = request.direction
+    sentences = [report.message]
     result = transfer_result(report)
     if moved := result.moved:
         for name in (entry.partition("=")[0] for entry in request.databases):
@@ -255,7 +266,8 @@ def before_deletion(observed: Observed) -> Iterator[Step]:
     """
     running = [instance for instance in (observed.leader, *observed.instances) if instance and instance.running]
     for operation in unfinished(observed):
-        action, arguments = operation.spec.action, operation.spec.arguments
+        action = operation.spec.action
+        arguments = operation.spec.arguments
         if operation.status.phase == Phase.RUNNING and not operation.metadata.deleting:
             yield AbandonTransfer(
                 reason="the cluster was deleted",
@@ -290,7 +302,8 @@ def _follow_writes(cluster: Cluster, operation: PostgresOperation, report: Repor
 
 
 def _ended(cluster: Cluster, operation: PostgresOperation, report: Report) -> Progress | None:
-    direction, section = operation.spec.action.lower(), _own_section(cluster, operation)
+    direction = operation.spec.action.lower()
+    section = _own_section(cluster, operation)
     notes: dict[str, str | None] = {}
     if report.phase is JobPhase.DONE:
         progress = succeeded(report.message)

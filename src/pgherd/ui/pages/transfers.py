@@ -16,7 +16,7 @@ from pgherd.ui import transfer_view as view
 from pgherd.ui.page_request import Page, PageRequest, address, go_to
 from pgherd.ui.transfer_runs import Run
 from pgjobs.differences import unaccepted
-from pgjobs.transfer_progress import MOST_OBJECTS, Selection
+from pgjobs.transfer_progress import MAX_OBJECTS, Selection
 
 TITLES = {
     "cancel": "Cancel the {direction}?",
@@ -106,7 +106,7 @@ async def accept(direction: str, request: PageRequest) -> Page:
         "accepted": accepted,
         "withdraws": withdraws,
         "is_open": chosen[0].needs_acceptance and state.section is not None and not state.is_switched,
-        "most_objects": MOST_OBJECTS,
+        "most_objects": MAX_OBJECTS,
         "command": f"pgherd {direction} {key.name} {flags} -n {key.namespace}",
         "offers": await request.offers(),
     }

@@ -45,7 +45,7 @@ class Decision(StrEnum):
 
 
 class DatabaseState(NamedTuple):
-    """What one database has stored. ``has_state`` is False before its copy begins, and after its cleanup."""
+    """The stored facts of one database. ``has_state`` is False before its copy begins, and after its cleanup."""
 
     has_state: bool = False
     decision: Decision = Decision.NONE
@@ -114,7 +114,7 @@ class Action(Enum):
 
 
 class Disposal(Enum):
-    """What the cleanup does with a database."""
+    """The fate of a database in the cleanup."""
 
     OPEN = auto()
     KEEP_CLOSED = auto()

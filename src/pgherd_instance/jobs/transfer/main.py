@@ -30,7 +30,7 @@ from pgjobs import Phase
 from pgjobs.transfer import ComparedTable, CompareResult, TransferRequest
 from pgjobs.transfer_progress import ProgressRequest
 
-LONGEST_MESSAGE = 1500
+MAX_MESSAGE = 1500
 
 
 def _query(ask: Callable[[Job], object]) -> Callable[[pgjobs.Request], object]:
@@ -116,13 +116,14 @@ def _transfer(job: Job, query: str = "", default_url: str = "") -> Transfer:
 
 
 def _work(job: Job) -> None:
-    transfer, directory = _transfer(job), job.directory
+    transfer = _transfer(job)
+    directory = job.directory
 
     def say(report: Report) -> None:
         result = msgspec.structs.replace(
             store.reported(transfer), moved=report.moved, stopped_for=report.stopped_for, no_way_back=report.no_way_back
         )
-        job.say(report.phase, report.message[:LONGEST_MESSAGE], result)
+        job.say(report.phase, report.message[:MAX_MESSAGE], result)
 
     def prepare() -> None:
         post_init.run(os.environ.get("HUMAN_ROLE") or "zalandos", make_conninfo("", **connection.local()))
@@ -141,7 +142,10 @@ def _work(job: Job) -> None:
 
 
 def _is_primary(local: Server) -> bool:
-    """False also while the server is down. The operator starts a worker wherever the next primary is."""
+    """True if this pod runs the primary.
+
+    False also while the server is down. The operator starts a worker wherever the next primary is.
+    """
     try:
         return local.rows("SELECT pg_is_in_recovery()") == [(False,)]
     except psycopg.Error:

@@ -1,4 +1,4 @@
-"""What a transfer demands of its servers: connections and time. :mod:`check` reports it."""
+"""Checks that the servers have enough connections, and estimates the duration of a transfer."""
 
 from __future__ import annotations
 
@@ -16,8 +16,10 @@ SESSIONS = 7
 """Of the ten connections that a transfer may hold in a server, the most that are no WAL senders."""
 SPEED = 30 * 2**20
 """Assumed bytes per second, including indexes."""
-FOR_RELATION, FOR_DATABASE = 0.01, 2.0
-"""Assumed seconds for each table, index, view or sequence, and for each database, apart from the rows."""
+FOR_RELATION = 0.01
+"""Assumed seconds for each table, index, view or sequence, apart from the rows."""
+FOR_DATABASE = 2.0
+"""Assumed seconds for each database."""
 TURN = 0.5
 """Assumed seconds of the pause for each database that must wait for its turn."""
 LAUNCHES_AT_ONCE_SINCE = 16
@@ -39,7 +41,8 @@ def of_connections(server: Server, service: Service, settings: Mapping[str, str]
     """
     ((used, own, role_limit, is_superuser),) = server.rows(IN_USE, PREFIX)
     reserved = sum(int(settings.get(name, 0)) for name in ("superuser_reserved_connections", "reserved_connections"))
-    limit, found = int(settings["max_connections"]), []
+    limit = int(settings["max_connections"])
+    found = []
     if (free := limit - reserved - used) < SESSIONS:
         problem = f"{server} has {max(free, 0)} of {limit} connections free, and the transfer needs up to {SESSIONS}"
         raising = service.parameter.format(name="max_connections", value=limit + SESSIONS - free)
@@ -53,7 +56,10 @@ def of_connections(server: Server, service: Service, settings: Mapping[str, str]
 
 
 def of_standbys(server: Server, settings: Mapping[str, str]) -> Iterator[str]:
-    """PostgreSQL matches a subscriber by its name, as it does a standby."""
+    """Warn if commits could wait for the transfer.
+
+    PostgreSQL matches a subscriber by its name, as it does a standby.
+    """
     if "*" in settings.get("synchronous_standby_names", "") and not server.is_local:
         yield (
             f"synchronous_standby_names of {server} contains *, so commits can wait for this transfer instead of a "
@@ -63,14 +69,15 @@ def of_standbys(server: Server, settings: Mapping[str, str]) -> Iterator[str]:
 
 def of_turns(databases: int, subscriber: Mapping[str, str]) -> Iterator[str]:
     """Yield what turns add to the pause. ``subscriber`` are the settings of the server that subscribes."""
-    if (waiting := databases - subscription_limit.SEATS) <= 0:
+    if (waiting := databases - subscription_limit.MAX_ENABLED) <= 0:
         return
     is_slow = int(subscriber["server_version_num"]) // 10000 < LAUNCHES_AT_ONCE_SINCE
     each = max(TURN, int(subscriber["wal_retrieve_retry_interval"]) / 1000 if is_slow else 0)
     fix = "lower wal_retrieve_retry_interval at the target, or " if each > TURN else ""
     yield (
-        f"{databases} databases take turns in {subscription_limit.SEATS} replication connections, which adds about "
-        f"{duration(waiting * each)} to the pause of writes; for a shorter one, {fix}move fewer databases at a time"
+        f"{databases} databases take turns in {subscription_limit.MAX_ENABLED} replication connections, "
+        f"which adds about {duration(waiting * each)} to the pause of writes; "
+        f"for a shorter one, {fix}move fewer databases at a time"
     )
 
 
@@ -78,7 +85,8 @@ def estimate(request: TransferRequest, databases: Sequence[Database]) -> str:
     size = count = relations = 0
     for database in databases:
         sizes = tables.sizes(database)
-        size, count = size + sum(sizes.values()), count + len(sizes)
+        size += sum(sizes.values())
+        count += len(sizes)
         relations += database.value(RELATIONS, tables.ignored(database))
     limited = 2 * size / request.max_rate if request.max_rate and request.replicates else 0
     seconds = size / SPEED + relations * FOR_RELATION + len(databases) * FOR_DATABASE + limited

@@ -24,7 +24,10 @@ FROM pg_namespace n WHERE strpos(n.nspname, %s) = 1 AND n.nspname <> %s ORDER BY
 
 
 def obstacles_at_source(source: Database) -> Iterator[Obstacle]:
-    """A database that another transfer has closed has a newer copy elsewhere, or is an unfinished copy itself."""
+    """Refuse a source that is closed.
+
+    A database that another transfer has closed has a newer copy elsewhere, or is an unfinished copy itself.
+    """
     for schema, is_closed in source.run(OTHERS, PREFIX, source.server.name).fetchall():
         if is_closed:
             reopen = sql.SQL("SET {0} = off; ALTER DATABASE {1} RESET {0}; DROP SCHEMA {2} CASCADE").format(
@@ -38,7 +41,10 @@ def obstacles_at_source(source: Database) -> Iterator[Obstacle]:
 
 
 def findings_at_target(source: Database, target: Database) -> Iterator[Obstacle | str]:
-    """A cancellation drops the target, so it must not be another transfer's, even if that has no table yet."""
+    """Check a target that exists already.
+
+    A cancellation drops the target, so it must not be another transfer's, even if that has no table yet.
+    """
     if not target.exists() or target.has_state():
         return
     if target.run(OTHERS, PREFIX, target.server.name).fetchone():

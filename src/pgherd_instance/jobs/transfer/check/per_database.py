@@ -65,7 +65,10 @@ def find(request: TransferRequest, link: Link) -> Iterator[Finding]:
 
 
 def of_exclusions(request: TransferRequest, sources: Sequence[Database]) -> Iterator[Finding]:
-    """A name that matches nothing is probably misspelled. Once the copy has begun, the object may have been dropped."""
+    """Report the exclusions that match no object.
+
+    A name that matches nothing is probably misspelled. Once the copy has begun, the object may have been dropped.
+    """
     unknown = {f"schema {name}" for name in request.exclude_schemas}
     unknown |= {f"table {name}" for name in request.exclude_tables}
     for source in sources:
@@ -78,7 +81,8 @@ def of_exclusions(request: TransferRequest, sources: Sequence[Database]) -> Iter
 
 def of_source(request: TransferRequest, source: Database) -> Iterator[Finding]:
     """Yield the findings that do not depend on the target."""
-    found, sizes = tables.read(source), tables.sizes(source)
+    found = tables.read(source)
+    sizes = tables.sizes(source)
     counts = f"{len(sizes)} tables, {len(tables.sequences(source))} sequences, {readable(sum(sizes.values()))}"
     yield f"database {source.name}: {counts}"
     yield from other_transfers.obstacles_at_source(source)
@@ -120,7 +124,10 @@ def _of_rights(source: Database, found: Sequence[Table]) -> Iterator[Finding]:
 
 
 def _of_reserved(user: str, reserved: Sequence[Table], found: Sequence[Table]) -> Iterator[Finding]:
-    """The writes to such a table cannot be stopped, and no user can get its owner's rights."""
+    """Refuse the tables that belong to the service.
+
+    The writes to such a table cannot be stopped, and no user can get its owner's rights.
+    """
     mixed = {table.parts[0] for table in set(found) - set(reserved)} | {"public"}
     for table in reserved:
         schema = table.parts[0]
@@ -138,7 +145,8 @@ def _of_service(source: Database) -> Iterator[Finding]:
 
 
 def _of_target(link: Link) -> Iterator[Finding]:
-    source, target = link.source, link.target
+    source = link.source
+    target = link.target
     encoding = source.value(LOCALE, source.name)
     if target.exists() and not target.has_state():
         helpers = [oid for cause in left_out.causes(target) for _, oid in cause.objects]
@@ -170,7 +178,10 @@ def _of_subscribers(request: TransferRequest, link: Link) -> Iterator[Finding]:
 
 
 def _of_hashed(source: Database, found: Sequence[Table]) -> Iterator[Finding]:
-    """The hash of an enum's value depends on its OID, which differs at the target."""
+    """Refuse the tables that are partitioned by the hash of an enum.
+
+    The hash of an enum's value depends on its OID, which differs at the target.
+    """
     hashed = {oid for (oid,) in source.run(HASHED_BY_ENUM).fetchall()}
     for table in (one for one in found if one.oid in hashed):
         problem = f"{table.name} is partitioned by the hash of an enum, so the target has other partitions for its rows"
@@ -179,14 +190,17 @@ def _of_hashed(source: Database, found: Sequence[Table]) -> Iterator[Finding]:
 
 
 def _of_extensions(link: Link) -> Iterator[Finding]:
-    source, server = link.source, link.target.server
+    source = link.source
+    server = link.target.server
     staying = left_out.causes(source)
     for name, oid in left_out.extensions(source).items():
         if name in limits.UNSUPPORTED_EXTENSIONS:
             continue
         drop = in_database(source.name, sql.SQL("DROP EXTENSION {}").format(sql.Identifier(name)).as_string())
         if causes := [cause for cause in staying if (left_out.EXTENSION, oid) in cause.objects]:
-            needing = {oid for cause in causes if cause.why is left_out.Why.UNAVAILABLE for oid in cause.needed_by}
+            needing = {
+                oid for cause in causes if cause.reason is left_out.Reason.UNAVAILABLE for oid in cause.needed_by
+            }
             if names := sorted(".".join(one.parts) for one in tables.read(source) if one.oid in needing):
                 problem = f"{server} lacks the extension {name}, which the table {names[0]} needs"
                 yield Obstacle(problem, f"install it there, or pass --exclude-table {names[0]}")
@@ -226,8 +240,8 @@ def _of_unreplicated(source: Database, found: Sequence[Table], sizes: dict[str, 
         size = sizes.get(table.name, 0)
         problem = f"the table {table.name} ({readable(size)}) is copied during the switch, because {table.unreplicated}"
         fix = f"{in_database(source.name, table.fix)}; or {DUMP}" if table.fix else DUMP
-        yield Obstacle(f"{problem}, and that takes too long", fix) if size > direct.SMALL else problem
+        yield Obstacle(f"{problem}, and that takes too long", fix) if size > direct.MAX_BYTES_IN_PAUSE else problem
     if count := limits.count_large_objects(source.session):
         size = source.value("SELECT pg_table_size('pg_largeobject')")
         problem = f"{count} large objects ({readable(size)}) are copied during the switch"
-        yield Obstacle(f"{problem}, and that takes too long", DUMP) if size > direct.SMALL else problem
+        yield Obstacle(f"{problem}, and that takes too long", DUMP) if size > direct.MAX_BYTES_IN_PAUSE else problem

@@ -58,8 +58,8 @@ def result_of(findings: Iterable[Finding]) -> CheckResult:
 
 
 @dataclass(frozen=True)
-class Facts:
-    """What one server tells about itself and about the user."""
+class ServerFacts:
+    """The settings of one server, and the rights of the transfer's user there."""
 
     server: Server
     service: services.Service
@@ -71,7 +71,7 @@ class Facts:
     groups: frozenset[str]
 
     @classmethod
-    def of(cls, server: Server) -> Facts:
+    def of(cls, server: Server) -> ServerFacts:
         ((user, is_superuser, replicates, databases, creates_roles, groups),) = server.rows(RIGHTS)
         may_replicate = is_superuser or replicates or "rds_replication" in groups
         creates = is_superuser or (databases and creates_roles)
@@ -107,7 +107,9 @@ def run(transfer: Transfer, *, foresees: bool = True) -> CheckResult:
 
 
 def _of_servers(transfer: Transfer, found: list[Finding], *, foresees: bool) -> CheckResult:
-    request, source, target = transfer.request, Facts.of(transfer.source), Facts.of(transfer.target)
+    request = transfer.request
+    source = ServerFacts.of(transfer.source)
+    target = ServerFacts.of(transfer.target)
     if target.major < source.major:
         problem = f"{target.server} runs PostgreSQL {target.major}, which is older than the source's {source.major}"
         found.append(Obstacle(problem, f"use a target with version {source.major} or newer"))
@@ -135,7 +137,8 @@ def _of_servers(transfer: Transfer, found: list[Finding], *, foresees: bool) -> 
 def of_remote(request: TransferRequest, remote: Server) -> Iterator[Finding]:
     """Yield the obstacles that make further checks pointless. Raises psycopg.OperationalError if it is unreachable."""
     with remote.connect() as session:
-        asks_password, major = session.pgconn.used_password, session.info.server_version // 10000
+        asks_password = session.pgconn.used_password
+        major = session.info.server_version // 10000
         is_replica = session.execute("SELECT pg_is_in_recovery()").fetchall() == [(True,)]
     if major < OLDEST:
         yield Obstacle(f"{remote} runs PostgreSQL {major}", f"upgrade it to {OLDEST} first")
@@ -159,13 +162,13 @@ def of_names(source: Server, names: Sequence[tuple[str, str]]) -> Iterator[Findi
 
 
 def _of_repetitions(names: Iterable[tuple[str, str]]) -> Iterator[Finding]:
-    """Two databases with one target would replace each other's rows."""
+    """Refuse a name that is used twice. Two databases with one target would replace each other's rows."""
     for side in zip(*dict.fromkeys(names), strict=True):
         for name in sorted({name for name in side if side.count(name) > 1}):
             yield Obstacle(f"the database {name} is named twice", "give each source its own target in --database")
 
 
-def of_source(request: TransferRequest, source: Facts, databases: Sequence[Database]) -> Iterator[Finding]:
+def of_source(request: TransferRequest, source: ServerFacts, databases: Sequence[Database]) -> Iterator[Finding]:
     """Yield the findings about the source as a whole."""
     names = [database.name for database in databases]
     if request.replicates:
@@ -195,13 +198,16 @@ def staying(source: Server, moved: Collection[str]) -> list[str]:
 
 
 def _postgres_has_tables(source: Server) -> bool:
-    """In this cluster, that database has only the tables of the log."""
+    """True if the database ``postgres`` has tables of the user.
+
+    In this cluster, that database has only the tables of the log.
+    """
     with contextlib.suppress(psycopg.Error), contextlib.closing(Database(source, "postgres")) as database:
         return not source.is_local and any(not table.of_extension for table in tables.read(database))
     return False
 
 
-def _of_links(transfer: Transfer, source: Facts, target: Facts, links: Sequence[Link]) -> CheckResult:
+def _of_links(transfer: Transfer, source: ServerFacts, target: ServerFacts, links: Sequence[Link]) -> CheckResult:
     request = transfer.request
     found: list[Finding] = [f"from {source} to {target.major} of {target.server}"]
     found += _of_writer(target, creates=True)
@@ -222,7 +228,7 @@ def _of_links(transfer: Transfer, source: Facts, target: Facts, links: Sequence[
     return replace(result_of(found), logins=hidden)
 
 
-def _of_old_versions(request: TransferRequest, source: Facts, target: Facts) -> Iterator[Finding]:
+def _of_old_versions(request: TransferRequest, source: ServerFacts, target: ServerFacts) -> Iterator[Finding]:
     if request.max_rate and target.major < rate.SINCE:
         yield Obstacle(
             f"PostgreSQL {target.major} cannot limit the rate of a copy",
@@ -233,15 +239,18 @@ def _of_old_versions(request: TransferRequest, source: Facts, target: Facts) -> 
         yield Obstacle(problem, f"upgrade this cluster first, or {DUMP}")
 
 
-def _of_programs(target: Facts) -> Iterator[Finding]:
-    """The way back ends if the target's definitions change, so they must be readable."""
+def _of_programs(target: ServerFacts) -> Iterator[Finding]:
+    """Require a pg_dump for the target's version.
+
+    The way back ends if the target's definitions change, so they must be readable.
+    """
     if not definitions.programs_for(target.server.programs, target.major):
         problem = f"this cluster's image has no pg_dump that reads PostgreSQL {target.major}"
         yield Obstacle(problem, f"use an image with PostgreSQL {target.major}")
 
 
-def _of_volume(target: Facts, links: Sequence[Link]) -> Iterator[Finding]:
-    """This is only a note, because the source may be bloated and the volume may grow."""
+def _of_volume(target: ServerFacts, links: Sequence[Link]) -> Iterator[Finding]:
+    """Warn if the copy may not fit. This is only a note, because the source may be bloated and the volume may grow."""
     if target.server.is_local:
         waiting = (link.source for link in links if not link.target.has_state())
         size = sum(source.value("SELECT pg_database_size(current_database())") for source in waiting)
@@ -249,8 +258,9 @@ def _of_volume(target: Facts, links: Sequence[Link]) -> Iterator[Finding]:
             yield f"the copy needs about {readable(size)}, and only {readable(free)} are free: raise spec.volume.size"
 
 
-def _of_publisher(facts: Facts, databases: int) -> Iterator[Finding]:
-    server, level = facts.server, facts.settings["wal_level"]
+def _of_publisher(facts: ServerFacts, databases: int) -> Iterator[Finding]:
+    server = facts.server
+    level = facts.settings["wal_level"]
     if level != "logical":
         otherwise = "" if server.is_local or DUMP in facts.service.logical else f"; or {DUMP}"
         yield Obstacle(f"wal_level of {server} is {level}", facts.service.logical + otherwise)
@@ -258,12 +268,13 @@ def _of_publisher(facts: Facts, databases: int) -> Iterator[Finding]:
         yield Obstacle(
             f"{facts.user} may not replicate from {server}", facts.service.replication.format(role=facts.role)
         )
-    ours, running = databases + COPY_WORKERS, min(databases, subscription_limit.SEATS) + COPY_WORKERS
+    ours = databases + COPY_WORKERS
+    running = min(databases, subscription_limit.MAX_ENABLED) + COPY_WORKERS
     yield from facts.at_least("max_replication_slots", ours + len(server.rows(OTHER_SLOTS, server.name)))
     yield from facts.at_least("max_wal_senders", running + server.rows(OTHER_SENDERS, server.name)[0][0])
 
 
-def _of_subscriber(request: TransferRequest, facts: Facts, databases: int) -> Iterator[Finding]:
+def _of_subscriber(request: TransferRequest, facts: ServerFacts, databases: int) -> Iterator[Finding]:
     allowed = {facts.service.admin, "pg_create_subscription"}
     if not facts.is_superuser and allowed.isdisjoint(facts.groups):
         group = facts.service.admin or "pg_create_subscription"
@@ -271,7 +282,7 @@ def _of_subscriber(request: TransferRequest, facts: Facts, databases: int) -> It
         yield Obstacle(f"{facts.user} may not create subscriptions in {facts.server}", fix)
     if not facts.server.is_local and not request.address:
         yield Obstacle(f"{facts.server} must connect to this cluster", "pass --address HOST:PORT")
-    running = min(databases, subscription_limit.SEATS) + COPY_WORKERS
+    running = min(databases, subscription_limit.MAX_ENABLED) + COPY_WORKERS
     yield from facts.at_least("max_logical_replication_workers", running)
     # The launcher and extensions take some of the workers.
     yield from facts.at_least("max_worker_processes", running + 2)
@@ -279,7 +290,7 @@ def _of_subscriber(request: TransferRequest, facts: Facts, databases: int) -> It
     yield from facts.at_least(origins, databases + COPY_WORKERS)
 
 
-def _of_writer(facts: Facts, *, creates: bool) -> Iterator[Finding]:
+def _of_writer(facts: ServerFacts, *, creates: bool) -> Iterator[Finding]:
     if creates and not facts.creates:
         problem = f"{facts.user} may not create databases and roles in {facts.server}"
         yield Obstacle(problem, f"ALTER ROLE {facts.role} CREATEDB CREATEROLE")
@@ -292,7 +303,10 @@ def _of_writer(facts: Facts, *, creates: bool) -> Iterator[Finding]:
 
 
 def _of_way_back(request: TransferRequest, found: Iterable[Finding]) -> Iterator[Finding]:
-    """Without ``way_back``, the obstacles are notes, because their fixes can need a restart before the switch."""
+    """Report what prevents the way back.
+
+    Without ``way_back``, the obstacles are notes, because their fixes can need a restart before the switch.
+    """
     if not request.replicates:
         yield Obstacle("the dump method has no way back", "pass --no-way-back")
         return
@@ -303,8 +317,8 @@ def _of_way_back(request: TransferRequest, found: Iterable[Finding]) -> Iterator
             yield f"if you want a way back (--way-back): {one}"
 
 
-def _of_sessions(facts: Facts) -> Iterator[Finding]:
-    """Replication connections get the settings of the user."""
+def _of_sessions(facts: ServerFacts) -> Iterator[Finding]:
+    """Report the settings that endanger the replication. Replication connections get the settings of the user."""
     if facts.server.is_local:
         return
     query = (

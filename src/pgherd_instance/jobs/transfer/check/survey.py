@@ -10,7 +10,7 @@ import msgspec
 import psycopg
 
 from pgherd_instance.jobs.transfer.check import per_database, preflight
-from pgherd_instance.jobs.transfer.check.preflight import Facts, result_of
+from pgherd_instance.jobs.transfer.check.preflight import ServerFacts, result_of
 from pgherd_instance.jobs.transfer.differences import forecast
 from pgherd_instance.jobs.transfer.rows import subscription_limit
 from pgherd_instance.jobs.transfer.servers.sides import Database, Selection, Server, first_line, requested
@@ -24,7 +24,10 @@ UNTRIED = "the definitions could not be tried, because the cluster does not exis
 
 @dataclass(frozen=True)
 class Survey:
-    """``sizes`` are the bytes of all databases. ``no_standby`` is the reason against physical replication, if any."""
+    """The findings and measurements of a source.
+
+    ``sizes`` are the bytes of all databases. ``no_standby`` is the reason against physical replication, if any.
+    """
 
     findings: CheckResult
     major: int = 0
@@ -35,23 +38,23 @@ class Survey:
     @property
     def takes_turns(self) -> bool:
         """True if there are more databases than subscriptions may run at a time."""
-        return len(self.findings.databases) > subscription_limit.SEATS
+        return len(self.findings.databases) > subscription_limit.MAX_ENABLED
 
 
 def run(request: TransferRequest) -> Survey:
-    """Raises InstanceError if the source cannot be read."""
+    """Check and measure the source. Raises InstanceError if the source cannot be read."""
     source = replace(Server.of_url(request, Path(), f"{request.name}_check"), selection=Selection.of(request))
     try:
         if found := list(preflight.of_remote(request, source)):
             return Survey(result_of(found))
-        facts = Facts.of(source)
+        facts = ServerFacts.of(source)
         findings = _findings(request, facts)
         return Survey(findings, facts.major, dict(source.rows(SIZES)), facts.settings, _no_standby(facts))
     except psycopg.Error as error:
         raise InstanceError(f"cannot read {source}: {first_line(error)}") from None
 
 
-def _findings(request: TransferRequest, source: Facts) -> CheckResult:
+def _findings(request: TransferRequest, source: ServerFacts) -> CheckResult:
     names = requested(request, source.server)
     if found := list(preflight.of_names(source.server, names)):
         return result_of(found)
@@ -65,7 +68,7 @@ def _findings(request: TransferRequest, source: Facts) -> CheckResult:
     return msgspec.structs.replace(result_of(found), databases=dict(names), differences=differences, staying=staying)
 
 
-def _no_standby(source: Facts) -> str:
+def _no_standby(source: ServerFacts) -> str:
     if source.service.title:
         return f"{source.service.title} offers no physical replication"
     if not source.is_superuser or source.user != "postgres":

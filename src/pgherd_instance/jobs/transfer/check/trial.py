@@ -5,7 +5,6 @@ A check creates no role, because roles belong to the whole server. So owners and
 
 from __future__ import annotations
 
-import itertools
 import time
 from collections.abc import Iterator, Sequence
 
@@ -24,7 +23,7 @@ from pgherd_instance.postgres.obstacles import Obstacle
 from pgherd_instance.system.errors import InstanceError
 from pgjobs.transfer import TransferRequest
 
-WITHIN = 120.0
+TIME_LIMIT = 120.0
 """Seconds for all databases. The user waits for the answer."""
 LATER = "the worker tries them before it copies rows"
 UNTRIED = "the definitions are tried in a scratch database once these obstacles are fixed"
@@ -32,7 +31,8 @@ UNTRIED = "the definitions are tried in a scratch database once these obstacles 
 
 def findings(request: TransferRequest, links: Sequence[Link]) -> Iterator[Finding]:
     """Try the databases whose copy has not begun."""
-    deadline, untried = time.monotonic() + WITHIN, []
+    deadline = time.monotonic() + TIME_LIMIT
+    untried = []
     scratch.drop_abandoned(links[0].target.server)
     for link in (link for link in links if not link.target.has_state()):
         if time.monotonic() < deadline:
@@ -74,9 +74,14 @@ def _tried(link: Link, entries: Sequence[Entry], deadline: float) -> tuple[list[
     waiting = iter(sorted(entries, key=lambda entry: not entry.early))
     with scratch.database(link.target.server, lambda new: create_database(Link(link.source, new))) as database:
         database.create_state()
-        in_time = itertools.takewhile(lambda _: time.monotonic() < deadline, itertools.count())
-        refused = restore.attempt(Link(link.source, database), (one for _, one in zip(in_time, waiting, strict=False)))
+        refused = restore.attempt(Link(link.source, database), _until(deadline, waiting))
     return refused, len(list(waiting))
+
+
+def _until(deadline: float, entries: Iterator[Entry]) -> Iterator[Entry]:
+    """Yield entries until the deadline. The others stay in the iterator."""
+    while time.monotonic() < deadline and (entry := next(entries, None)):
+        yield entry
 
 
 def _undecided(link: Link, entries: Sequence[Entry], refused: Sequence[Refusal]) -> set[str]:

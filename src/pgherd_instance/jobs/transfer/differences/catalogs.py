@@ -103,7 +103,7 @@ class Row(NamedTuple):
 
     @property
     def key(self) -> tuple[int, str]:
-        """The same on both servers."""
+        """The identity of the object, which is the same on both servers."""
         return self.address >> 32, unquoted(self.identity)
 
     @property
@@ -170,7 +170,7 @@ class Reader:
             self.skipped.setdefault(address >> 32, []).append(address)
 
     def digests(self, catalog: Catalog, oldest: int) -> set[int]:
-        """Raises psycopg.Error if the catalog cannot be read."""
+        """Return one number for each row of the user's objects. Raises psycopg.Error if the catalog cannot be read."""
         with self.database.session.transaction():
             return self._numbers(f"SELECT digest FROM ({self._of_user(catalog, oldest)}) r")  # noqa: S608
 
@@ -184,7 +184,8 @@ class Reader:
 
     def changed_privileges(self, catalog: Catalog, members: Iterable[int]) -> list[Row]:
         """Return the objects of PostgreSQL and of extensions whose privileges have changed since their creation."""
-        parts, acl = _address(catalog), catalog.privileges
+        parts = _address(catalog)
+        acl = catalog.privileges
         fields = {"now": catalog.or_default(acl), "initially": catalog.or_default("i.initprivs")}
         fields["owner"] = f"pg_get_userbyid({catalog.owner})" if catalog.owner else "''"
         condition = CHANGED_PRIVILEGES.format(acl=acl, members=_array(members), provided=self.provided, **parts)
@@ -197,7 +198,8 @@ class Reader:
         ]
 
     def _of_user(self, catalog: Catalog, oldest: int) -> str:
-        parts, present = _address(catalog), self.types[catalog.name]
+        parts = _address(catalog)
+        present = self.types[catalog.name]
         if "::regclass" in parts["catalog"]:
             skipped = self.skipped.get(self._numbers(f"SELECT {parts['catalog']}::bigint").pop(), [])
         else:
@@ -220,7 +222,8 @@ def _query(catalog: Catalog, fields: Iterable[str], condition: str, join: str = 
 
 def common(source: Reader, target: Reader) -> list[Catalog]:
     """Return the catalogs that either side has, each with the columns that all sides with that catalog have."""
-    references, catalogs = source.references() | target.references(), []
+    references = source.references() | target.references()
+    catalogs = []
     for name in sorted((source.types.keys() | target.types.keys()) - columns.ELSEWHERE - columns.DERIVED):
         sides = [side.types[name] for side in (source, target) if name in side.types]
         types = {column: kind for column, kind in sides[0].items() if column in sides[-1] or column in columns.REMOVED}

@@ -73,7 +73,10 @@ ROLE = "CASE WHEN {oid} = 0 THEN 'PUBLIC' ELSE pg_get_userbyid({oid}) END"
 
 @dataclass(frozen=True)
 class Catalog:
-    """``types`` are those of the columns that are compared. ``references`` are the catalogs that columns refer to."""
+    """A system catalog, as both servers have it.
+
+    ``types`` are those of the columns that are compared. ``references`` are the catalogs that columns refer to.
+    """
 
     name: str
     has_oid: bool
@@ -88,7 +91,7 @@ class Catalog:
 
     @property
     def has_objects(self) -> bool:
-        """False if the rows describe the objects of another catalog."""
+        """True if each row is an object, and not a part of an object in another catalog."""
         return (self.has_oid and self.name not in PARTS) or self.name == "pg_attribute"
 
     @property

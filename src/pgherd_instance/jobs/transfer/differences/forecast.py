@@ -29,11 +29,16 @@ def of_transfer(transfer: Transfer, links: Sequence[Link]) -> list[Difference]:
 
 
 def _before_copy(transfer: Transfer, links: Sequence[Link]) -> Iterator[Difference]:
-    request, names, first = transfer.request, [link.source.name for link in links], Settings.of(links[0])
+    request = transfer.request
+    names = [link.source.name for link in links]
+    first = Settings.of(links[0])
     yield from server_settings.of_server(first)
     copied = None
     try:
-        with Database(transfer.target, "").again() as target, target.session.transaction(force_rollback=True):
+        with (
+            Database(transfer.target, "").with_new_session() as target,
+            target.session.transaction(force_rollback=True),
+        ):
             outcome = roles.copy_roles(Link(links[0].source, target), request, names, passwords=False)
         copied = Roles.of(request, links[0].source, outcome, names)
         yield from copied.differences(first.meaningful)

@@ -1,7 +1,7 @@
 """The differences that the transfer has caused knowingly, each with its reason.
 
-These are the objects that stay behind (:mod:`servers.left_out`), those that the target has refused (:mod:`schema.refusals`), and those
-that were changed so that the rows arrive (:mod:`schema.remedies`).
+These are the objects that stay behind (:mod:`servers.left_out`), those that the target has refused
+(:mod:`schema.refusals`), and those that were changed so that the rows arrive (:mod:`schema.remedies`).
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterator, Sequence
 from pgherd_instance.jobs.transfer.schema import refusals, views
 from pgherd_instance.jobs.transfer.schema.definitions import Entry
 from pgherd_instance.jobs.transfer.servers import left_out
-from pgherd_instance.jobs.transfer.servers.left_out import Address, Cause, Why
+from pgherd_instance.jobs.transfer.servers.left_out import Address, Cause, Reason
 from pgherd_instance.jobs.transfer.servers.sides import Database, Link
 from pgjobs.differences import Difference
 
@@ -49,7 +49,7 @@ GONE = "It does not exist after the switch"
 
 
 def differences(link: Link) -> list[Difference]:
-    """The target must have a state."""
+    """List what was left out, refused or changed. The target must have a state."""
     name = link.source.name
     refused = refusals.differences(name, refusals.read(link.target))
     return [*staying_behind(link.source), *refused, *_adapted(link), *views.recomputed(link.source)]
@@ -60,13 +60,13 @@ def staying_behind(source: Database) -> Iterator[Difference]:
     causes = left_out.causes(source)
     excluded = set(left_out.schemas(source))
     inside = set().union(*(cause.parts for cause in causes))
-    for cause in (cause for cause in causes if cause.why is not Why.HELPER):
+    for cause in (cause for cause in causes if cause.reason is not Reason.HELPER):
         others = _identified(source, cause.objects - inside)
         names = [
             f"{kind} {name}" for _, _, kind, name, schema, is_part in others if not is_part and schema not in excluded
         ]
         yield from _of_cause(source, cause, [name for name in names if not name.startswith("publication")])
-    if helpers := [cause.name for cause in causes if cause.why is Why.HELPER]:
+    if helpers := [cause.name for cause in causes if cause.reason is Reason.HELPER]:
         consequence = "The target lacks these helpers" if source.server.is_local else "This cluster has its own"
         yield Difference.of(
             source.name, helpers, "a helper of pgherd or Spilo", consequence, "", needs_acceptance=False
@@ -78,7 +78,8 @@ def objects(link: Link, pending: Sequence[Entry] = ()) -> set[Identity]:
 
     ``pending`` are the entries that the target lacks, because it has refused them or gets them in the switch.
     """
-    source, found = link.source, set[Identity]()
+    source = link.source
+    found = set[Identity]()
     later = {entry.address for entry in pending if entry.address[0]}
     later |= _relations(source, [entry for entry in pending if entry.kind in OF_TABLE])
     for side, more in ((source, _with_parts(source, later)), (link.target, set())):
@@ -96,7 +97,10 @@ def pinned(link: Link) -> dict[str, str]:
 
 
 def _weakened(link: Link) -> set[Identity]:
-    """A constraint of a partitioned table has the same name in each partition."""
+    """Return the constraints that are NOT VALID only at the target.
+
+    A constraint of a partitioned table has the same name in each partition.
+    """
     if not (recorded := {name.rpartition(" on ")[0] for name in link.target.state.weakened_constraints.all()}):
         return set()
     found = {*link.target.run(UNVALIDATED).fetchall()} - {*link.source.run(UNVALIDATED).fetchall()}
@@ -118,13 +122,16 @@ def _adapted(link: Link) -> Iterator[Difference]:
 
 
 def _of_cause(source: Database, cause: Cause, dependents: Sequence[str]) -> Iterator[Difference]:
-    selection, (kind, _, name) = source.server.selection, cause.name.partition(" ")
-    if cause.why is Why.UNAVAILABLE:
-        what, fix = "left out, because the target lacks this extension", "install it at the target"
+    selection = source.server.selection
+    (kind, _, name) = cause.name.partition(" ")
+    if cause.reason is Reason.UNAVAILABLE:
+        what = "left out, because the target lacks this extension"
+        fix = "install it at the target"
         consequence = "Its objects and its data do not move, and queries that use them fail"
         yield Difference.of(source.name, [cause.name], what, consequence, fix, needs_acceptance=True)
     elif name in (*selection.schemas, *selection.tables):
-        what, fix = f"left out by --exclude-{kind}", f"stop excluding {name}"
+        what = f"left out by --exclude-{kind}"
+        fix = f"stop excluding {name}"
         yield Difference.of(
             source.name, [cause.name], what, f"{GONE}, and keeps its rows at the source", fix, needs_acceptance=False
         )
@@ -147,7 +154,7 @@ def _with_parts(source: Database, addresses: Collection[Address]) -> set[Address
 
 
 def _relations(source: Database, entries: Sequence[Entry]) -> set[Address]:
-    """The name of a rule starts with that of its table."""
+    """Return the relations that these entries change. The name of a rule starts with that of its table."""
     names = [(entry.schema, entry.name.partition(" ")[0] if entry.kind == "RULE" else entry.name) for entry in entries]
     query = """SELECT c.tableoid, c.oid FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
     WHERE (n.nspname::text, c.relname::text) IN (SELECT * FROM unnest(%s::text[], %s::text[]))"""

@@ -37,7 +37,7 @@ Names = Collection[tuple[str, str]]
 """The types and identities of objects."""
 
 
-class Found(NamedTuple):
+class ObjectVerdict(NamedTuple):
     """A verdict on the object at ``address``, or on a column of it. ``is_whole`` if the other side lacks the object."""
 
     address: int
@@ -48,18 +48,21 @@ class Found(NamedTuple):
 
 @dataclass
 class Side:
-    """What was found at one side."""
+    """The verdicts on the objects of one side."""
 
     label: str
     reader: Reader
-    found: list[Found] = field(default_factory=list)
+    found: list[ObjectVerdict] = field(default_factory=list)
     unread: list[Finding] = field(default_factory=list)
 
     def add(self, row: Row, verdict: Verdict, *, is_whole: bool = False) -> None:
-        self.found.append(Found(row.address, row.name, verdict, is_whole and not row.is_column))
+        self.found.append(ObjectVerdict(row.address, row.name, verdict, is_whole and not row.is_column))
 
     def digests(self, catalog: Catalog, oldest: int) -> set[int] | None:
-        """Return None if the catalog cannot be read, and record that unless it is empty."""
+        """Return one number for each row.
+
+        Return None if the catalog cannot be read, and record that unless it is empty.
+        """
         side = self.reader.database
         if catalog.name not in self.reader.types:
             return set()
@@ -98,7 +101,8 @@ def compare(
     ``later`` are the OIDs of the catalog and the object for each definition that the target gets in the switch.
     """
     with Reader.of(link.source) as old, Reader.of(link.target) as new:
-        source, target = Side("source", old), Side("target", new)
+        source = Side("source", old)
+        target = Side("target", new)
         judge = Judge(min(link.source.major, link.target.major), administrators)
         is_same_version = link.source.major == link.target.major
         versions = [{(name, version) for name, (version, _) in side.extensions.items()} for side in (old, new)]
@@ -123,7 +127,8 @@ def compare(
 def foresee(database: Database) -> list[Difference]:
     """Return the differences that any copy will have, with the ids that :func:`compare` will give them."""
     with Reader.of(database) as reader:
-        source, judge = Side("source", reader), Judge(database.major, ())
+        source = Side("source", reader)
+        judge = Judge(database.major, ())
         reader.skip_all_but(())
         for catalog in catalogs.common(reader, reader):
             if catalog.name in NOT_DUMPED or not database.value(
@@ -134,14 +139,15 @@ def foresee(database: Database) -> list[Difference]:
         stored = dict(database.run(IN_TABLESPACES).fetchall())
         for address, (kind, identity) in reader.names(stored).items():
             verdict = verdicts.tablespace(unquoted(stored[address]))
-            source.found.append(Found(address, f"{kind} {unquoted(identity)}", verdict))
+            source.found.append(ObjectVerdict(address, f"{kind} {unquoted(identity)}", verdict))
         findings = list(source.findings(()))
     return verdicts.grouped(database.name, findings)
 
 
 def _compare_catalog(catalog: Catalog, source: Side, target: Side, judge: Judge) -> bool:
-    """Return False unless both sides have the catalog and can read it."""
-    old_digests, new_digests = source.digests(catalog, judge.oldest), target.digests(catalog, judge.oldest)
+    """Add the verdicts on one catalog. Return False unless both sides have the catalog and can read it."""
+    old_digests = source.digests(catalog, judge.oldest)
+    new_digests = target.digests(catalog, judge.oldest)
     if old_digests is None or new_digests is None:
         return False
     old_rows = {row.key: row for row in source.reader.rows(catalog, judge.oldest, old_digests - new_digests)}
@@ -184,15 +190,20 @@ def _compare_provided(catalog: Catalog, source: Side, target: Side, members: tup
 
 
 def _compare_members(source: Side, target: Side, extensions: Collection[str]) -> None:
-    """A dump omits what a user has added to an extension."""
+    """Find the members of extensions that the target lacks. A dump omits what a user has added to an extension."""
     present = set(target.reader.names(target.reader.members(extensions)).values())
     for address, (kind, identity) in source.reader.names(source.reader.members(extensions)).items():
         if (kind, identity) not in present and not identity.endswith("[]"):
-            source.found.append(Found(address, f"{kind} {unquoted(identity)}", verdicts.FOREIGN_MEMBER, is_whole=True))
+            source.found.append(
+                ObjectVerdict(address, f"{kind} {unquoted(identity)}", verdicts.FOREIGN_MEMBER, is_whole=True)
+            )
 
 
 def _excuse_invalid(source: Side) -> None:
-    """A failed or running CREATE INDEX CONCURRENTLY has such an index."""
+    """Turn the absence of an invalid index into a note.
+
+    A failed or running CREATE INDEX CONCURRENTLY has such an index.
+    """
     invalid = {address for (address,) in source.reader.database.run(INVALID).fetchall()}
     source.found = [
         one._replace(verdict=verdicts.INVALID) if one.is_whole and one.address in invalid else one
@@ -201,7 +212,7 @@ def _excuse_invalid(source: Side) -> None:
 
 
 def subscriptions(source: Database, target: Database | None) -> list[Difference]:
-    """Only a superuser can read all of their catalog."""
+    """List the subscriptions that the target lacks, by name. Only a superuser can read all of their catalog."""
     present = target.run(SUBSCRIPTIONS, PREFIX).fetchall() if target else []
     names = (f"subscription {row[0]}" for row in source.run(SUBSCRIPTIONS, PREFIX).fetchall() if row not in present)
     return verdicts.grouped(source.name, [(name, verdicts.MISSING_BY_TYPE["subscription"]) for name in names])

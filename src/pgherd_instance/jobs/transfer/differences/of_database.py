@@ -28,8 +28,11 @@ SORTING = "ORDER BY, comparisons, upper() and lower() can give other results"
 
 
 def compare(link: Link, outcome: Outcome, settings: Settings, roles: Roles) -> list[Difference]:
-    source, target, moving = outcome.source, outcome.target, settings.moving
-    meaningful, found = {*settings.meaningful, READ_ONLY.name}, list(_of_locale(link))
+    source = outcome.source
+    target = outcome.target
+    moving = settings.moving
+    meaningful = {*settings.meaningful, READ_ONLY.name}
+    found = list(_of_locale(link))
     if source[OWNER] != target[OWNER]:
         found.append(_of_owner(link, outcome, roles))
     for key in source.keys() | target.keys():
@@ -57,7 +60,8 @@ def _listed(source: Database, found: list[Verdict]) -> list[Difference]:
 
 
 def _of_owner(link: Link, outcome: Outcome, roles: Roles) -> Verdict:
-    old, new = outcome.source[OWNER], outcome.target[OWNER]
+    old = outcome.source[OWNER]
+    new = outcome.target[OWNER]
     reason = outcome.refusals.get(OWNER)
     consequence = f"{old} cannot alter it, and may not be able to create tables in the schema public"
     return Verdict(
@@ -86,7 +90,8 @@ def _lacking(locale: str) -> Verdict:
 
 
 def _of_locale(link: Link) -> Iterator[Verdict]:
-    (old, old_version, tablespace), (new, new_version, there) = _locale(link.source), _locale(link.target)
+    (old, old_version, tablespace) = _locale(link.source)
+    (new, new_version, there) = _locale(link.target)
     if tablespace not in (there, "pg_default"):
         yield verdicts.tablespace(tablespace)
     if _spelled(old) == _spelled(new):
@@ -101,8 +106,9 @@ def _of_locale(link: Link) -> Iterator[Verdict]:
 
 
 def _of_new_locale(link: Link) -> Iterator[Verdict]:
-    """A locale is available if a session can select it."""
-    server, (locale, _, tablespace) = link.target.server, _locale(link.source)
+    """Predict whether a new database gets the source's locale. A locale is available if a session can select it."""
+    server = link.target.server
+    (locale, _, tablespace) = _locale(link.source)
     collation, ctype, provider, *_ = link.source.run(LOCALE).fetchall()[0]
     if tablespace != "pg_default":
         yield verdicts.tablespace(tablespace)

@@ -69,23 +69,25 @@ def describe(key: Key) -> str:
 
 def of_property(key: Key, outcome: Outcome, meaningful: Collection[str], *, matters: bool = True) -> Verdict:
     """Judge a property that differs. ``meaningful`` are the settings that change the meaning of queries."""
-    old, new, it = outcome.source.get(key), outcome.target.get(key), describe(key)
+    old = outcome.source.get(key)
+    new = outcome.target.get(key)
+    it = describe(key)
     if old is None:
         return Verdict(f"has {it} only at the target", "It was set up there, and stays")
     what = f"has {it} only at the source" if new is None else f"{it} differs at the target"
     if key.kind is Kind.MEMBERSHIP:
-        consequence, is_felt = (
-            f"It lacks rights of {key.name}",
-            bool(set(old.split()) - {"ADMIN", *(new or "").split()}),
-        )
+        consequence = f"It lacks rights of {key.name}"
+        is_felt = bool(set(old.split()) - {"ADMIN", *(new or "").split()})
         consequence = consequence if is_felt else "Its options for granting or using that role differ"
     elif key.kind is Kind.SETTING:
         is_felt = key.name in meaningful or key.name == "role" or "." in key.name
         consequence = "Queries can give other results" if is_felt else "Its sessions get the target's value"
     elif key.kind in (Kind.COMMENT, Kind.ATTRIBUTE):
-        consequence, is_felt = "The target's value applies", False
+        consequence = "The target's value applies"
+        is_felt = False
     else:
-        consequence, is_felt = "Statements or rules that depend on it do not work as before", True
+        consequence = "Statements or rules that depend on it do not work as before"
+        is_felt = True
     reason = f". The target refuses it: {outcome.refusals[key]}" if key in outcome.refusals else ""
     fix = "set it at the target as a superuser, or remove it at the source"
     return Verdict(what, consequence + reason, fix, is_felt and matters)
@@ -102,7 +104,8 @@ class Roles:
 
     @classmethod
     def of(cls, request: TransferRequest, source: Database, outcome: Outcome, databases: Sequence[str]) -> Roles:
-        system, user = roles.of_system(source, outcome.source, request), str(conninfo_to_dict(request.url)["user"])
+        system = roles.of_system(source, outcome.source, request)
+        user = str(conninfo_to_dict(request.url)["user"])
         return cls(outcome, system, user, {login.user for login in logins.of(request, databases)})
 
     @cached_property
@@ -119,8 +122,10 @@ class Roles:
         return roles.names(self.outcome.target), roles.having(self.outcome.target, "SUPERUSER")
 
     def differences(self, meaningful: Collection[str]) -> list[Difference]:
-        source, target = self.outcome.source, self.outcome.target
-        old, new = roles.names(source) | {""}, self._at_target[0] | {""}
+        source = self.outcome.source
+        target = self.outcome.target
+        old = roles.names(source) | {""}
+        new = self._at_target[0] | {""}
         findings: list[Finding] = [(f"role {role}", verdicts.ADDED) for role in new - old]
         for role in old - new:
             reason = f"The target refuses it: {self.outcome.refusals.get(Key(Kind.ROLE, role), 'unknown reason')}"
@@ -147,7 +152,8 @@ class Roles:
                 yield f"role {key.role}", self._of_key(key, ())
 
     def _of_key(self, key: Key, meaningful: Collection[str]) -> Verdict:
-        is_lost, is_ours = key not in self.outcome.target, Key(Kind.ROLE, key.role) in self.outcome.changed
+        is_lost = key not in self.outcome.target
+        is_ours = Key(Kind.ROLE, key.role) in self.outcome.changed
         if key.role in self.system and is_ours:
             return SYSTEM
         if key.role in self._at_target[1]:
@@ -164,7 +170,8 @@ class Roles:
         return of_property(key, self.outcome, meaningful, matters=matters)
 
     def _of_password(self, role: str) -> Iterator[Verdict]:
-        key, outcome = Key(Kind.PASSWORD, role), self.outcome
+        key = Key(Kind.PASSWORD, role)
+        outcome = self.outcome
         if key in outcome.refusals:
             consequence = f"Its clients cannot log in: {outcome.refusals[key]}"
             yield Verdict(
@@ -182,9 +189,11 @@ class Roles:
         A superuser who owns all tables, as in many small installations, loses nothing there.
         """
         found = source.run(OWNERS, tables.ignored(source)).fetchall()
-        owners, findings = {owner for owner, *_ in found}, []
+        owners = {owner for owner, *_ in found}
+        findings = []
         for role in sorted((owners | {*self.logins}) & self._at_target[0] - self._at_target[1] - {*self.system}):
-            it, rights = f"role {role}", self._rights(role)
+            it = f"role {role}"
+            rights = self._rights(role)
             others = sorted(owner for owner, is_table, *_ in found if is_table and owner not in rights)
             if self._loses(role, "SUPERUSER") and others:
                 consequence = f"Its views, functions and clients cannot use the tables of {', '.join(others)}"
@@ -218,7 +227,8 @@ class Roles:
 
     def _rights(self, role: str) -> set[str]:
         """Return the roles whose rights this one has at the target."""
-        rights, more = set(), {role}
+        rights = set()
+        more = {role}
         while more:
             rights |= more
             more = {group for member in more for group in self._groups.get(member, ())} - rights

@@ -18,7 +18,10 @@ Grants = set[tuple[str, str]]
 
 
 def parse(acl: Iterable[str], oldest: int) -> Grants:
-    """``oldest`` is the lower version of both servers. GRANT ALL gives more in a newer one."""
+    """Return the grants in an access control list.
+
+    ``oldest`` is the lower version of both servers. GRANT ALL gives more in a newer one.
+    """
     grants = set()
     for item in acl:
         found = ITEM.match(item)

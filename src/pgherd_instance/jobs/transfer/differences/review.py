@@ -21,7 +21,7 @@ from pgjobs import Phase
 from pgjobs.differences import Difference, unaccepted
 from pgjobs.transfer import Stage
 
-SHOWN = 3
+MAX_SHOWN = 3
 CATALOGS = """
 SELECT relname::text FROM pg_class WHERE relnamespace = 'pg_catalog'::regnamespace AND relkind = 'r' AND oid < 16384
   AND relisshared = %s AND has_table_privilege(oid, 'SELECT') ORDER BY 1
@@ -38,7 +38,7 @@ Result = TypeVar("Result")
 
 
 @dataclass
-class Memo(Generic[Result]):
+class Cached(Generic[Result]):
     """A result with the state of the servers from before it was computed."""
 
     state: object
@@ -49,10 +49,11 @@ class Review:
     """Each part is computed again only if the catalogs that it reads have changed."""
 
     def __init__(self, transfer: Transfer, prepare: Callable[[], None]) -> None:
-        self._transfer, self._prepare = transfer, prepare
-        self._roles: Memo[tuple[Roles, list[Difference]]] | None = None
-        self._properties: dict[str, Memo[list[Difference]]] = {}
-        self._objects: dict[str, Memo[list[Difference]]] = {}
+        self._transfer = transfer
+        self._prepare = prepare
+        self._roles: Cached[tuple[Roles, list[Difference]]] | None = None
+        self._properties: dict[str, Cached[list[Difference]]] = {}
+        self._objects: dict[str, Cached[list[Difference]]] = {}
         self._meaningful: Collection[str] = ()
         self._listed: list[Difference] | None = None
         self._is_held = False
@@ -64,27 +65,30 @@ class Review:
         is_switching = request.stage == Stage.SWITCH
         copied = [follower.definitions.entries for follower in followers]
         found = self._compare(followers) if self._is_held or not is_switching else []
-        if is_switching and not self._holding(found):
-            self._roles, self._properties, self._objects = None, {}, {}
+        if is_switching and not self._blocking(found):
+            self._roles = None
+            self._properties = {}
+            self._objects = {}
             found = self._compare(followers)
-        self._is_held = is_switching and bool(self._holding(found))
-        if holding := self._holding(found):
+        self._is_held = is_switching and bool(self._blocking(found))
+        if blocking := self._blocking(found):
             if copied != [follower.definitions.of(follower.link.source) for follower in followers]:
                 return Report(Phase.COMPARE, "the definitions have changed during their comparison")
             if is_switching:
-                return Report(Phase.BLOCKED, f"the switch waits, and writes continue. {_demand(holding)}")
-            return Report(Phase.READY, f"ready to switch once the differences are accepted. {text}. {_demand(holding)}")
-        if risky := unaccepted(found, request.accepted or ()):
-            text += (
-                f". Warning: {_first(risky)}. With a newer operator, they prevent the switch until they are accepted"
+                return Report(Phase.BLOCKED, f"the switch waits, and writes continue. {_ask_to_accept(blocking)}")
+            return Report(
+                Phase.READY, f"ready to switch once the differences are accepted. {text}. {_ask_to_accept(blocking)}"
             )
+        if risky := unaccepted(found, request.accepted or ()):
+            text += f". Warning: {_describe_first(risky)}"
+            text += ". With a newer operator, they prevent the switch until they are accepted"
         return Report(Phase.READY, f"ready to switch. {text}")
 
     def before_decision(self, links: Sequence[Link]) -> None:
         """Copy the roles once more, because no fence stops their changes. Raises InstanceError for a new difference."""
         copied = self._copy_roles(links)
-        if holding := self._holding(copied.differences(self._meaningful)):
-            raise InstanceError(f"the roles have just changed: {_first(holding)}")
+        if blocking := self._blocking(copied.differences(self._meaningful)):
+            raise InstanceError(f"the roles have just changed: {_describe_first(blocking)}")
         if self._transfer.request.way_back:
             since_switch.record(links)
 
@@ -96,8 +100,11 @@ class Review:
             store.write(self._transfer, [*earlier, *since_switch.find(links)])
         self._watched = state
 
-    def _holding(self, found: Iterable[Difference]) -> list[Difference]:
-        """An earlier operator cannot pass on acceptances, so its switch does not wait."""
+    def _blocking(self, found: Iterable[Difference]) -> list[Difference]:
+        """Return the differences that prevent the switch.
+
+        An earlier operator cannot pass on acceptances, so its switch does not wait.
+        """
         accepted = self._transfer.request.accepted
         return [] if accepted is None else unaccepted(found, accepted)
 
@@ -109,7 +116,8 @@ class Review:
         )
 
     def _copy_roles(self, links: Sequence[Link]) -> Roles:
-        request, names = self._transfer.request, [link.source.name for link in links]
+        request = self._transfer.request
+        names = [link.source.name for link in links]
         return Roles.of(request, links[0].source, roles.copy_roles(links[0], request, names), names)
 
     def _compare(self, followers: Sequence[Follower]) -> list[Difference]:
@@ -121,11 +129,13 @@ class Review:
                 roles.adopt_released(link.target)
         servers = self._of_servers(links[0])
         if self._roles is None or self._roles.state != servers:
-            copied, settings = self._copy_roles(links), Settings.of(links[0])
+            copied = self._copy_roles(links)
+            settings = Settings.of(links[0])
             self._meaningful = settings.meaningful
             shared = [*copied.differences(self._meaningful), *server_settings.of_server(settings)]
-            self._roles = Memo(servers, (copied, shared))
-        copied, found = self._roles.result[0], [*self._roles.result[1]]
+            self._roles = Cached(servers, (copied, shared))
+        copied = self._roles.result[0]
+        found = [*self._roles.result[1]]
         for follower in followers:
             found += self._of_database(follower, copied, servers)
         if (found := ordered(found)) != self._listed:
@@ -134,20 +144,22 @@ class Review:
         return found
 
     def _of_database(self, follower: Follower, copied: Roles, servers: object) -> list[Difference]:
-        link, name = follower.link, follower.link.source.name
+        link = follower.link
+        name = follower.link.source.name
         entries = follower.definitions.of(link.source)
         own = definitions.checksum(entries), _summary(link.source, only=BESIDE_DEFINITIONS), _summary(link.target)
         if name not in self._properties or self._properties[name].state != (own, servers):
             settings = Settings.of(link)
             found = of_database.compare(link, new_database.copy_properties(link, settings), settings, copied)
             found += [*copied.in_database(link.source), *objects.subscriptions(link.source, link.target)]
-            self._properties[name] = Memo((own, servers), found)
+            self._properties[name] = Cached((own, servers), found)
         state = own, roles.names(copied.outcome.source), copied.administrators, refusals.read(link.target)
         if name not in self._objects or self._objects[name].state != state:
             pending = definitions.missing(entries, link.target)
-            explained, later = intended.objects(link, pending), [entry.address for entry in pending]
+            explained = intended.objects(link, pending)
+            later = [entry.address for entry in pending]
             found = [*intended.differences(link), *objects.compare(link, explained, later, copied.administrators)]
-            self._objects[name] = Memo(state, found)
+            self._objects[name] = Cached(state, found)
         return [*self._properties[name].result, *self._objects[name].result]
 
 
@@ -165,12 +177,12 @@ def ordered(found: Iterable[Difference]) -> list[Difference]:
     return sorted(unique.values(), key=lambda one: (not one.needs_acceptance, one.database, one.object, one.what))
 
 
-def _first(found: Sequence[Difference]) -> str:
-    more = f" (and {len(found) - SHOWN} more; --check lists all)" if len(found) > SHOWN else ""
-    return ". ".join(f"[{one.id}] {one}" for one in found[:SHOWN]) + more
+def _describe_first(found: Sequence[Difference]) -> str:
+    more = f" (and {len(found) - MAX_SHOWN} more; --check lists all)" if len(found) > MAX_SHOWN else ""
+    return ". ".join(f"[{one.id}] {one}" for one in found[:MAX_SHOWN]) + more
 
 
-def _demand(holding: Sequence[Difference]) -> str:
-    """The ids come first, because a long message is cut off."""
-    flags = " ".join(f"--accept {one.id}" for one in holding[:SHOWN])
-    return f"Fix these differences, or pass {flags}: {_first(holding)}"
+def _ask_to_accept(blocking: Sequence[Difference]) -> str:
+    """Ask the user to fix or accept the differences. The ids come first, because a long message is cut off."""
+    flags = " ".join(f"--accept {one.id}" for one in blocking[:MAX_SHOWN])
+    return f"Fix these differences, or pass {flags}: {_describe_first(blocking)}"

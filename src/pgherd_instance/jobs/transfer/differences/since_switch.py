@@ -23,7 +23,8 @@ CONSEQUENCE = "The way back does not carry this change to the source"
 
 def _differing(links: Sequence[Link]) -> set[tuple[str, Key]]:
     """Return each property that differs, with its database or an empty name."""
-    source, target = links[0].source, links[0].target
+    source = links[0].source
+    target = links[0].target
     pairs = {"": (roles.read(source), roles.read(target))}
     for link in links:
         old = properties.of_database(source.session, link.source.name)
@@ -43,7 +44,7 @@ def record(links: Sequence[Link]) -> None:
 
 
 def find(links: Sequence[Link]) -> list[Difference]:
-    """Return notes. There are none if the switch has left no record."""
+    """List the changes of roles and databases since the switch; none if it has left no record."""
     recorded = links[0].target.state.differed_at_switch
     if not recorded.is_set():
         return []

@@ -76,7 +76,8 @@ def tablespace(name: str) -> Verdict:
 
 
 def unreadable(catalog: str, side: str, *, has_objects: bool) -> Verdict:
-    what, fix = f"not compared, because {catalog} of the {side} cannot be read", "use a superuser in the URL"
+    what = f"not compared, because {catalog} of the {side} cannot be read"
+    fix = "use a superuser in the URL"
     if has_objects and side == "source":
         consequence = "Hidden parts, such as passwords in options, are not copied"
         return Verdict(what, consequence, f"{fix}, or complete it {AFTERWARDS}", needs_acceptance=True)
@@ -85,7 +86,10 @@ def unreadable(catalog: str, side: str, *, has_objects: bool) -> Verdict:
 
 @dataclass(frozen=True)
 class Judge:
-    """``administrators`` are the source's roles whose rights no application depends on."""
+    """Judges the catalog rows that differ.
+
+    ``administrators`` are the source's roles whose rights no application depends on.
+    """
 
     oldest: int
     administrators: Collection[str]
@@ -183,4 +187,6 @@ def _unknown(what: str) -> Verdict:
 def _shown(value: object) -> str:
     if isinstance(value, list):
         return "{" + ", ".join(map(_shown, value)) + "}"
-    return "null" if value is None else str(value).lower() if isinstance(value, bool) else str(value)
+    if value is None:
+        return "null"
+    return str(value).lower() if isinstance(value, bool) else str(value)

@@ -47,7 +47,7 @@ def clean_alone(local: Server) -> None:
 
 
 def _stop_subscriptions(server: Server) -> None:
-    """A subscription must end before its slots are dropped, or it creates new ones."""
+    """Drop the server's subscriptions. A subscription must end before its slots are dropped, or it creates new ones."""
     for database in server.databases():
         if _disposal_of(database) is Disposal.DROP:
             database.state.is_discarded.set(True)

@@ -12,6 +12,7 @@ import logging
 import re
 from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import replace
+from enum import Enum, auto
 
 import psycopg
 from psycopg import sql
@@ -25,7 +26,6 @@ from pgherd_instance.jobs.transfer.servers.state import STALE
 
 logger = logging.getLogger(__name__)
 
-REMOVED, BEHIND, FAILED = "removed", "behind", "failed"
 PART_OF = {"TABLE ATTACH": "TABLE", "ROW SECURITY": "TABLE", "INDEX ATTACH": "INDEX", "SEQUENCE OWNED BY": "SEQUENCE"}
 """Entries that no statement drops, with the kind of the object of the same name that they belong to."""
 PRIVILEGE = re.compile(
@@ -35,16 +35,23 @@ COMMENT = re.compile(r"""(COMMENT ON (?:[^"']|"[^"]*")*?) IS E?'""")
 REFUSALS = (psycopg.ProgrammingError, psycopg.InternalError, psycopg.NotSupportedError)
 
 
+class Removal(Enum):
+    REMOVED = auto()
+    BEHIND = auto()
+    """Changes of a table are still on their way."""
+    FAILED = auto()
+
+
 def pending(entries: Sequence[Entry], target: Database) -> list[str]:
     """Return the keys of the changed objects, tables first."""
     return sorted(definitions.changed(entries, target), key=lambda key: (not key.startswith("TABLE "), key))
 
 
-def remove(link: Link, entries: Sequence[Entry], is_current: Callable[[], bool]) -> str:
-    """Take the next steps, and return REMOVED, FAILED, or BEHIND if changes of a table are still on their way."""
+def remove(link: Link, entries: Sequence[Entry], is_current: Callable[[], bool]) -> Removal:
+    """Take the next steps to remove the changed objects."""
     target = link.target
     if not definitions.programs_for(target.server.programs, target.major):
-        return FAILED
+        return Removal.FAILED
     _replace_routines(entries, target)
     with definitions.archive(target) as file:
         present = definitions.entries_of(target, file)
@@ -56,8 +63,8 @@ def remove(link: Link, entries: Sequence[Entry], is_current: Callable[[], bool])
     if names and replication.subscription(target):
         _unsubscribe(link, names)
         if not is_current():
-            return BEHIND
-    with replication.patiently(target):
+            return Removal.BEHIND
+    with replication.without_lock_timeout(target):
         for name, table in target.state.placeholders.all().items():
             target.run("DROP TABLE IF EXISTS {table}", table=sql.Identifier(*table))
             target.state.placeholders.delete(name)
@@ -66,7 +73,7 @@ def remove(link: Link, entries: Sequence[Entry], is_current: Callable[[], bool])
                 target.state.definitions.delete(entry.key)
         for statement in drops:
             _tolerates(target, statement)  # some objects can only be dropped with their table
-    return REMOVED if _delete_records_of_removed(target, changed) else FAILED
+    return Removal.REMOVED if _delete_records_of_removed(target, changed) else Removal.FAILED
 
 
 def _replace_routines(entries: Sequence[Entry], target: Database) -> None:
@@ -117,12 +124,14 @@ def _unsubscribe(link: Link, names: Collection[str]) -> None:
     It skips a change only if the table exists with all columns of that change. So the old tables get the new columns,
     and a renamed table gets a placeholder, until the last change has passed.
     """
-    source, target = link.source, link.target
+    source = link.source
+    target = link.target
     # A table that has just been excluded is still published.
-    with Database(replace(source.server, selection=Selection()), source.name).again() as unfiltered:
-        at_source, published = tables.read(unfiltered), replication.published(source)
+    with Database(replace(source.server, selection=Selection()), source.name).with_new_session() as unfiltered:
+        at_source = tables.read(unfiltered)
+        published = replication.published(source)
     known = {table.name for table in tables.read(target)}
-    with replication.patiently(target):
+    with replication.without_lock_timeout(target):
         for table in at_source:
             if table.name in published - known:
                 with target.session.transaction():
@@ -133,7 +142,7 @@ def _unsubscribe(link: Link, names: Collection[str]) -> None:
     replication.withdraw(source, leaving)
     replication.refresh(link)
     columns = {table.name: table.columns for table in tables.read(target)}
-    with replication.patiently(target):
+    with replication.without_lock_timeout(target):
         for table in leaving:
             for column in set(table.columns) - set(columns.get(table.name, ())):
                 # A partition refuses this, and gets the column from its parent.
@@ -156,7 +165,8 @@ def _delete_records_of_removed(target: Database, changed: Collection[str]) -> bo
     """Forget the objects that are gone, including those that were dropped with others. False if a stale one remains."""
     with definitions.archive(target) as file:
         remaining = {entry.key for entry in definitions.entries_of(target, file)}
-    before, recorded = set(target.state.present_before_change.get()), target.state.definitions.all()
+    before = set(target.state.present_before_change.get())
+    recorded = target.state.definitions.all()
     if stuck := [key for key in remaining if recorded.get(key) == STALE]:
         logger.warning("cannot remove %s from %s", stuck[0], target)
         return False

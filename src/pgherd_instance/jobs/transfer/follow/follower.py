@@ -26,7 +26,7 @@ from pgherd_instance.jobs.transfer.rows import (
     replication,
     subscription_limit,
 )
-from pgherd_instance.jobs.transfer.rows.replication_errors import Diagnosis
+from pgherd_instance.jobs.transfer.rows.replication_errors import ErrorFinder
 from pgherd_instance.jobs.transfer.schema import remedies, restore, triggers
 from pgherd_instance.jobs.transfer.schema.definitions import Definitions, Entry
 from pgherd_instance.jobs.transfer.servers import fence, tables
@@ -42,20 +42,24 @@ TRIES = 3
 """Attempts to compare a busy table, and copies of a table that keeps differing."""
 MEASURED_FOR = 5.0
 """Seconds of copying before the remaining time is estimated."""
-AT_ONCE, BATCH = 2, 256 * 2**20
-"""Tables that are handed to the subscription at a time. More are handed over while they total at most these bytes."""
+MIN_COPIES = 2
+"""Tables that are handed to the subscription at a time."""
+BATCH = 256 * 2**20
+"""More tables are handed over while they total at most these bytes."""
 
 
 class Follower:
-    """``say`` reports the start of a long step."""
+    """Keeps the copy of one database current. ``say`` reports the start of a long step."""
 
     def __init__(self, transfer: Transfer, link: Link, say: Say) -> None:
-        self.link, self.definitions = link, Definitions()
-        self._transfer, self._say = transfer, say
-        self._worker: int | None = None
+        self.link = link
+        self.definitions = Definitions()
+        self._transfer = transfer
+        self._say = say
+        self._apply_pid: int | None = None
         self._failures = 0
         self._is_connected = False
-        self._diagnosis = Diagnosis(link, transfer.request.max_rate)
+        self._error_finder = ErrorFinder(link, transfer.request.max_rate)
         self._busy: Counter[str] = Counter()
         self._repairs: Counter[tuple[str, str, str]] = Counter()
         self._differences: dict[str, str] = {}
@@ -63,7 +67,8 @@ class Follower:
 
     def discard_if_outdated(self) -> Report | None:
         """Drop the parts of the copy that can no longer become equal. Return a report if the next steps must wait."""
-        link, limit = self.link, self._transfer.request.max_retained_wal
+        link = self.link
+        limit = self._transfer.request.max_retained_wal
         if link.source.state.exceeded_limit.get() == limit:
             cleanup.discard(link)
             released = (
@@ -76,18 +81,20 @@ class Follower:
             return None
         reason = self._outdated()
         if not reason and (keys := changes.pending(self.definitions.of(link.source), link.target)):
-            self._say(waiting := self._report(Phase.COPY, f"replacing {keys[0]}, which has changed"))
+            waiting = self._report(Phase.COPY, f"replacing {keys[0]}, which has changed")
+            self._say(waiting)
             self._connect()
             outcome = changes.remove(link, self.definitions.of(link.source), self._is_current)
-            if outcome == changes.BEHIND and self._failures < STUCK_AFTER:
+            if outcome == changes.Removal.BEHIND and self._failures < STUCK_AFTER:
                 return waiting
-            reason = "" if outcome == changes.REMOVED else f"{keys[0]} has changed"
+            reason = "" if outcome == changes.Removal.REMOVED else f"{keys[0]} has changed"
         if reason:
             logger.warning("copying %s again, because %s", link.source, reason)
             link.source.keep_state_in_catalog()
             link.source.state.restart_reason.set(reason)
             cleanup.discard(link)
-            self._failures, self._began = 0, None
+            self._failures = 0
+            self._began = None
         return None
 
     def _outdated(self) -> str:
@@ -104,7 +111,8 @@ class Follower:
 
     def advance(self) -> Report:
         """Take the next steps. The check must have passed."""
-        link, entries = self.link, self.definitions.of(self.link.source)
+        link = self.link
+        entries = self.definitions.of(self.link.source)
         self._begin()
         missing = restore.wanted(entries, link.target)
         if early := [entry for entry in missing if entry.early]:
@@ -131,7 +139,8 @@ class Follower:
         )
 
     def _begin(self) -> None:
-        source, target = self.link.source, self.link.target
+        source = self.link.source
+        target = self.link.target
         if not target.has_state():
             is_new = not target.exists()
             if is_new:
@@ -161,7 +170,7 @@ class Follower:
             self._is_connected = True
         triggers.resume(self.link.target)
         if replication.take_turn(self.link):
-            self._worker = replication.apply_worker(self.link)
+            self._apply_pid = replication.apply_worker(self.link)
 
     def _withdraw_broken(self, replicated: Sequence[Table]) -> None:
         """Take the tables out of the subscription whose copy must start again."""
@@ -187,8 +196,10 @@ class Follower:
 
     def _start_copies(self, replicated: Sequence[Table]) -> Report | None:
         """Hand the next tables to the subscription. Return a report if they must wait."""
-        link, request = self.link, self._transfer.request
-        subscribed, published = replication.subscribed(link), replication.published(link.source)
+        link = self.link
+        request = self._transfer.request
+        subscribed = replication.subscribed(link)
+        published = replication.published(link.source)
         rate.store(link.target, request.max_rate)
         waiting = [table for table in replicated if table.name not in subscribed]
         if waiting and (limit := link.source.state.copy_exceeded_limit.get()) is not None:
@@ -199,7 +210,7 @@ class Follower:
             return None
         if held := self._backlog():
             return held
-        if subscription_limit.others_copy(link, replication.name_of(link)):
+        if subscription_limit.is_another_copying(link, replication.name_of(link)):
             return self._report(Phase.COPY, "waiting for the copy of another database's tables")
         sizes = tables.sizes(link.source)
         running = [sizes.get(name, 0) for name, is_ready in subscribed.items() if not is_ready]
@@ -208,7 +219,7 @@ class Follower:
         chosen = []
         for table in waiting:
             running.append(sizes.get(table.name, 0))
-            if table.name in published or len(running) <= AT_ONCE or sum(running) <= BATCH:
+            if table.name in published or len(running) <= MIN_COPIES or sum(running) <= BATCH:
                 chosen.append(table)
         remedies.lift_unvalidated(link.target, chosen)
         for table in chosen:
@@ -225,16 +236,21 @@ class Follower:
 
     def _backlog(self) -> Report | None:
         """Return a report if the source retains half of the allowed WAL, so that no more work should start."""
-        retained, limit = publisher_guard.backlog(self.link), self._transfer.request.max_retained_wal
+        retained = publisher_guard.backlog(self.link)
+        limit = self._transfer.request.max_retained_wal
         if retained <= limit // 2:
             return None
         problem = f"the source retains {readable(retained)} of at most {readable(limit)} of WAL"
         return self._report(Phase.COPY, f"{problem}; further tables and indexes wait until the target has caught up")
 
     def _is_current(self) -> bool:
-        is_current, worker = replication.catches_up(self.link, 2.0), replication.apply_worker(self.link)
-        self._failures = 0 if is_current else self._failures + (worker is None or worker != self._worker)
-        self._worker = worker
+        is_current = replication.catches_up(self.link, 2.0)
+        worker = replication.apply_worker(self.link)
+        if is_current:
+            self._failures = 0
+        elif worker is None or worker != self._apply_pid:
+            self._failures += 1
+        self._apply_pid = worker
         return is_current
 
     def _copying(self, replicated: Sequence[Table]) -> Report | None:
@@ -242,12 +258,14 @@ class Follower:
         ready = {table.name for table in replicated if subscribed.get(table.name)}
         if len(ready) == len(replicated) or self._failures >= STUCK_AFTER:
             return None
-        if problem := self._diagnosis.of_copies([table for table in replicated if table.name not in ready]):
+        if problem := self._error_finder.of_copies([table for table in replicated if table.name not in ready]):
             return self._report(Phase.BLOCKED, problem)
-        old, new = tables.sizes(self.link.source), tables.sizes(self.link.target)
+        old = tables.sizes(self.link.source)
+        new = tables.sizes(self.link.target)
         sizes = {table.name: old.get(table.name, 0) for table in replicated}
         done = sum(size if name in ready else min(size, new.get(name, 0)) for name, size in sizes.items())
-        self._began = began, before = self._began or (time.monotonic(), done)
+        self._began = self._began or (time.monotonic(), done)
+        began, before = self._began
         total = sum(sizes.values())
         text = f"copied {len(ready)} of {len(replicated)} tables, {readable(done)} of {readable(total)}"
         if before < done < total and (elapsed := time.monotonic() - began) > MEASURED_FOR:
@@ -256,14 +274,12 @@ class Follower:
 
     def _lagging(self, replicated: Sequence[Table], *, is_current: bool) -> Report | None:
         if self._failures >= STUCK_AFTER and not self.link.target.state.has_failed_over.get():
-            if problem := self._diagnosis.of_changes(replicated):
+            if problem := self._error_finder.of_changes(replicated):
                 return self._report(Phase.BLOCKED, problem)
             self._failures = 0
-        return (
-            None
-            if is_current
-            else self._report(Phase.COPY, f"catching up, {readable(replication.lag(self.link))} behind")
-        )
+        if is_current:
+            return None
+        return self._report(Phase.COPY, f"catching up, {readable(replication.lag(self.link))} behind")
 
     def _complete(self, late: Sequence[Entry]) -> Report | None:
         """Create the remaining objects. An index blocks the changes of its table, so each waits for a backlog."""
@@ -281,19 +297,22 @@ class Follower:
                 restore.create_late(self.link, indexes[start : start + step])
             restore.create(self.link, [entry for entry in late if not entry.is_index], restore.Mode.DEFERRING)
         if not target.state.is_analyzed.get():
-            with replication.patiently(target):
+            with replication.without_lock_timeout(target):
                 target.run("ANALYZE")
             target.state.is_analyzed.set(True)
         return None
 
     def _find_differences(self, replicated: Sequence[Table]) -> Report | None:
         """Compare the tables without a result. Return a report if some differ, which are copied again."""
-        link, max_rate = self.link, self._transfer.request.max_rate
+        link = self.link
+        max_rate = self._transfer.request.max_rate
         if unproven := [table for table in compare.unproven(link, replicated) if self._busy[table.name] < TRIES]:
             self._say(self._report(Phase.COMPARE, f"comparing {len(unproven)} tables"))
             compare.prove_small(link, unproven, max_rate)
-        unproven, timeline = compare.unproven(link, unproven), compare.timeline(link.target)
-        difference, again = "", list[Table]()
+        unproven = compare.unproven(link, unproven)
+        timeline = compare.timeline(link.target)
+        difference = ""
+        again = list[Table]()
         for number, table in enumerate(unproven):
             attempt = (table.name, table.file, timeline)
             if self._repairs[attempt] >= TRIES:
@@ -307,7 +326,8 @@ class Follower:
                 self._repairs[attempt] += 1
                 self._differences[table.name] = difference = f"{table.name} differs: {result.difference}"
                 logger.warning("%s: %s", link.target, difference)
-                again += [table] if self._repairs[attempt] < TRIES else []
+                if self._repairs[attempt] < TRIES:
+                    again.append(table)
         replication.withdraw(link.source, again)
         return self._report(Phase.COMPARE, f"{difference}; copying it again") if difference else None
 

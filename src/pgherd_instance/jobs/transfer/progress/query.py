@@ -21,7 +21,7 @@ from pgherd_instance.replication.slots import Slots
 from pgjobs import Phase
 from pgjobs.differences import Comparison
 from pgjobs.transfer_progress import (
-    MOST_OBJECTS,
+    MAX_OBJECTS,
     PAGE_SIZE,
     DatabaseProgress,
     Progress,
@@ -57,12 +57,14 @@ ORDER = {state: rank for rank, state in enumerate(TableState)}
 
 
 def read(transfer: Transfer, selection: Selection, *, is_switched: bool) -> Progress:
-    """After the switch, the lag is that of the way back, and no tables are listed."""
-    databases, unread = journal.read(transfer.directory), []
+    """Return the progress. After the switch, the lag is that of the way back, and no tables are listed."""
+    databases = journal.read(transfer.directory)
+    unread = []
     if databases and transfer.request.replicates:
         publisher = transfer.target if is_switched else transfer.source
         lags = LAGS.get(journal.folder_in(transfer.directory), str(publisher), lambda: _lags(publisher))
-        unread += [f"the lag: {lags.problem}"] if lags.problem else []
+        if lags.problem:
+            unread.append(f"the lag: {lags.problem}")
         databases = [
             msgspec.structs.replace(one, lag=(lags.value or {}).get(one.target if is_switched else one.source))
             for one in databases
@@ -82,7 +84,7 @@ def _comparison(transfer: Transfer, listed: str) -> Comparison | None:
     if (comparison := store.read(transfer)) is None:
         return None
     shortened = (
-        msgspec.structs.replace(one, objects=one.objects[:MOST_OBJECTS] if one.id == listed else ())
+        msgspec.structs.replace(one, objects=one.objects[:MAX_OBJECTS] if one.id == listed else ())
         for one in comparison.differences
     )
     return msgspec.structs.replace(comparison, differences=tuple(shortened))
@@ -108,7 +110,8 @@ def _tables(transfer: Transfer, database: DatabaseProgress, selection: Selection
         originals = ORIGINALS.get(folder, database.source, lambda: _originals(link.source))
         copies = COPIES.get(folder, database.source, lambda: _copies(link))
     for side, problem in ((link.source, originals.problem), (link.target, copies.problem)):
-        unread += [f"the tables in {side}: {problem}"] if problem else []
+        if problem:
+            unread.append(f"the tables in {side}: {problem}")
     if originals.value is None or copies.value is None:
         return None
     rows = _combine(originals.value, copies.value, replicates=transfer.request.replicates)
@@ -133,7 +136,8 @@ def _originals(source: Database) -> dict[str, Original]:
 def _copies(link: Link) -> dict[str, Copy]:
     if not link.target.has_state():
         return {}
-    subscribed, results = replication.subscribed(link), link.target.state.proofs.all()
+    subscribed = replication.subscribed(link)
+    results = link.target.state.proofs.all()
     timeline = compare.timeline(link.target)
     # Small tables are filled before the subscription exists.
     filled = set() if replication.subscription(link.target) else _filled(link.target)

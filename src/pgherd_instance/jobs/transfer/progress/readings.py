@@ -62,7 +62,9 @@ class Readings(Generic[T]):
         return Reading(stored.at, value, stored.problem)
 
     def _take(self, read: Callable[[], T]) -> _Stored:
-        began, value, problem = time.time(), None, ""
+        began = time.time()
+        value = None
+        problem = ""
         try:
             value = read()
         except (psycopg.Error, InstanceError) as error:

@@ -44,7 +44,10 @@ def encode(previous: Previous) -> str:
 
 @dataclass
 class Ledger:
-    """``database`` is empty for the properties of roles. ``save`` stores the encoded record in the target."""
+    """The previous values of the properties that the transfer has changed.
+
+    ``database`` is empty for the properties of roles. ``save`` stores the encoded record in the target.
+    """
 
     target: Database
     database: str
@@ -56,7 +59,8 @@ class Ledger:
         goals = {**self.previous, **wanted}
         # A password that the target hides is absent from ``present``.
         changes = {key: goal for key, goal in goals.items() if goal != present.get(key) or key not in wanted}
-        ordered, refusals = properties.in_order(changes), {}
+        ordered = properties.in_order(changes)
+        refusals = {}
         for start in range(0, len(ordered), BATCH):
             with self.target.session.transaction():
                 before = dict(self.previous)

@@ -29,7 +29,10 @@ def of(request: TransferRequest, databases: Sequence[str]) -> list[Login]:
 
 
 def obstacles_at_source(request: TransferRequest, source: Server, databases: Sequence[str]) -> Iterator[Obstacle]:
-    """A password that the source refuses must not become the role's password at the target."""
+    """Try the logins at the source.
+
+    A password that the source refuses must not become the role's password at the target.
+    """
     for login in of(request, databases):
         if reason := _refusal(source, login, login.database):
             problem = f"{source} refuses the login in Secret {login.secret}: {reason}"

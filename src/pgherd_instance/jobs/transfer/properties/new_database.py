@@ -18,10 +18,12 @@ SELECT pg_encoding_to_char(encoding), datcollate::text, datctype::text, coalesce
 FROM pg_database d, to_jsonb(d) j WHERE datname = %s
 """
 PROVIDERS = {"i": "LOCALE_PROVIDER icu ICU_LOCALE {}", "b": "LOCALE_PROVIDER builtin BUILTIN_LOCALE {}", "c": ""}
-OWNER, PUBLIC_OWNER = Key(Kind.OWNER), Key(Kind.OWNER, name="public")
+OWNER = Key(Kind.OWNER)
+PUBLIC_OWNER = Key(Kind.OWNER, name="public")
 READ_ONLY = Key(Kind.SETTING, name="default_transaction_read_only")
 """The fence sets and resets it."""
-LIMIT, NO_CONNECT = Key(Kind.ATTRIBUTE, name="CONNECTION LIMIT"), Key(Kind.REVOCATION, name="CONNECT")
+LIMIT = Key(Kind.ATTRIBUTE, name="CONNECTION LIMIT")
+NO_CONNECT = Key(Kind.REVOCATION, name="CONNECT")
 CONNECTIONS = 10
 """Connections that a transfer needs. A database's limit applies to them unless they are a superuser's."""
 SCHEMA_OWNER = "SELECT pg_get_userbyid(nspowner)::text FROM pg_namespace WHERE nspname = 'public'"
@@ -59,7 +61,8 @@ def read(side: Database) -> Properties:
 
 def copy_properties(link: Link, settings: Settings | None = None) -> Outcome:
     """Copy the owner, privileges, settings, comment and limit of the database. The roles must exist."""
-    target, found = link.target, read(link.source)
+    target = link.target
+    found = read(link.source)
     refusals = _copy_owners(link, found[OWNER])
     moving = (settings or Settings.of(link)).moving
     wanted = {Key(Kind.SETTING, name=name): value for name, value in moving.items()} | found
@@ -86,11 +89,16 @@ def copy_properties(link: Link, settings: Settings | None = None) -> Outcome:
 
 
 def _copy_owners(link: Link, owner: str) -> dict[Key, str]:
-    """A database that existed keeps its owner. Before version 15, pg_dump omits the owner of the schema ``public``."""
-    target, changes = link.target, {}
+    """Copy the owners of the database and of ``public``, and return the refusals.
+
+    A database that existed keeps its owner. Before version 15, pg_dump omits the owner of the schema ``public``.
+    """
+    target = link.target
+    changes = {}
     if target.state.was_created.get() and read(target)[OWNER] != owner:
         changes[OWNER] = owner
-    old, new = link.source.value(SCHEMA_OWNER), target.value(SCHEMA_OWNER)
+    old = link.source.value(SCHEMA_OWNER)
+    new = target.value(SCHEMA_OWNER)
     if target.major < 15 and old and new and old != new:
         changes[PUBLIC_OWNER] = old
     statements = {key: properties.statement(key, role, target.name, 0) for key, role in changes.items()}

@@ -99,19 +99,22 @@ def copy_roles(link: Link, request: TransferRequest, databases: Sequence[str], *
     If the source hides a password, that of an application's Secret for one of the ``databases`` is used. The check has
     tried it at the source.
     """
-    target, found = link.target, read(link.source)
-    present, record = read(target), _ledger(target)
+    target = link.target
+    found = read(link.source)
+    present = read(target)
+    record = _ledger(target)
     ours = (names(found) - names(present)) | {key.role for key in record.previous if key.kind is Kind.ROLE}
     system = of_system(link.source, found, request)
     wanted = _wanted(found, present, ours, system, target.session.info.user)
     refusals = record.apply(
         {key: value for key, value in wanted.items() if passwords or not _is_password(key)}, present
     )
-    for login in logins.of(request, databases) if passwords else ():
-        if login.user in ours and (key := Key(Kind.PASSWORD, login.user)) not in found:
-            verifier = target.session.pgconn.encrypt_password(login.password.encode(), b"", b"scram-sha-256")
-            if reason := properties.attempt(target.session, properties.statement(key, verifier.decode(), "", 0)):
-                refusals[key] = reason
+    if passwords:
+        for login in logins.of(request, databases):
+            if login.user in ours and (key := Key(Kind.PASSWORD, login.user)) not in found:
+                verifier = target.session.pgconn.encrypt_password(login.password.encode(), b"", b"scram-sha-256")
+                if reason := properties.attempt(target.session, properties.statement(key, verifier.decode(), "", 0)):
+                    refusals[key] = reason
     return Outcome(found, read(target), refusals, frozenset(record.previous))
 
 
@@ -175,7 +178,10 @@ def adopt_released(target: Database) -> None:
 
 
 def before_cleanup(server: Server) -> None:
-    """Call this while the target's databases have their state. After a switch, :func:`remove` takes nothing back."""
+    """Keep the roles if the writes have moved.
+
+    Call this while the target's databases have their state. After a switch, :func:`remove` takes nothing back.
+    """
     for database in server.databases():
         adopt_released(database)
         if decision := database.state.decision.get():

@@ -58,9 +58,13 @@ class Settings:
 
     @classmethod
     def of(cls, link: Link) -> Settings:
-        """Use new sessions, because a session keeps the settings of its role and database from its login."""
+        """Read the settings of both servers.
+
+        Use new sessions, because a session keeps the settings of its role and database from its login.
+        """
         with link.source.server.connect(link.source.name) as session:
-            source, custom = _read(session, link.source.server), _custom(session)
+            source = _read(session, link.source.server)
+            custom = _custom(session)
         with link.target.server.connect() as session:
             return cls(link, source, _read(session, link.target.server), custom)
 
@@ -101,7 +105,7 @@ def _read(session: Session, server: Server) -> dict[str, Setting]:
 
 
 def _custom(session: Session) -> dict[str, str]:
-    """Only a superuser can list them."""
+    """Return the custom settings. Only a superuser can list them."""
     with contextlib.suppress(psycopg.errors.InsufficientPrivilege):
         return dict(session.execute(CUSTOM).fetchall())
     return {}
@@ -131,11 +135,15 @@ def refusals(settings: Settings) -> dict[str, str]:
 
 def of_database(settings: Settings, refused: Mapping[str, str]) -> Iterator[Difference]:
     """Yield the settings that the database gets from the source server, and those that it should get."""
-    name, moving, meaningful = settings.link.source.name, settings.moving, settings.meaningful
+    name = settings.link.source.name
+    moving = settings.moving
+    meaningful = settings.meaningful
     for setting in sorted(meaningful.intersection(settings.differing) | moving.keys()):
-        old, new = settings.source.get(setting), settings.target.get(setting)
+        old = settings.source.get(setting)
+        new = settings.target.get(setting)
         what = f"{old.value} at the source" if old and new else "set by the source server"
-        it, is_custom = [f"setting {setting}"], setting not in meaningful
+        it = [f"setting {setting}"]
+        is_custom = setting not in meaningful
         if setting in moving and setting not in refused:
             instead = f" instead of the target server's {new.value}" if new else ""
             consequence = f"The database gets it as its own setting{instead}, so queries keep their meaning"
@@ -157,10 +165,13 @@ def of_server(settings: Settings) -> Iterator[Difference]:
     """Yield the other settings that applications can notice. They do not move."""
     is_import = settings.link.target.server.is_local
     place = "spec.postgresql.parameters" if is_import else "the target's configuration"
-    tuning, meaningful = [] if is_import else [*settings.custom], settings.meaningful
+    tuning = [] if is_import else [*settings.custom]
+    meaningful = settings.meaningful
     for name in settings.differing:
-        old, new = settings.source[name], settings.target[name]
-        it, fix = [f"setting {name}"], f"set {name} to {old.value} in {place}"
+        old = settings.source[name]
+        new = settings.target[name]
+        it = [f"setting {name}"]
+        fix = f"set {name} to {old.value} in {place}"
         if name in FEATURES and new.value in ("0", "off"):
             yield Difference.of("", it, "turned on only at the source", FEATURES[name], fix, needs_acceptance=True)
         elif name in CAPACITIES and int(new.value) < int(old.value):
@@ -170,5 +181,6 @@ def of_server(settings: Settings) -> Iterator[Difference]:
             tuning.append(name)
     if tuning:
         consequence = "Plans, limits and timeouts follow the target's configuration"
-        names, fix = [f"setting {name}" for name in tuning], f"set those that you need in {place}"
+        names = [f"setting {name}" for name in tuning]
+        fix = f"set those that you need in {place}"
         yield Difference.of("", names, "other values at the target", consequence, fix, needs_acceptance=False)

@@ -46,7 +46,8 @@ def rehearse(request: TransferRequest, link: Link, entries: Sequence[Entry]) -> 
 
 
 def _complete(request: TransferRequest, link: Link, entries: Sequence[Entry]) -> None:
-    source, target = link.source, link.target
+    source = link.source
+    target = link.target
     chosen = tables.copied_directly(source, replicates=request.replicates)
     with source.session.transaction():
         source.run("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ")
@@ -76,7 +77,10 @@ def forget_refusals(target: Database, entries: Sequence[Entry], *, is_first: boo
 
 
 def _has_orphans(source: Database, foreign_key: Entry) -> bool:
-    """True also if the source cannot tell, so that the target's refusal is shown."""
+    """True if rows of the source violate the foreign key.
+
+    True also if the source cannot tell, so that the target's refusal is shown.
+    """
     columns = source.run(FOREIGN_KEY, foreign_key.address[1]).fetchall()
     if not columns:
         return True

@@ -41,7 +41,8 @@ def fence_and_cleanup(database: Database) -> list[str]:
 
     One table stands for those with the same owner, schema and privileges, because each trial takes a lock.
     """
-    alike, privileges = defaultdict(list), dict(database.run(PRIVILEGES).fetchall())
+    alike = defaultdict(list)
+    privileges = dict(database.run(PRIVILEGES).fetchall())
     for table in fence.unfenced(database):
         alike[table.owner, table.parts[0], table.has_rows, privileges.get(table.oid)].append(table)
     with database.session.transaction(force_rollback=True):
@@ -50,7 +51,9 @@ def fence_and_cleanup(database: Database) -> list[str]:
             database.keep_state_in_catalog()
             fence.reopen(database)
         database.run("SET LOCAL lock_timeout = '1ms'")
-        busy = [group[0].name for group in alike.values() if not any(_fences(database, t) for t in _several(group))]
+        busy = [
+            group[0].name for group in alike.values() if not any(_try_fence(database, t) for t in _candidates(group))
+        ]
         # Dropping the schema with triggers in place would lock all tables at once.
         with concerning(f"cannot clean up {database}"), _unless_locked(database):
             replication.drop_publication(database)
@@ -84,7 +87,7 @@ def _unpinned_in_indexes(source: Database) -> dict[str, str]:
     The target does not reveal them if it has a newer version of their extension.
     """
     statements = {}
-    with source.again() as fresh:  # a session caches the expressions that it has planned
+    with source.with_new_session() as fresh:  # a session caches the expressions that it has planned
         for _, schema, name in tables.moved(fresh, WITH_EXPRESSIONS):
             try:
                 fresh.run("EXPLAIN SELECT FROM ONLY {table}", table=sql.Identifier(schema, name))
@@ -103,12 +106,14 @@ def _subscribe(transfer: Transfer, link: Link) -> None:
         raise Failure(f"for the way back: {link.source.server} cannot subscribe: {reason}", fix) from None
 
 
-def _several(group: list[Table]) -> list[Table]:
+def _candidates(group: list[Table]) -> list[Table]:
     return (group * TRIES)[: max(TRIES, min(len(group), TRIES**2))]
 
 
-def _fences(database: Database, table: Table) -> bool:
-    """False if the table is locked. One message holds all statements, so that the lock ends without a round trip.
+def _try_fence(database: Database, table: Table) -> bool:
+    """Try the fence's trigger on one table.
+
+    False if the table is locked. One message holds all statements, so that the lock ends without a round trip.
 
     The trigger is not dropped. That takes an exclusive lock, which can cancel queries on the source's replicas.
     """

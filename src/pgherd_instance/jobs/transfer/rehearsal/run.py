@@ -17,30 +17,31 @@ from pgherd_instance.jobs.transfer.report import Report
 from pgherd_instance.jobs.transfer.schema import definitions, refusals
 from pgherd_instance.jobs.transfer.schema.definitions import Entry
 from pgherd_instance.jobs.transfer.servers import failures
-from pgherd_instance.jobs.transfer.servers.failures import Failure, Patience
+from pgherd_instance.jobs.transfer.servers.failures import Backoff, Failure
 from pgherd_instance.jobs.transfer.servers.sides import Link, Transfer
 from pgherd_instance.jobs.transfer.servers.state import REHEARSAL_BEGUN
 from pgherd_instance.system.errors import InstanceError
 from pgjobs import Phase
 from pgjobs.transfer import Stage
 
-SHOWN = 3
-LONG = 60.0
+MAX_SHOWN = 3
+LONG_REHEARSAL = 60.0
 """Seconds after which each error of a rehearsal blocks."""
 
 
 @dataclass
 class _Attempt:
-    stamp: str
+    digest: str
     failure: str = ""
-    patience: Patience = field(default_factory=Patience)
+    backoff: Backoff = field(default_factory=Backoff)
 
 
 class Rehearsal:
-    """``say`` reports the start of a rehearsal."""
+    """Rehearses the switch of each database. ``say`` reports the start of a rehearsal."""
 
     def __init__(self, transfer: Transfer, say: Callable[[Link, Report], None]) -> None:
-        self._transfer, self._say = transfer, say
+        self._transfer = transfer
+        self._say = say
         self._attempts: dict[str, _Attempt] = {}
         self._refused: dict[str, Report] = {}
         self._logins_work = False
@@ -49,13 +50,14 @@ class Rehearsal:
         """Return the follower's report, unless it is ready and the rehearsal fails."""
         if report.phase != Phase.READY:
             return report
-        link, entries = follower.link, follower.definitions.entries
-        stamp = self._stamp(entries)
+        link = follower.link
+        entries = follower.definitions.entries
+        digest = self._digest(entries)
         attempt = self._attempts.get(link.target.name)
-        if attempt is None or attempt.stamp != stamp:
-            attempt = self._attempts[link.target.name] = _Attempt(stamp)
-        is_rehearsed = link.target.state.rehearsal.get() == stamp
-        if (not is_rehearsed and not attempt.failure) or (self._problem(link, attempt) and attempt.patience.is_due):
+        if attempt is None or attempt.digest != digest:
+            attempt = self._attempts[link.target.name] = _Attempt(digest)
+        is_rehearsed = link.target.state.rehearsal.get() == digest
+        if (not is_rehearsed and not attempt.failure) or (self._problem(link, attempt) and attempt.backoff.is_due):
             self._attempt(link, entries, attempt)
         if problem := self._problem(link, attempt):
             blocked = Report(Phase.BLOCKED, f"{link.source.name}: {problem}")
@@ -78,30 +80,31 @@ class Rehearsal:
             self._logins_work = True
         return None
 
-    def _stamp(self, entries: Sequence[Entry]) -> str:
+    def _digest(self, entries: Sequence[Entry]) -> str:
         request = self._transfer.request
         way_back = request.address if request.way_back else "none"
         return hashlib.sha256(f"{definitions.checksum(entries)} {way_back}".encode()).hexdigest()
 
     def _problem(self, link: Link, attempt: _Attempt) -> str:
         found = refusals.blocking(link.source.name, refusals.read(link.target), self._transfer.request.accepted)
-        more = f" (and {len(found) - SHOWN} more)" if len(found) > SHOWN else ""
-        return attempt.failure or ". ".join(found[:SHOWN]) + more
+        more = f" (and {len(found) - MAX_SHOWN} more)" if len(found) > MAX_SHOWN else ""
+        return attempt.failure or ". ".join(found[:MAX_SHOWN]) + more
 
     def _attempt(self, link: Link, entries: Sequence[Entry], attempt: _Attempt) -> None:
         if not self._problem(link, attempt) or not link.target.state.rehearsal.get():
             self._say(link, Report(Phase.COMPARE, f"{link.source.name}: rehearsing the switch"))
-        attempt.failure, self._logins_work = "", False
+        attempt.failure = ""
+        self._logins_work = False
         content.forget_refusals(link.target, entries, is_first=not link.target.state.rehearsal.get())
         link.target.state.rehearsal.set(REHEARSAL_BEGUN)
         began = time.monotonic()
         try:
-            with attempt.patience.attempt():
+            with attempt.backoff.attempt():
                 link.target.state.rehearsal_notes.set("".join(f"; {note}" for note in self._rehearse(link, entries)))
-                link.target.state.rehearsal.set(attempt.stamp)
+                link.target.state.rehearsal.set(attempt.digest)
         except (psycopg.Error, InstanceError) as error:
             # The worker would repeat a long rehearsal at once, and keep the source busy.
-            if not isinstance(error, Failure) and time.monotonic() - began < LONG:
+            if not isinstance(error, Failure) and time.monotonic() - began < LONG_REHEARSAL:
                 raise
             attempt.failure = failures.with_fix(error)
             link.close()

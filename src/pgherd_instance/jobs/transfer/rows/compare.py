@@ -29,8 +29,10 @@ from pgherd_instance.jobs.transfer.servers.tables import Table
 RANGE = 100_000
 """Key values per range. A table without an integer key is one range."""
 MAX_RANGES = 10_000
-SMALL, AT_ONCE = 2**20, 100
-"""Tables of at most these bytes share their snapshots, so many at a time."""
+SMALL_TABLE = 2**20
+"""Tables of at most these bytes share their snapshots."""
+MAX_BATCH = 100
+"""Tables that share one snapshot."""
 WRITTEN = """
 SELECT relation FROM pg_locks WHERE database = (SELECT oid FROM pg_database WHERE datname = current_database())
   AND mode NOT IN ('AccessShareLock', 'RowShareLock', 'SIReadLock')
@@ -40,14 +42,16 @@ SELECT {range}, count(*), sum(('x' || left(md5(ROW({columns})::text), 16))::bit(
 GROUP BY 1
 """
 BEGIN: LiteralString = "BEGIN ISOLATION LEVEL REPEATABLE READ"
-CATCHES_UP_WITHIN, HELD_FOR = 10.0, 1.0
-"""Seconds to wait for the target before the table is locked, and while it is."""
-SHOWN = 3
+CATCHES_UP_WITHIN = 10.0
+"""Seconds to wait for the target before the table is locked."""
+HELD_FOR = 1.0
+"""Seconds to wait for it while the table is locked."""
+MAX_SHOWN = 3
 
 
 @dataclass(frozen=True)
 class Result:
-    """``difference`` is empty if the sides are equal."""
+    """The outcome of one table's comparison. ``difference`` is empty if the sides are equal."""
 
     rows: int
     difference: str
@@ -59,7 +63,8 @@ def timeline(target: Database) -> str:
 
 def unproven(link: Link, replicated: Sequence[Table]) -> list[Table]:
     """Return the tables without a valid result."""
-    recorded, now = link.target.state.proofs.all(), timeline(link.target)
+    recorded = link.target.state.proofs.all()
+    now = timeline(link.target)
     return [table for table in replicated if recorded.get(table.name) != Proof(now, table.file)]
 
 
@@ -93,7 +98,7 @@ def prove_small(link: Link, chosen: Sequence[Table], max_rate: int = 0) -> None:
     Those that differ or are being written to remain for :func:`run`.
     """
     sizes = tables.sizes(link.source) if len(chosen) > 1 else {}
-    small = [table for table in chosen if sizes.get(table.name, SMALL + 1) <= SMALL]
+    small = [table for table in chosen if sizes.get(table.name, SMALL_TABLE + 1) <= SMALL_TABLE]
     for batch in batches(small, sizes, max_rate):
         now = timeline(link.target)
         with _readers(link) as (source, target):
@@ -105,7 +110,7 @@ def prove_small(link: Link, chosen: Sequence[Table], max_rate: int = 0) -> None:
                 old, new = pool.map(partial(_totals, quiet), (source, target))
         equal = (table for number, table in enumerate(quiet) if old.get(number) == new.get(number))
         link.target.state.proofs.update({table.name: Proof(now, table.file) for table in equal})
-        keep_to(max_rate, quiet, sizes)
+        sleep_for_rate(max_rate, quiet, sizes)
 
 
 def batches(chosen: Sequence[Table], sizes: Mapping[str, int], max_rate: int) -> Iterator[list[Table]]:
@@ -113,16 +118,19 @@ def batches(chosen: Sequence[Table], sizes: Mapping[str, int], max_rate: int) ->
     batch: list[Table] = []
     size = 0
     for table in chosen:
-        if batch and (len(batch) == AT_ONCE or size + sizes.get(table.name, 0) > (max_rate or AT_ONCE * SMALL)):
+        if batch and (
+            len(batch) == MAX_BATCH or size + sizes.get(table.name, 0) > (max_rate or MAX_BATCH * SMALL_TABLE)
+        ):
             yield batch
-            batch, size = [], 0
+            batch = []
+            size = 0
         batch.append(table)
         size += sizes.get(table.name, 0)
     if batch:
         yield batch
 
 
-def keep_to(max_rate: int, batch: Sequence[Table], sizes: Mapping[str, int]) -> None:
+def sleep_for_rate(max_rate: int, batch: Sequence[Table], sizes: Mapping[str, int]) -> None:
     """Sleep as long as reading the batch takes at that rate."""
     if max_rate:
         time.sleep(sum(sizes.get(table.name, 0) for table in batch) / max_rate)
@@ -131,7 +139,7 @@ def keep_to(max_rate: int, batch: Sequence[Table], sizes: Mapping[str, int]) -> 
 @contextlib.contextmanager
 def _readers(link: Link) -> Iterator[tuple[Database, Database]]:
     """Yield new sessions of both sides that print values alike."""
-    with link.source.again() as source, link.target.again() as target:
+    with link.source.with_new_session() as source, link.target.with_new_session() as target:
         # Before 12, floats had other digits. Fifteen digits are the same in all versions.
         digits = "0" if min(source.major, target.major) < 12 else "3"
         for side in (source, target):
@@ -142,7 +150,10 @@ def _readers(link: Link) -> Iterator[tuple[Database, Database]]:
 
 
 def _take_snapshots(link: Link, chosen: Sequence[Table], source: Database, target: Database) -> bool:
-    """A rollback to a savepoint releases the writers, and keeps the snapshot."""
+    """Give both sessions snapshots with the same transactions, and return True if that succeeds.
+
+    A rollback to a savepoint releases the writers, and keeps the snapshot.
+    """
     if not replication.catches_up(link, CATCHES_UP_WITHIN):
         return False
     listed = sql.SQL(", ").join(sql.SQL("ONLY {}").format(table.identifier) for table in chosen)
@@ -205,6 +216,6 @@ def _difference(table: Table, width: int, old: dict[int, tuple[int, int]], new: 
     bounds = [
         ((n - 1) * width + 1 if n <= 0 else n * width, n * width if n < 0 else (n + 1) * width - 1) for n in differing
     ]
-    ranges = ", ".join(f"{low} to {high}" for low, high in bounds[:SHOWN])
-    more = f" and {len(bounds) - SHOWN} more ranges" if len(bounds) > SHOWN else ""
+    ranges = ", ".join(f"{low} to {high}" for low, high in bounds[:MAX_SHOWN])
+    more = f" and {len(bounds) - MAX_SHOWN} more ranges" if len(bounds) > MAX_SHOWN else ""
     return f"{text}; the checksums differ for {table.key} {ranges}{more}"

@@ -44,7 +44,8 @@ def merging(target: Database, table: Table) -> Iterator[sql.Identifier]:
 
     Call this in a transaction in the replica role. If the publisher refuses to delete a row, the table is truncated.
     """
-    new, columns = sql.Identifier("pg_temp", target.server.name), table.column_list
+    new = sql.Identifier("pg_temp", target.server.name)
+    columns = table.column_list
     create: LiteralString = "CREATE TEMP TABLE {new} ON COMMIT DROP AS SELECT {columns} FROM {rows} WITH NO DATA"
     target.run(create, new=new, columns=columns, rows=table.selection)
     yield new

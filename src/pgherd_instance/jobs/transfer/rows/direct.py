@@ -27,7 +27,7 @@ from pgherd_instance.system.errors import InstanceError
 
 JOBS = 4
 CHUNK = 2**20
-SMALL = 256 * 2**20
+MAX_BYTES_IN_PAUSE = 256 * 2**20
 """Bytes that may be copied while writes are stopped, unless the user chose the dump method."""
 LARGE_OBJECTS = """
 SELECT oid::bigint, pg_get_userbyid(lomowner), obj_description(oid, 'pg_largeobject')
@@ -71,7 +71,8 @@ def copy_tables(link: Link, chosen: Sequence[Table], reading: Reading = FENCED, 
                 outcomes = list(pool.map(lambda table: _copy_table(link, table, reading), chosen))
             failed = [(table, error) for table, error in zip(chosen, outcomes, strict=True) if error]
             # One remedy can help several tables.
-            if failed and not any([adapts and remedies.apply(link, error, table) for table, error in failed]):  # noqa: C419
+            remedied = [adapts and remedies.apply(link, error, table) for table, error in failed]
+            if failed and not any(remedied):
                 raise refused(link, *failed[0])
             chosen = [table for table, _ in failed]
     finally:
@@ -82,7 +83,7 @@ def try_table(link: Link, table: Table, reading: Reading) -> psycopg.Error | Non
     """Copy the rows into a temporary table with the same rules, and return what the target refuses."""
     trial = sql.Identifier("pg_temp", table.parts[1])
     try:
-        with link.target.again() as target, target.session.transaction(force_rollback=True):
+        with link.target.with_new_session() as target, target.session.transaction(force_rollback=True):
             target.run(AS_REPLICA)
             target.run("CREATE TABLE {trial} (LIKE {table} INCLUDING ALL)", trial=trial, table=table.identifier)
             _stream(Link(link.source, target), table, trial, reading)
@@ -105,7 +106,7 @@ def clear(target: Database, table: Table) -> None:
 
 def _copy_table(link: Link, table: Table, reading: Reading) -> psycopg.Error | None:
     try:
-        with link.target.again() as target, target.session.transaction():
+        with link.target.with_new_session() as target, target.session.transaction():
             if table.columns and consumers.are_present(target):
                 target.run(AS_REPLICA)
                 with consumers.merging(target, table) as new:
@@ -126,7 +127,8 @@ def _unless_transient(error: psycopg.Error, link: Link, table: Table) -> psycopg
 
 
 def _stream(link: Link, table: Table, into: sql.Identifier, reading: Reading) -> None:
-    source, target = link.source.server, link.target
+    source = link.source.server
+    target = link.target
     encoding = target.value("SHOW server_encoding")
     read = table.copy_out(encoding)
     columns = sql.SQL("({})").format(table.column_list) if table.columns else sql.SQL("")
@@ -156,7 +158,8 @@ def copy_sequences(link: Link) -> None:
 
 def copy_large_objects(link: Link) -> None:
     """Replace all large objects, with their owners, comments and privileges."""
-    source, target = link.source, link.target
+    source = link.source
+    target = link.target
     for oid, *_ in target.run(LARGE_OBJECTS).fetchall():
         target.run("SELECT lo_unlink(%s::oid)", oid)
     for oid, owner, comment in source.run(LARGE_OBJECTS).fetchall():

@@ -24,8 +24,10 @@ from pgherd_instance.jobs.transfer.servers.tables import Table
 
 logger = logging.getLogger(__name__)
 
-SMALL, FOR_EACH_TABLE = 2**20, 4096
-"""A small table has at most the first number of bytes, or the second for each table of the database."""
+SMALL_TABLE = 2**20
+"""A table of at most these bytes is small."""
+FOR_EACH_TABLE = 4096
+"""So is one of at most these bytes for each table of the database."""
 BLOCK = 2**17
 # The creation of the subscription flushes these commits.
 WRITING = "SET LOCAL session_replication_role = replica; SET LOCAL synchronous_commit = off; DELETE FROM {rows}"
@@ -33,8 +35,10 @@ WRITING = "SET LOCAL session_replication_role = replica; SET LOCAL synchronous_c
 
 def start(transfer: Transfer, link: Link, replicated: Sequence[Table], say: Callable[[str], None]) -> None:
     """Create the publication, the slot and a disabled subscription. ``say`` reports the progress."""
-    request, source, sizes = transfer.request, link.source, tables.sizes(link.source)
-    limit = max(SMALL, FOR_EACH_TABLE * len(replicated))
+    request = transfer.request
+    source = link.source
+    sizes = tables.sizes(link.source)
+    limit = max(SMALL_TABLE, FOR_EACH_TABLE * len(replicated))
     small = sorted(
         (one for one in replicated if sizes.get(one.name, 0) <= limit), key=lambda one: sizes.get(one.name, 0)
     )
@@ -53,7 +57,7 @@ def start(transfer: Transfer, link: Link, replicated: Sequence[Table], say: Call
                 break
             say(f"copying small tables, {len(copied)} of {len(small)} are complete")
             copied |= _copy_batch(link, batch, snapshot)
-            compare.keep_to(request.max_rate, batch, sizes)
+            compare.sleep_for_rate(request.max_rate, batch, sizes)
     replication.withdraw(source, [table for table in small if table.name not in copied])
     replication.subscribe(transfer, link, copy=False)
 
@@ -61,7 +65,7 @@ def start(transfer: Transfer, link: Link, replicated: Sequence[Table], say: Call
 def _copy_batch(link: Link, batch: Sequence[Table], snapshot: str) -> set[str]:
     """Return the tables that have arrived. The sessions are new, because each caches all tables that it has used."""
     copied = set()
-    with link.source.again() as source, link.target.again() as target:
+    with link.source.with_new_session() as source, link.target.with_new_session() as target:
         for table in batch:
             try:
                 _copy(source, target, table, snapshot)

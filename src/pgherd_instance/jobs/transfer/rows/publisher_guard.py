@@ -3,7 +3,7 @@
 * A slot that retains more WAL than the limit is dropped. Only that frees the disk; a pause alone would fill it. If it
   is the slot of one table's copy, the finished tables keep following. At half the limit, no new work starts.
 * A table that can no longer be published is withdrawn, unless the event trigger of :mod:`replication` has done so.
-* Of databases that take :mod:`subscription_limit`, the one that lags most gets the next, even while the worker builds an index.
+* If subscriptions take turns, the one that lags most gets the next, even while the worker builds an index.
 
 It holds one session, and reads only slots and statistics of the whole server. It reads the catalog of a database after
 a rollback there, which may be a write that the publication has broken.
@@ -35,19 +35,21 @@ SELECT database::text, max(pg_current_wal_lsn() - restart_lsn),
   CASE WHEN current_setting('track_counts')::bool THEN pg_stat_get_db_xact_rollback(datoid) END
 FROM pg_replication_slots WHERE strpos(slot_name, %s) = 1 OR slot_name ~ '_sync_' GROUP BY database, datoid
 """
-LAGS = 64 * 2**20
+LAG_FOR_TURN = 64 * 2**20
 """Bytes of lag from which a database gets a turn, or an eighth of the limit if that is less."""
-THRIFT, LONGEST_WAIT = 20, 30.0
-"""Reading catalogs takes at most one in so many seconds, unless the next reading would wait longer than that."""
+READING_INTERVAL_FACTOR = 20
+"""Reading catalogs takes at most one in so many seconds."""
+MAX_WAIT = 30.0
+"""Seconds after which the next reading may begin anyway."""
 
 
-class Guard:
+class PublisherGuard:
     """Watches the databases from :meth:`watch` until :meth:`stop`. ``limit`` is in bytes."""
 
     def __init__(self, limit: int) -> None:
         self._limit = limit
         self._watched: tuple[Sequence[Database], Sequence[Database]] = (), ()
-        self._own: Database | None = None
+        self._connected: Database | None = None
         self._rollbacks: dict[str, int | None] = {}
         self._next_reading = 0.0
         self._stopped = threading.Event()
@@ -55,7 +57,10 @@ class Guard:
         self._thread.start()
 
     def watch(self, databases: Sequence[Database], subscribers: Sequence[Database] = ()) -> None:
-        """``subscribers`` are the copies of the databases, in the same order."""
+        """Watch these databases instead of the previous ones.
+
+        ``subscribers`` are the copies of the databases, in the same order.
+        """
         self._watched = databases, subscribers
 
     def stop(self) -> None:
@@ -66,26 +71,28 @@ class Guard:
         while not self._stopped.wait(INTERVAL):
             try:
                 databases, subscribers = self._watched
-                self._look(databases)
-                if len(subscribers) > subscription_limit.SEATS:
+                self._inspect(databases)
+                if len(subscribers) > subscription_limit.MAX_ENABLED:
                     self._give_turn([Link(*pair) for pair in zip(databases, subscribers, strict=True)])
             except psycopg.Error as error:
-                logger.warning("cannot watch %s: %s", self._own, first_line(error))
-                self._leave()
-        self._leave()
+                logger.warning("cannot watch %s: %s", self._connected, first_line(error))
+                self._disconnect()
+        self._disconnect()
 
-    def _look(self, databases: Sequence[Database]) -> None:
+    def _inspect(self, databases: Sequence[Database]) -> None:
         if not databases:
-            self._leave()
+            self._disconnect()
             return
         watched = {database.name: database for database in databases}
-        is_inside = self._own and self._own.server is databases[0].server and self._own.name in watched
+        is_inside = (
+            self._connected and self._connected.server is databases[0].server and self._connected.name in watched
+        )
         # Any database shows all slots. One that refuses logins must not be chosen every time.
-        own = self._own if self._own and is_inside else self._enter(random.choice(databases))
+        own = self._connected if self._connected and is_inside else self._connect_to(random.choice(databases))
         found = [row for row in own.run(OVERVIEW, own.server.name).fetchall() if row[0] in watched]
         for name, retained, _ in found:
             if (retained or 0) > self._limit:
-                _limit_wal(self._enter(watched[name]), self._limit)
+                _limit_wal(self._connect_to(watched[name]), self._limit)
         suspects = {name: count for name, _, count in found if count is None or count != self._rollbacks.get(name)}
         if suspects and (began := time.monotonic()) >= self._next_reading:
             # The dictionary has the order of the last readings.
@@ -93,35 +100,40 @@ class Guard:
             name = min(suspects, key=lambda one: order.index(one) if one in order else -1)
             self._rollbacks.pop(name, None)
             self._rollbacks[name] = None
-            _withdraw_unidentified(self._enter(watched[name]))
+            _withdraw_unidentified(self._connect_to(watched[name]))
             self._rollbacks[name] = suspects[name]
-            self._next_reading = began + min(LONGEST_WAIT, THRIFT * (time.monotonic() - began))
+            self._next_reading = began + min(MAX_WAIT, READING_INTERVAL_FACTOR * (time.monotonic() - began))
 
     def _give_turn(self, links: Sequence[Link]) -> None:
-        if self._own is None or not subscription_limit.IN_TURN.acquire(blocking=False):
+        if self._connected is None or not subscription_limit.TURN_LOCK.acquire(blocking=False):
             return
         try:
-            slots = Slots(self._own.session, f"^{re.escape(self._own.server.name)}")
-            lag, subscribers = slots.lag(), {replication.name_of(link): link.target for link in links}
+            slots = Slots(self._connected.session, f"^{re.escape(self._connected.server.name)}")
+            lag = slots.lag()
+            subscribers = {replication.name_of(link): link.target for link in links}
             unused = (slot.name for slot in slots.read() if not slot.sender and slot.name in subscribers)
-            lagging = [name for name in unused if lag.get(name, 0) > min(LAGS, self._limit // 8)]
+            lagging = [name for name in unused if lag.get(name, 0) > min(LAG_FOR_TURN, self._limit // 8)]
             for name in sorted(lagging, key=lambda one: -lag[one]):
-                with subscribers[name].again() as target:
-                    if subscription_limit.take(Link(self._own, target), name):
+                with subscribers[name].with_new_session() as target:
+                    if subscription_limit.take(Link(self._connected, target), name):
                         return
         finally:
-            subscription_limit.IN_TURN.release()
+            subscription_limit.TURN_LOCK.release()
 
-    def _enter(self, database: Database) -> Database:
-        if self._own is None or self._own.server is not database.server or self._own.name != database.name:
-            self._leave()
-            self._own = Database(database.server, database.name, is_kept=True)
-        return self._own
+    def _connect_to(self, database: Database) -> Database:
+        if (
+            self._connected is None
+            or self._connected.server is not database.server
+            or self._connected.name != database.name
+        ):
+            self._disconnect()
+            self._connected = Database(database.server, database.name, is_kept=True)
+        return self._connected
 
-    def _leave(self) -> None:
-        if self._own:
-            self._own.close()
-        self._own = None
+    def _disconnect(self) -> None:
+        if self._connected:
+            self._connected.close()
+        self._connected = None
 
 
 def backlog(link: Link) -> int:
@@ -129,11 +141,6 @@ def backlog(link: Link) -> int:
     retained = replication.slots(link.source).retained()
     copies = (size for slot, size in retained.items() if replication.is_of_copy(slot))
     return max([replication.lag(link), *copies])
-
-
-def protect(source: Database, limit: int) -> None:
-    _limit_wal(source, limit)
-    _withdraw_unidentified(source)
 
 
 def _limit_wal(source: Database, limit: int) -> None:

@@ -74,7 +74,7 @@ def install(target: Database, table: Table) -> None:
 def remove(target: Database) -> None:
     """Drop the triggers. All copies must be complete."""
     for row in target.run(LIMITED, _trigger(target)).fetchall():
-        with replication.patiently(target):
+        with replication.without_lock_timeout(target):
             target.run("DROP TRIGGER {it} ON {table}", it=sql.Identifier(_trigger(target)), table=sql.Identifier(*row))
 
 

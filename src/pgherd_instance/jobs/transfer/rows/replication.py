@@ -72,7 +72,7 @@ BEGIN
     EXECUTE 'ALTER PUBLICATION {name} DROP TABLE ONLY ' || lost;
   END LOOP;
 END $$"""
-AT_ONCE = 100
+MAX_BATCH = 100
 """Tables that one transaction publishes. Each takes an entry of the server's lock table."""
 READ_ALL_SINCE = 14
 """The first version with the role ``pg_read_all_data``."""
@@ -103,7 +103,7 @@ def publish(link: Link) -> None:
 
 
 def _watch_ddl(source: Database) -> None:
-    """Withdraw a table in the transaction that takes its key. A user who may not do that relies on :mod:`publisher_guard`."""
+    """Withdraw a table in the transaction that takes its key. Without that right, rely on :mod:`publisher_guard`."""
     source.run("DROP FUNCTION IF EXISTS {name}.withdraw() CASCADE")
     with contextlib.suppress(errors.InsufficientPrivilege), source.session.transaction():
         source.run(WITHDRAW, unidentified=sql.SQL(publishable.UNIDENTIFIED), text=sql.Literal(source.server.name))
@@ -133,15 +133,18 @@ def add_all(source: Database, wanted: Sequence[Table]) -> list[Table]:
     Call this only before the slot is created, which waits for the running transactions. :func:`add` explains a refusal.
     """
     added: list[Table] = []
-    for start in range(0, len(wanted), AT_ONCE):
-        batch = wanted[start : start + AT_ONCE]
-        with source.again() as own:  # a session caches all tables that it has used
+    for start in range(0, len(wanted), MAX_BATCH):
+        batch = wanted[start : start + MAX_BATCH]
+        with source.with_new_session() as own:  # a session caches all tables that it has used
             added += batch if _add_at_once(own, batch) else [table for table in batch if _add_at_once(own, [table])]
     return added
 
 
 def _add_at_once(source: Database, batch: Sequence[Table]) -> bool:
-    """It waits for no lock, because waiting with some of them could deadlock a client."""
+    """Publish all of these tables or none, and return True for all.
+
+    It waits for no lock, because waiting with some of them could deadlock a client.
+    """
     listed = sql.SQL(", ").join(sql.SQL("ONLY {}").format(table.identifier) for table in batch)
     adding = sql.SQL("ALTER PUBLICATION {} ADD TABLE {}").format(sql.Identifier(source.server.name), listed)
     with contextlib.suppress(errors.LockNotAvailable, errors.UndefinedTable), source.session.transaction():
@@ -175,7 +178,7 @@ def replace_slot(link: Link, seconds: int = 0) -> None:
 
 @contextlib.contextmanager
 def new_slot(link: Link) -> Iterator[str]:
-    """As :func:`replace_slot`, and yield the name of the snapshot in which exactly the earlier commits are visible."""
+    """Create a new slot, and yield the name of the snapshot in which exactly the earlier commits are visible."""
     _drop_slots(link)
     server = link.source.server
     conninfo = server.conninfo(link.source.name, replication="database")
@@ -227,7 +230,8 @@ def subscription(target: Database) -> str:
 
 def subscribe(transfer: Transfer, link: Link, *, copy: bool) -> None:
     """Create a disabled subscription. This proves that the target reaches the source."""
-    name, publisher = name_of(link), _publisher(transfer, link.source)
+    name = name_of(link)
+    publisher = _publisher(transfer, link.source)
     subscriptions.create(link.target.session, name, publisher, link.target.server.name, slot_name=name, copy_data=copy)
 
 
@@ -239,32 +243,32 @@ def bypass_row_security(link: Link, replicated: Sequence[Table]) -> None:
     if link.target.major < limits.APPLIES_AS_TABLE_OWNER_SINCE or not any(table.hides_rows for table in replicated):
         return
     if not link.target.value("SELECT subrunasowner FROM pg_subscription WHERE subname = %s", name_of(link)):
-        with patiently(link.target):
+        with without_lock_timeout(link.target):
             link.target.run("ALTER SUBSCRIPTION {it} SET (run_as_owner = true)", it=sql.Identifier(name_of(link)))
 
 
 def reconnect(transfer: Transfer, link: Link) -> None:
     """Give the subscription the current address and login. Its workers restart only if these have changed."""
     parts = {"it": sql.Identifier(name_of(link)), "publisher": sql.Literal(_publisher(transfer, link.source))}
-    with patiently(link.target):
+    with without_lock_timeout(link.target):
         link.target.run("ALTER SUBSCRIPTION {it} CONNECTION {publisher}", **parts)
 
 
 def enable(link: Link) -> None:
     """Enable the subscription, if it exists and need not wait for its turn."""
-    with subscription_limit.IN_TURN:
+    with subscription_limit.TURN_LOCK:
         subscription_limit.take_if_free(link, name_of(link))
 
 
 def take_turn(link: Link) -> bool:
     """Make the subscription run. Return True if it has just started."""
-    with subscription_limit.IN_TURN:
+    with subscription_limit.TURN_LOCK:
         return subscription_limit.take(link, name_of(link))
 
 
 def refresh(link: Link) -> None:
     """Start copying the tables that were published, and stop applying those that were withdrawn."""
-    with subscription_limit.IN_TURN, patiently(link.target), triggers.suspended(link.target):
+    with subscription_limit.TURN_LOCK, without_lock_timeout(link.target), triggers.suspended(link.target):
         take_turn(link)
         link.target.run("ALTER SUBSCRIPTION {it} REFRESH PUBLICATION", it=sql.Identifier(name_of(link)))
 
@@ -272,7 +276,7 @@ def refresh(link: Link) -> None:
 def unsubscribe(target: Database) -> None:
     """Drop the subscription, but not its slot."""
     if name := subscription(target):
-        with subscription_limit.IN_TURN, patiently(target):
+        with subscription_limit.TURN_LOCK, without_lock_timeout(target):
             subscriptions.drop(target.session, name)
 
 
@@ -314,7 +318,7 @@ def catches_up(link: Link, seconds: float) -> bool:
     def has_arrived() -> bool:
         return bool(link.target.value(ARRIVED, position, position, name_of(link)))
 
-    with subscription_limit.IN_TURN:
+    with subscription_limit.TURN_LOCK:
         take_turn(link)
         if has_arrived():
             return True
@@ -330,7 +334,7 @@ def _send_later_position(source: Database) -> None:
 
 
 @contextlib.contextmanager
-def patiently(database: Database) -> Iterator[None]:
+def without_lock_timeout(database: Database) -> Iterator[None]:
     """Wait for locks without a timeout. Use this only where no client can queue behind the lock."""
     with database.kept() as session:
         session.execute("SET lock_timeout = 0")
@@ -372,7 +376,8 @@ def _password(source: Database) -> str:
 
     Every user can read the state. Only a superuser can read a verifier, and a promoted replica has the same one.
     """
-    query, key = "SELECT rolpassword FROM pg_authid WHERE rolname = %s", _key_role(source.server)
+    query = "SELECT rolpassword FROM pg_authid WHERE rolname = %s"
+    key = _key_role(source.server)
     if source.value(query, key) is None:
         parts = {"it": sql.Identifier(key), "secret": sql.Literal(secrets.token_urlsafe(32))}
         source.run("CREATE ROLE {it} PASSWORD {secret}", **parts)

@@ -18,7 +18,7 @@ import psycopg
 from pgherd_instance.jobs.transfer.rows import direct, replication
 from pgherd_instance.jobs.transfer.schema import remedies
 from pgherd_instance.jobs.transfer.servers import failures
-from pgherd_instance.jobs.transfer.servers.failures import Patience
+from pgherd_instance.jobs.transfer.servers.failures import Backoff
 from pgherd_instance.jobs.transfer.servers.sides import Database, Link
 from pgherd_instance.jobs.transfer.servers.tables import Table, name_of
 
@@ -34,27 +34,30 @@ FROM pg_current_logfile('csvlog') file
 ENTRY = re.compile(r"^(?=\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d+ \S+,)", re.MULTILINE)
 PROCESS, SEVERITY, SQLSTATE, MESSAGE, CONTEXT = 3, 11, 12, 13, 18
 """Columns of the CSV log."""
-RESTARTS, QUIET = 3, 5
-"""Observations with a failure after which it counts as repeated, and those without one after which it is over."""
+RESTARTS = 3
+"""Observations with a failure after which it counts as repeated."""
+QUIET = 5
+"""Observations without a failure after which it is over."""
 
 
-class Logged(NamedTuple):
+class LoggedError(NamedTuple):
     sqlstate: str
     message: str
     context: str
 
 
-class Diagnosis:
+class ErrorFinder:
     """Watches the workers of one subscription. ``max_rate`` limits the bytes per second of a repeated copy."""
 
     def __init__(self, link: Link, max_rate: int) -> None:
-        self._link, self._reading = link, direct.Reading(max_rate=max_rate)
+        self._link = link
+        self._reading = direct.Reading(max_rate=max_rate)
         self._workers: dict[str, int | None] = {}
         self._restarts: Counter[str] = Counter()
         self._problems: dict[str, str] = {}
-        self._patience: dict[str, Patience] = defaultdict(Patience)
+        self._backoffs: dict[str, Backoff] = defaultdict(Backoff)
         self._errors: int | None = None
-        self._rises = self._quiet = 0
+        self._failing_rounds = self._quiet_rounds = 0
         self._recopied: set[str] = set()
 
     def of_copies(self, unfinished: Sequence[Table]) -> str:
@@ -62,12 +65,13 @@ class Diagnosis:
         rows = self._link.target.run(COPYING, replication.name_of(self._link)).fetchall()
         workers = {name_of(schema, name): pid for schema, name, pid in rows}
         for name, pid in workers.items():
-            self._restarts[name] += pid is None or pid != self._workers.get(name, pid)
+            if pid is None or pid != self._workers.get(name, pid):
+                self._restarts[name] += 1
         self._workers = workers
         self._problems = {name: problem for name, problem in self._problems.items() if name in workers}
         for table in unfinished:
-            if table.name in workers and self._restarts[table.name] >= RESTARTS and self._patience[table.name].is_due:
-                with self._patience[table.name].attempt():
+            if table.name in workers and self._restarts[table.name] >= RESTARTS and self._backoffs[table.name].is_due:
+                with self._backoffs[table.name].attempt():
                     self._try(table)
         is_failing = self._keeps_failing()
         if self._problems:
@@ -77,7 +81,8 @@ class Diagnosis:
 
     def of_changes(self, replicated: Sequence[Table]) -> str:
         """Return why changes cannot be applied, with the fix; empty if a remedy was found."""
-        link, error = self._link, last_error(self._link)
+        link = self._link
+        error = last_error(self._link)
         quoted = f"{error.message} {error.context}".split('"') if error else ()
         table = next((one for one in replicated if ".".join(one.parts) in quoted), None)
         if error and remedies.pin(link, error.sqlstate, error.context):
@@ -90,28 +95,31 @@ class Diagnosis:
         return self._described(f"changes {f'of {table.name} ' if table else ''}cannot be applied", error, table)
 
     def _try(self, table: Table) -> None:
-        link, error = self._link, direct.try_table(self._link, table, self._reading)
-        with replication.patiently(link.target):  # the failing copy holds a lock
+        link = self._link
+        error = direct.try_table(self._link, table, self._reading)
+        with replication.without_lock_timeout(link.target):  # the failing copy holds a lock
             if error and not remedies.apply(link, error, table):
                 self._problems[table.name] = str(direct.refused(link, table, error))
                 return
         self._problems.pop(table.name, None)
         self._restarts[table.name] = 0
         if error:
-            self._rises = 0
+            self._failing_rounds = 0
 
     def _keeps_failing(self) -> bool:
         """True if copies fail for a reason that is not in their rows. The trials of these get their turn first."""
         errors = replication.failed_copies(self._link)
         if self._errors is not None and errors > self._errors:
-            self._rises, self._quiet = self._rises + 1, 0
+            self._failing_rounds += 1
+            self._quiet_rounds = 0
         else:
-            self._quiet += 1
-            self._rises = self._rises if self._quiet < QUIET else 0
+            self._quiet_rounds += 1
+            if self._quiet_rounds >= QUIET:
+                self._failing_rounds = 0
         self._errors = errors
-        return self._rises > 2 * RESTARTS
+        return self._failing_rounds > 2 * RESTARTS
 
-    def _described(self, problem: str, error: Logged | None, table: Table | None) -> str:
+    def _described(self, problem: str, error: LoggedError | None, table: Table | None) -> str:
         link = self._link
         if error is None:
             fix = f"look there for the errors of the subscription {replication.name_of(link)}"
@@ -120,14 +128,16 @@ class Diagnosis:
         return f"{problem}: {error.message}{failures.in_function(error.context)}{failures.FIX}{fix}"
 
 
-def last_error(link: Link) -> Logged | None:
+def last_error(link: Link) -> LoggedError | None:
     """Return the newest error of the subscription's workers. Each logs its start with the subscription's name."""
-    name, workers, found = replication.name_of(link), set(), None
+    name = replication.name_of(link)
+    workers = set()
+    found = None
     for row in _log(link.target):
         if name in row[MESSAGE]:
             workers.add(row[PROCESS])
         if row[PROCESS] in workers and row[SEVERITY] != "LOG" and row[SQLSTATE][:2] not in ("00", "01", "57"):
-            found = Logged(row[SQLSTATE], " ".join(row[MESSAGE].split()), row[CONTEXT])
+            found = LoggedError(row[SQLSTATE], " ".join(row[MESSAGE].split()), row[CONTEXT])
     return found
 
 

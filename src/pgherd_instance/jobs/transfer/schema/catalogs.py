@@ -67,7 +67,7 @@ OF_TEMPORARY_OBJECTS = [*BY_SCHEMA, *BY_RELATION, "pg_class", "pg_depend", "pg_t
 
 @dataclass(frozen=True)
 class Fingerprint:
-    """It is equal to an earlier one if a dump would be."""
+    """A summary of the catalogs. It is equal to an earlier one if a dump would be."""
 
     others: tuple[object, ...]
     classes: object
@@ -75,7 +75,9 @@ class Fingerprint:
 
 
 class Activity(NamedTuple):
-    """``objects`` counts changes of the catalogs that temporary objects change too, and that a fingerprint covers.
+    """Counters that change with the catalogs.
+
+    ``objects`` counts changes of the catalogs that temporary objects change too, and that a fingerprint covers.
 
     ``rest`` changes with the other catalogs, such as roles and publications, and with a reload or restart.
     """
@@ -85,7 +87,10 @@ class Activity(NamedTuple):
 
 
 def fingerprint(database: Database, previous: Fingerprint | None = None) -> Fingerprint:
-    """``previous`` saves reading the content of ``pg_class`` if no row of it has been replaced."""
+    """Return the current fingerprint.
+
+    ``previous`` saves reading the content of ``pg_class`` if no row of it has been replaced.
+    """
     parts = [VERSIONS.format(number, rows) for number, rows in enumerate((CLASSES, *ROWS), 1)]
     # Silencing an event trigger replaces its row.
     parts.append(CONTENT.format(len(parts) + 1, "", EVENT_TRIGGERS))

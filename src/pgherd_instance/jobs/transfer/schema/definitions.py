@@ -82,7 +82,8 @@ class Definitions:
         offered = database.server.selection.extensions()
         if (now, offered) != (self._catalogs, self._offered):
             self.entries = dump(database)
-        self._catalogs, self._offered = now, offered
+        self._catalogs = now
+        self._offered = offered
         return self.entries
 
 
@@ -152,7 +153,8 @@ def entries_of(database: Database, file: str) -> list[Entry]:
         is_identity = kind in ("INDEX", "CONSTRAINT") and bool(re.search("PRIMARY KEY|REPLICA IDENTITY", statement))
         # Attaching a partition creates the indexes that it lacks, and their own entries would then fail.
         is_early = (number in early and kind != "TABLE ATTACH") or is_identity
-        needed, address = frozenset((needs or "").split()), (int(catalog), int(oid))
+        needed = frozenset((needs or "").split())
+        address = (int(catalog), int(oid))
         entries[key] = Entry(key, kind, statement, is_early, schema, name, number, needed, address)
     return list(entries.values())
 

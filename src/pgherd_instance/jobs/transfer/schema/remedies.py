@@ -54,7 +54,7 @@ def pin(link: Link, sqlstate: str, context: str) -> bool:
     target = link.target
     called = [one for one in search_path.failed_functions(target, sqlstate, context) if not one.of_extension]
     for function in called:
-        with link.source.again() as source:  # indexes are created in threads
+        with link.source.with_new_session() as source:  # indexes are created in threads
             statement = search_path.pinning_statement(source, function)
         with _changing(target):
             target.session.execute(statement.encode())
@@ -75,8 +75,8 @@ def reinstate(target: Database) -> None:
             target.state.lifted_constraints.delete(identity)
             # DDL at the source may have replaced the table, or only the constraint.
             if target.run(OWNER_EXISTS, lifted.owner, lifted.owner).rowcount:
-                _tries(target, lifted.add, errors.DuplicateObject)
-                if lifted.validate and not _tries(target, lifted.validate, errors.CheckViolation):
+                _succeeds(target, lifted.add, errors.DuplicateObject)
+                if lifted.validate and not _succeeds(target, lifted.validate, errors.CheckViolation):
                     target.state.weakened_constraints.set(identity, f"{lifted.drop}; {lifted.add}")
 
 
@@ -100,7 +100,8 @@ def _lift(target: Database, chosen: Collection[Table], name: str | None, domain:
         add = f"{alter} ADD CONSTRAINT {it} {definition}{' NOT VALID' if is_valid else ''}"
         if comment:
             add += f"; COMMENT ON CONSTRAINT {it} ON {'DOMAIN ' if of_domain else ''}{owner_name} IS {comment}"
-        drop, validate = f"{alter} DROP CONSTRAINT {it}", f"{alter} VALIDATE CONSTRAINT {it}" if is_valid else ""
+        drop = f"{alter} DROP CONSTRAINT {it}"
+        validate = f"{alter} VALIDATE CONSTRAINT {it}" if is_valid else ""
         with _changing(target):
             target.state.lifted_constraints.set(identity, LiftedConstraint(owner, drop, add, validate))
             target.session.execute(drop.encode())
@@ -116,8 +117,11 @@ def _changing(target: Database) -> Iterator[None]:
         yield
 
 
-def _tries(target: Database, statement: str, expected: type[psycopg.Error]) -> bool:
-    """A domain that is used in an array cannot be validated at all."""
+def _succeeds(target: Database, statement: str, expected: type[psycopg.Error]) -> bool:
+    """Run the statement, and return False for the expected error.
+
+    A domain that is used in an array cannot be validated at all.
+    """
     try:
         with target.session.transaction():
             target.session.execute(statement.encode())

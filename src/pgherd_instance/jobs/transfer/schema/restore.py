@@ -64,10 +64,11 @@ def create(link: Link, entries: Iterable[Entry], mode: Mode = Mode.PLAIN) -> Non
     found = attempt(link, entries, mode)
     if not found:
         return
-    with link.target.again() as target:
+    with link.target.with_new_session() as target:
         if fatal := [one for one in found if one.is_essential or (mode is Mode.FINAL and not one.is_partial)]:
-            for earlier in refusals.read(target) if mode is not Mode.FINAL else ():
-                refusals.forget(target, earlier.key)  # it may be the cause, so it is tried again too
+            if mode is not Mode.FINAL:
+                for earlier in refusals.read(target):
+                    refusals.forget(target, earlier.key)  # it may be the cause, so it is tried again too
             raise failure(link.target, fatal[0], found)
         for refusal in found:
             refusals.record(target, refusal)
@@ -111,7 +112,7 @@ def attempt(link: Link, entries: Iterable[Entry], mode: Mode = Mode.PLAIN) -> li
         own: Link | None = None
         for entry in entries:
             if own is None:
-                own = Link(link.source, stack.enter_context(link.target.again()))
+                own = Link(link.source, stack.enter_context(link.target.with_new_session()))
                 own.target.session.execute(RESTORING)
             if refusal := _attempt(own, entry, mode):
                 needed = (found[number] for number in sorted(entry.needs & found.keys()))
@@ -163,14 +164,17 @@ def _create(entry: Entry, target: Database) -> Refusal | None:
 
 
 def _exists_already(entry: Entry, error: psycopg.Error) -> bool:
-    """The operator creates the schemas of the manifest, and each database of this cluster has the helpers."""
+    """True if the error only says that the target has the object.
+
+    The operator creates the schemas of the manifest, and each database of this cluster has the helpers.
+    """
     is_helper = entry.name.partition("(")[0] in left_out.helper_names().get(entry.schema, ())
     is_duplicate = isinstance(error, errors.DuplicateFunction | errors.DuplicateTable)
     return isinstance(error, errors.DuplicateSchema) or (is_helper and is_duplicate)
 
 
 def _relocate(target: Database, extension: str, schema: str) -> None:
-    """The target may have had the extension already, in another schema."""
+    """Move the extension to the source's schema. The target may have had the extension already, in another schema."""
     if target.value(ELSEWHERE, extension, schema):
         parts = {"it": sql.Identifier(extension), "home": sql.Identifier(schema)}
         target.run("ALTER EXTENSION {it} SET SCHEMA {home}", **parts)
@@ -181,7 +185,10 @@ def _not_valid(entry: Entry) -> bytes:
 
 
 def _takes_not_valid(target: Database, entry: Entry) -> bool:
-    """A partitioned table takes no such foreign key before PostgreSQL 18."""
+    """True if the target accepts the constraint as NOT VALID.
+
+    A partitioned table takes no such foreign key before PostgreSQL 18.
+    """
     try:
         with target.session.transaction(force_rollback=True):
             target.session.execute(_not_valid(entry))

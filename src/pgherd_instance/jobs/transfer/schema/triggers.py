@@ -82,7 +82,8 @@ def findings(request: TransferRequest, source: Database) -> Iterator[Obstacle | 
 
 def _trial(source: Database, *, replicates: bool) -> tuple[str, set[str]]:
     """Return the first error, and the tables that were written to."""
-    it, written = sql.Identifier(f"{PREFIX}trial_{secrets.token_hex(4)}"), set[str]()
+    it = sql.Identifier(f"{PREFIX}trial_{secrets.token_hex(4)}")
+    written = set[str]()
     with source.session.transaction(force_rollback=True):
         source.run("SET CONSTRAINTS ALL IMMEDIATE")
         has_table = True

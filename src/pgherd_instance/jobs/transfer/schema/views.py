@@ -48,7 +48,7 @@ def refresh(link: Link, skipped: Collection[str] = (), *, adapts: bool = False) 
     """
     waiting = [view for view in materialized(link) if _key("MATERIALIZED VIEW", view) not in skipped]
     failed: dict[View, psycopg.Error] = {}
-    with link.target.again() as target:  # a new session has the current settings of the database
+    with link.target.with_new_session() as target:  # a new session has the current settings of the database
         while waiting:
             outcomes = {view: _refresh(Link(link.source, target), view, adapts=adapts) for view in waiting}
             failed = {view: error for view, error in {**failed, **outcomes}.items() if error}
@@ -59,7 +59,7 @@ def refresh(link: Link, skipped: Collection[str] = (), *, adapts: bool = False) 
 
 
 def require_refreshed(link: Link, skipped: Collection[str] = ()) -> None:
-    """Raises Failure with the first view that cannot be refreshed."""
+    """Refresh the materialized views. Raises Failure with the first view that cannot be refreshed."""
     for refusal in refresh(link, skipped):
         raise Failure(f"cannot run {refusal.key} in {link.target}: {refusal.message}", refusal.fix)
 
@@ -76,7 +76,7 @@ def unchanged(link: Link) -> set[str]:
 
 
 def _states(link: Link) -> dict[str, str]:
-    """A refresh gives a view a new file, or changes its rows."""
+    """Return a fingerprint of each materialized view. A refresh gives a view a new file, or changes its rows."""
     states = {}
     for view in materialized(link):
         it = sql.Identifier(*view[:2])
@@ -88,7 +88,7 @@ def _states(link: Link) -> dict[str, str]:
 
 
 def recomputed(source: Database) -> Iterator[Difference]:
-    """No statement can copy the rows of a materialized view."""
+    """Announce that the materialized views are refreshed. No statement can copy the rows of a materialized view."""
     found = (row for row in tables.moved(source, VIEWS) if row[1])
     if names := [f"materialized view {tables.name_of(*row[2:4])}" for row in found]:
         consequence = "It then shows the current rows, instead of those of its last refresh"
@@ -126,7 +126,10 @@ def _refresh(link: Link, view: View, *, adapts: bool) -> psycopg.Error | None:
 
 
 def _plan(database: Database, view: View) -> psycopg.Error | None:
-    """EXPLAIN checks the privileges and reads no row. It runs as the owner if the user may act as that role."""
+    """Plan a query of the view, and return its error.
+
+    EXPLAIN checks the privileges and reads no row. It runs as the owner if the user may act as that role.
+    """
     try:
         with database.session.transaction(force_rollback=True):
             database.run(AS_CLIENT)

@@ -30,8 +30,10 @@ FIXES = {
 TRANSIENT = ("08", "40", "53", "55P03", "55006", "57")
 """Errors that say nothing about the object, and may end by themselves."""
 FUNCTION = re.compile(r"^(?:PL/\w+|SQL) function (\".*?\"(?= )|.*?\))", re.MULTILINE)
-REPEATS, TRANSIENT_REPEATS = 3, 8
-"""Equal errors in a row after which a transfer is blocked. Eight take about two minutes, which outlasts a failover."""
+REPEATS = 3
+"""Equal errors in a row after which a transfer is blocked."""
+TRANSIENT_REPEATS = 8
+"""The same for transient errors. They take about two minutes, which outlasts a failover."""
 
 
 class Failure(InstanceError):
@@ -88,7 +90,7 @@ def concerning(problem: str, otherwise: str = "") -> Iterator[None]:
         raise Failure(f"{problem}: {message(error)}", fix) from None
 
 
-class Repetitions:
+class ErrorCounter:
     """Counts how often in a row the same error has occurred."""
 
     def __init__(self) -> None:
@@ -96,7 +98,8 @@ class Repetitions:
         self._last = ""
 
     def reset(self) -> None:
-        self.count, self._last = 0, ""
+        self.count = 0
+        self._last = ""
 
     def blocks(self, error: Exception) -> bool:
         """Count the error. True if it will not end without the user. Errors that alternate block later."""
@@ -107,7 +110,7 @@ class Repetitions:
         return self.count >= (2 if isinstance(error, Failure) else needed)
 
 
-class Patience:
+class Backoff:
     """Spaces the attempts at a step that has failed, so that they take at most a tenth of the time."""
 
     def __init__(self) -> None:

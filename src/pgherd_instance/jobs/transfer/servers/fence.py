@@ -51,8 +51,10 @@ SELECT pid FROM pg_stat_activity
 WHERE datname = current_database() AND usesysid IS NOT NULL AND strpos(application_name, %s) <> 1
   AND pid NOT IN (SELECT pid FROM pg_stat_replication UNION SELECT coalesce(pid, 0) FROM pg_stat_subscription)
 """
-FINISH_WITHIN, END_WITHIN = 1.0, 5.0
-"""Seconds that running transactions get before their sessions are disconnected, and afterwards."""
+FINISH_WITHIN = 1.0
+"""Seconds that running transactions get before their sessions are disconnected."""
+END_WITHIN = 5.0
+"""Seconds that they get afterwards."""
 POLL_INTERVAL = 0.02
 
 

@@ -67,7 +67,7 @@ NO_JIT = "SELECT set_config('jit', 'off', false) WHERE current_setting('jit', tr
 """The planner overestimates a recursive query, and would compile it."""
 
 
-class Why(Enum):
+class Reason(Enum):
     EXCLUDED = auto()
     UNAVAILABLE = auto()
     HELPER = auto()
@@ -75,13 +75,15 @@ class Why(Enum):
 
 @dataclass
 class Cause:
-    """``name`` is ``KIND NAME``. ``objects`` are all that stay behind for it.
+    """One reason why objects stay behind.
+
+    ``name`` is ``KIND NAME``. ``objects`` are all that stay behind for it.
 
     ``parts`` of them belong to the ``roots``, as an index belongs to its table. The others only depend on them.
     ``needed_by`` are the OIDs of the tables that depend on them and do not stay behind.
     """
 
-    why: Why
+    reason: Reason
     name: str
     roots: list[Address]
     objects: set[Address] = field(default_factory=set)
@@ -91,16 +93,16 @@ class Cause:
 
 def causes(source: Database) -> list[Cause]:
     """Return everything that stays behind."""
-    found = _followed(source, [*_excluded(source), *_unavailable(source), *_helpers(source)])
-    helpers = [cause for cause in found if cause.why is Why.HELPER]
-    others = [cause for cause in found if cause.why is not Why.HELPER]
+    found = _with_dependents(source, [*_excluded(source), *_unavailable(source), *_helpers(source)])
+    helpers = [cause for cause in found if cause.reason is Reason.HELPER]
+    others = [cause for cause in found if cause.reason is not Reason.HELPER]
     unwanted = set().union(*(cause.parts for cause in helpers), *(cause.objects for cause in others))
     return others + [cause for cause in helpers if cause.objects <= unwanted and not cause.needed_by]
 
 
 def relations(source: Database) -> set[int]:
     """Return the OIDs of the tables, sequences and views that stay behind. No helper holds data."""
-    found = _followed(source, [*_excluded(source, with_upgrade=False), *_unavailable(source)])
+    found = _with_dependents(source, [*_excluded(source, with_upgrade=False), *_unavailable(source)])
     return {oid for cause in found for catalog, oid in cause.objects if catalog == RELATION}
 
 
@@ -120,12 +122,13 @@ def helper_names() -> dict[str, frozenset[str]]:
 
 
 def _excluded(source: Database, *, with_upgrade: bool = True) -> list[Cause]:
-    selection, roots = source.server.selection, defaultdict(list)
+    selection = source.server.selection
+    roots = defaultdict(list)
     names = {"schemas": schemas(source) if with_upgrade else list(selection.schemas), "tables": list(selection.tables)}
     if names["tables"] or (names["schemas"] and _has_schema(source, names["schemas"])):
         for name, catalog, oid in source.session.execute(EXCLUDED, names).fetchall():
             roots[name].append((catalog, oid))
-    return [Cause(Why.EXCLUDED, name, addresses) for name, addresses in roots.items()]
+    return [Cause(Reason.EXCLUDED, name, addresses) for name, addresses in roots.items()]
 
 
 def _has_schema(source: Database, names: Sequence[str]) -> bool:
@@ -143,33 +146,39 @@ def _is_helper(source: Database, extension: str) -> bool:
 
 def _unavailable(source: Database) -> Iterator[Cause]:
     selection = source.server.selection
-    for name, oid in extensions(source).items() if selection.target else ():
-        if name not in selection.extensions() and not _is_helper(source, name):
-            yield Cause(Why.UNAVAILABLE, f"extension {name}", [(EXTENSION, oid)])
+    if selection.target:
+        for name, oid in extensions(source).items():
+            if name not in selection.extensions() and not _is_helper(source, name):
+                yield Cause(Reason.UNAVAILABLE, f"extension {name}", [(EXTENSION, oid)])
 
 
 def _helpers(source: Database) -> Iterator[Cause]:
-    """A schema of the user can have the same name, and so can a function. It does not have most of the functions."""
+    """Yield the helpers of pgherd and Spilo.
+
+    A schema of the user can have the same name, and so can a function. It does not have most of the functions.
+    """
     rows = source.run(HELPERS, list(helper_names())).fetchall()
     for schema, names in helper_names().items():
         found = [row for row in rows if row[0] == schema and row[1] in names]
         if 2 * len({name for _, name, *_ in found}) > len(names):
-            yield Cause(Why.HELPER, f"schema {schema}", [(SCHEMA, found[0][4])])
+            yield Cause(Reason.HELPER, f"schema {schema}", [(SCHEMA, found[0][4])])
             for _, name, catalog, oid, _ in found:
                 kind = "view" if catalog == RELATION else "function"
-                yield Cause(Why.HELPER, f"{kind} {schema}.{name}", [(catalog, oid)])
+                yield Cause(Reason.HELPER, f"{kind} {schema}.{name}", [(catalog, oid)])
     for name, oid in extensions(source).items():
         if _is_helper(source, name):
-            yield Cause(Why.HELPER, f"extension {name}", [(EXTENSION, oid)])
+            yield Cause(Reason.HELPER, f"extension {name}", [(EXTENSION, oid)])
 
 
-def _followed(source: Database, found: list[Cause]) -> list[Cause]:
+def _with_dependents(source: Database, found: list[Cause]) -> list[Cause]:
     """Add the dependents to the causes."""
     if not found:
         return found
     source.run(NO_JIT)
     roots = [(number, *root) for number, cause in enumerate(found) for root in cause.roots]
-    excluded = {oid for number, catalog, oid in roots if catalog == RELATION and found[number].why is Why.EXCLUDED}
+    excluded = {
+        oid for number, catalog, oid in roots if catalog == RELATION and found[number].reason is Reason.EXCLUDED
+    }
     columns: dict[str, Collection[int]] = {"relations": list(excluded)}
     columns |= dict(zip(("causes", "catalogs", "objects"), map(list, zip(*roots, strict=True)), strict=True))
     for number, catalog, oid, is_part, is_table in source.session.execute(DEPENDENTS, columns).fetchall():

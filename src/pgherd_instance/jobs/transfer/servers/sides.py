@@ -3,7 +3,8 @@
 A session does not fire the user's event triggers (:mod:`pgherd_instance.replication.event_triggers`).
 
 The number of sessions does not grow with the databases. A thread keeps its most recently used ones, and closes an older
-one that is idle. So only a transaction, :meth:`Database.kept` and :meth:`Database.again` keep a session's settings.
+one that is idle. So only a transaction, :meth:`Database.kept` and :meth:`Database.with_new_session`
+keep a session's settings.
 """
 
 from __future__ import annotations
@@ -45,7 +46,7 @@ LISTED: LiteralString = "SELECT datname FROM pg_database WHERE datallowconn AND 
 DATABASES: LiteralString = LISTED + " AND NOT datistemplate ORDER BY 1"
 REACHABLE: LiteralString = LISTED + " AND has_database_privilege(oid, 'CONNECT') ORDER BY 1"
 SERVICE_DATABASES = frozenset({"rdsadmin", "cloudsqladmin", "alloydbadmin", "azure_maintenance", "azure_sys", "_dodb"})
-RECENT = 2
+MAX_KEPT_SESSIONS = 2
 """Sessions of databases that a thread keeps open in one server."""
 WRITABLE = "-c default_transaction_read_only=off"
 
@@ -73,7 +74,9 @@ class Selection:
 
 @dataclass(frozen=True)
 class Server:
-    """``libpq`` holds the connection keywords. ``name`` is :attr:`TransferRequest.name`. ``programs`` contains ``pg_dump``.
+    """The connections to one server.
+
+    ``libpq`` holds the connection keywords. ``name`` is the transfer's. ``programs`` contains ``pg_dump``.
 
     ``for_clients`` are the keywords that differ for applications, which cannot use a socket.
     """
@@ -181,13 +184,14 @@ class Server:
 
 
 class Database:
-    """One database, with a session that opens on first use. Not thread-safe; other threads use :meth:`again`."""
+    """One database, with a session that opens on first use. Other threads must use :meth:`with_new_session`."""
 
     def __init__(self, server: Server, name: str, *, is_kept: bool = False) -> None:
-        self.server, self.name = server, name
+        self.server = server
+        self.name = name
         self._session: Session | None = None
         self._is_kept = is_kept
-        self._among: list[Database] = []
+        self._recent_of_thread: list[Database] = []
 
     def __str__(self) -> str:
         it = "a scratch database" if self.name.startswith(SCRATCH) else f"database {self.name}"
@@ -197,12 +201,12 @@ class Database:
     def session(self) -> Session:
         if self._session is None:
             if not self._is_kept:
-                self._among = self.server.recent()
-                idle = [other for other in self._among if other.is_idle]
-                for other in idle[: max(0, len(self._among) + 1 - RECENT)]:
+                self._recent_of_thread = self.server.recent()
+                idle = [other for other in self._recent_of_thread if other.is_idle]
+                for other in idle[: max(0, len(self._recent_of_thread) + 1 - MAX_KEPT_SESSIONS)]:
                     other.close()
             self._session = self.server.connect(self.name)
-        self._among[:] = [*(other for other in self._among if other is not self), self]
+        self._recent_of_thread[:] = [*(other for other in self._recent_of_thread if other is not self), self]
         return self._session
 
     @property
@@ -220,19 +224,20 @@ class Database:
         if self._session is not None:
             self._session.close()
             self._session = None
-            self._among[:] = [other for other in self._among if other is not self]
+            self._recent_of_thread[:] = [other for other in self._recent_of_thread if other is not self]
 
     @contextlib.contextmanager
     def kept(self) -> Iterator[Session]:
         """Keep the session, with its settings, while other databases are used."""
-        session, before = self.session, self._is_kept
+        session = self.session
+        before = self._is_kept
         self._is_kept = True
         try:
             yield session
         finally:
             self._is_kept = before
 
-    def again(self) -> contextlib.closing[Database]:
+    def with_new_session(self) -> contextlib.closing[Database]:
         """Return the same database with another session, which stays open until it is closed."""
         return contextlib.closing(Database(self.server, self.name, is_kept=True))
 

@@ -35,7 +35,9 @@ class LiftedConstraint(msgspec.Struct, frozen=True):
 
 
 class Refusal(msgspec.Struct, frozen=True, kw_only=True):
-    """``key`` and ``checksum`` are those of a definition. The refusal of a view's query or refresh has no checksum.
+    """An object that the target has refused.
+
+    ``key`` and ``checksum`` are those of a definition. The refusal of a view's query or refresh has no checksum.
 
     ``cause`` is the key of the refused definition that this one needs, if any. ``is_partial`` means that the object
     exists, but without its owner, a privilege or a comment. ``is_essential`` means that rows cannot arrive without it.

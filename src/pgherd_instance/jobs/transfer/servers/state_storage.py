@@ -120,7 +120,8 @@ def keep_in_catalog(session: Session, name: str) -> None:
     """Create an empty state in the catalog, or move the table's values there."""
     if isinstance(present := find(session, name), InCatalog):
         return
-    schema, catalog = sql.Identifier(name), InCatalog(session, name)
+    schema = sql.Identifier(name)
+    catalog = InCatalog(session, name)
     with session.transaction():
         values = {}
         if present:

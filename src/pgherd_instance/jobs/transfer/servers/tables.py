@@ -56,7 +56,9 @@ WHERE c.relkind = 'S' AND n.nspname !~ %s AND (e.oid IS NULL OR c.oid = ANY (e.e
 
 @dataclass(frozen=True)
 class Table:
-    """``name`` is qualified and quoted. ``unreplicated`` is the reason why the table cannot be published, if any.
+    """A table of the user.
+
+    ``name`` is qualified and quoted. ``unreplicated`` is the reason why the table cannot be published, if any.
 
     ``fix`` makes it publishable. ``key`` is the first column of the primary key if it is an integer. ``file`` changes
     with each TRUNCATE, rewrite or new column. ``condition`` is the WHERE clause that selects the user's rows in an
@@ -119,13 +121,17 @@ def read(database: Database) -> list[Table]:
     for row in moved(database, TABLES):
         oid, schema, relation, kind, persistence, columns, key, file, *rest = row
         is_owned, owner, hides_rows, extension, condition = rest
-        name, problem = sql.Identifier(schema, relation).as_string(), problems.get(oid)
-        unreplicated, fix = (
-            (f"it belongs to the extension {extension}", "") if extension
-            else ("it is unlogged", f"ALTER TABLE {name} SET LOGGED") if persistence != "p"
-            else (f"it {problem.reason}", problem.fix) if problem
-            else ("", "")
-        )  # fmt: skip
+        name = sql.Identifier(schema, relation).as_string()
+        problem = problems.get(oid)
+        unreplicated = fix = ""
+        if extension:
+            unreplicated = f"it belongs to the extension {extension}"
+        elif persistence != "p":
+            unreplicated = "it is unlogged"
+            fix = f"ALTER TABLE {name} SET LOGGED"
+        elif problem:
+            unreplicated = f"it {problem.reason}"
+            fix = problem.fix
         tables.append(
             Table(
                 oid=oid,

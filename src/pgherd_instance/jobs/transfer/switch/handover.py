@@ -41,7 +41,8 @@ def forward(transfer: Transfer, followers: Sequence[Follower], last: Callable[[S
     ``last`` runs after the last rows, while writes are stopped.
     Raises InstanceError or psycopg.Error. The decision may have been committed anyway.
     """
-    request, links = transfer.request, [follower.link for follower in followers]
+    request = transfer.request
+    links = [follower.link for follower in followers]
     baselines = {link.target.name: Definitions() for link in links}
     for link in links:
         fence.install(link.source)
@@ -62,11 +63,12 @@ def forward(transfer: Transfer, followers: Sequence[Follower], last: Callable[[S
             with _as_rehearsed(follower.link):
                 _complete(follower.link, follower.definitions.of(follower.link.source), replicates=request.replicates)
         last(links)
-        for link in links if request.way_back else ():
-            link.target.state.definitions_at_switch.set(
-                definitions.checksum(baselines[link.target.name].of(link.target))
-            )
-            replication.replace_slot(link.back, SLOT_WITHIN)
+        if request.way_back:
+            for link in links:
+                link.target.state.definitions_at_switch.set(
+                    definitions.checksum(baselines[link.target.name].of(link.target))
+                )
+                replication.replace_slot(link.back, SLOT_WITHIN)
     links[0].target.state.decision.set(Decision.SWITCHED)
     _await_replicas(links[0].target)
     return began
@@ -74,7 +76,8 @@ def forward(transfer: Transfer, followers: Sequence[Follower], last: Callable[[S
 
 def _complete(link: Link, entries: Sequence[Entry], *, replicates: bool) -> None:
     """Give the target the remaining rows and definitions of the fenced source."""
-    late, expected = restore.wanted(entries, link.target), link.target.state.deferred.all()
+    late = restore.wanted(entries, link.target)
+    expected = link.target.state.deferred.all()
     new = (one.key for one in late if one.early or (replicates and one.key not in expected))
     if key := next(iter(definitions.changed(entries, link.target)), "") or next(new, ""):
         raise InstanceError(f"{key} has just changed in {link.source}")
@@ -86,13 +89,16 @@ def _complete(link: Link, entries: Sequence[Entry], *, replicates: bool) -> None
 
 
 def _refresh_views(link: Link) -> None:
-    """The user has accepted each refusal that is recorded."""
+    """Refresh the materialized views that were not refused. The user has accepted each refusal that is recorded."""
     views.require_refreshed(link, {refusal.key for refusal in refusals.read(link.target)})
 
 
 @contextlib.contextmanager
 def _as_rehearsed(link: Link) -> Iterator[None]:
-    """Rows can have changed since the rehearsal. If the target refuses them, the next rehearsal looks for a remedy."""
+    """Mark the rehearsal as outdated if the block fails.
+
+    Rows can have changed since the rehearsal. If the target refuses them, the next rehearsal looks for a remedy.
+    """
     try:
         yield
     except Failure:
@@ -166,8 +172,9 @@ def undo(link: Link) -> None:
 @contextlib.contextmanager
 def _paused(links: Sequence[Link], *, replicates: bool) -> Iterator[float]:
     """Stop the writes, and wait for the last change. If the block fails, the writes continue."""
-    for link in links if replicates else ():
-        _require_current(link)
+    if replicates:
+        for link in links:
+            _require_current(link)
     began = time.monotonic()
     try:
         tokens = [fence.close(link.source) for link in links]
@@ -176,8 +183,9 @@ def _paused(links: Sequence[Link], *, replicates: bool) -> Iterator[float]:
             if unfenced := fence.unfenced(link.source):
                 raise InstanceError(f"the table {unfenced[0].name} has just been created in {link.source}")
         _await_replicas(links[0].source)
-        for link in links if replicates else ():
-            _require_current(link)
+        if replicates:
+            for link in links:
+                _require_current(link)
         yield began
         for link, token in zip(links, tokens, strict=True):
             if not fence.has_held(link.source, token):
@@ -185,7 +193,7 @@ def _paused(links: Sequence[Link], *, replicates: bool) -> Iterator[float]:
     except BaseException:
         for link in links:
             # If this fails too, the next round of the worker repeats it.
-            with contextlib.suppress(psycopg.Error), link.source.again() as source:
+            with contextlib.suppress(psycopg.Error), link.source.with_new_session() as source:
                 fence.open_(source)
         raise
 
@@ -208,16 +216,18 @@ def _copy_the_rest(link: Link, *, replicates: bool, adapts: bool = False) -> Non
     remaining = [table for table in with_rows if table.unreplicated or not replicates]
     replicated = [table for table in with_rows if replicates and not table.unreplicated]
     if replicated:
-        subscribed, published = replication.subscribed(link), replication.published(link.source)
+        subscribed = replication.subscribed(link)
+        published = replication.published(link.source)
         if behind := [one.name for one in replicated if not subscribed.get(one.name) or one.name not in published]:
             raise InstanceError(f"the table {behind[0]} of {link.source} is not replicated yet")
-    unproven, ambiguous = set(compare.unproven(link, replicated)), limits.ambiguous_tables(link.source.session)
+    unproven = set(compare.unproven(link, replicated))
+    ambiguous = limits.ambiguous_tables(link.source.session)
     for table in (one for one in replicated if one in unproven or one.oid in ambiguous):
         result = compare.run(link, table, is_fenced=True)
         if result is None or result.difference:
             remaining.append(table)
     if replicates and remaining:
         sizes = tables.sizes(link.source)
-        if large := [table.name for table in remaining if sizes[table.name] > direct.SMALL]:
+        if large := [table.name for table in remaining if sizes[table.name] > direct.MAX_BYTES_IN_PAUSE]:
             raise InstanceError(f"the table {large[0]} of {link.source} is too large to copy while writes are stopped")
     direct.copy_rest(link, remaining, adapts=adapts)

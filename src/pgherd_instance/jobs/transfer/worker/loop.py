@@ -29,7 +29,7 @@ from pgherd_instance.jobs.transfer.progress.journal import Journal
 from pgherd_instance.jobs.transfer.rehearsal.run import Rehearsal
 from pgherd_instance.jobs.transfer.report import Report, Say
 from pgherd_instance.jobs.transfer.rows import replication, subscription_limit
-from pgherd_instance.jobs.transfer.rows.publisher_guard import Guard
+from pgherd_instance.jobs.transfer.rows.publisher_guard import PublisherGuard
 from pgherd_instance.jobs.transfer.schema.definitions import Definitions
 from pgherd_instance.jobs.transfer.servers import failures, fence
 from pgherd_instance.jobs.transfer.servers.sides import Link, Transfer, first_line
@@ -62,12 +62,12 @@ class Worker:
         self._publish = say
         self._prepare = prepare
         self._observer = Observer(transfer, self._links)
-        self._guard = Guard(transfer.request.max_retained_wal)
+        self._guard = PublisherGuard(transfer.request.max_retained_wal)
         self._journal = Journal(transfer.directory)
         self._review = Review(transfer, prepare)
         self._rehearsal = Rehearsal(transfer, self._say_about)
-        self._schedule = schedule.Visits(transfer, lambda one: self._rehearsal.after(one, one.advance()))
-        self._errors = failures.Repetitions()
+        self._schedule = schedule.Schedule(transfer, lambda one: self._rehearsal.after(one, one.advance()))
+        self._errors = failures.ErrorCounter()
         self._followers: list[Follower] = []
         self._target_definitions: list[Definitions] = []
         self._undecided: Observation | None = None
@@ -169,7 +169,7 @@ class Worker:
         if report.phase != Phase.READY or self._transfer.request.stage != Stage.SWITCH:
             return report
         if self._schedule.visited < len(self._followers):
-            self._schedule.wake_all()
+            self._schedule.make_all_due()
             report = self._advance_copies()
         self._is_ready = report.phase == Phase.READY
         return None if self._is_ready else report
@@ -254,7 +254,7 @@ class Worker:
             fence.end_stale_sessions(link.target)
             if ended := way_back.watch(link, known):
                 reason = max(reason, ended)
-            elif len(links) > subscription_limit.SEATS:
+            elif len(links) > subscription_limit.MAX_ENABLED:
                 replication.catches_up(link.back, 2.0)  # gives the subscription its turn
         if not reason:
             self._review.after_switch(links)

@@ -1,8 +1,8 @@
 """Decides which databases a round of the worker visits, because a visit reads whole catalogs of the source.
 
-A database that is ready rests. The worker then only glances at it: it lets the target catch up, and reads statistics
-that tell whether a catalog has changed. Of many databases, a round glances at a few. Statistics can be late or lost, so
-a switch is always preceded by a visit of every database.
+A database that is ready is only polled: the worker lets the target catch up, and reads statistics that tell whether a
+catalog has changed. Of many databases, a round polls a few. Statistics can be late or lost, so a switch is always
+preceded by a visit of every database.
 """
 
 from __future__ import annotations
@@ -23,50 +23,53 @@ from pgherd_instance.jobs.transfer.servers.sides import Link, Transfer
 from pgherd_instance.jobs.transfer.switch import handover
 from pgjobs import Phase
 
-GLANCES = 60
-"""Glances after which a database is visited anyway."""
-THRIFT = 100
+MAX_POLLS = 60
+"""Polls after which a database is visited anyway."""
+READING_INTERVAL_FACTOR = 100
 """If temporary tables keep the catalogs changing, reading them takes at most one in so many seconds."""
-LONGEST_PAUSE = 120.0
-SHOWN = 3
+MAX_PAUSE = 120.0
+MAX_SHOWN = 3
 RECORDS = "SELECT count(*), sum(xmin::text::bigint) FROM {name}.state"
 
 
 @dataclass
-class Rest:
-    """What a database looked like at its last visit. ``next_reading`` is a monotonic time."""
+class LastVisit:
+    """The state of a ready database at its last visit. ``next_reading`` is a monotonic time."""
 
     report: Report
     source: catalogs.Activity
     target: object
     entries: object
-    glances: int = 0
+    polls: int = 0
     next_reading: float = 0.0
 
 
-class Visits:
-    """``advance`` takes the next steps of a database. What is remembered here only saves work.
+class Schedule:
+    """Chooses the databases of each round, and visits them.
+
+    ``advance`` takes the next steps of a database. What is remembered here only saves work.
 
     ``visited`` is the number of databases that the last round has visited.
     """
 
     def __init__(self, transfer: Transfer, advance: Callable[[Follower], Report]) -> None:
-        self._transfer, self._advance = transfer, advance
-        self._resting: dict[Follower, Rest] = {}
+        self._transfer = transfer
+        self._advance = advance
+        self._ready: dict[Follower, LastVisit] = {}
         self._waiting: set[Follower] = set()
         self._checked: dict[Follower, str] = {}
         self.visited = 0
 
-    def wake_all(self) -> None:
-        self._resting.clear()
+    def make_all_due(self) -> None:
+        self._ready.clear()
 
     def round(self, followers: Sequence[Follower]) -> dict[Follower, Report]:
         """Return the report of each database that has begun. An obstacle ends the round."""
         self.visited = 0
-        self._glance(followers)
-        reports = {one: self._resting[one].report for one in followers if one in self._resting}
+        self._poll(followers)
+        reports = {one: self._ready[one].report for one in followers if one in self._ready}
         is_copying = False
-        for follower in (one for one in followers if one not in self._resting):
+        for follower in (one for one in followers if one not in self._ready):
             if is_copying and follower in self._waiting:
                 continue  # one database at a time, so that the source stays usable
             self.visited += 1
@@ -83,8 +86,8 @@ class Visits:
             reports[follower] = report = hold or self._advance(follower)
             is_copying |= report.phase == Phase.COPY
             if report.phase == Phase.READY:
-                self._resting[follower] = Rest(
-                    report, activity, _of_target(follower.link), follower.definitions.entries
+                self._ready[follower] = LastVisit(
+                    report, activity, _target_fingerprint(follower.link), follower.definitions.entries
                 )
         return reports
 
@@ -101,34 +104,39 @@ class Visits:
             self._checked[follower] = checksum
         return blocked_by(obstacles)
 
-    def _glance(self, followers: Sequence[Follower]) -> None:
-        """End the rest of those that have changed. The dictionary has the order of the last glances."""
-        self._resting = {one: rest for one, rest in self._resting.items() if one in followers}
-        for follower in list(self._resting)[: subscription_limit.SEATS]:
-            rest = self._resting.pop(follower)
-            if self._is_unchanged(follower, rest):
-                self._resting[follower] = rest
+    def _poll(self, followers: Sequence[Follower]) -> None:
+        """Make the databases that have changed due for a visit. The dictionary has the order of the last polls."""
+        self._ready = {one: last for one, last in self._ready.items() if one in followers}
+        for follower in list(self._ready)[: subscription_limit.MAX_ENABLED]:
+            last = self._ready.pop(follower)
+            if self._is_unchanged(follower, last):
+                self._ready[follower] = last
 
-    def _is_unchanged(self, follower: Follower, rest: Rest) -> bool:
-        link, began = follower.link, time.monotonic()
-        rest.glances += 1
+    def _is_unchanged(self, follower: Follower, last: LastVisit) -> bool:
+        link = follower.link
+        began = time.monotonic()
+        last.polls += 1
         now = catalogs.activity(link.source)
-        if rest.glances > GLANCES or now.rest != rest.source.rest or _of_target(link) != rest.target:
+        if last.polls > MAX_POLLS or now.rest != last.source.rest or _target_fingerprint(link) != last.target:
             return False
-        if now.objects != rest.source.objects and began >= rest.next_reading:
-            if follower.definitions.of(link.source) is not rest.entries:
+        if now.objects != last.source.objects and began >= last.next_reading:
+            if follower.definitions.of(link.source) is not last.entries:
                 return False
-            rest.source, rest.next_reading = now, began + THRIFT * (time.monotonic() - began)
+            last.source = now
+            last.next_reading = began + READING_INTERVAL_FACTOR * (time.monotonic() - began)
         return not self._transfer.request.replicates or replication.catches_up(link, 2.0)
 
 
 def blocked_by(obstacles: Sequence[str]) -> Report | None:
-    more = f" (and {len(obstacles) - SHOWN} more; --check lists all)" if len(obstacles) > SHOWN else ""
-    return Report(Phase.BLOCKED, ". ".join(obstacles[:SHOWN]) + more) if obstacles else None
+    more = f" (and {len(obstacles) - MAX_SHOWN} more; --check lists all)" if len(obstacles) > MAX_SHOWN else ""
+    return Report(Phase.BLOCKED, ". ".join(obstacles[:MAX_SHOWN]) + more) if obstacles else None
 
 
-def _of_target(link: Link) -> object:
-    """A comparison on request voids a result in the state."""
+def _target_fingerprint(link: Link) -> object:
+    """Return a value that changes with the target's state, timeline or catalogs.
+
+    A comparison on request voids a result in the state.
+    """
     target = link.target
     return target.run(RECORDS).fetchall(), compare.timeline(target), catalogs.activity(target)
 
@@ -147,11 +155,11 @@ def pause(links: Sequence[Link], phase: Phase, seconds: float) -> None:
         if local is None:
             return
         weight = len(links) / 10 + local.value("SELECT pg_relation_size('pg_class')") / 2**20
-        end = time.monotonic() + min(LONGEST_PAUSE, seconds * weight) - seconds
+        end = time.monotonic() + min(MAX_PAUSE, seconds * weight) - seconds
         copying = _copies(links) if phase == Phase.COPY else None
         while time.monotonic() < end and (copying is None or (copying and copying == _copies(links))):
             time.sleep(min(1.0, seconds))
 
 
 def _copies(links: Sequence[Link]) -> list[list[int]]:
-    return sorted(seat.copies for seat in subscription_limit.seats(links[0].target).values() if seat.copies)
+    return sorted(one.copies for one in subscription_limit.active(links[0].target).values() if one.copies)

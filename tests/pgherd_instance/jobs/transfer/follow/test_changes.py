@@ -74,7 +74,7 @@ def content(server: Server, database: str, query: str = "SELECT t::text FROM {} 
 
 
 def defined(server: sides.Server, database: str) -> dict[str, str]:
-    with sides.Database(server, database).again() as it:
+    with sides.Database(server, database).with_new_session() as it:
         return {entry.key: entry.statement for entry in definitions.dump(it)}
 
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from pgherd_instance.jobs.transfer.follow import follower
-from pgherd_instance.jobs.transfer.rows.publisher_guard import Guard
+from pgherd_instance.jobs.transfer.rows.publisher_guard import PublisherGuard
 from tests.pgherd_instance.jobs.transfer.servers import Move, connect, managed, new_shop, run, traces
 from tests.support.platform.platforms import eventually
 from tests.support.servers.postgresql_server import Server
@@ -83,7 +83,7 @@ def test_the_wal_limit_frees_the_source_and_a_cancel_leaves_nothing(
     with connect(local, shop) as blocker, blocker.transaction():
         blocker.execute("LOCK TABLE accounts")
         run(service, shop, "INSERT INTO accounts SELECT n, 0 FROM generate_series(100, 30000) n", "app")
-        guard = Guard(2**20)
+        guard = PublisherGuard(2**20)
         guard.watch([link.source for link in move.transfer().links()])
         eventually(lambda: not run(service, shop, "TABLE pg_replication_slots"), "the slot is dropped")
         guard.stop()

@@ -19,6 +19,7 @@ from pgherd_instance.jobs.transfer.servers import sides, tables
 from pgherd_instance.replication import publishable
 from pgherd_instance.system.errors import InstanceError
 from tests.pgherd_instance.jobs.transfer.servers import Move, cluster, connect, managed, new_shop, run, traces
+from tests.support.host.polling import eventually
 from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, Server
 
 pytestmark = pytest.mark.system
@@ -85,7 +86,7 @@ def publishing(conninfo: str) -> Iterator[sides.Database]:
     """Publish as a transfer does."""
     libpq = {key: str(value) for key, value in psycopg.conninfo.conninfo_to_dict(conninfo).items()}
     server = sides.Server(libpq, f"pgherd_transfer_{secrets.token_hex(4)}", Path())
-    with sides.Database(server, "shop").again() as source:
+    with sides.Database(server, "shop").with_new_session() as source:
         source.create_state()
         replication.publish(sides.Link(source, source))
         for table in tables.replicated(source):
@@ -183,7 +184,15 @@ def test_the_guard_withdraws_a_table_if_no_event_trigger_does(primary: Server, c
     with publishing(conninfo) as source, connect(primary, "shop") as session:
         session.execute("SET session_replication_role = replica")
         session.execute(f"ALTER TABLE full_plain ADD {GENERATED}; DROP INDEX indexed_i".encode())
-        publisher_guard.protect(source, 2**30)
+        replication.replace_slot(sides.Link(source, source))
+        guard = publisher_guard.PublisherGuard(2**30)
+        try:
+            guard.watch([source])
+            broken = {"public.full_plain", "public.indexed"}
+            eventually(lambda: broken.isdisjoint(replication.published(source)), "the guard withdraws the tables")
+        finally:
+            guard.stop()
+            replication.slots(source).drop()
         session.execute("UPDATE full_plain SET n = 2; DELETE FROM indexed")
 
 

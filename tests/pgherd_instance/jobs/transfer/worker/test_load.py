@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from pgherd_instance.jobs.transfer.check import preflight
-from pgherd_instance.jobs.transfer.rows.publisher_guard import Guard
+from pgherd_instance.jobs.transfer.rows.publisher_guard import PublisherGuard
 from pgherd_instance.jobs.transfer.schema.definitions import Definitions
 from pgherd_instance.jobs.transfer.worker.loop import Worker
 from tests.pgherd_instance.jobs.transfer import load
@@ -146,7 +146,7 @@ def test_a_lagging_database_gets_a_turn_while_the_worker_is_busy(
     move.reach("ready")
     ((waiting,),) = run(local, "postgres", WAITING.format(move.request.name))
     run(service, waiting, "INSERT INTO t0 SELECT n, repeat('x', 1000) FROM generate_series(3, 12000) n", "app")
-    links, guard = move.transfer().links(), Guard(80 * 2**20)
+    links, guard = move.transfer().links(), PublisherGuard(80 * 2**20)
     try:
         guard.watch([link.source for link in links], [link.target for link in links])
         eventually(lambda: run(local, waiting, "SELECT count(*) FROM t0") == [(12000,)], "the rows arrive")
