@@ -757,7 +757,8 @@ spec:
                     default: 10m
                   pod_label_wait_timeout:
                     type: string
-                    description: Time to wait for a recreated or promoted pod to get its role label.
+                    description: Time for a changed pod to get its node, volumes and images. After it, the last working configuration
+                      returns.
                     default: 10m
                   pod_deletion_wait_timeout:
                     type: string

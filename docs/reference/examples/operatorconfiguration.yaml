@@ -352,7 +352,8 @@ configuration:
     resource_check_interval: "3s"
     # Time limit for those waits.
     resource_check_timeout: "10m"
-    # Time to wait for a recreated or promoted pod to get its role label.
+    # Time for a changed pod to get its node, volumes and images. After it, the last working
+    # configuration returns.
     pod_label_wait_timeout: "10m"
     # Time to wait for a deleted pod to disappear.
     pod_deletion_wait_timeout: "10m"

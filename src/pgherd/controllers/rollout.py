@@ -24,7 +24,6 @@ from pgherd.kube.resources import POSTGRESQLS
 from pgherd.kube.store import Change
 from pgherd.lanes import computed
 from pgherd.plan.rollout_slots import needs_rollout_slot
-from pgherd.plan.steps import Wait
 from pgherd.planning.passes import PlannedPass, is_deleting
 
 
@@ -71,11 +70,12 @@ class Rollout:
         return True
 
     async def end(self, planned: PlannedPass) -> None:
-        """Release the slot once all members are healthy and no steps remain."""
+        """Release the slot once all members are healthy and no steps remain. A failed change keeps it."""
         observed, plan = planned.observed, planned.plan
         if observed.resource is None or ROLLOUT_SLOT not in observed.resource.metadata.annotations:
             return
-        if not plan.effects and not planned.unsettled and not any(isinstance(step, Wait) for step in plan.steps):
+        has_failed = planned.context is not None and planned.context.failed_change is not None
+        if not has_failed and not planned.unsettled and not any(plan.steps):
             await self._annotate(observed.key, None)
         elif (stuck := self._slots().stuck) != self._stuck:
             self._stuck = stuck

@@ -17,6 +17,7 @@ from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.desired.store import StoreChoice, configured_store
 from pgherd.errors import Fault, ManifestError
 from pgherd.facts.declared import NOTHING_DECLARED, Declared
+from pgherd.facts.last_working import FailedChange, LastWorking
 from pgherd.facts.named_objects import InfrastructureRole
 from pgherd.facts.secret import Secret
 from pgherd.facts.store import Store, StoreKind
@@ -107,6 +108,10 @@ class Context:
         errors of parameters with which PostgreSQL would not start; ``postgresql`` has their current values.
     ``held_extensions``
         entry that was removed from ``spec.extensions`` → why it stays; ``postgresql`` still has it.
+    ``last_working``, ``requested_template``
+        during a change: the configuration that ran before it, and a digest of what the manifest asks of the pods.
+    ``failed_change``
+        set while the members get ``last_working`` instead of this change; ``postgresql`` has its parameters.
     ``rollback_version``
         version of the data from before an upgrade, if the check of the pod template must cover it.
     ``template_check``
@@ -152,6 +157,9 @@ class Context:
     patroni_version: str = ""
     held_parameters: tuple[Fault, ...] = ()
     held_extensions: Mapping[str, str] = field(default_factory=dict)
+    last_working: LastWorking | None = None
+    requested_template: str = ""
+    failed_change: FailedChange | None = field(default=None, repr=False)
     rollback_version: str = ""
     image_volumes: bool = False
     template_check: TemplateCheck = NO_CHECK

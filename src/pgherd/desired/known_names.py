@@ -24,6 +24,7 @@ from pgherd.desired.names import (
 )
 from pgherd.desired.poolers.settings import pooler_user
 from pgherd.desired.streams.event_streams import stream_object_names
+from pgherd.facts.last_working import record_name
 from pgherd.facts.patroni_state import StateKey
 
 
@@ -41,7 +42,7 @@ def known_names(ctx: Context) -> Mapping[str, tuple[str, ...]]:
         "Service": (*services, f"{ctx.name}-config", *poolers, *additional),
         "Endpoints": (*services, *patroni),
         "ConfigMap": patroni,
-        "Secret": (*secrets, *(pooler_auth_secret(ctx, role) for role in ServiceRole)),
+        "Secret": (*secrets, record_name(ctx.name), *(pooler_auth_secret(ctx, role) for role in ServiceRole)),
         "Deployment": poolers,
         "CronJob": (*backup_job_names(ctx.name, ctx.config), proof_job_name(ctx.name)),
         "PodDisruptionBudget": (primary_budget_name(ctx.name, ctx.config), critical_budget_name(ctx.name), *poolers),

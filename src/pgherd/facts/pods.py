@@ -13,7 +13,9 @@ from pgherd.facts.view import EMPTY, Condition, Part, View
 
 
 class Running(Part, frozen=True, kw_only=True):
-    """``state.running``: only its presence matters."""
+    """``state.running``; ``started_at`` by the node's clock."""
+
+    started_at: str | None = None
 
 
 class Waiting(Part, frozen=True, kw_only=True):

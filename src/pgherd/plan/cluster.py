@@ -19,6 +19,7 @@ from pgherd.facts.view import View
 from pgherd.plan.comparison.amounts import with_resized_from
 from pgherd.plan.comparison.declared import with_declared
 from pgherd.plan.comparison.immutable import with_live_claim_labels
+from pgherd.plan.comparison.last_working import with_working_template
 from pgherd.plan.comparison.managed_keys import with_record
 from pgherd.plan.comparison.no_data import with_no_data
 from pgherd.plan.comparison.template import with_change, with_digest
@@ -42,7 +43,8 @@ class Cluster:
 
         Raises ManifestError when it cannot be built.
         """
-        manifest = with_record(self.observed, self.context, with_digest(desired_statefulset(self.context)))
+        manifest = with_working_template(self.context, with_digest(desired_statefulset(self.context)))
+        manifest = with_record(self.observed, self.context, manifest)
         manifest = with_contested(self.context, with_declared(self.observed, self.context, manifest))
         manifest = with_no_data(self.observed, self.context, manifest)
         if self.context.is_moving:

@@ -27,6 +27,7 @@ from pgherd.facts.services import Service
 from pgherd.plan.comparison.declared import declared
 from pgherd.plan.comparison.held_extensions import with_held_extensions
 from pgherd.plan.comparison.held_parameters import with_held_parameters
+from pgherd.plan.comparison.last_working import with_last_working
 from pgherd.plan.comparison.managed_keys import recorded
 from pgherd.plan.comparison.template_check import with_template_check
 from pgherd.plan.credentials import PreviousSecrets, credential, previous_secrets
@@ -70,7 +71,10 @@ def build_context(
         stream_slots_left=any(name.startswith(PREFIX) for name in recorded(observed.statefulset).slots),
     )
     bare = replace(bare, store_choice=store_choice(observed, bare))
-    bare = with_template_check(observed, with_held_extensions(observed, with_held_parameters(observed, bare)))
+    bare = with_last_working(observed, bare)
+    bare = with_held_extensions(observed, with_held_parameters(observed, bare))
+    if bare.failed_change is None:
+        bare = with_template_check(observed, bare)
     desired = role_secrets(bare)
     previous = previous_secrets(observed, desired)
     access = SecretAccess(observed, config, desired)

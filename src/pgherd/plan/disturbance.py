@@ -11,7 +11,8 @@
 =  ==============  ==========================================================================================
 
 An action comes after those that make it unnecessary or safer. A blocked action does not hold back later ones: a restart
-that waits for an unhealthy member does not prevent the repair of that member's pod.
+that waits for an unhealthy member does not prevent the repair of that member's pod. Neither does an operation,
+because it may be waiting for that member.
 
 The planner refuses every step that endangers the last copy of the data. Actions 1 and 3 ask that rule early, so that
 they do not count as running and hold back the cure.
@@ -121,7 +122,7 @@ class Pass(Cluster):
     def restarts(self) -> Items:
         patroni = self.observed.patroni
         pending = restart_order(patroni) if isinstance(patroni, PatroniCluster) else ()
-        if not pending or self._is_busy():
+        if not pending or self.disturbing_operation() or self._is_busy():
             return ()
         return tuple(plan_restarts(self, pending, self._outdated))
 
@@ -129,7 +130,8 @@ class Pass(Cluster):
     def rolling_update(self) -> Items:
         if not self._outdated or self._is_busy() or self._template_is_held() or _has(self.restarts, RestartMember):
             return ()
-        return tuple(plan_rolling_update(self, self._outdated, being_written=_has(self.pods, Apply, Delete)))
+        writes, waits = _has(self.pods, Apply, Delete), bool(self.disturbing_operation())
+        return tuple(plan_rolling_update(self, self._outdated, being_written=writes, only_repairs=waits))
 
     def disturbing_operation(self, *, now: bool = False) -> str:
         """Return the name of the running operation if it changes the leader or restarts members; otherwise empty.
@@ -148,10 +150,9 @@ class Pass(Cluster):
         return _wait(f"PostgresOperation {name} goes first") if name else ()
 
     def _is_busy(self) -> bool:
-        """True if one of the actions 1 to 5 runs in this pass, or a pod is being resized."""
+        """True if one of the actions 2 to 5 runs in this pass, or a pod is being resized."""
         return (
-            bool(self.disturbing_operation())
-            or _has(self.node_drain, Switchover)
+            _has(self.node_drain, Switchover)
             or self.scaling.disturbs
             or _has(self.cluster_role, ChangeClusterRole)
             or bool(self.configuration)

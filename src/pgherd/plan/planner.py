@@ -53,6 +53,7 @@ from pgherd.plan.leadership.replay_stop import plan_replay_stop
 from pgherd.plan.leadership.stale_primaries import plan_stale_primaries
 from pgherd.plan.members.bootstrap import plan_bootstrap
 from pgherd.plan.members.discovery import plan_discovery
+from pgherd.plan.members.last_working import plan_last_working
 from pgherd.plan.members.pod_annotations import plan_dropped_annotations, plan_new_annotations
 from pgherd.plan.members.refused_pods import plan_refused_pods
 from pgherd.plan.members.store_move import plan_previous_store
@@ -135,6 +136,8 @@ CONCERNS = (
     Concern("pod annotations", plan_new_annotations, independent=True),
     Concern("lost data", plan_loss_marks, independent=True),
     previous_store := Concern("previous store", plan_previous_store),
+    # Before the StatefulSet loses the template. The pods do not need it: a quota on Secrets must not stop a repair.
+    Concern("last working", plan_last_working),
     # - previous store: the StatefulSet loses the mark that asks for this cleanup.
     # - discovery: members with different settings cannot find each other.
     # - marks, dropped annotations: both are computed from the live StatefulSet, which is overwritten here.

@@ -153,13 +153,13 @@ def test_the_page_lists_only_known_gaps() -> None:
 def test_options_without_effect_are_reported_when_set() -> None:
     given = {
         "aws_or_gcp": {"log_s3_bucket": "logs"},
-        "timeouts": {"pod_label_wait_timeout": "3m"},
+        "timeouts": {"pod_deletion_wait_timeout": "3m"},
     }
     config = parse_operator_configuration({"configuration": given})
     assert unhandled_options(config) == []
     told = {fault.path: fault.problem for fault in notices(config)}
-    assert set(told) == {"timeouts.pod_label_wait_timeout"}
-    assert told["timeouts.pod_label_wait_timeout"].startswith("has no effect here: ")
+    assert set(told) == {"timeouts.pod_deletion_wait_timeout"}
+    assert told["timeouts.pod_deletion_wait_timeout"].startswith("has no effect here: ")
 
 
 def test_nothing_is_missing() -> None:

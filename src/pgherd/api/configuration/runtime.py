@@ -15,7 +15,7 @@ class Timeouts(OptionSection):
     resource_check_timeout: Duration = duration("10m", schema_default=SAME, fallback=True)
     """Time limit for those waits."""
     pod_label_wait_timeout: Duration = duration("10m", schema_default=SAME, fallback=True)
-    """Time to wait for a recreated or promoted pod to get its role label."""
+    """Time for a changed pod to get its node, volumes and images. After it, the last working configuration returns."""
     pod_deletion_wait_timeout: Duration = duration("10m", schema_default=SAME, fallback=True)
     """Time to wait for a deleted pod to disappear."""
     ready_wait_interval: Duration = duration("4s", schema_default=SAME, fallback=True, state=State.NO_EFFECT)

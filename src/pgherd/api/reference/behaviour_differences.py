@@ -134,6 +134,12 @@ BEHAVIOUR_DIFFERENCES: tuple[Difference, ...] = (
         "see docs/zalando/http-api.md and docs/monitoring.md",
     ),
     Difference(
+        r"configuration\.timeouts\.pod_label_wait_timeout",
+        "how long a rolling update waits for a new pod before it fails",
+        "how long a changed pod may be pending before the last working configuration returns",
+        "a failed update must not leave a member down",
+    ),
+    Difference(
         r"configuration\.timeouts\.resource_check_timeout",
         "how long an operation waits for pods before it fails",
         "how long the HTTP API reports a worker as busy with a cluster that makes no progress",

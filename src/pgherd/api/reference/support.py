@@ -47,7 +47,6 @@ _NO_WAITS = "pgherd does not block on waits: it reconciles again when something 
 
 WITHOUT_EFFECT: Mapping[str, str] = {
     "timeouts.resource_check_interval": _NO_WAITS,
-    "timeouts.pod_label_wait_timeout": _NO_WAITS,
     "timeouts.pod_deletion_wait_timeout": _NO_WAITS,
     "timeouts.patroni_api_check_interval": _NO_WAITS,
     "timeouts.patroni_api_check_timeout": _NO_WAITS,

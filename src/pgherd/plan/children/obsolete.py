@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Container, Iterable, Iterator
 
+import msgspec
+
 from pgherd.desired.databases.previous_secrets import REPLACED_BY
 from pgherd.desired.labels import base_labels
 from pgherd.desired.obsolete import Obsolete, obsolete_children
@@ -24,6 +26,8 @@ def plan_obsolete(cluster: Cluster) -> Iterator[Step]:
         view = cluster.observed.child(child.kind, child.name)
         if view is None or view.metadata.deleting or not view.metadata.labels.items() >= child.labels.items():
             continue
+        if child.kind == "Secret" and _may_be_needed(cluster, child.name):
+            continue
         if view.metadata.ownership or view.metadata.adoptable:
             yield Delete(
                 reason="the manifest no longer needs it",
@@ -33,6 +37,13 @@ def plan_obsolete(cluster: Cluster) -> Iterator[Step]:
                 uid=view.metadata.uid,
                 ends_pooler=child.kind == "Deployment",
             )
+
+
+def _may_be_needed(cluster: Cluster, secret: str) -> bool:
+    """True if the stored pod template names the Secret, or the one to which the members may return."""
+    live, record = cluster.observed.statefulset, cluster.context.last_working
+    templates = (live.spec.template if live else None, record.template if record else None)
+    return msgspec.json.encode(secret) in msgspec.json.encode(templates)
 
 
 def plan_unlisted(cluster: Cluster, kind: str, label: str, listed: Container[str]) -> Iterator[Step]:

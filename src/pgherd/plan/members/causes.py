@@ -19,6 +19,7 @@ from pgherd.facts.requested_images import requested_images
 from pgherd.facts.workloads import REVISION
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.template import CHANGE, images, template_of
+from pgherd.plan.members.failed_start import cannot_start
 from pgherd.plan.members.node_drain import moves_alone
 from pgherd.plan.members.resize import resizable, why_not_in_place
 from pgherd.plan.members.scaling import live_replicas
@@ -85,7 +86,7 @@ def pods_to_recreate(cluster: Cluster) -> Mapping[str, str]:
     """Map each pod that must be recreated to the reason. Pods that are being removed are skipped."""
     lazy = bool(cluster.config.enable_lazy_spilo_upgrade)
     reasons = {
-        instance.name: _outdated_reason(cluster, instance, lazy=lazy)
+        instance.name: _outdated_reason(cluster, instance, lazy=lazy and not cannot_start(cluster, instance))
         or _bootstrap_reason(cluster, instance)
         or _drain_reason(cluster, instance)
         for instance in cluster.observed.instances

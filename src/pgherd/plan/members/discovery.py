@@ -33,7 +33,7 @@ def plan_discovery(cluster: Cluster) -> Iterator[Blocked]:
     if faults := refused_moves(cluster):
         raise ManifestError(f"postgresql {cluster.observed.key}", faults)
     present = _present(cluster) if cluster.context.template_check.holds_template else None
-    if present is not None and (options := _changed(present, cluster.statefulset)):
+    if present is not None and (options := changed_options(present, cluster.statefulset)):
         yield Blocked(f"the change of {' and '.join(options)}", "it applies together with the new pod template")
 
 
@@ -64,12 +64,12 @@ def moves(present: Manifest, desired: Manifest) -> list[Fault]:
     problem = "differs from the value in this cluster's running pods, so old and new pods would not find each other"
     return [
         Fault(option if option == _VARIABLES else f"configuration.{option}", problem, _FIX)
-        for option in _changed(present, desired)
+        for option in changed_options(present, desired)
         if option != "etcd_host"
     ]
 
 
-def _changed(present: Manifest, desired: Manifest) -> list[str]:
+def changed_options(present: Manifest, desired: Manifest) -> list[str]:
     """Return the options that differ. A setting that is missing on either side is not known to differ."""
     old, new = _place(present["spec"]), _place(desired["spec"])
     return [option for option in new if None not in (old[option], new[option]) and old[option] != new[option]]

@@ -4,7 +4,7 @@ Invariant: a healthy pod is deleted only if all other members are healthy and ca
 the cluster is not scaling. At most one healthy copy is missing at a time, so a broken template costs one replica, never
 two (spec lifecycle W-10). A pod that is known to be unhealthy is deleted immediately unless another one is being
 recreated, so a corrected template unblocks a stuck rollout. While Patroni is unreachable, this applies only to pods
-whose PostgreSQL container is not running, or has never reached etcd.
+whose PostgreSQL container is not running, or whose Patroni has never reached its store.
 
 No pod is deleted before the StatefulSet controller has observed the new template, or while a Secret or another object
 that pods need is missing. A running pod is also kept while Patroni is paused, because Patroni would not start
@@ -28,6 +28,7 @@ from pgherd.plan.databases.passwords import changed_logins
 from pgherd.plan.leadership.candidates import maximum_lag
 from pgherd.plan.leadership.handover import hand_over
 from pgherd.plan.leadership.only_standby import is_only_standby
+from pgherd.plan.members.failed_start import is_steady, needs_repair
 from pgherd.plan.members.scaling import live_replicas
 from pgherd.plan.plan import Blocked
 from pgherd.plan.rollout_slots import held_back
@@ -39,21 +40,26 @@ GO_ON = Wait(reason="the rolling update continues when all members are healthy",
 
 
 def plan_rolling_update(
-    cluster: Cluster, outdated_pods: Mapping[str, str], *, being_written: bool
+    cluster: Cluster, outdated_pods: Mapping[str, str], *, being_written: bool, only_repairs: bool = False
 ) -> Iterator[Step | Blocked]:
-    """Recreate the next outdated pod, or report why not. ``being_written``: this pass changes the StatefulSet."""
+    """Recreate the next outdated pod, or report why not.
+
+    ``being_written``: this pass changes the StatefulSet. ``only_repairs``: another action goes first.
+    """
+    outdated = (instance for instance in cluster.observed.instances if instance.name in outdated_pods)
+    stale = [instance for instance in outdated if not only_repairs or needs_repair(cluster, instance)]
+    if not stale:
+        return
     statefulset, current = cluster.statefulset, cluster.observed.statefulset
     if current is None or being_written or not is_written(current, statefulset):
         yield Wait(reason="pods are recreated once the StatefulSet has the new template", seconds=RECHECK)
         return
-    stale = [instance for instance in cluster.observed.instances if instance.name in outdated_pods]
     at_risk = volumes_at_risk(cluster.observed)
     chosen = min(stale, key=lambda instance: _order(instance, at_risk))
     subject = f"recreate Pod/{chosen.name} ({outdated_pods[chosen.name]})"
     if objection := _objection(cluster, chosen, outdated_pods, statefulset["spec"]["replicas"]):
         yield Blocked(subject, objection)
-    elif (chosen.is_healthy or chosen.refuses_writes) and (held := held_back(cluster, "rolling_update", subject)):
-        # A primary that is still being promoted needs no repair.
+    elif not _is_repair(cluster, chosen) and (held := held_back(cluster, "rolling_update", subject)):
         yield held
         return
     elif chosen.is_leader and len(cluster.observed.instances) > 1:
@@ -70,7 +76,13 @@ def plan_rolling_update(
     yield GO_ON
 
 
-def _order(instance: Instance, at_risk: Container[str]) -> tuple[bool, bool, bool, bool, bool, bool, int]:
+def _is_repair(cluster: Cluster, chosen: Instance) -> bool:
+    """True if the pod waits for no window. A primary that is still being promoted needs no repair."""
+    has_failed = cluster.context.last_working is not None and not chosen.ready
+    return (has_failed or not chosen.is_healthy) and not chosen.refuses_writes
+
+
+def _order(instance: Instance, at_risk: Container[str]) -> tuple[int, ...]:
     """Sort key for the order in which outdated pods are recreated.
 
     Unhealthy pods go first: deleting them costs nothing, and waiting for them could take forever. Among stopped pods,
@@ -81,6 +93,7 @@ def _order(instance: Instance, at_risk: Container[str]) -> tuple[bool, bool, boo
     return (
         instance.is_leader,
         instance.is_healthy,
+        instance.is_healthy and instance.ready,
         instance.running,
         instance.role != "master" and not instance.running,
         instance.member is not None and instance.member.is_synchronous,
@@ -101,24 +114,27 @@ def _hand_over(cluster: Cluster, leader: Instance, reason: str) -> Iterator[Step
 def _objection(cluster: Cluster, chosen: Instance, outdated_pods: Mapping[str, str], desired: int) -> str:
     """Return why this pod must not be deleted now; empty if it may."""
     observed = cluster.observed
-    if observed.named.missing:
+    if observed.named.missing and cluster.context.failed_change is None:
         return str(observed.named.missing)
     others = [member for member in observed.instances if member.name != chosen.name]
     for member in others:
         if member.terminating:
             return f"{member.name} is terminating"
     if chosen.running and not chosen.waits_for_store:
-        if isinstance(observed.patroni, Unknown):
+        if isinstance(observed.patroni, Unknown) and not needs_repair(cluster, chosen):
             return f"the state of the members is {observed.patroni}"
-        if observed.patroni.paused:
+        if isinstance(observed.patroni, PatroniCluster) and observed.patroni.paused:
             return "Patroni is paused and would not start PostgreSQL again; run patronictl resume"
         if chosen.refuses_writes and not others:
             # The new pod of a former standby cluster could not read the rest of its source's archive.
             return f"{chosen.name} is still being promoted"
     if chosen.is_healthy:
-        return _unsafe(cluster, others, desired)
+        return _unsafe(cluster, others, desired) or _unready(cluster, others, outdated_pods)
     if chosen.is_leader and others:
         return f"{chosen.name} is the leader and is not healthy; waiting for Patroni to recover it or fail over"
+    if observed.leader is None and needs_repair(cluster, chosen):
+        # Running members may be waiting for this one to lead.
+        others = [member for member in others if not member.running]
     for member in others:
         # Do not wait for an unhealthy member that is outdated too: it is next in line.
         needed = member.name not in outdated_pods or (member.is_leader and chosen.running)
@@ -152,6 +168,14 @@ def _unsafe(cluster: Cluster, others: list[Instance], desired: int) -> str:
         if not member.is_leader and not member.follows(leader.member.timeline, limit):
             return f"{member.name} has not caught up with {leader.name}"
     return ""
+
+
+def _unready(cluster: Cluster, others: list[Instance], outdated_pods: Mapping[str, str]) -> str:
+    """Name a member that was ready before the change, and is not ready with it. Services would not route to it."""
+    record = cluster.context.last_working
+    renewed = (one for one in others if record and one.name in record.members and one.name not in outdated_pods)
+    unready = (one for one in renewed if not is_steady(cluster, one))
+    return next((f"{one.name} has not stayed ready yet{trouble_of(one)}" for one in unready), "")
 
 
 def trouble_of(instance: Instance) -> str:

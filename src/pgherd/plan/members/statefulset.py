@@ -40,7 +40,8 @@ def plan_pods(cluster: Cluster, scale: Scale) -> Iterator[Step | Blocked]:
     renews = current is not None and is_new_template(current, manifest)
     if check.holds_template or (renews and check.holds_changes):
         return  # the concern of the check reports why
-    held = (_lacks_object(cluster) or after_others(cluster, NEW_TEMPLATE)) if renews else None
+    is_untried = renews and cluster.context.failed_change is None
+    held = (_lacks_object(cluster) or after_others(cluster, NEW_TEMPLATE)) if is_untried else None
     if current is not None and (field := immutable_difference(current, manifest)):
         yield from (held,) if held else _replace(current, field)
         return
@@ -56,7 +57,7 @@ def plan_pods(cluster: Cluster, scale: Scale) -> Iterator[Step | Blocked]:
     if renews and cluster.observed.named.missing:
         yield Wait(reason="waiting for the missing object", seconds=RECHECK_MISSING)
     for step in _write(cluster, current, manifest):
-        yield held or replace(step, changes_template=renews)
+        yield held or replace(step, changes_template=is_untried)
     yield from scale.items
 
 

@@ -44,7 +44,9 @@ class _Problem:
 
 def awaited(facts: StatusFacts) -> tuple[Blocked, ...]:
     """Return the blocked changes that keep the manifest from being rolled out."""
-    if not facts.pending:
+    # A restart can fail after its generation was reported as rolled out.
+    has_failed = facts.context is not None and facts.context.failed_change is not None
+    if not facts.pending and not has_failed:
         return ()
     planned = (item for one in facts.plan.sections if one.concern not in _NOT_AWAITED for item in one.blocked)
     values = (Blocked("a parameter", notice.message) for notice in facts.advice if notice.reason == HELD_BACK)

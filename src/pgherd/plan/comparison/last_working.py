@@ -1,0 +1,67 @@
+"""Holds back a change with which a member did not start, for as long as the manifest asks for the same change.
+
+Invariant: the members get the recorded pod template and parameters, and the rest of the manifest still applies.
+:mod:`pgherd.plan.members.last_working` keeps the record.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from pgherd.desired.annotations import custom_pod_annotations
+from pgherd.desired.context import Context
+from pgherd.desired.pods.statefulset import desired_statefulset
+from pgherd.errors import ManifestError
+from pgherd.facts import fingerprint
+from pgherd.facts.last_working import FailedChange, LastWorking, read_record, record_name
+from pgherd.facts.observed import Observed
+from pgherd.plan.comparison.template import images, template_digest
+from pgherd.plan.steps import Manifest
+
+
+def with_last_working(observed: Observed, ctx: Context) -> Context:
+    """Return the context with the record, and with its parameters if the members return to it."""
+    record = read_record(observed.child("Secret", record_name(ctx.name)))
+    if record is None or record.uid != ctx.uid or observed.server_version not in ("", record.version):
+        return ctx
+    try:
+        ctx = replace(ctx, last_working=record, requested_template=_digest(ctx))
+    except ManifestError:
+        return replace(ctx, last_working=record)  # the concern of the StatefulSet reports it
+    # A template that refers to a missing object cannot be the correction.
+    if record.failed is not None and (_is_requested(ctx, record.failed) or observed.named.missing):
+        return _returned(ctx, record, record.failed)
+    return ctx
+
+
+def with_working_template(ctx: Context, statefulset: Manifest) -> Manifest:
+    """Return the StatefulSet with the recorded pod template if the members return to it."""
+    if ctx.failed_change is None or ctx.last_working is None:
+        return statefulset
+    return {**statefulset, "spec": {**statefulset["spec"], "template": ctx.last_working.template}}
+
+
+def _digest(ctx: Context) -> str:
+    """Identify all that a new pod gets. Inherited annotations do not count, because tools change them often."""
+    statefulset = desired_statefulset(ctx)
+    return fingerprint.intent(
+        {
+            "template": template_digest(statefulset["spec"]["template"]),
+            "images": images(statefulset),
+            "annotations": custom_pod_annotations(ctx),
+        }
+    )
+
+
+def _is_requested(ctx: Context, failed: FailedChange) -> bool:
+    written = ctx.postgresql.spec.postgresql.parameters or {}
+    return failed.digest == ctx.requested_template and failed.parameters.items() <= written.items()
+
+
+def _returned(ctx: Context, record: LastWorking, failed: FailedChange) -> Context:
+    spec = ctx.postgresql.spec
+    others = {name: text for name, text in (spec.postgresql.parameters or {}).items() if name not in failed.parameters}
+    previous = {name: text for name, text in record.parameters.items() if name in failed.parameters}
+    server = spec.postgresql.model_copy(update={"parameters": others | previous})
+    postgresql = ctx.postgresql.model_copy(update={"spec": spec.model_copy(update={"postgresql": server})})
+    return replace(ctx, postgresql=postgresql, failed_change=failed)
