@@ -34,6 +34,13 @@ class PersistentVolumeClaimSpec(Part, frozen=True, kw_only=True):
     resources: dict[str, dict[str, str]] = {}
     storage_class_name: str = ""
     volume_name: str = ""
+    data_source: Part | None = None
+    data_source_ref: Part | None = None
+
+    @property
+    def has_source(self) -> bool:
+        """True if the volume is filled from a snapshot or another claim."""
+        return self.data_source is not None or self.data_source_ref is not None
 
     @property
     def storage(self) -> str:

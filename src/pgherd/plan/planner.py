@@ -69,6 +69,7 @@ from pgherd.plan.takeover import plan_marks, plan_takeover
 from pgherd.plan.volumes.claims import plan_claims
 from pgherd.plan.volumes.loss import plan_loss_marks
 from pgherd.plan.volumes.provider import plan_provider_volumes
+from pgherd.plan.volumes.unbound import plan_unbound_claims
 
 
 @dataclass(frozen=True)
@@ -154,6 +155,7 @@ CONCERNS = (
     # Before the claims: the AWS request includes the new size, because AWS allows only a few changes per day.
     Concern("volumes of the provider", plan_provider_volumes, independent=True),
     Concern("volumes", plan_claims, independent=True),
+    Concern("unbound claims", plan_unbound_claims),
     Concern("Patroni's objects", plan_adopted, independent=True),
     Concern("bootstrap", plan_bootstrap),
     # The StatefulSet records which keys are ours, before Patroni has them (plan/comparison/managed_keys.py).

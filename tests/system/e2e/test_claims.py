@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 import pytest
 
 from tests.support.platform.clusters import Cluster
@@ -46,3 +48,15 @@ def test_claim_retention(machine: Platform) -> None:
         machine.configure(kubernetes={retention: {"when_deleted": "retain", "when_scaled": "retain"}})
         machine.api.call("DELETE", cluster.path)
         eventually(lambda: machine.api.find(cluster.path) is None, "it is deleted")
+
+
+@pytest.mark.long
+@pytest.mark.needs("nodes")
+def test_a_wrong_storage_class_can_be_corrected(new_cluster: Callable[[], Cluster]) -> None:
+    volume = {"size": "1Gi", "storageClass": "fast-ssd"}
+    cluster = new_cluster().create(numberOfInstances=1, users={}, databases={}, volume=volume)
+    refusal = '"fast-ssd" not found'
+    eventually(lambda: refusal in cluster.condition("Degraded").get("message", ""), "the status names the class")
+    cluster.change(volume={"storageClass": None})
+    cluster.wait_settled(members=1)
+    assert cluster.ask("SELECT 1") == 1

@@ -65,6 +65,10 @@ RECREATE_POD = (
         "bootstrap failed, and the bootstrap configuration changed",
         "A new cluster failed to initialize, and its manifest has changed since.",
     ),
+    NO_VOLUME := Cause(
+        "the claim never got a volume, and spec.volume has changed since",
+        "A new member waits for a volume that Kubernetes does not provide. Its empty claim is replaced too.",
+    ),
     NODE_DRAIN := Cause(
         "it is the only member, and its node {node} is {state}",
         "The node of a single-member cluster is being drained. The pod moves only in a maintenance window or after "

@@ -1,0 +1,49 @@
+"""Replaces a claim that never got a volume, once ``spec.volume`` has changed. Kubernetes cannot edit such a claim.
+
+Invariant: a claim is deleted only in the version that was seen unbound, and only if it cannot be waiting for the
+cluster's data, as a claim does that a backup tool restores.
+
+A new claim template needs a new StatefulSet. So an outdated claim is older than its StatefulSet, and no claim is
+replaced twice for one change. Comparing the fields would fail, because admission fills in a default class.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pgherd.facts.no_data import never_started
+from pgherd.facts.view import View
+from pgherd.plan.cluster import Cluster
+from pgherd.plan.comparison.immutable import immutable_difference
+from pgherd.plan.members.causes import NO_VOLUME
+from pgherd.plan.steps import Delete, RecreatePod, Step
+from pgherd.plan.volumes.last_copy import CLAIM
+
+
+def plan_unbound_claims(cluster: Cluster) -> Iterator[Step]:
+    """Delete each outdated, unbound claim and its pending pod. The StatefulSet creates both again."""
+    observed, live = cluster.observed, cluster.observed.statefulset
+    pending = [one for one in observed.instances if not one.node and not one.running and not one.terminating]
+    if not pending or live is None or live.metadata.deleting or immutable_difference(live, cluster.statefulset):
+        return
+    if not never_started(observed) and not (observed.leader and observed.leader.is_confirmed_leader):
+        return
+    namespace = observed.key.namespace
+    for instance in pending:
+        claim = observed.volumes.claim_of(instance.name)
+        if claim is None or claim.spec.volume_name or claim.spec.has_source or not _is_older(claim, live):
+            continue
+        if not claim.metadata.deleting:
+            yield Delete(
+                reason=NO_VOLUME.reason(),
+                kind=CLAIM,
+                namespace=namespace,
+                name=claim.metadata.name,
+                uid=claim.metadata.uid,
+                resource_version=claim.metadata.resource_version,
+            )
+        yield RecreatePod(reason=NO_VOLUME.reason(), namespace=namespace, name=instance.name, uid=instance.uid)
+
+
+def _is_older(first: View, second: View) -> bool:
+    return "" < (first.metadata.creation_timestamp or "") < (second.metadata.creation_timestamp or "")
