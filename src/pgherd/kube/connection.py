@@ -20,7 +20,6 @@ from collections import Counter
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from functools import cache
-from typing import Any
 
 import aiohttp
 from multidict import CIMultiDict
@@ -136,14 +135,16 @@ class Connection:
         if rest_client.pool_manager is None:
             rest_client.pool_manager = rest_client._create_pool_manager()
         authorization = await self.credentials.authorization()
-        options: dict[str, Any] = {"proxy": rest_client.proxy} if rest_client.proxy else {}
         try:
             async with rest_client.pool_manager.ws_connect(
                 URL(self.server + path).with_query(parameters),
                 headers=CIMultiDict(self.identity.headers(authorization)),
                 protocols=("v5.channel.k8s.io", "v4.channel.k8s.io"),
                 max_msg_size=0,
-                **options,
+                # The official client adds these to each request, not to its pool.
+                proxy=rest_client.proxy or None,
+                proxy_headers=rest_client.proxy_headers,
+                server_hostname=self.credentials.configuration.tls_server_name or None,
             ) as socket:
                 pinging = asyncio.create_task(_ping(socket))
                 try:
