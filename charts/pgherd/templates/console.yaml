@@ -156,6 +156,9 @@ spec:
   - ports:
     - {port: 53, protocol: UDP}
     - {port: 53, protocol: TCP}
+    # OpenShift checks the port of its DNS pods, not of their Service.
+    - {port: 5353, protocol: UDP}
+    - {port: 5353, protocol: TCP}
     {{- range concat .Values.networkPolicy.apiServerPorts $console.signIn.ports | uniq }}
     - {port: {{ . }}, protocol: TCP}
     {{- end }}
@@ -165,11 +168,20 @@ spec:
         matchLabels: {{- include "pgherd.selector" . | nindent 10 }}
     ports:
     - {port: {{ include "pgherd.apiPort" . }}, protocol: TCP}
-  # Patroni's REST API.
+  # Previews read what the operator reads: PostgreSQL, Patroni and the settings of poolers.
   - to:
     - namespaceSelector: {}
       podSelector:
         matchLabels: {{- toYaml (default (dict "application" "spilo") (.Values.configuration.kubernetes).cluster_labels) | nindent 10 }}
+    ports:
+    - {port: 5432, protocol: TCP}
+    - {port: 8008, protocol: TCP}
+    - {port: 8009, protocol: TCP}
+    - {port: 8010, protocol: TCP}
+  - to:
+    - namespaceSelector: {}
+      podSelector:
+        matchLabels: {application: db-connection-pooler}
     ports:
     - {port: 8008, protocol: TCP}
 {{- end }}

@@ -26,6 +26,9 @@ spec:
   - ports:
     - {port: 53, protocol: UDP}
     - {port: 53, protocol: TCP}
+    # OpenShift checks the port of its DNS pods, not of their Service.
+    - {port: 5353, protocol: UDP}
+    - {port: 5353, protocol: TCP}
     {{- range .Values.networkPolicy.apiServerPorts }}
     - {port: {{ . }}, protocol: TCP}
     {{- end }}
@@ -35,7 +38,7 @@ spec:
         matchLabels: {{- include "pgherd.selector" . | nindent 10 }}
     ports:
     - {port: {{ include "pgherd.apiPort" . }}, protocol: TCP}
-  # PostgreSQL, Patroni's REST API, and the pause endpoint of a PgBouncer sidecar.
+  # PostgreSQL, Patroni's REST API, and the pause endpoints of PgBouncer sidecars.
   - to:
     - namespaceSelector: {}
       podSelector:
@@ -44,12 +47,14 @@ spec:
     - {port: 5432, protocol: TCP}
     - {port: 8008, protocol: TCP}
     - {port: 8009, protocol: TCP}
-  # The operator pauses poolers during a switchover.
+    - {port: 8010, protocol: TCP}
+  # The operator pauses poolers during a switchover, and probes them if their node is silent.
   - to:
     - namespaceSelector: {}
       podSelector:
         matchLabels: {application: db-connection-pooler}
     ports:
+    - {port: 5432, protocol: TCP}
     - {port: 8008, protocol: TCP}
   {{- with .Values.networkPolicy.extraEgress }}
   {{- toYaml . | nindent 2 }}
