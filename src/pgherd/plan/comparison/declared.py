@@ -9,12 +9,15 @@ write there. A comment or table in the database would let one role's owner get o
 
 from __future__ import annotations
 
+import base64
 import json
+import zlib
 from typing import Any
 
 from pgherd.desired.context import Context
 from pgherd.desired.databases.grants import desired_grants, kept_grants, left_grants
 from pgherd.desired.databases.removal import DISABLE, KEEP, action, left, named_databases, named_roles, others_roles
+from pgherd.errors import Fault, ManifestError
 from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.contents import Contents
 from pgherd.facts.declared import Declared, Grant
@@ -24,6 +27,11 @@ from pgherd.facts.view import View
 from pgherd.plan.steps import Manifest
 
 DECLARED = "pgherd.io/declared"
+LARGEST = 224 * 1024
+"""Bytes for the record, of the 256 KiB that all annotations of an object may have."""
+COMPRESSED = "zlib:"
+"""Prefix of a record that is too large as JSON. Earlier releases read such a record as empty."""
+_LARGEST_JSON = 32 * 1024 * 1024
 
 
 def declared(view: View | None) -> Declared:
@@ -34,23 +42,44 @@ def declared(view: View | None) -> Declared:
     """
     text = view.metadata.annotations.get(DECLARED, "") if view is not None and not view.metadata.adoptable else ""
     try:
-        record: Any = json.loads(text or "{}")
+        record: Any = json.loads(_unpacked(text) or "{}")
         names = {name: frozenset(map(str, record.get(name, ()))) for name in ("roles", "databases", "closed")}
         return Declared(**names, grants=frozenset(_grant(*entry) for entry in record.get("grants", ())))
-    except (ValueError, AttributeError, TypeError):
+    except (ValueError, AttributeError, TypeError, zlib.error):
         return Declared()
 
 
 def with_declared(observed: Observed, ctx: Context, manifest: Manifest) -> Manifest:
-    """Annotate the StatefulSet with the declared items, and with removed items that may still exist."""
+    """Annotate the StatefulSet with the declared items, and with removed items that may still exist.
+
+    Raises ManifestError if they do not fit.
+    """
     record = _record(ctx, observed.catalogs if isinstance(observed.catalogs, Catalogs) else None)
     if not record:
         return manifest
     parts: dict[str, Any] = {name: sorted(getattr(record, name)) for name in ("roles", "databases", "closed")}
     parts["grants"] = [_entry(grant) for grant in sorted(record.grants)]
-    text = json.dumps({name: part for name, part in parts.items() if part}, separators=(",", ":"))
+    text = _packed(json.dumps({name: part for name, part in parts.items() if part}, separators=(",", ":")))
+    if len(text) > LARGEST:
+        sizes = {"grants": len(record.grants), "users": len(record.roles), "databases": len(record.databases)}
+        field = f"spec.{max(sizes, key=sizes.__getitem__)}"
+        fix = "list fewer, for example with privileges on all tables of a schema"
+        raise ManifestError(f"postgresql {observed.key}", [Fault(field, "has more names than pgherd can record", fix)])
     metadata = manifest["metadata"]
     return {**manifest, "metadata": {**metadata, "annotations": {**metadata.get("annotations", {}), DECLARED: text}}}
+
+
+def _packed(text: str) -> str:
+    if len(text) <= LARGEST:
+        return text
+    return COMPRESSED + base64.b64encode(zlib.compress(text.encode())).decode()
+
+
+def _unpacked(text: str) -> str:
+    if not text.startswith(COMPRESSED):
+        return text
+    compressed = base64.b64decode(text.removeprefix(COMPRESSED))
+    return zlib.decompressobj().decompress(compressed, _LARGEST_JSON).decode()
 
 
 def _record(ctx: Context, catalogs: Catalogs | None) -> Declared:
