@@ -8,17 +8,20 @@ are still detected.
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Iterator
+from collections.abc import Container, Iterable, Iterator, Mapping
+from typing import Any
 
 from pgherd.desired.names import ServiceRole
 from pgherd.desired.network.disruption_budgets import desired_critical_budget, desired_primary_budget
 from pgherd.desired.network.endpoints import desired_adopted, desired_master_endpoints
 from pgherd.desired.network.services import desired_service
+from pgherd.errors import Fault, ManifestError
 from pgherd.facts import fingerprint
 from pgherd.facts.config_and_storage import ConfigMap, SecretObject
 from pgherd.facts.secret_owner import CLUSTER
 from pgherd.facts.services import Endpoints
-from pgherd.facts.view import View
+from pgherd.facts.view import View, fields
+from pgherd.facts.workloads import CronJob, Deployment, StatefulSet
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.zalando_children import child_differences
 from pgherd.plan.replica_reads import awaits_labels
@@ -59,6 +62,28 @@ def is_foreign(current: View) -> bool:
     return metadata.adoptable and not is_ours
 
 
+def refuse_other_program(cluster: Cluster, manifest: Manifest) -> None:
+    """Raise ManifestError if another manager's workload has this name, and none of our containers.
+
+    An apply keeps the list entries of other managers, so the pods would run both programs.
+    """
+    current = cluster.live(manifest)
+    if not isinstance(current, CronJob | Deployment | StatefulSet) or current.metadata.ownership or is_foreign(current):
+        return
+    spec = fields(current.spec) if isinstance(current, CronJob) else {"template": fields(current.spec.template)}
+    present = _containers(spec)
+    if present and present.isdisjoint(_containers(manifest["spec"])):
+        subject, names = f"{manifest['kind']}/{current.metadata.name}", ", ".join(sorted(present))
+        fault = Fault(subject, f"already exists with other containers ({names})", "delete it, or rename the cluster")
+        raise ManifestError(f"postgresql {cluster.observed.key}", [fault])
+
+
+def _containers(spec: Mapping[str, Any]) -> set[str]:
+    if "jobTemplate" in spec:
+        return _containers(spec["jobTemplate"]["spec"])
+    return {one["name"] for one in spec.get("template", {}).get("spec", {}).get("containers", ())}
+
+
 def taken_over_reason(differences: Iterable[str]) -> str:
     """Return the reason for writing an object of the Zalando operator."""
     return f"taken over from the Zalando operator; differences: {', '.join(differences)}"
@@ -76,6 +101,7 @@ def plan_apply(cluster: Cluster, manifest: Manifest) -> Iterator[Step]:
         if differences := child_differences(current, manifest):
             yield Apply(reason=taken_over_reason(differences), manifest=manifest, exists=True, takes_over=True)
         return
+    refuse_other_program(cluster, manifest)
     if reason := difference(current, manifest, cluster.observed.learned):
         yield Apply(reason=reason, manifest=manifest, exists=current is not None)
 

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from pgherd.facts.workloads import StatefulSet
-from pgherd.plan.apply import difference, is_foreign, taken_over_reason
+from pgherd.plan.apply import difference, is_foreign, refuse_other_program, taken_over_reason
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.immutable import immutable_difference
 from pgherd.plan.comparison.template import is_new_template
@@ -36,6 +36,7 @@ def plan_pods(cluster: Cluster, scale: Scale) -> Iterator[Step | Blocked]:
     if current is not None and current.metadata.deleting:
         yield Wait(reason="the StatefulSet is being replaced", seconds=RECHECK)
         return
+    refuse_other_program(cluster, manifest)
     check = cluster.context.template_check
     renews = current is not None and is_new_template(current, manifest)
     if check.holds_template or (renews and check.holds_changes):
