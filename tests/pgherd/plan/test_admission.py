@@ -8,10 +8,13 @@ from typing import Any
 import msgspec
 import pytest
 
+from pgherd.facts.poolers import GATE, Gate
 from pgherd.facts.view import View, fields
 from pgherd.plan.cluster import Cluster
+from pgherd.plan.plan import Plan
 from pgherd.plan.planner import plan_cluster
-from tests.pgherd.plan.worlds import LEADER, REPLICA, checked, context, effects, lines, make_cluster
+from tests.pgherd.plan.poolers import POOLED, written
+from tests.pgherd.plan.worlds import LEADER, REPLICA, applied, checked, context, effects, lines, make_cluster, plan
 from tests.support.platform.company_admission import apply_policies, mirrored
 
 OLD, NEW = {"dockerImage": "postgres:1"}, {"dockerImage": "postgres:2"}
@@ -49,3 +52,29 @@ def test_a_new_image_still_reaches_the_pods(kinds: tuple[str, ...]) -> None:
 
 def test_the_template_keeps_the_requested_image_during_a_check() -> None:
     assert effects(plan_cluster(company(OLD, "StatefulSet", spec=NEW, was=OLD)), "pods") == []
+
+
+@pytest.mark.parametrize(
+    ("change", "replaces"),
+    [
+        ({"connectionPooler": {"numberOfInstances": 3}}, False),
+        ({"connectionPooler": {"maxDBConnections": 24}}, False),
+        ({"podAnnotations": {"team": "shop"}}, False),
+        ({"connectionPooler": {"dockerImage": "pooler:2"}}, True),
+        ({"connectionPooler": {"mode": "session"}}, True),
+    ],
+)
+def test_a_changed_template_replaces_no_more_pooler_pods(change: dict[str, Any], replaces: bool) -> None:
+    name = "acid-demo-pooler"
+    created = written(plan([LEADER], spec=POOLED, without=[f"Deployment/{name}"])).manifest
+
+    def planned(spec: dict[str, Any], manifest: dict[str, Any]) -> Plan:
+        cluster = make_cluster([LEADER], spec=spec, was=POOLED)
+        children = {**cluster.observed.children, "Deployment": {name: admitted(applied(manifest))}}
+        observed = replace(cluster.observed, children=children, gates=(Gate(name, f"{name}-x", "10.0.0.9", GATE),))
+        return plan_cluster(replace(cluster, observed=observed))
+
+    step = written(planned(POOLED | change, created))
+    assert step.replaces_poolers == replaces
+    assert (step.manifest["spec"]["template"] != created["spec"]["template"]) == replaces
+    assert effects(planned(POOLED | change, step.manifest), "poolers") == []

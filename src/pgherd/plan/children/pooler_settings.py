@@ -106,7 +106,9 @@ def _reloads(cluster: Cluster, deployment: Deployment) -> bool:
 def _with_present_variables(current: Deployment, manifest: Manifest) -> Manifest:
     """Keep the template's variables if they differ only in those that are reloaded."""
     template = manifest["spec"]["template"]
-    present, desired = _variables(fields(current.spec.template)), _variables(template)
+    desired = _variables(template)
+    ours = {*RELOADED, *(one["name"] for one in desired)}  # a webhook may have injected others
+    present = [one for one in _variables(fields(current.spec.template)) if one["name"] in ours]
     others = [[one for one in variables if one["name"] not in RELOADED] for variables in (present, desired)]
     if present == desired or others[0] != others[1]:
         return manifest

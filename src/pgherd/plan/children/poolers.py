@@ -21,10 +21,10 @@ from pgherd.facts.instances import ROLLING_UPDATE_FLAG
 from pgherd.facts.pods import Pod
 from pgherd.facts.poolers import LABEL
 from pgherd.facts.workloads import Deployment
-from pgherd.plan.apply import difference, plan_apply
+from pgherd.plan.apply import difference, is_foreign, plan_apply
 from pgherd.plan.children.pooler_settings import with_present_template
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.comparison.pooler_pods import replaces_pods
+from pgherd.plan.comparison.pooler_pods import replaces_pods, with_template_digest
 from pgherd.plan.plan import Blocked
 from pgherd.plan.rollout_slots import held_back
 from pgherd.plan.steps import Apply, Delete, Manifest, Step, Wait
@@ -48,7 +48,7 @@ def plan_poolers(cluster: Cluster) -> Iterator[Step | Blocked]:
                 yield Blocked(f"switch Service/{manifest['metadata']['name']} to the new pods", missing)
                 continue
             if manifest["kind"] == "Deployment":
-                manifest = _with_room(cluster, with_present_template(cluster, manifest))
+                manifest = _with_digest(cluster, _with_room(cluster, with_present_template(cluster, manifest)))
             for step in plan_apply(cluster, manifest):
                 yield _with_impact(cluster, step)
     yield from _flagged_pods(cluster)
@@ -81,7 +81,18 @@ def _with_room(cluster: Cluster, manifest: Manifest) -> Manifest:
     if is_crowded:
         return {**manifest, "spec": {**manifest["spec"], "strategy": ONE_AT_A_TIME}}
     plain = {**manifest, "spec": {key: value for key, value in manifest["spec"].items() if key != "strategy"}}
-    return manifest if difference(cluster.live(manifest), plain, cluster.observed.learned) else plain
+    return manifest if _differs(cluster, _with_digest(cluster, plain)) else plain
+
+
+def _with_digest(cluster: Cluster, manifest: Manifest) -> Manifest:
+    """Add the digest of the template, unless that would be the only reason for a write."""
+    current = cluster.live(manifest)
+    is_being_adopted = current is not None and is_foreign(current)
+    return with_template_digest(manifest) if _differs(cluster, manifest) and not is_being_adopted else manifest
+
+
+def _differs(cluster: Cluster, manifest: Manifest) -> bool:
+    return bool(difference(cluster.live(manifest), manifest, cluster.observed.learned))
 
 
 def _flagged_pods(cluster: Cluster) -> Iterator[Step]:
