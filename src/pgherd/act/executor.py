@@ -137,7 +137,7 @@ async def _run(step: Step, clients: Clients, target: Target) -> None:
     patroni = Members(clients.http, target.patroni)
     match step:
         case (
-            RestartMember(primary=True)
+            RestartMember()
             | RecreatePod(primary=True)
             | Switchover()
             | Failover()
@@ -176,7 +176,7 @@ async def _run(step: Step, clients: Clients, target: Target) -> None:
             await superuser.set_password(clients.kube, step)
         case PatchDynamicConfiguration():
             await members.patch_configuration(patroni, step)
-        case RestartMember() | ReloadMember() | RebuildMember():
+        case ReloadMember() | RebuildMember():
             await members.operate(patroni, step)
         case SubmitJob() | ReadUpgrade():
             await jobs.run(clients.kube, step)
@@ -202,12 +202,13 @@ async def _delete(clients: Clients, patroni: Members, step: Delete | ForgetState
 
 
 async def interrupt(clients: Clients, target: Target, step: Interruption) -> None:
-    """Run the step with the poolers paused. Errors of the step propagate."""
+    """Run the step with the poolers paused, if it interrupts the primary. Errors of the step propagate."""
     kube, patroni = clients.kube, Members(clients.http, target.patroni)
     match step:
         case RestartMember():
-            async with _clients_wait(clients, target):
+            async with _clients_wait(clients, target) if step.primary else nullcontext():
                 await members.restart(patroni, step)
+            await members.record_futile_restart(kube, patroni, step)
         case Switchover():
             async with _clients_wait(clients, target):
                 await members.switchover(patroni, step)

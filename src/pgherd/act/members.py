@@ -6,9 +6,14 @@ that does not name its target.
 
 from __future__ import annotations
 
-from pgherd.errors import PatroniError, Unreachable
+from contextlib import suppress
+
+from pgherd.errors import NotFound, PatroniError, Unreachable
 from pgherd.facts.members import Member
+from pgherd.kube.client import Kube
+from pgherd.kube.resources import PODS
 from pgherd.patroni.client import UNAUTHORIZED, Members
+from pgherd.plan.members.repetition import restart_record
 from pgherd.plan.operations.steps import COPYING, Failover, RebuildMember, ReloadMember
 from pgherd.plan.steps import PatchDynamicConfiguration, RestartMember, Switchover
 
@@ -58,6 +63,17 @@ async def restart(patroni: Members, step: RestartMember) -> None:
             raise
 
 
+async def record_futile_restart(kube: Kube, patroni: Members, step: RestartMember) -> None:
+    """Annotate the pod if the restarted server still needs a restart. Without an answer, the next attempt decides."""
+    if not step.namespace:
+        return
+    with suppress(PatroniError, Unreachable, NotFound):
+        status = await patroni.at(step.address, timeout=ALIVE_WITHIN).status()
+        if status.pending_restart and status.started_at and not status.is_changing:
+            record = restart_record(status.started_at, step.reason)
+            await kube.patch(PODS.at(step.namespace, step.member), {"metadata": {"annotations": record}})
+
+
 async def switchover(patroni: Members, step: Switchover) -> None:
     """Switch over, and return once the candidate is the leader.
 
@@ -77,11 +93,9 @@ async def switchover(patroni: Members, step: Switchover) -> None:
         raise
 
 
-async def operate(patroni: Members, step: RestartMember | Failover | ReloadMember | RebuildMember) -> None:
+async def operate(patroni: Members, step: Failover | ReloadMember | RebuildMember) -> None:
     """Run a step that is one request to a member."""
     match step:
-        case RestartMember():
-            await restart(patroni, step)
         case Failover():
             await failover(patroni, step)
         case ReloadMember():

@@ -14,6 +14,7 @@ from pgherd.facts.pods import Pod
 from pgherd.facts.services import Endpoints, NetworkPolicy, Service
 from pgherd.facts.view import View
 from pgherd.facts.workloads import CronJob, Deployment, PodDisruptionBudget, StatefulSet
+from pgherd.plan.comparison.template import is_new_template
 from pgherd.plan.databases.secrets import without_content
 from pgherd.plan.steps import Manifest
 
@@ -84,7 +85,10 @@ def _view(manifest: Manifest, previous: View | None, uid: str, manager: Manifest
     }
     view = _decode({**manifest, "metadata": {**manifest["metadata"], **identity}})
     if isinstance(view, StatefulSet | Deployment) and isinstance(previous, StatefulSet | Deployment):
-        return msgspec.structs.replace(view, status=previous.status)  # owned by its controller
+        status = previous.status  # owned by its controller
+        if isinstance(previous, StatefulSet) and is_new_template(previous, manifest):
+            status = msgspec.structs.replace(status, update_revision=f"forecast-{generation}")
+        return msgspec.structs.replace(view, status=status)
     return view
 
 

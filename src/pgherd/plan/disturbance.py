@@ -36,6 +36,7 @@ from pgherd.plan.leadership.cluster_role import RoleChange, plan_cluster_role, r
 from pgherd.plan.members.causes import pods_to_recreate
 from pgherd.plan.members.maintenance import plan_configuration, plan_restarts
 from pgherd.plan.members.node_drain import leader_must_leave, plan_node_drain
+from pgherd.plan.members.repetition import futile_recreations
 from pgherd.plan.members.resize import plan_resizes
 from pgherd.plan.members.restart_order import restart_order
 from pgherd.plan.members.rolling_update import plan_rolling_update
@@ -128,7 +129,9 @@ class Pass(Cluster):
 
     @cached_property
     def rolling_update(self) -> Items:
-        if not self._outdated or self._is_busy() or self._template_is_held() or _has(self.restarts, RestartMember):
+        if not self._outdated:
+            return tuple(self._futile.values())
+        if self._is_busy() or self._template_is_held() or _has(self.restarts, RestartMember):
             return ()
         writes, waits = _has(self.pods, Apply, Delete), bool(self.disturbing_operation())
         return tuple(plan_rolling_update(self, self._outdated, being_written=writes, only_repairs=waits))
@@ -177,6 +180,14 @@ class Pass(Cluster):
 
     @cached_property
     def _outdated(self) -> Mapping[str, str]:
+        return {name: reason for name, reason in self._causes.items() if name not in self._futile}
+
+    @cached_property
+    def _futile(self) -> Mapping[str, Blocked]:
+        return futile_recreations(self, self._causes)
+
+    @cached_property
+    def _causes(self) -> Mapping[str, str]:
         return pods_to_recreate(self)
 
 

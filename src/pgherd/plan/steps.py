@@ -289,6 +289,8 @@ class RestartMember(Step):
     primary: bool
     started_at: str = ""
     stops_writes: bool = False
+    namespace: str = ""
+    """Set for a pending restart. The pod gets an annotation if the restart is still pending afterwards."""
 
     @property
     def impact(self) -> Impact:

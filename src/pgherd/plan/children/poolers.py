@@ -25,6 +25,7 @@ from pgherd.plan.apply import difference, is_foreign, plan_apply
 from pgherd.plan.children.pooler_settings import with_present_template
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.pooler_pods import replaces_pods, with_template_digest
+from pgherd.plan.members.repetition import flag_in_template
 from pgherd.plan.plan import Blocked
 from pgherd.plan.rollout_slots import held_back
 from pgherd.plan.steps import Apply, Delete, Manifest, Step, Wait
@@ -95,13 +96,17 @@ def _differs(cluster: Cluster, manifest: Manifest) -> bool:
     return bool(difference(cluster.live(manifest), manifest, cluster.observed.learned))
 
 
-def _flagged_pods(cluster: Cluster) -> Iterator[Step]:
+def _flagged_pods(cluster: Cluster) -> Iterator[Step | Blocked]:
     """Delete one flagged pod of each pooler, after the previous one has drained and its replacement is ready."""
     pods = [pod for pod in cluster.observed.children.get("Pod", {}).values() if isinstance(pod, Pod)]
     for pooler in cluster.observed.poolers:
         own = [pod for pod in pods if pod.metadata.labels.get(LABEL) == pooler.name]
         flagged = [pod for pod in own if pod.metadata.annotations.get(ROLLING_UPDATE_FLAG, "").lower() == "true"]
         if not flagged:
+            continue
+        deployment = cluster.observed.child("Deployment", pooler.name)
+        if isinstance(deployment, Deployment) and (futile := flag_in_template("Deployment", deployment)):
+            yield Blocked(f"replace the flagged pods of {pooler.name}", futile, alarm=True)
             continue
         first = min(flagged, key=lambda pod: (pod.ready, pod.metadata.name))
         missing = sum(pod.ready for pod in own) < pooler.desired

@@ -99,6 +99,12 @@ def pods_to_recreate(cluster: Cluster) -> Mapping[str, str]:
     return {name: reason for name, reason in reasons.items() if reason}
 
 
+def creation_reason(cluster: Cluster, instance: Instance) -> str:
+    """Return why the pod is outdated in a part that pgherd never changes on a running pod; empty if it is not."""
+    created = replace(instance, flagged=False, template="")
+    return template_reason(created, cluster.statefulset, lazy=False) or _bootstrap_reason(cluster, instance)
+
+
 def restart_reason(member: Member) -> str:
     """Return the reason for a member's pending restart."""
     changes = (f"{change.parameter} {change.old} → {change.new}" for change in member.pending_changes)

@@ -20,6 +20,7 @@ from pgherd.plan.comparison.managed_keys import dropped_keys
 from pgherd.plan.databases.publications import in_time
 from pgherd.plan.leadership.only_standby import is_only_standby
 from pgherd.plan.members.causes import restart_reason
+from pgherd.plan.members.repetition import why_not_restart
 from pgherd.plan.members.restart_order import only_decreases, take_smaller_values_at
 from pgherd.plan.members.scaling import live_replicas
 from pgherd.plan.plan import Blocked
@@ -72,6 +73,11 @@ def plan_restarts(cluster: Cluster, pending: Sequence[Member], outdated: Mapping
             continue  # already restarted; the cluster view is stale
         # The cluster view may predate its last restart.
         member = replace(member, pending_changes=instance.status.pending_changes or member.pending_changes)
+        if member.pending_changes and (futile := why_not_restart(cluster, instance, restart_reason(member))):
+            yield Blocked(f"restart PostgreSQL in {member.name} ({restart_reason(member)})", futile, alarm=True)
+            if only_decreases(member) and not member.is_leader:
+                continue  # no other member depends on it
+            return
         if only_decreases(member):
             if outdated:
                 continue  # smaller values come after the rolling update
@@ -110,6 +116,7 @@ def _restart(cluster: Cluster, member: Member, instance: Instance) -> Step | Blo
         return Blocked(f"restart PostgreSQL in {member.name}", f"{', '.join(unhealthy)} is not healthy")
     return RestartMember(
         reason=restart_reason(member),
+        namespace=cluster.observed.key.namespace,
         member=member.name,
         address=instance.address,
         primary=member.is_leader,
