@@ -175,6 +175,14 @@ rules:
   verbs:
   - get
 - apiGroups:
+  - ''
+  resources:
+  - serviceaccounts
+  resourceNames:
+  - postgres-pod
+  verbs:
+  - patch
+- apiGroups:
   - rbac.authorization.k8s.io
   resources:
   - rolebindings
@@ -442,6 +450,10 @@ spec:
       protocol: UDP
     - port: 53
       protocol: TCP
+    - port: 5353
+      protocol: UDP
+    - port: 5353
+      protocol: TCP
     - port: 443
       protocol: TCP
     - port: 6443
@@ -466,12 +478,16 @@ spec:
       protocol: TCP
     - port: 8009
       protocol: TCP
+    - port: 8010
+      protocol: TCP
   - to:
     - namespaceSelector: {}
       podSelector:
         matchLabels:
           application: db-connection-pooler
     ports:
+    - port: 5432
+      protocol: TCP
     - port: 8008
       protocol: TCP
 ---

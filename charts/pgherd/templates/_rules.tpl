@@ -87,6 +87,11 @@ and patch. Caching it needs list and watch.
 - apiGroups: [""]
   resources: [serviceaccounts]
   verbs: [get]
+# For the annotation of irsa_role_arn.
+- apiGroups: [""]
+  resources: [serviceaccounts]
+  resourceNames: [{{ include "pgherd.podAccount" . | quote }}]
+  verbs: [patch]
 - apiGroups: [rbac.authorization.k8s.io]
   resources: [rolebindings]
   verbs: [get]

@@ -14,6 +14,7 @@ from functools import cached_property
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.errors import ManifestError
 from pgherd.facts import fingerprint
+from pgherd.facts.account_role import AccountRole
 from pgherd.facts.catalogs import Catalogs, Creation
 from pgherd.facts.config_and_storage import PersistentVolumeClaim, SecretObject
 from pgherd.facts.instances import Instance
@@ -67,6 +68,7 @@ class Observed:
     ``image_volumes``: true if all nodes are new enough to mount images as volumes.
     ``source_cluster``, ``source``: what a standby cluster follows or is to follow; its server is asked only while the
     role of the cluster changes.
+    ``account_role``: the IAM role of the pods' account; None if the account was not read.
     ``gates``: the pooler gates that have reported their settings.
     ``refused_parameters``: manifest parameter → why the server would not start with it.
     ``used_extensions``: entry that was removed from ``spec.extensions`` → why the databases may still need it.
@@ -104,6 +106,7 @@ class Observed:
     refused_parameters: Mapping[str, str] = field(default_factory=dict)
     used_extensions: Mapping[str, str] = field(default_factory=dict)
     needs: Needs | Unknown = NOT_ASKED
+    account_role: AccountRole | None = None
     gates: tuple[Gate, ...] = ()
     uncached_claims: Mapping[str, PersistentVolumeClaim] = field(default_factory=dict)
     refusals: Refusals = field(default_factory=Refusals)

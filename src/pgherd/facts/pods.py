@@ -63,7 +63,12 @@ class ContainerStatus(Part, frozen=True, kw_only=True):
     """The amounts in effect. None if the node cannot resize containers in place."""
 
 
-_KEPT = {"PGVERSION": "version", "SPILO_CONFIGURATION": "configuration", "PGHERD_EXTENSIONS": "extensions"}
+_KEPT = {
+    "AWS_ROLE_ARN": "aws_role",
+    "PGVERSION": "version",
+    "SPILO_CONFIGURATION": "configuration",
+    "PGHERD_EXTENSIONS": "extensions",
+}
 """Variable → field of :class:`Container`."""
 
 
@@ -77,6 +82,7 @@ class Container(Part, frozen=True, kw_only=True):
     version: str = ""
     configuration: str = ""
     extensions: str = ""
+    aws_role: str = ""
     store: Store | None = None
 
     def __post_init__(self) -> None:

@@ -329,6 +329,8 @@ def _patch(world: World, step: PatchObject) -> None:
         size = step.patch.get("spec", {}).get("resources", {}).get("requests", {}).get("storage", claim.spec.storage)
         spec = {"resources": {"requests": {"storage": size}}}
         world.put(step.kind, by_others(step.kind, step.name, step.namespace, annotations, spec=spec))
+    elif step.kind == "ServiceAccount":
+        world.observed = replace(world.observed, account_role=None)
     elif step.kind == "CertificateSigningRequest":
         asked = tuple(login for login in world.observed.logins if login.request != step.name)
         world.observed = replace(world.observed, logins=asked)

@@ -141,6 +141,7 @@ class Observer:
                 kind: await self._surroundings(kind, Key(key.namespace, account), unread, doubt=doubt)
                 for kind in ("ServiceAccount", "RoleBinding")
             },
+            account_role=self.surroundings.account_role(key.namespace, config),
         )
         observed = await self._with_uncached_claims(observed)
         observed = replace(observed, refusals=await read_refusals(self.surroundings.kube, observed, datetime.now(UTC)))

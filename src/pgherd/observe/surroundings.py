@@ -10,9 +10,11 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterable
 
+from pgherd.api.configuration.operator_configuration import OperatorConfiguration
+from pgherd.facts.account_role import AccountRole
 from pgherd.facts.config_and_storage import SecretObject
 from pgherd.kube.client import Kube
-from pgherd.kube.resources import SECRETS, resource_of
+from pgherd.kube.resources import SECRETS, SERVICE_ACCOUNTS, resource_of
 
 CACHE_TTL = 1800.0
 
@@ -23,6 +25,7 @@ class Surroundings:
     def __init__(self, kube: Kube) -> None:
         self.kube = kube
         self._seen: dict[tuple[str, str, str], float] = {}
+        self._roles: dict[tuple[str, str, str], AccountRole] = {}
 
     async def secret(self, namespace: str, name: str) -> SecretObject | None:
         """A credential that the manifest puts into another namespace, which no cache need follow."""
@@ -35,9 +38,20 @@ class Surroundings:
         for name in names:
             key = (kind, namespace, name)
             if doubt or self._seen.get(key, -CACHE_TTL) + CACHE_TTL <= now:
-                if await self.kube.find(resource_of(kind).at(namespace, name)) is None:
+                found = await self.kube.find(resource_of(kind).whole().at(namespace, name))
+                if found is None:
                     self._seen.pop(key, None)
                     continue
                 self._seen[key] = now
+                if kind == SERVICE_ACCOUNTS.kind:
+                    self._roles[key] = AccountRole.of(found["metadata"])
             existing.append(name)
         return frozenset(existing)
+
+    def account_role(self, namespace: str, config: OperatorConfiguration) -> AccountRole | None:
+        """Return the role that :meth:`known` saw. An outdated one is about to change, so it leaves the cache."""
+        key = (SERVICE_ACCOUNTS.kind, namespace, config.kubernetes.pod_service_account_name)
+        role = self._roles.get(key) if key in self._seen else None
+        if role is not None and role.is_outdated(config):
+            del self._seen[key]
+        return role

@@ -30,7 +30,7 @@ from pgherd.plan.children.pooler_annotations import plan_pooler_annotations
 from pgherd.plan.children.pooler_settings import plan_pooler_settings
 from pgherd.plan.children.poolers import plan_poolers
 from pgherd.plan.children.server_certificate import plan_server_certificate
-from pgherd.plan.children.service_account import plan_service_account
+from pgherd.plan.children.service_account import plan_account_role, plan_service_account
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.databases.connection_keys import plan_connection_keys
 from pgherd.plan.databases.databases import plan_databases
@@ -112,6 +112,8 @@ CONCERNS = (
     # Adopted objects count as up to date, which they are not if the discovery settings differ.
     Concern("takeover", plan_takeover, needs=(discovery,)),
     account := Concern("service account", plan_service_account),
+    # The Zalando operator's role may not patch accounts. That must not stop the pods.
+    Concern("role of the account", plan_account_role),
     Concern("version", plan_version),
     Concern("transfers", plan_transfers),
     pod_secrets := Concern("secrets", plan_pod_secrets, independent=True),

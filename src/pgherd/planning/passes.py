@@ -42,6 +42,7 @@ from pgherd.observe.replication import observe_replication
 from pgherd.observe.source import ask
 from pgherd.patroni.login import api_password
 from pgherd.plan import credentials
+from pgherd.plan.children.service_account import account_role_notices
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.held_extensions import removed_extensions
 from pgherd.plan.context import build_context
@@ -100,6 +101,7 @@ class PlannedPass:
             complaints.append(Notice("CertificateNotVerified", self.observed.named.certificate))
         complaints += image_notices(self.observed, self.context)
         complaints += namesake_notices(self.observed)
+        complaints += account_role_notices(self.observed, self.context)
         complaints += load_balancer_notices(self.observed)
         complaints += creation_notices(self.observed, self.context)
         complaints += ignored_settings(self.observed, self.context)

@@ -38,6 +38,7 @@ from pgherd.kube.resources import (
     PODS,
     POSTGRESQLS,
     SECRETS,
+    SERVICE_ACCOUNTS,
     STATEFUL_SETS,
     Resource,
     resource_of,
@@ -51,7 +52,7 @@ from pgherd.planning.passes import PlannedPass, plan_pass
 from tests.pgherd.desired.contexts import configuration
 from tests.pgherd.desired.golden.files import BEYOND, load, objects
 from tests.pgherd.desired.golden.normalise import normalised
-from tests.pgherd.kube.conftest import Server, new_namespace, serve_postgresqls
+from tests.pgherd.kube.conftest import Server, new_namespace, patch_externally, serve_postgresqls
 
 pytestmark = pytest.mark.system
 
@@ -396,3 +397,22 @@ async def test_adoption_with_only_the_zalando_permissions(
     await adopted.run()
     assert told(await adopted.observe()) == []
     untouched(adopted.before, await adopted.pods())
+
+
+@pytest.mark.system
+async def test_the_role_for_irsa_reaches_the_existing_account(kube: Kube, http: aiohttp.ClientSession) -> None:
+    adopted = await cluster_of_the_reference(kube, http, "a")
+    account, key = SERVICE_ACCOUNTS.at(adopted.key.namespace, "postgres-pod"), "eks.amazonaws.com/role-arn"
+
+    async def annotations_with(role: str) -> dict[str, str]:
+        adopted.config = configuration(irsa_role_arn=role)
+        await adopted.run()
+        return (await kube.get(account)).metadata.annotations
+
+    await patch_externally(kube, account, {"metadata": {"annotations": {"team": "shop"}}})
+    for role in ("first", "second"):
+        assert await annotations_with(role) == {"team": "shop", key: role, "pgherd.io/role-arn": role}
+    assert await annotations_with("") == {"team": "shop"}
+    await patch_externally(kube, account, {"metadata": {"annotations": {key: "of the team"}}})
+    for role in ("first", ""):
+        assert (await annotations_with(role))[key] == "of the team"

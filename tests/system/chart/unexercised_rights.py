@@ -24,6 +24,7 @@ NOT_SEEN_HERE = {
     "patch deployments.apps": "the same",
     "delete deployments.apps": "the same",
     "create customresourcedefinitions.apiextensions.k8s.io": "Helm made them",
+    "patch serviceaccounts postgres-pod": "a change of irsa_role_arn",
     "get namespaces": "a scrape while a cluster has no pods",
     "get events": "an event that was said by a previous process",
     "list events": "a pod that is overdue",

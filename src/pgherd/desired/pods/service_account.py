@@ -13,8 +13,7 @@ import yaml
 from pgherd.desired.context import Context
 from pgherd.desired.manifest import Manifest
 from pgherd.errors import Fault, ManifestError
-
-IRSA_ANNOTATION = "eks.amazonaws.com/role-arn"
+from pgherd.facts.account_role import IRSA_ANNOTATION
 
 
 def desired_service_account(ctx: Context) -> Manifest:

@@ -1,0 +1,41 @@
+"""The IAM role in the annotation of the pods' ServiceAccount (IRSA)."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from pgherd.api.configuration.operator_configuration import OperatorConfiguration
+from pgherd.facts.fingerprint import MANAGER, ZALANDO_MANAGERS
+
+IRSA_ANNOTATION = "eks.amazonaws.com/role-arn"
+WRITTEN_ROLE = "pgherd.io/role-arn"
+"""Copy of the role that pgherd added. Kubernetes tracks no managers for an account that was created empty."""
+
+
+@dataclass(frozen=True)
+class AccountRole:
+    """``arn`` is empty without the annotation. ``is_managed`` is false for one that no operator wrote."""
+
+    arn: str
+    is_managed: bool
+    resource_version: str
+
+    @staticmethod
+    def of(metadata: Mapping[str, Any]) -> AccountRole:
+        annotations = metadata.get("annotations") or {}
+        arn = annotations.get(IRSA_ANNOTATION, "")
+        managers = {
+            entry.get("manager")
+            for entry in metadata.get("managedFields") or ()
+            if f"f:{IRSA_ANNOTATION}" in entry.get("fieldsV1", {}).get("f:metadata", {}).get("f:annotations", {})
+        }
+        is_ours = bool(managers) and managers <= {MANAGER, *ZALANDO_MANAGERS}
+        return AccountRole(arn, is_ours or arn in ("", annotations.get(WRITTEN_ROLE)), metadata["resourceVersion"])
+
+    def is_outdated(self, config: OperatorConfiguration) -> bool:
+        """True if it must follow ``irsa_role_arn``. Without that option, a role in the account's definition stays."""
+        desired = config.aws_or_gcp.irsa_role_arn
+        is_defined = not desired and IRSA_ANNOTATION in (config.kubernetes.pod_service_account_definition or "")
+        return self.is_managed and self.arn != desired and not is_defined
