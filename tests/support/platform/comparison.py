@@ -31,6 +31,8 @@ TIME = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ")
 """Matches the expected time in an outcome."""
 OF_OPERATION = "(PostgresOperation "
 """Precedes the name of the operation that a step belongs to."""
+ROUTINE = re.compile(r"set the phase to |record the resize |\w+ Secret/\S+-last-working$")
+"""Matches the steps that a forecast omits."""
 UNNOTICED = (Impact.NONE, Impact.RELOAD)
 
 
@@ -133,7 +135,7 @@ class Comparison:
             elif line["logger"] == "pgherd.controllers.postgresql" and line["level"] == "info":
                 step = without_reason(message.removeprefix(about))
                 again = (refused and steps and steps[-1] == step) or (OF_OPERATION in message and message == previous)
-                if not again and not step.startswith(("set the phase to ", "record the resize ")):
+                if not again and not ROUTINE.match(step):
                     steps.append(step)
                     previous = message
                 refused = False

@@ -40,7 +40,9 @@ def plan_obsolete(cluster: Cluster) -> Iterator[Step]:
 
 
 def _may_be_needed(cluster: Cluster, secret: str) -> bool:
-    """True if the stored pod template names the Secret, or the one to which the members may return."""
+    """True if the Secret is named by a member, the stored pod template, or the one to which members may return."""
+    if any(pod.mounts(secret) for pod in cluster.observed.pods):
+        return True
     live, record = cluster.observed.statefulset, cluster.context.last_working
     templates = (live.spec.template if live else None, record.template if record else None)
     return msgspec.json.encode(secret) in msgspec.json.encode(templates)
