@@ -36,6 +36,7 @@ DEFAULT_SCHEDULE = "0 1 * * *"
 SHORTHANDS = {"@hourly": "0 * * * *", "@daily": "0 0 * * *", "@midnight": "0 0 * * *", "@weekly": "0 0 * * 0"}
 _LIMITS = ((0, 59), (0, 23), (1, 31), (1, 12), (0, 7))
 """Ranges of minute, hour, day of month, month and day of week."""
+_DAYS = {"day": 1, "week": 7, "month": 31, "year": 366}
 _FIELD = re.compile(r"[0-9A-Za-z*?,/#-]+")
 
 
@@ -57,6 +58,12 @@ def seconds(variables: Mapping[str, str], name: str, default: float) -> float:
     if text and not re.fullmatch(r"\d+(\.\d+)?", text, re.ASCII):
         raise ConfigurationError(name, f"is {text!r}", "write a number of seconds without a unit")
     return float(text or default)
+
+
+def retention_days(text: str) -> int | None:
+    """Parse the retention of dumps, such as ``2 weeks``; None if it has another form."""
+    match = re.fullmatch(r"(\d{1,9}) (day|week|month|year)s?", text.strip())
+    return int(match[1]) * _DAYS[match[2]] if match else None
 
 
 def schedule(variables: Mapping[str, str]) -> str:

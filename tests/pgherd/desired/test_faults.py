@@ -130,3 +130,10 @@ def test_a_streams_amount_that_kubernetes_cannot_represent() -> None:
     stream = {"applicationId": "a", "database": "shop", "memory": "1e999", "tables": {"t": {"eventType": "e"}}}
     spec = {"users": {"app": []}, "databases": {"shop": "app"}, "streams": [stream]}
     assert refused(spec, event_streams_installed=True) == "spec.streams"
+
+
+def test_the_server_leaves_its_port_only_to_a_sidecar() -> None:
+    moved = [{"name": "PGPORT", "value": "5433"}]
+    assert refused({"env": moved}) == "spec.env[0].value"
+    desired_children(context(manifest(env=moved, sidecars=[{"name": "proxy", "image": "proxy"}])))
+    desired_children(context(manifest(env=[{"name": "PGPORT", "value": "5432"}])))

@@ -4,6 +4,7 @@ import pytest
 
 from pgherd.desired.logical_backup import desired_backup_job
 from pgherd_instance.jobs.dumps.logical_backup import sources
+from tests.pgherd.desired.remarks import remarks
 from tests.pgherd.plan.worlds import LEADER, make_cluster
 
 
@@ -20,3 +21,9 @@ def test_the_job_finds_the_replica_by_the_configured_label(label):
         for role in ("master", "replica")
     ]
     assert sources(environment, pods) == ["replica", "master"]
+
+
+def test_a_retention_that_the_job_would_ignore_is_named():
+    field = "spec.logicalBackupRetention"
+    assert "all dumps" in remarks(enableLogicalBackup=True, logicalBackupRetention="3 dys")[field]
+    assert field not in remarks(enableLogicalBackup=True, logicalBackupRetention="3 days")

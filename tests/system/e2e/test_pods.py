@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 from typing import Any
 
@@ -54,7 +55,7 @@ def test_image_that_cannot_be_pulled(two: Cluster) -> None:
         two.change(dockerImage="registry.invalid/pgherd/postgres:absent")
         eventually(lambda: "absent failed the check" in two.condition("Progressing").get("message", ""), "held")
         assert two.uids() == uids
-        two.annotate(OVERRIDE, two.condition("Progressing")["message"].rpartition(f"{OVERRIDE}=")[2])
+        two.annotate(OVERRIDE, re.findall(r"skip-\w+", two.condition("Progressing")["message"])[0])
         eventually(
             lambda: "ImagePullBackOff" in two.condition("Degraded").get("message", ""), "the status says what ails"
         )

@@ -32,6 +32,7 @@ _SOURCES: tuple[Callable[[Context], Iterator[Notice]], ...] = (
     pods.placement,
     pods.store,
     backups.variables,
+    backups.dumps,
     pods.pod_security,
     manifest.sources,
     manifest.old_spellings,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pgarchive import protection
-from pgarchive.numbers import problem
+from pgarchive.numbers import problem, retention_days
 from pgherd.desired.advice.notice import Notice
 from pgherd.desired.context import Context
 from pgherd.desired.pods.archive_environment import backup_environment
@@ -51,6 +51,14 @@ def variables(ctx: Context) -> Iterator[Notice]:
             consequence = "nothing is archived" if is_refused else "has no effect"
             fault = Fault(path, f"{name} {error.problem}, and {consequence}", error.fix)
             yield Notice("BackupSetting", fault, skips=is_refused)
+
+
+def dumps(ctx: Context) -> Iterator[Notice]:
+    """The job only logs a retention that it cannot read."""
+    retention = ctx.postgresql.spec.logical_backup_retention
+    if retention and retention_days(retention) is None:
+        ignored, fix = "is ignored by pgherd's image, which then keeps all dumps", "write it like 3 days or 2 weeks"
+        yield Notice("BackupSetting", Fault("spec.logicalBackupRetention", ignored, fix, shown(retention)))
 
 
 def _ignored_directory(environment: Environment) -> Iterator[Notice]:

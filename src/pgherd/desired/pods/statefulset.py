@@ -25,6 +25,7 @@ from pgherd.desired.replicas import replica_count
 from pgherd.facts.temporary_clone import CREATED_FOR
 from pgherd.facts.volume_layout import VolumeLayout
 
+_FIXED_PORTS = {"PGPORT": "5432", "APIPORT": "8008"}
 _POD_MANAGEMENT = {"ordered_ready": "OrderedReady", "parallel": "Parallel"}
 
 
@@ -35,6 +36,7 @@ def desired_statefulset(ctx: Context) -> Manifest:
     """
     _refuse_overwritten_selector(ctx)
     _refuse_disabled_containers(ctx)
+    _refuse_moved_ports(ctx)
     metadata = child_metadata(
         ctx, ctx.name, labels=full_labels(ctx), annotations={**workload_annotations(ctx), **taken_over_mark(ctx)}
     )
@@ -183,6 +185,19 @@ def _refuse_overwritten_selector(ctx: Context) -> None:
             fix="take the key out of inherited_labels or remove the label from the resource",
             value=value,
         )
+
+
+def _refuse_moved_ports(ctx: Context) -> None:
+    """A member on another port starts and looks healthy, but is unreachable unless a sidecar forwards to it."""
+    for index, variable in enumerate(ctx.postgresql.spec.env or ()):
+        port = _FIXED_PORTS.get(variable["name"])
+        is_moved = port and (variable.get("value") or port) != port
+        if is_moved and not sidecars(ctx, pod_volumes(ctx)).containers:
+            raise ctx.fault(
+                f"spec.env[{index}].value",
+                f"changes {variable['name']}, but Services and the operator connect to port {port}",
+                fix="remove the variable; spec.additionalServices can offer another port",
+            )
 
 
 def _refuse_disabled_containers(ctx: Context) -> None:

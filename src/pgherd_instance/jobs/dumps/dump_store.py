@@ -6,7 +6,6 @@ Objects have the same names as with the Zalando operator, so existing restore sc
 from __future__ import annotations
 
 import logging
-import re
 import time
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -14,13 +13,13 @@ from typing import Any
 
 from psycopg.conninfo import make_conninfo
 
+from pgarchive.numbers import retention_days
 from pgarchive.store import Store, open_store
 from pgherd_instance.config.wal_environment import FILES
 from pgherd_instance.system.errors import ConfigurationError
 
 logger = logging.getLogger(__name__)
 
-DAYS = {"day": 1, "week": 7, "month": 31, "year": 366}
 """The maximum length of each unit, so that no dump expires early."""
 KEEPALIVES: Mapping[str, Any] = {
     "keepalives_idle": 60,
@@ -112,11 +111,11 @@ def outdated(retention: str, dumps: Sequence[int]) -> list[int]:
     """Return the dumps older than ``retention``, such as ``3 days``. The newest dump is always kept."""
     if not retention:
         return []
-    hit = re.fullmatch(r"(\d+) (day|week|month|year)s?", retention.strip())
-    if hit is None:
+    days = retention_days(retention)
+    if days is None:
         logger.warning("all dumps are kept: a retention is a number of days, weeks, months or years, not %s", retention)
         return []
-    oldest = time.time() - int(hit[1]) * DAYS[hit[2]] * 86400
+    oldest = time.time() - days * 86400
     return [timestamp for timestamp in sorted(dumps)[:-1] if timestamp < oldest]
 
 
