@@ -50,7 +50,7 @@ EVIDENCE: Mapping[ConditionType, Evidence] = {
     ConditionType.REPLICA_SERVICE: Evidence(Witness.ANY_MEMBER, "The labels and the answers of the selected pods"),
     ConditionType.REPLICATING: Evidence(
         Witness.EACH_MEMBER,
-        "Each member's positions, compared with its source's. Until its first comparison, the state of its WAL receiver",
+        "Each member's positions, compared with its source's. Before the first comparison, its WAL receiver's state",
     ),
     ConditionType.DISK_SPACE: Evidence(Witness.EACH_MEMBER, "Each member's measurement of its volume"),
     ConditionType.RESPONSIVE: Evidence(Witness.EACH_MEMBER, "Each member's samples of its sessions"),
