@@ -19,6 +19,7 @@ import psycopg
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
+from pgherd.desired.poolers.known_settings import KNOWN_SETTINGS
 from pgherd_pooler import console
 from pgherd_pooler.configuration import whole_cpus
 from pgherd_pooler.gate import PORT
@@ -179,6 +180,7 @@ def test_a_pooler_that_does_not_answer_is_resumed_again(pod: tuple[int, int]) ->
     with psycopg.connect(host=HOST, port=port, user="pooler", password=PASSWORD, dbname="pgbouncer") as admin:
         admin.autocommit = True
         assert ("server_lifetime", "3600") in [row[:2] for row in admin.execute("SHOW CONFIG")]
+        assert {row[0] for row in admin.execute("SHOW CONFIG")} <= KNOWN_SETTINGS
 
 
 @pytest.mark.system

@@ -18,6 +18,7 @@ from psycopg import sql
 
 from pgherd.act.sql import SILENCE
 from pgherd.api.manifest.database_options import InitSql
+from pgherd.desired.databases import scripts
 from pgherd.errors import DatabaseError, PgherdError, Unreachable
 from pgherd.facts.catalogs import INITIALIZATION, PENDING
 from pgherd.kube.client import Kube
@@ -25,7 +26,6 @@ from pgherd.kube.execute import Command, execute
 from pgherd.kube.resources import CONFIG_MAPS, PODS, SECRETS
 from pgherd.lanes import computed
 from pgherd.plan.databases.initialization import InitializeDatabase, InstallHelpers
-from pgherd.postgres import scripts
 from pgherd.postgres.connection import Address, Connection, as_pgherd_error, connect, fetch
 from pgherd.postgres.statements import open_database
 
@@ -37,7 +37,6 @@ SELECT substr(setting, length(%s) + 2) FROM pg_db_role_setting s, unnest(s.setco
  WHERE s.setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))
    AND s.setrole = coalesce((SELECT oid FROM pg_roles WHERE rolname = %s), 0) AND starts_with(setting, %s || '=')
 """
-_BEGINS_OR_COMMITS = ("begin", "start", "commit", "end")
 
 
 @dataclass(frozen=True)
@@ -85,19 +84,9 @@ async def _load(kube: Kube, namespace: str, index: int, script: InitSql) -> _Scr
     if text is None:
         raise PgherdError(f"{name} does not exist; create it, or change the field")
     try:
-        return _Script(name, await computed(_without_transactions, text), script.secret_key_ref is not None)
+        return _Script(name, await computed(scripts.init_statements, text), script.secret_key_ref is not None)
     except scripts.ScriptError as error:
         raise PgherdError(f"{name}: {error}") from None
-
-
-def _without_transactions(text: str) -> list[scripts.Statement]:
-    """Return the statements without ``BEGIN`` and ``COMMIT``, which the surrounding transaction makes redundant."""
-    found = scripts.statements(text)
-    for one in found:
-        is_rollback = one.words[:1] in (("rollback",), ("abort",)) and "to" not in one.words
-        if is_rollback or one.words[:2] in (("prepare", "transaction"), ("commit", "prepared")):
-            raise scripts.ScriptError(f"line {one.line}: all scripts run in one transaction; use a savepoint")
-    return [one for one in found if not one.words or one.words[0] not in _BEGINS_OR_COMMITS]
 
 
 async def _initialize(conn: Connection, step: InitializeDatabase, loaded: Sequence[_Script]) -> None:

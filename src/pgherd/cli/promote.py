@@ -16,9 +16,11 @@ from pgherd.cli.operations import perform
 from pgherd.cli.polling import on_interrupt, report_until
 from pgherd.client.queries import rows
 from pgherd.client.session import Session
-from pgherd.client.views.members import read_members
+from pgherd.client.views.members import Members, read_members
 from pgherd.client.views.overview import find
 from pgherd.errors import KubernetesError, PgherdError, Unreachable
+from pgherd.facts.members import PatroniCluster
+from pgherd.facts.unknown import Unknown
 from pgherd.kube.resources import POSTGRESQLS
 
 LAST_COMMIT = """SELECT to_char(pg_last_xact_replay_timestamp() AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"')"""
@@ -29,7 +31,8 @@ async def promote(invocation: Invocation, name: str, *, force: bool, yes: bool) 
     async with invocation.session() as session:
         await find(session, name)
         warning = " Its source is not checked, so both clusters may accept writes." if force else ""
-        data = await _data_age(session, name)
+        members = await read_members(session, name)
+        data = await _data_age(session, members) + changed_parameters(members.view)
         confirm(f"Promote the standby cluster {session.namespace}/{name} on {session.server}? {data}{warning}", yes=yes)
         if yes:
             output.note(data, style="yellow")  # no question was shown
@@ -39,9 +42,8 @@ async def promote(invocation: Invocation, name: str, *, force: bool, yes: bool) 
         await _wait(session, name, "f", "accepts writes")
 
 
-async def _data_age(session: Session, name: str) -> str:
+async def _data_age(session: Session, members: Members) -> str:
     """Say how old the data is. If the pod's report does not, its server knows the last commit."""
-    members = await read_members(session, name)
     leader = members.leader
     if leader is None:
         return "Its data is of unknown age: no standby leader runs."
@@ -52,6 +54,15 @@ async def _data_age(session: Session, name: str) -> str:
         for time in await rows(session, leader.name, members.superuser, LAST_COMMIT, timeout=10):
             commit = f" Its last replayed commit is from {time}."
     return f"Its data is {leader.data}.{commit}"
+
+
+def changed_parameters(view: PatroniCluster | Unknown) -> str:
+    """Name what the restart after a promotion changes. A standby runs with its source's limits if those are higher."""
+    leader = view.leader if isinstance(view, PatroniCluster) else None
+    if leader is None or not leader.pending_changes:
+        return ""
+    changes = ", ".join(f"{one.parameter} from {one.old} to {one.new}" for one in leader.pending_changes)
+    return f" The promotion changes {changes}. To keep a value, set it in spec.postgresql.parameters."
 
 
 async def demote(invocation: Invocation, name: str, source: str, *, force: bool, yes: bool) -> None:

@@ -112,8 +112,11 @@ def parse_operator_configuration(obj: Mapping[str, Any]) -> OperatorConfiguratio
     try:
         config = OperatorConfiguration.model_validate(raw.nested())
     except ValidationError as error:
-        refused_paths = {fault.path for fault in refused}
-        faults += [fault for _, fault in faults_of(error, "configuration") if fault.path not in refused_paths]
+        of_model, refused_paths = faults_of(error, "configuration"), {fault.path for fault in refused}
+        # The schema knows a duration only as a string, so a rule of the model has the better fix.
+        of_rules = {fault.path: fault for kind, fault in of_model if kind == "rule"}
+        faults = [of_rules.get(fault.path, fault) for fault in faults]
+        faults += [fault for _, fault in of_model if fault.path not in refused_paths]
     if not faults:
         faults += consistency_faults(config, "configuration.")
     if faults:

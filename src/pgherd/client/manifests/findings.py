@@ -27,6 +27,7 @@ from pgherd.client.manifests.sizes import child_faults, object_faults
 from pgherd.client.manifests.strings import helm_expression, metadata_faults, time_zone_remarks
 from pgherd.client.settings import CONFIG_MAP, is_configuration, parse
 from pgherd.errors import Fault, ManifestError
+from pgherd.fields.paths import path_of
 from pgherd.fields.suggestions import nearest
 
 if TYPE_CHECKING:
@@ -140,11 +141,25 @@ def _postgresql(obj: Mapping[str, Any], config: OperatorConfiguration, *, create
     notices = advice(context)
     skipped = [notice.fault for notice in notices if notice.skips and notice.fault.path.startswith("spec.")]
     remarks = [notice.fault for notice in notices if notice.fault not in skipped]
+    skipped += _script_faults(context)
     remarks += time_zone_remarks(manifest)
     for fault, is_certain in _database_faults(context):
         (skipped if is_certain else remarks).append(fault)
     notes = [Fault(field.path, field.missing) for field in unhandled_fields(manifest)]
     return Findings(tuple(faults), tuple(remarks), tuple(notes), tuple(skipped))
+
+
+def _script_faults(context: Context) -> Iterator[Fault]:
+    """Yield an error for each inline ``initSql`` that would keep its new database closed."""
+    from pgherd.desired.databases.scripts import ScriptError, init_statements
+
+    for database, options in (context.postgresql.spec.database_options or {}).items():
+        for index, script in enumerate(options.init_sql or ()):
+            try:
+                if script.sql is not None:
+                    init_statements(script.sql)
+            except ScriptError as error:
+                yield Fault(path_of(("spec", "databaseOptions", database, "initSql", index, "sql")), str(error))
 
 
 def _database_faults(context: Context) -> Iterator[tuple[Fault, bool]]:

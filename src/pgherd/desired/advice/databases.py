@@ -16,10 +16,12 @@ from pgherd.desired.databases.databases import locale_of, unsupported
 from pgherd.desired.databases.prepared import prepared_databases, roles_of
 from pgherd.desired.databases.removal import named_databases
 from pgherd.desired.databases.secrets import role_secrets, roles_without_secret
+from pgherd.desired.poolers.known_settings import KNOWN_SETTINGS
 from pgherd.desired.poolers.settings import STREAM_ROLE, pooler_user, pooler_user_refused, poolers, reserved
 from pgherd.errors import Fault
 from pgherd.facts.secret import Secret
 from pgherd.fields.paths import path_of, shown
+from pgherd.fields.suggestions import nearest
 
 _OF_POOLER_PODS = (
     "node_affinity", "pod_annotations", "pod_labels", "priority_class_name", "tolerations",
@@ -111,6 +113,11 @@ def pooler(ctx: Context) -> Iterator[Notice]:
         if getattr(section, name) is not None:
             path = f"spec.connectionPooler.{ConnectionPooler.model_fields[name].alias or name}"
             yield Notice("PoolerFieldIgnored", Fault(path, "has no effect on a sidecar", "remove it"))
+    for name in (section.parameters or {}) if section else ():
+        if name not in KNOWN_SETTINGS:
+            path, near = path_of(("spec", "connectionPooler", "parameters", name)), nearest(name, KNOWN_SETTINGS)
+            problem = "is not a known setting, and PgBouncer does not start with one that it lacks"
+            yield Notice("PoolerSettingUnknown", Fault(path, problem, f"did you mean {near}?" if near else "remove it"))
     if section and section.schema_ and lookup_schema(section.schema_) is None:
         fault = Fault("spec.connectionPooler.schema", UNUSABLE_SCHEMA, SCHEMA_FIX, shown(section.schema_))
         yield Notice("PoolerSchemaRefused", fault)

@@ -131,6 +131,12 @@ CHOICES = frozenset(_CHOICES.lower().split())
 """Parameters that take one of several words. The words depend on the version and the build."""
 OF_RECOVERY = frozenset(_OF_RECOVERY.split())
 """Recovery parameters, which Patroni sets regardless of the manifest."""
+_FIELDS = {
+    "primary_conninfo": "spec.standby.standby_host",
+    "primary_slot_name": "spec.standby.standby_primary_slot_name",
+    "recovery_min_apply_delay": "spec.standby.delay",
+    "recovery_target_time": "spec.clone.timestamp or spec.standby.stop_at",
+}
 
 _UNITS = {SIZE: ("B", "kB", "MB", "GB", "TB"), TIME: ("us", "ms", "s", "min", "h", "d"), NUMBER: ()}
 _BYTES = {"B": 1, "kB": 2**10, "MB": 2**20, "GB": 2**30, "TB": 2**40, "8kB": 2**13}
@@ -151,7 +157,8 @@ def parameter_fault(path: str, name: str, value: str) -> Fault | None:
     if "." in name or "$(" in value:  # of an extension, or put together by Kubernetes
         return None
     if name.lower() in OF_RECOVERY:
-        return Fault(path, "has no effect: Patroni decides what a server recovers from", "remove it")
+        fix = f"use {_FIELDS[name.lower()]} instead" if name.lower() in _FIELDS else "remove it"
+        return Fault(path, "has no effect: Patroni decides what a server recovers from", fix)
     if name.lower() not in KINDS:
         near = nearest(name.lower(), KINDS)
         fix = f"did you mean {near}?" if near else "remove it"

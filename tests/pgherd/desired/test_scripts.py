@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pgherd.postgres.scripts import ScriptError, statements
+from pgherd.desired.databases.scripts import ScriptError, statements
 
 WHOLE = [
     "SELECT ';', 'it''s;', \"a;\"\"b\"",
@@ -23,11 +23,12 @@ def test_a_semicolon_inside_a_statement_does_not_end_it(text):
     assert [one.text for one in statements(f"{text};;\n{text}")] == [text, text]
 
 
-def test_a_file_from_windows_gives_the_same_statements():
+def test_each_kind_of_line_end_gives_the_same_statements():
     clean = "-- first\nSELECT 'a\nb';\n\nCOPY t FROM stdin;\n1\t'\n\\.\nSELECT 2;\n"
     found = statements(clean)
     assert [(one.line, one.rows) for one in found] == [(2, None), (5, "1\t'\n"), (8, None)]
     assert statements("\ufeff" + clean.replace("\n", "\r\n")) == found
+    assert statements(clean.replace("\n", "\r")) == found
 
 
 @pytest.mark.parametrize(

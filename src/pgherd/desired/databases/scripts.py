@@ -1,6 +1,6 @@
 """Splits an SQL script into statements, as psql does. Pure, and linear in the size of the script.
 
-It reads what people save and what ``pg_dump`` writes: a byte order mark, Windows line ends, and the rows of
+It reads what people save and what ``pg_dump`` writes: a byte order mark, any kind of line end, and the rows of
 ``COPY … FROM stdin``. Errors never quote the script, which may come from a Secret.
 """
 
@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 _TOKEN = re.compile(
-    r"""(?P<comment>--[^\n]*)
+    r"""(?P<comment>--[^\n\r]*)
     | (?P<block>/\*)
     | (?P<quoted>[eE]'(?:[^'\\]|\\.|'')*+'|'[^']*+'|"[^"]*+")
     | (?P<dollar>\$(?:[^\W\d]\w*)?\$)
@@ -25,6 +25,7 @@ _COMMENT_EDGE = re.compile(r"/\*|\*/")
 _END_OF_ROWS = re.compile(r"^\\\.$|\Z", re.MULTILINE)
 _HARMLESS_COMMAND = re.compile(r"\\((un)?restrict \w+|set ON_ERROR_STOP \w+)\s*")
 """``pg_dump`` surrounds its output with the first two."""
+_BEGINS_OR_COMMITS = ("begin", "start", "commit", "end")
 _ROUTINE = re.compile(r"create (or replace )?(function|procedure)\b")
 
 
@@ -46,7 +47,23 @@ def statements(script: str) -> list[Statement]:
     """Return the statements. Raises ScriptError."""
     if "\0" in script or "\ufffd" in script:
         raise ScriptError("it is not UTF-8; save it as UTF-8")
-    return list(_Reader(script.removeprefix("\ufeff").replace("\r\n", "\n")).statements())
+    line_end = "\r\n" if "\n" in script.rstrip("\n") or "\r\n" in script else "\r"
+    return list(_Reader(script.removeprefix("\ufeff").replace(line_end, "\n")).statements())
+
+
+def init_statements(script: str) -> list[Statement]:
+    """Return the statements of an ``initSql``, whose transaction makes ``BEGIN`` and ``COMMIT`` redundant.
+
+    Raises ScriptError. An empty script is usually a failed dump, and would count as done forever.
+    """
+    if not script.removeprefix("\ufeff").strip():
+        raise ScriptError("it is empty; fill it, or remove the entry")
+    found = statements(script)
+    for one in found:
+        is_rollback = one.words[:1] in (("rollback",), ("abort",)) and "to" not in one.words
+        if is_rollback or one.words[:2] in (("prepare", "transaction"), ("commit", "prepared")):
+            raise ScriptError(f"line {one.line}: all scripts run in one transaction; use a savepoint")
+    return [one for one in found if not one.words or one.words[0] not in _BEGINS_OR_COMMITS]
 
 
 class _Reader:
