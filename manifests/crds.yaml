@@ -2272,8 +2272,9 @@ spec:
                     type: array
                     items:
                       type: string
-                    description: Complete lines of pg_hba.conf, which replace the default ones. Keep the line `hostssl all
-                      +<pam_role_name> all pam` if users log in through the Teams API.
+                    description: Complete lines of pg_hba.conf, which replace the default ones. A change is tried first, and
+                      takes a reload with pgherd's image and a rolling update with others. Tokens of the Teams API need the
+                      line `hostssl all +<pam_role_name> all pam`; in an image without PAM, it rejects its logins.
                   retry_timeout:
                     type: integer
                     format: int32

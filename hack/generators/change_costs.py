@@ -38,6 +38,7 @@ COSTS = {
 LATER: Mapping[str, Cost] = {
     "spec.postgresql.version": Cost.UPGRADE,
     "spec.postgresql.parameters": Cost.PARAMETER,
+    "spec.patroni.pg_hba": Cost.BY_IMAGE,
     "spec.streams": Cost.RELOAD_OR_RESTART,
     "major_version_upgrade": Cost.UPGRADE,
 }

@@ -12,6 +12,8 @@ ZONES = "zones"
 """Member → zone. Synchronous standbys are chosen outside the primary's zone."""
 CERTIFICATE_ROLES = "certificate_roles"
 """Roles that log in only with a client certificate."""
+ACCESS_RULES = "access_rules"
+"""A :class:`pgjobs.access_rules.Replacement`."""
 STOP_AT = "stop_at"
 """Time in ISO 8601 before which a standby leader stops its replay."""
 

@@ -149,6 +149,7 @@ async def facts_of(session: Session, result: ClusterPreview, options: PlanOption
             fault.path: str(fault)
             for fault in (result.planned.context.held_parameters if result.planned.context else ())
         },
+        "notTried": result.untried,
         "notHandled": list(result.planned.unhandled),
         "notSeen": [*session.unread.sentences, *result.blind, *result.forecast.unforeseen],
     }
@@ -254,6 +255,8 @@ def _print(facts: dict[str, Any], options: PlanOptions) -> None:
         output.say(f"held back   {blocked['what']}: {blocked['because']}", style="yellow")
     for reason in facts["waitsFor"] if not steps else ():
         output.say(f"waits for   {reason}")
+    for sentence in facts["notTried"]:
+        output.say(f"not tried   {sentence}")
     for fault in facts["faults"]:
         output.say(f"error       {fault}", style="red")
     if options.reasons:

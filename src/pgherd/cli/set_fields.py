@@ -23,11 +23,11 @@ from pgherd.client.session import Session
 from pgherd.client.settings import UnknownSettings, readable
 from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
-from pgherd.desired.patroni.unusable_parameters import PARAMETERS
 from pgherd.errors import PgherdError
 from pgherd.facts.merge_patch import merged
 from pgherd.facts.upgrades import read_previous_data
 from pgherd.kube.resources import POSTGRESQLS
+from pgherd.plan.steps import leaves
 
 
 @dataclass(frozen=True)
@@ -80,8 +80,8 @@ async def _preview(session: Session, name: str, patch: Mapping[str, Any], *, dry
             raise
         output.note("cannot preview this change without the operator's settings", style="yellow")
         return True
-    parameters = ((patch.get("spec") or {}).get("postgresql") or {}).get("parameters") or {}
-    held = [text for path, text in facts["heldParameters"].items() if path.removeprefix(f"{PARAMETERS}.") in parameters]
+    changed = set(leaves(dict(patch)))
+    held = [text for path, text in facts["heldParameters"].items() if path.partition("[")[0] in changed]
     if faults := [*facts["faults"], *held]:
         raise PgherdError(f"postgresql {session.namespace}/{name} was not changed: {'; '.join(faults)}")
     return bool(facts["impacts"] or facts["heldBack"])

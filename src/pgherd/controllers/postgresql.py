@@ -41,7 +41,7 @@ from pgherd.lanes import COSTLY_BYTES, computed, metered
 from pgherd.observe.databases import Databases
 from pgherd.observe.members import Silences
 from pgherd.observe.observer import Observer
-from pgherd.observe.parameter_trial import ParameterTrials
+from pgherd.observe.trials import Trials
 from pgherd.plan.plan import Plan, Section
 from pgherd.planning.passes import PlannedPass, is_deleting, plan_pass, plan_tear_down
 
@@ -76,7 +76,7 @@ class Controller:
     """Clusters whose last pass took much CPU time."""
     counters: PassCounters = field(default_factory=PassCounters)
     unfinished: Unfinished = field(default_factory=Unfinished)
-    trials: ParameterTrials = field(default_factory=ParameterTrials)
+    trials: Trials = field(default_factory=Trials)
     silences: Silences = field(default_factory=Silences)
     surveys: Surveys = field(default_factory=Surveys)
     roll_call: RollCall = field(default_factory=RollCall)
@@ -224,7 +224,7 @@ class Controller:
             return planned
         observed = replace(observed, instances=self.silences.note(resource.key, observed.instances, time.monotonic()))
         observed = replace(observed, rollout_wait_reason=self.rollout.rollout_wait_reason(resource, config))
-        trial = partial(self.trials.refused, self.clients.kube)
+        trial = partial(self.trials.results, self.clients.kube)
         return await plan_pass(observed, config, self.databases, now, trial)
 
     async def _is_newest(self, observed: Observed, resource: PostgresqlResource) -> bool:

@@ -105,7 +105,10 @@ class Context:
     ``patroni_version``
         the oldest version among the members; empty if unknown.
     ``held_parameters``
-        errors of parameters with which PostgreSQL would not start; ``postgresql`` has their current values.
+        errors of parameters and access rules that no server may get; ``postgresql`` has their current values.
+    ``template_rules``, ``replaced_rules``
+        the earlier access rules that the pod template keeps, if any, and the digests of all rules that a reload
+        replaces (:mod:`pgherd.plan.comparison.access_rules`).
     ``held_extensions``
         entry that was removed from ``spec.extensions`` → why it stays; ``postgresql`` still has it.
     ``last_working``, ``requested_template``
@@ -156,6 +159,8 @@ class Context:
     has_legacy_backup_job: bool = False
     patroni_version: str = ""
     held_parameters: tuple[Fault, ...] = ()
+    template_rules: Sequence[str] | None = field(default=None, repr=False)
+    replaced_rules: Sequence[str] = ()
     held_extensions: Mapping[str, str] = field(default_factory=dict)
     last_working: LastWorking | None = None
     requested_template: str = ""
@@ -195,6 +200,12 @@ class Context:
     def annotations(self) -> Mapping[str, str]:
         """Annotations of the resource itself."""
         return self.postgresql.metadata.annotations or {}
+
+    @property
+    def access_rules(self) -> list[str]:
+        """The lines of ``spec.patroni.pg_hba``. Without any, the image's defaults apply."""
+        patroni = self.postgresql.spec.patroni
+        return list(patroni.pg_hba or ()) if patroni is not None else []
 
     @property
     def configured_store(self) -> Store:

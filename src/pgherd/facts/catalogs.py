@@ -146,6 +146,8 @@ class Catalogs:
     """The superusers, and the roles with access to the server's files or programs."""
     may_not_connect: frozenset[tuple[str, str]] = frozenset()
     """Pairs of a role that was asked for and a database on which it lacks CONNECT."""
+    installable: frozenset[str] | None = None
+    """The extensions that the server has files for. They are read only if the manifest names one."""
 
     def awaits_initialization(self, database: str) -> bool:
         """True while a new database is closed, and belongs to the superuser."""

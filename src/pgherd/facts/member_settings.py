@@ -8,6 +8,7 @@ from typing import Any
 
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import Configuration
+from pgjobs import access_rules
 from pgjobs.member_settings import KNOWS_TAG, SECTION, STOP_TAG, StopState
 
 
@@ -31,6 +32,17 @@ def present_settings(dynamic: Configuration) -> Mapping[str, Any]:
 
 def knows_settings(instance: Instance) -> bool:
     return instance.member is not None and bool(instance.member.tags.get(KNOWS_TAG))
+
+
+def reloads_rules(instance: Instance) -> bool:
+    """True if the member takes new access rules from Patroni's configuration."""
+    return instance.member is not None and access_rules.TAG in instance.member.tags
+
+
+def lacks_pam(instance: Instance) -> bool:
+    """True if the member is known to reject the logins of ``pam`` lines."""
+    said = instance.member.tags.get(access_rules.TAG) if instance.member is not None else None
+    return isinstance(said, Mapping) and not said.get("pam")
 
 
 def replay_stop(instance: Instance | None) -> ReplayStop | None:

@@ -32,8 +32,8 @@ class NamedObjects:
 
     ``complaints``: errors of infrastructure roles. ``roles_unread``: why the roles may be incomplete. ``certificate``:
     the identity expected from pods with the manifest's certificate, or why it cannot be verified; None without a known
-    authority. ``certificate_ends``: expiry as Unix time; None if self-signed. ``missing``: absent objects that keep
-    pods from starting. ``operator_namespace`` is empty if the operator runs outside a pod.
+    authority. ``certificate_ends``: expiry as Unix time; None if self-signed. ``missing``: an absent or unusable
+    object that keeps pods from starting. ``operator_namespace`` is empty if the operator runs outside a pod.
     """
 
     operator_namespace: str = ""

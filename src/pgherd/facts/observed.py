@@ -35,6 +35,7 @@ from pgherd.facts.source import SourceCluster, SourceServer
 from pgherd.facts.store import ANNOTATION, Store, recorded_store
 from pgherd.facts.teams import Teams
 from pgherd.facts.temporary_clone import is_temporary_clone
+from pgherd.facts.trials import NO_RESULTS, TrialResults
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import View, fields
 from pgherd.facts.workloads import Deployment, StatefulSet
@@ -70,7 +71,7 @@ class Observed:
     role of the cluster changes.
     ``account_role``: the IAM role of the pods' account; None if the account was not read.
     ``gates``: the pooler gates that have reported their settings.
-    ``refused_parameters``: manifest parameter → why the server would not start with it.
+    ``trials``: what a server has said about new parameters and access rules.
     ``used_extensions``: entry that was removed from ``spec.extensions`` → why the databases may still need it.
     ``needs``: what the data needs from the image; read only when a new image is about to be checked.
     ``uncached_claims``: name → claim of a member's pod that is no child, usually because it lacks our labels.
@@ -103,7 +104,7 @@ class Observed:
     source_cluster: SourceCluster = field(default_factory=SourceCluster)
     source: SourceServer | Unknown = NOT_ASKED
     unread: Mapping[str, str] = field(default_factory=dict)
-    refused_parameters: Mapping[str, str] = field(default_factory=dict)
+    trials: TrialResults = NO_RESULTS
     used_extensions: Mapping[str, str] = field(default_factory=dict)
     needs: Needs | Unknown = NOT_ASKED
     account_role: AccountRole | None = None

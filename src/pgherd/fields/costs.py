@@ -21,6 +21,7 @@ class Cost(Enum):
     POOLER = "rolling update of the pooler pods; connections through the pooler are cut one pod at a time"
     PARAMETER = "depends on the parameter: a reload, a restart of each server, or a rolling update"
     RELOAD_OR_RESTART = "reload, or a restart of the servers where PostgreSQL needs one for the parameter"
+    BY_IMAGE = "reload with pgherd's current image, otherwise a rolling update"
     RESIZE = "resize in place where Kubernetes allows it, otherwise a rolling update"
     ROLLING_UPDATE = "rolling update: replicas one by one, a switchover, then the previous primary"
     REFUSED = "refused while a cluster has several pods: they would lose contact with each other"

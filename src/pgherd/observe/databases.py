@@ -39,7 +39,7 @@ from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.unknown import LoginRefused, Unknown
 from pgherd.lanes import computed
 from pgherd.observe.passwords import PasswordChecks
-from pgherd.postgres.catalogs import read_catalogs
+from pgherd.postgres.catalogs import read_catalogs, read_installable
 from pgherd.postgres.connection import INVALID_PASSWORD, Address, connect
 from pgherd.postgres.contents import read_contents
 
@@ -120,12 +120,12 @@ class Databases:
             return NOT_ASKED
         expected, names, leaving = question
         for address in addresses:
-            catalogs = await _read(address, names, leaving)
+            catalogs = await _read(address, names, leaving, expected.contents)
             if not isinstance(catalogs, LoginRefused):
                 break
         if isinstance(catalogs, Unknown):
             return catalogs
-        self._last[observed.key] = replace(catalogs, unread_roles=frozenset())
+        self._last[observed.key] = replace(catalogs, unread_roles=frozenset(), installable=None)
         optioned = context.postgresql.spec.database_options or ()
         self._creations[observed.key] = {name: one for name, one in catalogs.creations.items() if name in optioned}
         catalogs = await self._passwords.checked(observed.key, catalogs, expected.roles)
@@ -205,10 +205,15 @@ def _follows(leader: Instance | None) -> bool:
     return leader is not None and leader.member is not None and leader.member.role is MemberRole.STANDBY_LEADER
 
 
-async def _read(address: Address, roles: Collection[str], leaving: Collection[str]) -> Catalogs | Unknown:
+async def _read(
+    address: Address, roles: Collection[str], leaving: Collection[str], contents: DesiredContents
+) -> Catalogs | Unknown:
     try:
         async with connect(address, writable=True) as connection:
-            return await read_catalogs(connection, roles, leaving)
+            catalogs = await read_catalogs(connection, roles, leaving)
+            if any(one.extensions for one in contents.schemas.values()):
+                return replace(catalogs, installable=await read_installable(connection))
+            return catalogs
     except (DatabaseError, Unreachable) as error:
         refused = isinstance(error, DatabaseError) and error.sqlstate == INVALID_PASSWORD
         return LoginRefused(str(error)) if refused else Unknown(str(error))

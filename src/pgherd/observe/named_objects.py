@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NoReturn, TypeVar
 
@@ -31,6 +31,7 @@ from pgherd.facts.unknown import Unknown
 from pgherd.kube.caches import Caches
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import CONFIG_MAPS, PRIORITY_CLASSES, SECRETS, Ref, Resource
+from pgherd.observe.certificate_trial import TlsFile, unloadable
 from pgherd.observe.server_identity import expiry, identity
 
 CACHE_TTL = 300.0
@@ -137,6 +138,15 @@ class NamedObjectsReader:
         if not isinstance(certificates, Mapping) or not isinstance(authorities, Mapping):
             return None
         return await asyncio.to_thread(identity, cluster.name, tls, certificates, authorities)
+
+    async def unloadable(self, cluster: Key, files: Sequence[TlsFile]) -> Fault | None:
+        """Return why no server would start with these files. A Secret that may not be read counts as sound."""
+        read = {file: await self._certificate(cluster.namespace, file.secret) for file in files}
+        secrets = {file: data for file, data in read.items() if isinstance(data, Mapping)}
+        fault = await asyncio.to_thread(unloadable, secrets) if secrets else None
+        for file in files if fault else ():  # the next pass must see a correction
+            self._seen.pop((SECRETS.at(cluster.namespace, file.secret), CERTIFICATE), None)
+        return fault
 
     async def certificate_ends(self, cluster: Key, tls: Tls | None) -> float | None:
         """Return the expiry time of the manifest's certificate."""

@@ -44,6 +44,7 @@ from pgherd.kube.claims import read_claims
 from pgherd.kube.resources import CLAIMS, SECRETS
 from pgherd.lanes import computed
 from pgherd.observe.backup_key import secret_without_key
+from pgherd.observe.certificate_trial import tls_files
 from pgherd.observe.children import read_children
 from pgherd.observe.instances import instances
 from pgherd.observe.logins import pending_logins
@@ -203,9 +204,11 @@ class Observer:
             return NamedObjects()
         tls = server_tls(manifest, config)
         named = await self.named.read(key.namespace, config, backup=bool(manifest.spec.enable_logical_backup))
+        missing = await self.named.missing(key, await computed(self._references, manifest, config))
+        files = list(tls_files(Context(postgresql=manifest, config=config)))
         return replace(
             named,
-            missing=await self.named.missing(key, await computed(self._references, manifest, config)),
+            missing=missing or await self.named.unloadable(key, files),
             certificate=await self.named.certificate(key, tls),
             certificate_ends=await self.named.certificate_ends(key, tls),
         )

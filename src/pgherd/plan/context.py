@@ -24,6 +24,7 @@ from pgherd.facts.observed import Observed
 from pgherd.facts.poolers import LABEL
 from pgherd.facts.secret import Secret
 from pgherd.facts.services import Service
+from pgherd.plan.comparison.access_rules import with_access_rules
 from pgherd.plan.comparison.declared import declared
 from pgherd.plan.comparison.held_extensions import with_held_extensions
 from pgherd.plan.comparison.held_parameters import with_held_parameters
@@ -75,6 +76,7 @@ def build_context(
     bare = with_held_extensions(observed, with_held_parameters(observed, bare))
     if bare.failed_change is None:
         bare = with_template_check(observed, bare)
+    bare = with_access_rules(observed, bare)
     desired = role_secrets(bare)
     previous = previous_secrets(observed, desired)
     access = SecretAccess(observed, config, desired)

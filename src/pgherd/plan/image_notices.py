@@ -11,9 +11,10 @@ from pgherd.desired.context import Context
 from pgherd.desired.databases.client_certificates import certificate_roles
 from pgherd.desired.poolers.settings import pooler_section
 from pgherd.errors import Fault
-from pgherd.facts.member_settings import knows_settings
+from pgherd.facts.member_settings import knows_settings, lacks_pam
 from pgherd.facts.observed import Observed
 from pgherd.facts.template_check import OVERRIDE, RECORD, REQUIRE, SKIP, Outcome
+from pgjobs.access_rules import FIELD, without_pam
 from pgjobs.image_needs import MISSING_FILES
 
 LACKING = "the image lacks files that the data needs"
@@ -27,6 +28,9 @@ def image_notices(observed: Observed, ctx: Context) -> Iterator[Notice]:
             f"to dismiss this, remove the annotation {RECORD}"
         )
         yield Notice("CheckIncomplete", Fault("the last check of the pod template", check.record.unchecked, fix))
+    if observed.trials.has_failed:
+        for path, reason in observed.trials.untried.items():
+            yield Notice("CheckIncomplete", Fault(path, f"could not be tried: {reason}"))
     if check.outcome is Outcome.ASLEEP:
         problem = "is checked and applied once the cluster runs again"
         fix = f"to start with it at once, set the annotation {OVERRIDE}={SKIP}-{check.record.digest}"
@@ -53,11 +57,19 @@ def ignored_settings(observed: Observed, ctx: Context) -> Iterator[Notice]:
         if is_set and members:
             problem = f"is not known to the image of {', '.join(members)}, which {lacking}"
             yield Notice("NotInImage", Fault(path, problem, "use pgherd's current image"))
+    yield from _rules_without_pam(observed, ctx)
     image = pooler_section(ctx).docker_image or ctx.config.connection_pooler.connection_pooler_image
     is_running = any(pooler.ready and not pooler.rolling for pooler in observed.poolers)
     if pooler_section(ctx).parameters and is_running and not observed.gates:
         problem = f"has no effect, because {image} does not answer as pgherd's pooler image does"
         yield Notice("NotInImage", Fault("spec.connectionPooler.parameters", problem, "use pgherd's pooler image"))
+
+
+def _rules_without_pam(observed: Observed, ctx: Context) -> Iterator[Notice]:
+    for position, line in enumerate(ctx.access_rules if any(map(lacks_pam, observed.instances)) else ()):
+        if without_pam(line) != line:
+            problem = "rejects its logins, because this build of PostgreSQL has no PAM"
+            yield Notice("NotInImage", Fault(f"{FIELD}[{position}]", problem, "remove it, or use an image with PAM"))
 
 
 def _missing_files(observed: Observed) -> str:

@@ -32,6 +32,7 @@ from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.pods import Pod
 from pgherd.facts.secret import Secret
 from pgherd.facts.source import SourceServer
+from pgherd.facts.trials import TrialResults
 from pgherd.facts.unknown import Unknown
 from pgherd.lanes import computed
 from pgherd.observe.databases import Databases
@@ -62,8 +63,8 @@ from pgherd.plan.steps import Wait
 from pgherd.postgres.connection import Address
 from pgherd.postgres.passwords import draw_password
 
-Trial = Callable[[Observed, Postgresql], Awaitable[Mapping[str, str]]]
-"""Asks the running server which parameters of the manifest it would not start with."""
+Trial = Callable[[Observed, Context, Address | None], Awaitable[TrialResults]]
+"""Asks a running server about the parameters and access rules that the manifest changes."""
 
 
 @dataclass(frozen=True)
@@ -179,9 +180,13 @@ async def plan_pass(
         return PlannedPass(observed, blind)
     try:
         await computed(require_usable, manifest, config, created=observed.is_created)
-        if trial is not None:
-            observed = replace(observed, refused_parameters=await trial(observed, manifest))
         context = await computed(build_context, observed, manifest, config, draw_password)
+        if trial is not None:
+            superuser = superuser_address(observed, context) if databases.access else None
+            results = await trial(observed, replace(context, postgresql=manifest), superuser)
+            observed = replace(observed, trials=results)
+            if results.parameters or results.rules or results.clients:
+                context = await computed(build_context, observed, manifest, config, draw_password)
         if databases.access and (removed := removed_extensions(observed, manifest)):
             used = await used_extensions(removed, superuser_addresses(observed, context), own_libraries(context))
             observed = replace(observed, used_extensions=used)

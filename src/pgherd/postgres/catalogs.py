@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+import psycopg
 from psycopg.rows import TupleRow
 
 from pgherd.facts.catalogs import (
@@ -22,7 +23,7 @@ from pgherd.facts.catalogs import (
 )
 from pgherd.facts.verifiers import Verifier
 from pgherd.lanes import computed
-from pgherd.postgres.connection import Connection, Query, fetch_together
+from pgherd.postgres.connection import Connection, Query, fetch, fetch_together
 
 _SERVER = """
 SELECT current_setting('server_version_num')::int, max(greatest(age(datfrozenxid), mxid_age(datminmxid))),
@@ -137,6 +138,14 @@ async def read_catalogs(conn: Connection, role_names: Iterable[str], leaving: It
         powerful_roles=frozenset(powerful),
         may_not_connect=frozenset(refused),
     )
+
+
+async def read_installable(conn: Connection) -> frozenset[str] | None:
+    """Return the names of the server's extensions; None if one malformed control file hides them all."""
+    try:
+        return frozenset(name for (name,) in await fetch(conn, "SELECT name FROM pg_available_extensions()"))
+    except (psycopg.ProgrammingError, psycopg.DataError):
+        return None
 
 
 def _read_roles(memberships: Iterable[TupleRow], rows: Iterable[TupleRow]) -> dict[str, RoleFacts]:

@@ -93,6 +93,7 @@ def short(cost: Cost) -> str:
         Cost.POOLER: "poolers restart",
         Cost.PARAMETER: "depends on the parameter",
         Cost.RELOAD_OR_RESTART: "reload or restart",
+        Cost.BY_IMAGE: "reload, or members restart",
         Cost.RESIZE: "resize in place, or members restart",
         Cost.ROLLING_UPDATE: "members restart, a switchover",
         Cost.REFUSED: "refused",

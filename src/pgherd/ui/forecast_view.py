@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Any
 
 from pgherd.client.views.preview import ClusterPreview
@@ -22,11 +23,18 @@ def forecast_view(key: Key, ahead: ClusterPreview) -> dict[str, Any]:
         "steps": steps,
         "forecast": ahead.forecast,
         "lanes": lanes(steps, members, leader.name if leader else ""),
-        "blind": (*ahead.blind, *ahead.forecast.unforeseen),
+        "caveats": tuple(_caveats(ahead)),
         "promise": promise(ahead.forecast),
         "at_once": ahead.at_once,
         "begins": min((item.begins for item in steps if item.begins), default=None),
     }
+
+
+def _caveats(ahead: ClusterPreview) -> Iterator[str]:
+    context = ahead.planned.context
+    yield from (f"held back: {fault}" for fault in (context.held_parameters if context else ()))
+    yield from (f"not tried: {sentence}" for sentence in ahead.untried)
+    yield from (f"not seen: {sentence}" for sentence in (*ahead.blind, *ahead.forecast.unforeseen))
 
 
 def promise(forecast: Forecast) -> str:

@@ -5,7 +5,7 @@ All functions are pure. The values are Spilo's, except where those would stop a 
 * ``initdb`` options are merged by name (``merge``), and a missing default locale has a fallback (``encoding``).
 * ``unix_socket_directories`` is explicit, because Patroni's libpq may have a different compiled-in default.
 * Libraries and the ``pam`` method are omitted if this PostgreSQL lacks them (``defaults``).
-* A user's ``pg_hba`` gets the lines that the cluster itself needs (``defaults``).
+* A user's ``pg_hba`` gets the lines that the cluster itself needs (``access_rules``).
 * The ``kubernetes`` section contains only documented keys (``dcs``).
 * The watchdog's safety margin is 3 seconds instead of 5, which gives a slow Patroni more time.
 * If cloning fails, the bootstrap fails instead of creating an empty cluster.
@@ -17,11 +17,12 @@ from __future__ import annotations
 import hashlib
 import hmac
 import shlex
-from collections.abc import Mapping
-from dataclasses import dataclass
+from collections.abc import Iterator, Mapping
+from dataclasses import asdict, dataclass
 from typing import Any
 
-from pgherd_instance.config import archive_settings, dcs, defaults, encoding
+from pgherd_instance.config import access_rules, archive_settings, dcs, defaults, encoding
+from pgherd_instance.config.access_rules import RuleSources
 from pgherd_instance.config.environment import Environment, host_port, is_on
 from pgherd_instance.config.extension_images import declared
 from pgherd_instance.config.machine import Installation, Machine
@@ -73,16 +74,23 @@ def configure(environment: Environment, machine: Machine) -> Configured:
     notes += _preload_extensions(patroni["postgresql"]["parameters"], environment, installation)
     patroni["bootstrap"]["initdb"] = options
     notes += locale_notes if not machine.data_version else []
-    if user_postgresql.get("pg_hba"):
-        patroni["postgresql"]["pg_hba"], added = defaults.complete_hba(user_postgresql["pg_hba"], environment)
-        if added:
-            notes.append(f"postgresql.pg_hba lacks lines that the cluster needs; appended: {'; '.join(added)}")
+    notes += _add_access_rules(patroni["postgresql"], RuleSources.of(environment, pam=installation.pam))
     _complete_bootstrap_hba(patroni["bootstrap"], environment)
     asked = user_postgresql.get("bin_dir")
     free = not (machine.data_version or machine.cluster_version)
     bin_dir = str(environment.paths.programs(asked)) if asked and free else installation.bin_dir
     patroni["postgresql"]["bin_dir"] = bin_dir
     return Configured(patroni, notes, bin_dir)
+
+
+def _add_access_rules(postgresql: dict[str, Any], sources: RuleSources) -> Iterator[str]:
+    """Set ``pg_hba``, and yield a note on each difference from the user's lines."""
+    written, lines = sources.written({}), sources.lines({})
+    postgresql |= {"pg_hba": lines, access_rules.KEY: asdict(sources)}
+    if written != sources.own:
+        yield "postgresql.pg_hba: this server has no PAM, so the lines with that method reject their logins"
+    if written and (added := lines[len(written) :]):
+        yield f"postgresql.pg_hba lacks lines that the cluster needs; appended: {'; '.join(added)}"
 
 
 def _preload_extensions(parameters: dict[str, Any], environment: Environment, installation: Installation) -> list[str]:
@@ -225,7 +233,6 @@ def _postgresql(environment: Environment, machine: Machine, major: str, librarie
         "pgpass": str(paths.pgpass),
         "parameters": _local_parameters(environment, machine, libraries)
         | archive_settings.parameters(environment, major, minor),
-        "pg_hba": defaults.hba_lines(environment, pam=machine.installations[major].pam),
         "authentication": {
             "superuser": {"username": environment.superuser.name, "password": environment.superuser.password},
             "replication": {"username": environment.replication.name, "password": environment.replication.password},

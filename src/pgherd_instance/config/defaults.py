@@ -5,8 +5,6 @@ A default library that is not installed is omitted, because PostgreSQL would not
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-
 from pgherd_instance.config.environment import Environment
 
 HELPERS_MB = 160
@@ -70,18 +68,3 @@ def hba_lines(environment: Environment, *, pam: bool) -> list[str]:
         *people("all"),
         "host all all all md5" if environment.allow_nossl else "hostssl all all all md5",
     ]
-
-
-def complete_hba(user: Sequence[str], environment: Environment) -> tuple[list[str], list[str]]:
-    """Append the lines that the cluster needs to the user's. Return (all lines, added lines).
-
-    Spilo uses the list unchanged. But Patroni needs a ``local`` line to reach its server, and replicas need a
-    replication line. At the end of the list they override none of the user's lines.
-    """
-    replication = environment.replication.name
-    added = []
-    if not any(line.split()[:1] == ["local"] and line.split()[1:2] != ["replication"] for line in user):
-        added.append(f"local all {environment.superuser.name} trust")
-    if not any("replication" in field for line in user for field in line.split()[1:2]):
-        added += [f"local replication {replication} trust", f"hostssl replication {replication} all md5"]
-    return [*user, *added], added

@@ -50,7 +50,9 @@ class InstanceLayout(VolumeLayout):
         return {**kept, "PGPASSWORD": self.superuser.password, "LC_ALL": "C"}
 
 
-def run(layout: InstanceLayout, command: list[str], directory: Path | None = None) -> subprocess.CompletedProcess[str]:
+def run(
+    layout: InstanceLayout, command: list[str], directory: Path | None = None, stdin: str = ""
+) -> subprocess.CompletedProcess[str]:
     """Run a PostgreSQL tool to completion. A failure is returned, not raised."""
     return subprocess.run(
         command,
@@ -59,7 +61,7 @@ def run(layout: InstanceLayout, command: list[str], directory: Path | None = Non
         errors="replace",
         env=layout.environment(),
         cwd=directory or layout.root,
-        stdin=subprocess.DEVNULL,
+        input=stdin,
         preexec_fn=_unblock,
         check=False,
     )

@@ -20,8 +20,9 @@ READ_AT_MOST = 1 << 20
 _LINE = re.compile(r"\b(LOG|WARNING|ERROR|FATAL|PANIC|DETAIL|HINT|CONTEXT):\s+(.*)")
 _ENDS_A_START = ("FATAL", "PANIC")
 _PASSWORD = re.compile(r"(?i)(password\s*=\s*)('(?:[^'\\]|\\.)*'|\S+)")
+_RULE = re.compile(r'line (\d+) of configuration file "(.*hba\.conf)"')
 # Columns of csvlog (PostgreSQL's manual, 19.8.4).
-_SEVERITY, _MESSAGE, _DETAIL, _HINT, _BACKEND = 11, 13, 14, 15, 23
+_SEVERITY, _MESSAGE, _DETAIL, _HINT, _CONTEXT, _BACKEND = 11, 13, 14, 15, 18, 23
 _STARTING = ("startup", "postmaster", "checkpointer", "not initialized")
 """Backend types that a start depends on. Sessions that are rejected during startup also log FATAL."""
 
@@ -49,11 +50,28 @@ def of_lines(lines: Iterable[str]) -> str:
 
 def of_rows(rows: Iterable[Sequence[str]]) -> str:
     """Extract the reason from rows of a ``csvlog``."""
-    reason = ""
+    reason, bad_rules = "", list[str]()
     for row in rows:
-        if len(row) > _BACKEND and row[_SEVERITY] in _ENDS_A_START and row[_BACKEND] in _STARTING:
+        if len(row) > _CONTEXT and (place := _RULE.match(row[_CONTEXT])):
+            bad_rules.append(_bad_rule(Path(place[2]), int(place[1]), row[_MESSAGE]))
+        elif bad_rules and len(row) > _MESSAGE and row[_MESSAGE].startswith("could not load"):
+            reason = one_line(["could not load pg_hba.conf, which comes from spec.patroni.pg_hba", *bad_rules])
+            bad_rules.clear()
+        elif len(row) > _BACKEND and row[_SEVERITY] in _ENDS_A_START and row[_BACKEND] in _STARTING:
             reason = one_line([row[_MESSAGE], row[_DETAIL], row[_HINT]])
     return reason
+
+
+def _bad_rule(file: Path, number: int, complaint: str) -> str:
+    """Name the rule by its first words, because the file has more lines than the manifest."""
+    from pgjobs.access_rules import without_credentials  # on demand, to keep the supervisor small
+
+    try:
+        line = file.read_text(errors="replace").split("\n")[number - 1]
+    except (OSError, IndexError):
+        return f"correct line {number}"
+    words = (word for word in line.split()[:4] if "=" not in word)
+    return f'correct the line "{" ".join(words)} …": {without_credentials(complaint, line)}'
 
 
 def one_line(sentences: Iterable[str]) -> str:

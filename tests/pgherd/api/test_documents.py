@@ -101,7 +101,7 @@ def test_tables_name_fields_that_exist() -> None:
 
 def test_costs_are_those_that_the_planner_computes() -> None:
     """Checks two costs that were once documented wrongly, and that an object costs as much as its costliest field."""
-    assert cost_of("spec.patroni.pg_hba") is Cost.ROLLING_UPDATE
+    assert cost_of("spec.patroni.pg_hba") is Cost.BY_IMAGE
     assert cost_of("spec.teamId") is Cost.ROLLING_UPDATE
     assert (cost_of("spec.volume.size"), cost_of("spec.volume")) == (Cost.NOTHING, Cost.ROLLING_UPDATE)
     assert cost_of("spec.sidecars.image") is Cost.ROLLING_UPDATE

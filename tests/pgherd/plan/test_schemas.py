@@ -16,9 +16,10 @@ from pgherd.facts.catalogs import Catalogs, DatabaseFacts
 from pgherd.facts.contents import Contents
 from pgherd.facts.schemas import Creator, ExtensionFacts, SchemaFacts, Schemas
 from pgherd.facts.unknown import Unknown
-from pgherd.plan.databases.schemas import schema_changes
+from pgherd.plan.databases.schemas import plan_schemas, schema_changes
 from pgherd.plan.plan import Blocked
 from tests.pgherd.plan.demo_context import context
+from tests.pgherd.plan.worlds import LEADER, make_cluster
 
 LOGIN = frozenset({"LOGIN"})
 
@@ -197,6 +198,15 @@ def test_extensions(existing: ExtensionFacts | None, expected: list[str]) -> Non
     assert changes(there, {"d": {**MINIMAL["d"], "extensions": {"e": "s"}}}) == [
         line.format(source) for line in expected
     ]
+
+
+@pytest.mark.parametrize(("change", "is_held"), [({}, True), ({"dockerImage": "example.org/other:1"}, False)])
+def test_an_extension_that_the_image_lacks_is_held_back(change: dict[str, Any], is_held: bool) -> None:
+    spec = {"preparedDatabases": {"d": {"extensions": {"pgvector": "data"}}}}
+    cluster = make_cluster([LEADER], spec=spec | change, was=spec)
+    seen = replace(cluster.observed, catalogs=Catalogs(180001, installable=frozenset({"vector"})))
+    held = [item.because for item in plan_schemas(replace(cluster, observed=seen)) if isinstance(item, Blocked)]
+    assert ["To fix: write vector," in because for because in held] == [True] * is_held
 
 
 def test_an_extension_for_a_missing_schema() -> None:

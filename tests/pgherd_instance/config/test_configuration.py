@@ -11,6 +11,7 @@ import pytest
 import yaml
 
 from pgarchive.archiver import ask
+from pgherd_instance.config.access_rules import KEY, RuleSources
 from pgherd_instance.config.configuration import configure
 from pgherd_instance.config.environment import parse
 from pgherd_instance.config.machine import Installation
@@ -29,7 +30,9 @@ def patroni(variables: dict[str, str], **facts: Any) -> dict[str, Any]:
 @pytest.mark.parametrize(("name", "variables", "memory_mb"), [("a", A, 500), ("b", B, 2048), ("c", C, 500)])
 def test_worked_examples(name: str, variables: dict[str, str], memory_mb: int) -> None:
     expected = (GOLDEN / f"{name}.yaml").read_text().replace("<ask>", ASK)
-    assert patroni(variables, memory_mb=memory_mb) == yaml.safe_load(expected)
+    generated = patroni(variables, memory_mb=memory_mb)
+    assert RuleSources(**generated["postgresql"].pop(KEY)).lines({}) == generated["postgresql"]["pg_hba"]
+    assert generated == yaml.safe_load(expected)
 
 
 def test_below_a_pod_root_every_path_and_address_is_the_pods_own() -> None:

@@ -79,3 +79,18 @@ def test_entries_after_a_very_long_one_are_read(tmp_path: Path) -> None:
             csv.writer(file).writerow([*[""] * 11, severity, "XX000", message, *[""] * 9, backend])
     assert postgres_log.last_lines(tmp_path, 1) == [" [] PANIC:  no space left"]
     assert termination_log.of_files(tmp_path, {}) == "no space left"
+
+
+def test_a_rule_that_cannot_be_loaded_is_named(tmp_path: Path) -> None:
+    """The rows have the columns of PostgreSQL 12, which lacks the backend type."""
+    file = tmp_path / "pg_hba.conf"
+    file.write_text("# header\nhost all all all ldap ldapbindpasswd=open sesame\n")
+
+    def row(severity: str, message: str, context: str = "") -> list[str]:
+        return [*[""] * 11, severity, "", message, *[""] * 4, context, *[""] * 4]
+
+    complaint = row("LOG", "option not in name=value format: sesame", f'line 2 of configuration file "{file}"')
+    assert termination_log.of_rows([complaint, row("FATAL", "could not load pg_hba.conf")]) == (
+        "could not load pg_hba.conf, which comes from spec.patroni.pg_hba; "
+        'correct the line "host all all all …": option not in name=value format'
+    )

@@ -42,8 +42,9 @@ class Patroni(ApiModel):
     maximum_lag_on_failover: Int64 | None = None
     """Maximum replica lag of a failover candidate, in bytes. 0 counts as absent."""
     pg_hba: list[str] | None = None
-    """Complete lines of pg_hba.conf, which replace the default ones. Keep the line `hostssl all +<pam_role_name> all
-    pam` if users log in through the Teams API.
+    """Complete lines of pg_hba.conf, which replace the default ones. A change is tried first, and takes a reload with
+    pgherd's image and a rolling update with others. Tokens of the Teams API need the line `hostssl all
+    +<pam_role_name> all pam`; in an image without PAM, it rejects its logins.
     """
     retry_timeout: Int32 | None = None
     """Seconds to retry Kubernetes and PostgreSQL operations. 0 counts as absent."""

@@ -24,6 +24,7 @@ from pgherd.client.session import Session
 from pgherd.client.settings import ASSUMED, UnknownSettings, defaults, of_cluster
 from pgherd.client.views.outside import NamedOrPublished, Outside, SurroundingsOrPublished, TeamsOrPublished
 from pgherd.client.views.overview import find
+from pgherd.client.views.untried import untried
 from pgherd.desired.databases.secrets import role_secrets
 from pgherd.errors import Forbidden, NotFound
 from pgherd.facts import decoding
@@ -54,7 +55,7 @@ from pgherd.observe.children import on_request
 from pgherd.observe.databases import Databases
 from pgherd.observe.manifest import read_status
 from pgherd.observe.observer import Observer
-from pgherd.observe.parameter_trial import ParameterTrials
+from pgherd.observe.trials import Trials
 from pgherd.plan.windows import OPEN_FOR, with_open_window
 from pgherd.planning.passes import PlannedPass, is_deleting, plan_pass, plan_tear_down
 from pgherd.planning.passes import session as http_session
@@ -98,6 +99,12 @@ class ClusterPreview:
     unread: tuple[str, ...] = ()
     """The part of ``blind`` that is about objects and settings, and not about running servers."""
 
+    @property
+    def untried(self) -> list[str]:
+        """A sentence for each part of the change that no server has tried."""
+        context = self.planned.context
+        return list(untried(self.planned.observed, context)) if context is not None else []
+
 
 async def preview_cluster(
     session: Session, name: str, configuration: str, scenario: Scenario = NOTHING_CHANGED
@@ -134,8 +141,7 @@ async def preview_cluster(
             planned = plan_tear_down(observed, config, now)
         else:
             databases = Databases(access=config.debug.enable_database_access is not False)
-            trials = ParameterTrials(partial(outside.lacks, "whether PostgreSQL accepts the new parameters"))
-            trial = partial(trials.refused, session.kube)
+            trial = partial(Trials(is_operator=False).results, session.kube)
             planned = await plan_pass(observed, config, databases, now, trial)
     result = planned.observed
     lacking = (*outside.unknown, *_not_read(planned, unread))

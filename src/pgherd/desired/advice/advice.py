@@ -12,6 +12,7 @@ from pgherd.errors import ManifestError
 _SOURCES: tuple[Callable[[Context], Iterator[Notice]], ...] = (
     manifest.version,
     parameters.parameters,
+    parameters.access_rules,
     parameters.patroni,
     slots.slots,
     manifest.names,

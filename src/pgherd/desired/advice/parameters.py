@@ -14,6 +14,7 @@ from pgherd.desired.patroni.dynamic_configuration import QUORUM, QUORUM_SINCE
 from pgherd.desired.patroni.image_defaults import IMAGE_SETTINGS
 from pgherd.desired.patroni.server_parameters import CHOICES, amount, parameter_fault
 from pgherd.desired.patroni.unusable_parameters import LEAST_CONNECTIONS, costly_logins
+from pgherd.desired.patroni.unusable_rules import lockouts, malformed
 from pgherd.errors import Fault
 from pgherd.facts.members import patroni_major
 from pgherd.fields.paths import shown
@@ -69,6 +70,11 @@ def parameters(ctx: Context) -> Iterator[Notice]:
         # Patroni has always ignored a wrong word, so that must not begin to fail deployments.
         is_choice = fault.path.rpartition(".")[2].lower() in CHOICES
         yield Notice("ParameterIgnored" if is_choice else HELD_BACK, fault)
+
+
+def access_rules(ctx: Context) -> Iterator[Notice]:
+    faults = dict(malformed(ctx.access_rules)) or lockouts(ctx, ctx.access_rules, {})
+    yield from (Notice("AccessRule", fault) for fault in faults.values())
 
 
 def _replaced(path: str, name: str, value: str) -> Fault | None:

@@ -36,11 +36,11 @@ def current_parameters(observed: Observed) -> CurrentParameters | None:
     is_whole = isinstance(dynamic, Mapping) and bool(dynamic)
     parameters = ((dynamic.get("postgresql") or {}).get("parameters") or {}) if isinstance(dynamic, Mapping) else {}
     shared = {name: value for name, value in parameters.items() if name not in LOCAL_PARAMETERS}
-    local = local_section(_configuration(observed)).get("parameters") or {}
+    local = local_section(template_configuration(observed)).get("parameters") or {}
     return CurrentParameters({name: _text(value) for name, value in {**shared, **local}.items()}, is_whole)
 
 
-def _configuration(observed: Observed) -> str:
+def template_configuration(observed: Observed) -> str:
     """``SPILO_CONFIGURATION`` of the pod template or, while the StatefulSet is being replaced, of the pods."""
     if observed.statefulset is None:
         texts = (container.configuration for pod in observed.pods for container in pod.spec.containers)

@@ -8,13 +8,15 @@ from typing import Any
 from pgherd.desired.context import Context
 from pgherd.desired.databases.client_certificates import certificate_roles
 from pgherd.facts.member_settings import present_settings
-from pgjobs.member_settings import CERTIFICATE_ROLES, SECTION, STOP_AT, ZONES
+from pgjobs.access_rules import Replacement
+from pgjobs.member_settings import ACCESS_RULES, CERTIFICATE_ROLES, SECTION, STOP_AT, ZONES
 
 
 def member_settings_change(ctx: Context, effective: Mapping[str, Any]) -> dict[str, Any]:
     """Return the part of a patch below ``postgresql``; empty if nothing differs."""
     present = present_settings(effective)
     desired = {
+        ACCESS_RULES: Replacement(ctx.access_rules, list(ctx.replaced_rules)).setting,
         CERTIFICATE_ROLES: certificate_roles(ctx) or None,
         STOP_AT: _stop(ctx, present.get(STOP_AT)),
         ZONES: _zones(ctx, present.get(ZONES) or {}),

@@ -14,6 +14,8 @@ from typing import Any
 from pgherd.api.configuration.operator_configuration import Origin
 from pgherd.desired.context import Context
 from pgherd.desired.manifest import present
+from pgjobs.access_rules import Replacement, digest
+from pgjobs.member_settings import ACCESS_RULES, SECTION
 
 #: Parameters that PostgreSQL reads from the local configuration of a member. Every other one is Patroni's.
 LOCAL_PARAMETERS = frozenset(
@@ -118,11 +120,17 @@ def bootstrap_dcs(ctx: Context) -> dict[str, Any]:
         if (patroni.synchronous_node_count or 0) >= 1:
             dcs["synchronous_node_count"] = patroni.synchronous_node_count
     parameters = {name: value for name, value in bootstrap_parameters(ctx).items() if name not in _AFTER_BOOTSTRAP}
-    dcs |= present({"postgresql": present({"parameters": parameters})})
+    dcs |= present({"postgresql": present({"parameters": parameters, SECTION: _member_settings(ctx)})})
     if patroni is not None:
         dcs |= present({"slots": sorted_slots(patroni.slots or {})})
     failsafe = failsafe_mode(ctx)
     return dcs if failsafe is None else {**dcs, "failsafe_mode": failsafe}
+
+
+def _member_settings(ctx: Context) -> dict[str, Any]:
+    if ctx.template_rules is None:
+        return {}
+    return {ACCESS_RULES: Replacement(ctx.access_rules, [digest(ctx.template_rules)]).setting}
 
 
 def sorted_slots(slots: Mapping[str, Mapping[str, str]]) -> dict[str, dict[str, str]]:
@@ -132,12 +140,11 @@ def sorted_slots(slots: Mapping[str, Mapping[str, str]]) -> dict[str, dict[str, 
 def _local_configuration(ctx: Context) -> dict[str, Any]:
     version = ctx.pod_version or ctx.postgresql.spec.postgresql.version
     by_path = not ctx.config.enable_pgversion_env_var
-    patroni = ctx.postgresql.spec.patroni
     return present(
         {
             "bin_dir": f"/usr/lib/postgresql/{version}/bin" if by_path else None,
             "parameters": local_parameters(ctx),
-            "pg_hba": list(patroni.pg_hba or ()) if patroni is not None else None,
+            "pg_hba": ctx.access_rules if ctx.template_rules is None else list(ctx.template_rules),
         }
     )
 

@@ -4,7 +4,7 @@ Invariant: such a value never reaches a server that runs without it. A new clust
 cluster keeps its current value, and a notice names the field.
 
 Only rules that need no server are here. Others are tried out in the primary's pod before a change is sent
-(:mod:`pgherd.observe.parameter_trial`).
+(:mod:`pgherd.observe.trials`).
 """
 
 from __future__ import annotations

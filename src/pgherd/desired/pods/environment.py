@@ -31,6 +31,11 @@ def escaped(text: str) -> str:
     return _TAKEN.sub(_escape, text) if "$" in text else text
 
 
+def unescaped(text: str) -> str:
+    """Reverse :func:`escaped`."""
+    return re.sub(r"\$(\$)|(\$\([^)]*\))", r"\1\2", text) if "$$" in text else text
+
+
 def _escape(match: re.Match[str]) -> str:
     changes = match[1] is None or _NAME.fullmatch(match[1])
     return f"${match[0]}" if changes else match[0]

@@ -6,7 +6,9 @@ from pgherd.api.manifest.extensions import Extension
 from pgherd.desired.context import Context
 from pgherd.desired.pods.extensions import extensions_value
 from pgherd.desired.template_check import postgres_image
+from pgherd.desired.version import raised_version
 from pgherd.facts import decoding
+from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.extensions import Delivered, delivered
 from pgherd.facts.observed import Observed
 from pgherd.facts.pods import Pod
@@ -26,6 +28,14 @@ def in_effect(observed: Observed, ctx: Context) -> Delivered | None:
 def entries_in_effect(observed: Observed) -> tuple[Extension, ...]:
     """Return ``spec.extensions`` as the pod template has them."""
     return next((one.entries for one in _delivered(observed) if one.extensions), ())
+
+
+def installable(observed: Observed, ctx: Context) -> frozenset[str] | None:
+    """Return the extensions that the primary can create. None if that is unknown, or about to change."""
+    if not isinstance(observed.catalogs, Catalogs) or observed.catalogs.installable is None:
+        return None
+    is_rolling = len({delivered(pod).image for pod in observed.pods}) > 1 or lacking_members(observed, ctx)
+    return None if is_rolling or ctx.template_check.changes or raised_version(ctx) else observed.catalogs.installable
 
 
 def lacking_members(observed: Observed, ctx: Context) -> list[str]:

@@ -45,9 +45,10 @@ def with_held_parameters(observed: Observed, ctx: Context) -> Context:
 def _faults(observed: Observed, ctx: Context) -> Mapping[str, Fault]:
     """Return the problems by parameter name, spelled as in the manifest."""
     written = ctx.postgresql.spec.postgresql.parameters or {}
+    fix = f"{KEPT}; correct or remove the parameter"
     faults = {
-        name: Fault(f"{PARAMETERS}.{name}", f"is refused by PostgreSQL: {reason}", KEPT, shown(written[name]))
-        for name, reason in observed.refused_parameters.items()
+        name: Fault(f"{PARAMETERS}.{name}", f"is refused by PostgreSQL: {reason}", fix, shown(written[name]))
+        for name, reason in observed.trials.parameters.items()
         if name in written
     }
     for one in _unusable(ctx):

@@ -21,7 +21,9 @@ from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.contents import Contents
 from pgherd.facts.schemas import ExtensionFacts, SchemaFacts, Schemas
 from pgherd.facts.unknown import Unknown
+from pgherd.fields.suggestions import nearest
 from pgherd.plan.cluster import Cluster
+from pgherd.plan.comparison.extensions import installable
 from pgherd.plan.databases.roles import available_roles
 from pgherd.plan.databases.schema_steps import (
     AlterDefaultPrivileges,
@@ -46,7 +48,19 @@ def plan_schemas(cluster: Cluster) -> Iterator[Step | Blocked]:
     catalogs = cluster.observed.catalogs
     if isinstance(catalogs, Catalogs):
         roles = available_roles(cluster.roles, catalogs)
-        yield from schema_changes(desired_schemas(cluster.context), catalogs, roles)
+        desired, available = desired_schemas(cluster.context), installable(cluster.observed, cluster.context)
+        for item in schema_changes(desired, catalogs, roles):
+            if isinstance(item, CreateExtension) and available is not None and item.extension not in available:
+                yield _not_in_image(desired[item.database].source, item.extension, available)
+            else:
+                yield item
+
+
+def _not_in_image(source: str, name: str, available: frozenset[str]) -> Blocked:
+    near = nearest(name, available)
+    fix = f"{f'write {near}, ' if near else ''}add it with spec.extensions, or use an image that has it"
+    because = f'the extension "{name}" is not available in this image. To fix: {fix}'
+    return Blocked(f"{source}.extensions.{name}", because, alarm=True, read_again=True)
 
 
 def schema_changes(

@@ -49,7 +49,7 @@ def awaited(facts: StatusFacts) -> tuple[Blocked, ...]:
     if not facts.pending and not has_failed:
         return ()
     planned = (item for one in facts.plan.sections if one.concern not in _NOT_AWAITED for item in one.blocked)
-    values = (Blocked("a parameter", notice.message) for notice in facts.advice if notice.reason == HELD_BACK)
+    values = (Blocked("a setting", notice.message) for notice in facts.advice if notice.reason == HELD_BACK)
     return (*planned, *values)
 
 

@@ -14,6 +14,7 @@ from typing import Any
 from pgherd.api.conditions import ConditionType, Reason
 from pgherd.desired.context import Context
 from pgherd.desired.patroni.current_parameters import current_parameters, local_section
+from pgherd.desired.patroni.current_rules import present_replacement
 from pgherd.desired.patroni.dynamic_configuration import managed_keys, same_value, undeclared_keys
 from pgherd.desired.patroni.spilo_configuration import bootstrap_parameters, spilo_configuration
 from pgherd.facts.catalogs import Catalogs
@@ -25,6 +26,7 @@ from pgherd.plan.comparison.managed_keys import dropped_keys
 from pgherd.plan.databases.differences import catalog_differences
 from pgherd.plan.plan import Blocked, DerivedCondition
 from pgherd.plan.status.facts import StatusFacts
+from pgjobs.access_rules import Replacement
 
 KIND = ConditionType.IN_SYNC
 LISTED = 12
@@ -91,6 +93,8 @@ def _not_rolled_out(observed: Observed, ctx: Context) -> Iterator[str]:
         for name, value in bootstrap_parameters(ctx).items():
             if not same_value(present.values.get(name), value):
                 yield f"spec.postgresql.parameters.{name} is not applied yet"
+        if present_replacement(observed).setting != Replacement(ctx.access_rules, list(ctx.replaced_rules)).setting:
+            yield "spec.patroni.pg_hba is not applied yet"
     desired = local_section(spilo_configuration(ctx))
     yield from _by_members(
         (pod.metadata.name, f"{field} waits for a new pod")

@@ -14,6 +14,7 @@ from pgherd_instance.dcs.client import Dcs, is_paused
 from pgherd_instance.generations.journal import Journal, Kind
 from pgherd_instance.jobs.bootstrap import own_extensions
 from pgherd_instance.jobs.copy.new_cluster import create_cluster
+from pgherd_instance.jobs.cutover import target_trial
 from pgherd_instance.postgres import obstacles, sessions
 from pgherd_instance.postgres.data_directory import delete_data
 from pgherd_instance.postgres.pg_upgrade import pg_upgrade
@@ -39,7 +40,8 @@ def check(layout: InstanceLayout, store: Dcs, request: Journal, of_method: FindO
         raise Refused(f"PostgreSQL {request.target} is not installed in this pod. To fix: use an image that has it")
     conninfo = sessions.local()
     _require_cluster(store, request, conninfo)
-    for extension in declared(os.environ, parse(os.environ).paths):
+    environment = parse(os.environ)
+    for extension in declared(os.environ, environment.paths):
         if problem := extension.problem(request.target):
             raise Refused(f"{problem}. To fix: set an image with both versions in spec.extensions")
     share = run(layout, [layout.program(request.target, "pg_config"), "--sharedir"]).stdout.strip()
@@ -50,6 +52,8 @@ def check(layout: InstanceLayout, store: Dcs, request: Journal, of_method: FindO
     problems += make_disk_space(layout, conninfo, copies=request.kind is Kind.LOGICAL)
     # Continue despite problems, so that pg_upgrade's findings are reported together with ours.
     create_cluster(layout, request.target, conninfo)
+    config = store.read().config
+    problems += map(str, target_trial.find(layout, environment, config.data if config else {}, request.target))
     if failure := pg_upgrade(layout, request.source, request.target, check=True):
         problems.append(failure)
     if problems:

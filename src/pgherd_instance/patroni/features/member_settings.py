@@ -1,4 +1,4 @@
-"""Applies the operator's settings for certificates and zones (:mod:`pgjobs.member_settings`)."""
+"""Applies the operator's settings for access rules, certificates and zones (:mod:`pgjobs.member_settings`)."""
 
 from __future__ import annotations
 
@@ -7,24 +7,30 @@ from typing import Any
 
 from patroni import global_config
 
+from pgherd_instance.config.access_rules import KEY, RuleSources
 from pgherd_instance.system.patching import Original, wrap
-from pgjobs.member_settings import CERTIFICATE_ROLES, KNOWS_TAG, SECTION, ZONES
+from pgjobs.access_rules import TAG
+from pgjobs.member_settings import ACCESS_RULES, CERTIFICATE_ROLES, KNOWS_TAG, SECTION, ZONES
 
 
 def install() -> None:
-    wrap("patroni.config.Config._build_effective_configuration", _require_certificates)
+    wrap("patroni.config.Config._build_effective_configuration", _build_access_rules)
     wrap("patroni.postgresql.sync._ReplicaList.__init__", _prefer_other_zones)
 
 
-def tags(_ha: Any) -> dict[str, Any]:
-    return {KNOWS_TAG: True}
+def tags(ha: Any) -> dict[str, Any]:
+    sources = ha.state_handler.config.get(KEY)
+    return {KNOWS_TAG: True, TAG: {"pam": sources["pam"]} if sources else None}
 
 
-def _require_certificates(build: Original, config: Any, *sources: Any) -> Any:
-    """Put the lines first, where no line of the user can admit these roles with a password."""
+def _build_access_rules(build: Original, config: Any, *sources: Any) -> Any:
+    """Build ``pg_hba``. Certificates come first, where no line of the user can admit their roles with a password."""
     effective = build(config, *sources)
     section = effective["postgresql"]
-    if (roles := (section.get(SECTION) or {}).get(CERTIFICATE_ROLES)) and section.get("pg_hba"):
+    settings = section.get(SECTION) or {}
+    if settings.get(ACCESS_RULES) and KEY in section:
+        section["pg_hba"] = RuleSources(**section[KEY]).lines(settings)
+    if (roles := settings.get(CERTIFICATE_ROLES)) and section.get("pg_hba"):
         section["pg_hba"] = [*certificate_lines(roles), *section["pg_hba"]]
     return effective
 
