@@ -87,6 +87,19 @@ class Dcs:
         self._writes.publish()
         return True
 
+    def revoke_identifier(self, previous: str, identifier: str) -> None:
+        """Change the system identifier back to ``previous``, if it is ``identifier``. The cluster stays paused.
+
+        This member takes a new leader lock first, because the replicas may lack its last rows.
+        """
+        while self.read().initialize == identifier:
+            self.pause(paused=True)
+            self.release_own_lock()
+            clear_position(self._writes)
+            is_leader = _attempt("take the leader lock", self._dcs.attempt_to_acquire_leader)
+            if not is_leader or not self.identify(identifier, previous):
+                wait()
+
     def pause(self, *, paused: bool) -> None:
         """Enable or disable Patroni's maintenance mode, which prevents failovers."""
         while is_paused(cluster := self.read()) != paused:

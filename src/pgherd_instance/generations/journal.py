@@ -45,7 +45,7 @@ class Phase(StrEnum):
     ANNOUNCE = "announce"
     """The data is in place. Its identifier has to be written to the DCS."""
     RETURN = "return"
-    """Another member may have become the leader with the old data, so the directories are swapped back."""
+    """The directories are swapped back: another member may lead with the old data, or the new server cannot start."""
     FINISH = "finish"
     """The new version is running. Extensions and statistics are being updated."""
     DONE = "done"

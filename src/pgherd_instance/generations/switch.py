@@ -5,7 +5,8 @@ a restarted pod resumes here. It returns to the old data if the new data was not
 This module swaps the directories and commits. The job that prepared the switch supplies all other :class:`Steps`.
 
 If the pod was down or cut off from the DCS for long, the other members may have been resumed on the old data. They have
-then accepted writes, so every phase returns to the old data.
+then accepted writes, so every phase returns to the old data. So does an upgrade whose new server cannot start
+(:mod:`unused_data`).
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ from pgarchive.history import Generation, SwitchKind
 from pgarchive.progress import listening
 from pgherd_instance.dcs.client import Dcs
 from pgherd_instance.dcs.reports import report_progress, report_switch
-from pgherd_instance.generations import history, join, journal, previous, snapshot
+from pgherd_instance.generations import history, join, journal, previous, snapshot, unused_data
 from pgherd_instance.generations.journal import Journal, Kind, Phase
 from pgherd_instance.postgres.data_directory import control
 from pgherd_instance.postgres.programs import InstanceLayout
@@ -47,7 +48,9 @@ class Steps:
 
 def settle_data(layout: InstanceLayout, configuration: Mapping[str, Any], kinds: Mapping[Kind, Steps]) -> None:
     """Resume an interrupted switch, then follow the DCS. See :class:`Dcs` for ``configuration``."""
-    dcs, entry = Dcs(configuration, reports=True), journal.unfinished(layout)
+    dcs = Dcs(configuration, reports=True)
+    _give_up_unused_data(layout)
+    entry = journal.unfinished(layout)
     if entry is not None and entry.kind is Kind.JOIN:
         join.complete_exchange(layout, dcs, entry)
     elif entry is not None:
@@ -86,9 +89,19 @@ def resume(layout: InstanceLayout, dcs: Dcs, entry: Journal, steps: Steps) -> No
         reason = entry.message
     logger.error("keeping the data of PostgreSQL %s: %s", entry.source, reason)
     steps.abort(layout, entry)
+    if entry.phase is Phase.RETURN and entry.kind is Kind.IN_PLACE:
+        dcs.revoke_identifier(*entry.identifiers)
     dcs.pause(paused=False)
     journal.write(layout, entry.at(Phase.FAILED, reason))
     report_switch(layout, dcs, entry.operation, pgjobs.Phase.FAILED, reason)
+
+
+def _give_up_unused_data(layout: InstanceLayout) -> None:
+    """Begin the return to the old data if the new server has failed to start."""
+    entry = journal.read(layout)
+    if entry is not None and (reason := unused_data.failure(layout)):
+        message = f"PostgreSQL {entry.target} does not start, so the cluster returns to {entry.source}: {reason}"
+        journal.write(layout, entry.exchange_back(message))
 
 
 def _require_clean_stop(layout: InstanceLayout, dcs: Dcs, entry: Journal) -> str:

@@ -95,6 +95,7 @@ WRAPPERS: Wrappers = {
     "patroni.ha.Ha._run_cycle": (
         reinitialize.without_control_file,
         upgrades.exit_for_other_data,
+        upgrades.FIRST_START.exit_if_it_fails,
         interrupted_rewind.check_data_first,
     ),
     "patroni.ha.Ha._handle_dcs_error": (bootstrap.wait_for_dcs,),

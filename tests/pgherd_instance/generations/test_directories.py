@@ -9,9 +9,9 @@ import pytest
 
 from pgherd_instance.config.environment import Role
 from pgherd_instance.dcs.client import Dcs
-from pgherd_instance.generations import journal, snapshot
+from pgherd_instance.generations import journal, snapshot, unused_data
 from pgherd_instance.generations.join import complete_exchange
-from pgherd_instance.generations.journal import Journal, Phase
+from pgherd_instance.generations.journal import Journal, Kind, Phase
 from pgherd_instance.postgres.programs import InstanceLayout
 
 
@@ -60,3 +60,29 @@ def test_an_upgraded_primary_serves_though_there_is_no_space_for_its_snapshot(la
     finally:
         resource.setrlimit(resource.RLIMIT_FSIZE, limits)
     assert not any(layout.directory.iterdir())
+
+
+@pytest.mark.parametrize(
+    ("kind", "phase", "control", "returns"),
+    [
+        (Kind.IN_PLACE, Phase.FINISH, "shut down", True),
+        (Kind.IN_PLACE, Phase.FINISH, "in recovery", False),
+        (Kind.IN_PLACE, Phase.DONE, "shut down", False),
+        (Kind.LOGICAL, Phase.FINISH, "shut down", False),
+    ],
+)
+def test_the_old_data_returns_only_if_the_new_is_unused(
+    layout: InstanceLayout, kind: Kind, phase: Phase, control: str, returns: bool
+) -> None:
+    fill(layout.data)
+    (fill(layout.new) / "global").mkdir()
+    (layout.new / "global/pg_control").write_text("shut down")
+    linked = Journal(Phase.LINKED, "17", "18", kind, identifiers=("7", "8"))
+    entry = journal.write(layout, linked.exchange(layout.new, layout.old).at(phase))
+    unused_data.note_failure(layout, "the error of an earlier upgrade")
+    unused_data.record(layout)
+    journal.exchange(layout, entry)
+    assert not unused_data.failure(layout)
+    unused_data.note_failure(layout, "no log folder")
+    (layout.data / "global/pg_control").write_text(control)
+    assert unused_data.failure(layout) == ("no log folder" if returns else "")

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from pgherd.api.operation import GROUP, KIND, VERSION
 from pgherd.facts.last_working import record_name
 from pgherd.facts.template_check import OVERRIDE, SKIP
 from tests.support.platform.clusters import Cluster, Writer
@@ -23,13 +24,13 @@ pytestmark = [
 ALONE = {"numberOfInstances": 1, "users": {}, "databases": {}}
 RETURNED = "so the members get their last working configuration"
 FAILS = {"name": "helper", "image": IMAGE, "command": ["sh", "-c", "exit 3"]}
-NO_NODE = {"nodeSelectorTerms": [{"matchExpressions": [{"key": "absent", "operator": "Exists"}]}]}
+HANGS = {**FAILS, "command": ["sh", "-c", "trap exit TERM; sleep 3600 & wait"]}
 MISTAKES = {
     "image": ({"dockerImage": "absent.invalid/postgres:1"}, "container postgres: image"),
     "parameter": ({"postgresql": {"parameters": {"hba_file": "/absent"}}}, "spec.postgresql.parameters.hba_file"),
     "sidecar": ({"sidecars": [FAILS]}, "container helper added"),
     "init container": ({"initContainers": [FAILS]}, "container helper added"),
-    "scheduling": ({"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": NO_NODE}}, "affinity"),
+    "pending": ({"initContainers": [HANGS]}, "after 45s: its pod is pending"),
     "data directory": ({"volume": {"subPath": "other"}}, "volumeMounts"),
 }
 
@@ -80,6 +81,23 @@ def test_the_only_member_returns(alone: Cluster, mistake: str) -> None:
         alone.wait_settled(members=1)
         eventually(lambda: record_name(alone.name) not in alone.children("secrets"), "the record is deleted")
         assert (alone.ask("SELECT pg_postmaster_start_time()"), writer.lost()) == (started, set())
+
+
+def test_an_operation_does_not_hold_back_the_repair_that_it_waits_for(place: Platform, alone: Cluster) -> None:
+    with alone.connect() as session:
+        session.execute("COPY (SELECT WHERE false) TO PROGRAM 'mkdir own'")
+    alone.change(postgresql={"parameters": {"log_directory": "own/log"}})
+    alone.wait_settled(members=1)
+    with alone.connect() as session:
+        session.execute("COPY (SELECT WHERE false) TO PROGRAM 'mv own gone'")
+    operations = f"{place.api.root(f'{GROUP}/{VERSION}')}/postgresoperations"
+    restart = {"metadata": {"name": "restart"}, "spec": {"cluster": alone.name, "action": "Restart"}}
+    place.api.call("POST", operations, {"apiVersion": f"{GROUP}/{VERSION}", "kind": KIND, **restart})
+    eventually(lambda: "could not open log file" in alone.condition("Degraded")["message"], "the member is down")
+    assert place.api.get(f"{operations}/restart")["status"]["phase"] == "Running"
+    alone.change(postgresql={"parameters": None})
+    alone.wait_settled(members=1)
+    assert place.api.get(f"{operations}/restart")["status"]["phase"] == "Succeeded"
 
 
 def test_the_record_outlives_the_operator_and_the_statefulset(place: Platform, alone: Cluster) -> None:

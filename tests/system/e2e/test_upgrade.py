@@ -63,3 +63,35 @@ def test_the_upgrade_script_of_the_zalando_image(
     assert cluster.ask("SELECT current_setting('server_version_num')::int / 10000") == 18
     cluster.change(numberOfInstances=2)
     cluster.wait_settled(members=2)
+
+
+@pytest.mark.long
+def test_the_old_version_returns_if_the_new_one_cannot_start(new_cluster: Callable[[], Cluster]) -> None:
+    cluster = new_cluster().create(numberOfInstances=1, users={}, databases={}, postgresql={"version": "17"})
+    cluster.wait_settled(members=1)
+    with cluster.connect() as session:
+        # No check notices that the new data directory lacks this folder.
+        session.execute("COPY (SELECT WHERE false) TO PROGRAM 'mkdir own'")
+    cluster.change(postgresql={"parameters": {"log_directory": "own/log"}})
+    cluster.wait_settled(members=1)
+    cluster.change(numberOfInstances=2)
+    cluster.wait_settled(members=2)
+    primary, pods = cluster.primary(), cluster.uids()
+    with Writer(cluster) as writer:
+        writer.progress()
+        cluster.change(postgresql={"version": "18"})
+        report = "PostgreSQL 18 does not start, so the cluster returns to 17: could not open log file"
+        eventually(lambda: report in cluster.condition("Progressing")["message"], "the status has the reason")
+        writer.progress()
+        eventually(cluster.replicates, "the replica follows again")
+        assert cluster.ask("SHOW server_version").startswith("17")
+        assert (cluster.primary(), cluster.uids(), writer.lost()) == (primary, pods, set())
+
+        cluster.change(postgresql={"version": "17", "parameters": None})
+        cluster.wait_settled(members=2)
+        cluster.change(postgresql={"version": "18"})
+        eventually(
+            lambda: "last-major-upgrade-success" in cluster.resource["metadata"]["annotations"], "it is upgraded"
+        )
+        writer.progress()
+        assert writer.lost() == set()

@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from pathlib import Path
 
-from pgherd_instance.generations import snapshot
+from pgherd_instance.generations import snapshot, unused_data
 from pgherd_instance.generations.journal import Journal
 from pgherd_instance.generations.switch import Steps
 from pgherd_instance.jobs.copy.new_cluster import altered
@@ -28,7 +28,8 @@ def complete(layout: InstanceLayout, entry: Journal) -> None:
 
 
 def before_swap(layout: InstanceLayout, entry: Journal) -> Path:
-    """Write the snapshot for the replicas. The old data allows no rollback, because it shares its files."""
+    """Write the snapshot for the replicas. The old data shares its files, so it lasts only until the first start."""
+    unused_data.record(layout)
     if entry.members > 1:
         snapshot.write(layout, entry)
     return layout.old

@@ -2,20 +2,28 @@
 
 * Patroni exits if the local system identifier differs from the one in the DCS. That is normal after an upgrade or a
   rollback, so a special exit status tells the main program to swap the data (:mod:`pgherd_instance.generations.join`).
+* Patroni retries a failed start forever. If the old data of an upgrade can still return, the same status asks for it.
 * At startup, Patroni drops every slot that neither a member nor its configuration needs. The slots of a logical upgrade
   are exempt while they are in use. So are those of an import or export on a primary, whose worker watches them.
 """
 
 from __future__ import annotations
 
+import time
 from pathlib import Path
 from typing import Any
 
+from patroni.postgresql.misc import PostgresqlState
+
+from pgherd_instance.patroni.features import failed_start
 from pgherd_instance.system import lock
 from pgherd_instance.system.patching import Original, wrap
 from pgherd_instance.system.reexec import OTHER_DATA
 from pgherd_instance.system.volume import VolumeLayout
 from pgjobs.transfer import PREFIX
+
+GIVEN_UP_AFTER = 10.0
+"""Seconds for which the first start after an upgrade may fail."""
 
 
 def install() -> None:
@@ -36,6 +44,30 @@ def exit_for_other_data(cycle: Original, ha: Any) -> Any:
         if end.code and has_other_data(ha):
             raise SystemExit(OTHER_DATA) from None
         raise
+
+
+class FirstStart:
+    """Watches the first start on the data of an upgrade."""
+
+    def __init__(self) -> None:
+        self._fails_since: float | None = None
+
+    def exit_if_it_fails(self, cycle: Original, ha: Any) -> Any:
+        if ha.state_handler.state != PostgresqlState.START_FAILED:
+            return cycle(ha)
+        # Imported on demand: a healthy member saves its time and memory.
+        from pgherd_instance.generations import unused_data
+
+        layout = VolumeLayout(Path(ha.state_handler.data_dir))
+        if unused_data.is_unused(layout):
+            self._fails_since = self._fails_since or time.monotonic()
+            if time.monotonic() - self._fails_since >= GIVEN_UP_AFTER:
+                unused_data.note_failure(layout, failed_start.tags(ha).get(failed_start.TAG) or "see the pod's log")
+                raise SystemExit(OTHER_DATA)
+        return cycle(ha)
+
+
+FIRST_START = FirstStart()
 
 
 def _keep_upgrade_slots(ignores: Original, slots: Any, cluster: Any, name: str) -> bool:

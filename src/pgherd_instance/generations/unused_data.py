@@ -1,0 +1,53 @@
+"""Tells whether the data of an upgrade in place is still unused, so that the old data can return.
+
+Both directories share their files, so the old one is valid only until the new server changes a page. PostgreSQL updates
+its control file before it replays WAL or accepts a connection. So an unchanged control file proves that nothing was
+written. No other member has the new data either, because replicas get it from a running leader.
+
+A logical upgrade is different: its replicas have their own copies, and one of them may accept writes.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from pathlib import Path
+
+from pgherd_instance.generations import journal
+from pgherd_instance.generations.journal import Kind, Phase
+from pgherd_instance.postgres.data_directory import CONTROL
+from pgherd_instance.system.volume import VolumeLayout
+from pgherd_instance.system.whole_files import write_durably
+
+_DIGEST, _FAILURE = "unused-control", "failed-start"
+
+
+def record(layout: VolumeLayout) -> None:
+    """Note the state of the new data before it is swapped in."""
+    (layout.directory / _FAILURE).unlink(missing_ok=True)
+    write_durably(layout.directory / _DIGEST, _digest(layout.new))
+
+
+def is_unused(layout: VolumeLayout) -> bool:
+    """True if an upgrade in place is committed, and no server has started on its data."""
+    entry = journal.read(layout)
+    if entry is None or (entry.kind, entry.phase) != (Kind.IN_PLACE, Phase.FINISH) or not layout.old.is_dir():
+        return False
+    try:
+        return (layout.directory / _DIGEST).read_text() == _digest(layout.data)
+    except OSError:
+        return False
+
+
+def note_failure(layout: VolumeLayout, reason: str) -> None:
+    """Ask the pod's main program to return to the old data."""
+    write_durably(layout.directory / _FAILURE, reason)
+
+
+def failure(layout: VolumeLayout) -> str:
+    """Return why the new server does not start, if the old data can return; otherwise empty. No server may run."""
+    note = layout.directory / _FAILURE
+    return note.read_text() if note.exists() and is_unused(layout) else ""
+
+
+def _digest(data: Path) -> str:
+    return hashlib.sha256((data / CONTROL).read_bytes()).hexdigest()
