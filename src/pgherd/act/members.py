@@ -70,7 +70,7 @@ async def record_futile_restart(kube: Kube, patroni: Members, step: RestartMembe
     with suppress(PatroniError, Unreachable, NotFound):
         status = await patroni.at(step.address, timeout=ALIVE_WITHIN).status()
         if status.pending_restart and status.started_at and not status.is_changing:
-            record = restart_record(status.started_at, step.reason)
+            record = restart_record(status.started_at, step.reason, step.attempt)
             await kube.patch(PODS.at(step.namespace, step.member), {"metadata": {"annotations": record}})
 
 

@@ -27,7 +27,7 @@ TEMPLATE_DIGEST = "pgherd.io/template"
 """Pod annotation with the digest of the template parts whose change requires a new pod."""
 
 FUTILE_RESTART = "pgherd.io/futile-restart"
-"""Pod annotation with the start time of a postmaster, and the reason for a restart that it still needs."""
+"""Pod annotation after restarts without effect: their number, the postmaster's start time, and their reason."""
 
 PATRONI_STATUS = "status"
 """Pod annotation in which Patroni keeps all that the other members know of this one."""

@@ -291,6 +291,7 @@ class RestartMember(Step):
     stops_writes: bool = False
     namespace: str = ""
     """Set for a pending restart. The pod gets an annotation if the restart is still pending afterwards."""
+    attempt: int = 1
 
     @property
     def impact(self) -> Impact:

@@ -83,9 +83,9 @@ def test_the_only_member_stays_if_an_injected_toleration_could_bring_it_back() -
     [(REPLICA.postmaster, "1GB", False), (REPLICA.postmaster, "2GB", True), ("2026-03-02 11:30:00+00:00", "1GB", True)],
 )
 def test_a_restart_that_changed_nothing_is_not_repeated(postmaster: str, value: str, restarts: bool) -> None:
-    record = f"{REPLICA.postmaster} a parameter needs a restart: shared_buffers 128MB → 1GB"
+    record = f"2 {REPLICA.postmaster} a parameter needs a restart: shared_buffers 128MB → 1GB"
     pending = (("shared_buffers", "128MB", value),)
     replica = REPLICA.but(pending=pending, postmaster=postmaster, annotations={"pgherd.io/futile-restart": record})
     planned = plan([LEADER, replica])
     assert effects(planned) == ["restart PostgreSQL in acid-demo-1"] * restarts
-    assert ("its last restart did not apply these values" in str(lines(planned))) != restarts
+    assert ("2 restarts did not apply these values" in str(lines(planned))) != restarts

@@ -43,6 +43,8 @@ class Group:
     restarts: list[str] = field(default_factory=list)
     behind: int = 0
     """The number of later responses that do not show the pending restart yet."""
+    keeps_values: bool = False
+    """True if a restart applies nothing."""
 
     @property
     def connections(self) -> str:
@@ -167,7 +169,7 @@ class PatroniStub:
         member = group.members[name]
         if body.get("restart_pending") and not group.pending(member):
             return web.Response(status=503, text="restart conditions are not satisfied")
-        member.started = group.connections
+        member.started = member.started if group.keeps_values else group.connections
         member.since = datetime.now(UTC)
         group.restarts.append(name)
         self._changed(group)

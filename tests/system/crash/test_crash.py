@@ -111,6 +111,17 @@ async def test_a_pending_restart_that_the_leader_reports_late(platform: Stage) -
     assert run.group.restarts == ["acid-demo-0"]
 
 
+@pytest.mark.long
+async def test_restarts_without_effect_end(platform: Stage) -> None:
+    run = platform.run()
+    run.create()
+    await run.operate(run.settled)
+    run.group.keeps_values = True
+    run.change(postgresql={"parameters": {"max_connections": "177"}})
+    await run.operate(lambda: "2 restarts did not apply these values" in str(run.list(RESOURCES)))
+    assert run.group.restarts == ["acid-demo-1"] * 2
+
+
 async def test_a_new_operator_with_stale_lists(platform: Stage) -> None:
     """The first lists come from a lagging server. No step is repeated or undone."""
     run = platform.run()

@@ -20,7 +20,7 @@ from pgherd.plan.comparison.managed_keys import dropped_keys
 from pgherd.plan.databases.publications import in_time
 from pgherd.plan.leadership.only_standby import is_only_standby
 from pgherd.plan.members.causes import restart_reason
-from pgherd.plan.members.repetition import why_not_restart
+from pgherd.plan.members.repetition import futile_restarts, why_not_restart
 from pgherd.plan.members.restart_order import only_decreases, take_smaller_values_at
 from pgherd.plan.members.scaling import live_replicas
 from pgherd.plan.plan import Blocked
@@ -117,6 +117,7 @@ def _restart(cluster: Cluster, member: Member, instance: Instance) -> Step | Blo
     return RestartMember(
         reason=restart_reason(member),
         namespace=cluster.observed.key.namespace,
+        attempt=futile_restarts(instance, restart_reason(member)) + 1,
         member=member.name,
         address=instance.address,
         primary=member.is_leader,

@@ -16,6 +16,9 @@ from pgherd.plan.comparison.template import is_written
 from pgherd.plan.members.causes import creation_reason
 from pgherd.plan.plan import Blocked
 
+RESTARTS = 2
+"""A replica may need a second restart, if it had not replayed the primary's lower values before the first."""
+
 
 def futile_recreations(cluster: Cluster, outdated: Mapping[str, str]) -> dict[str, Blocked]:
     """Return those of the ``outdated`` pods that must stay, each with its report."""
@@ -50,14 +53,20 @@ def flag_in_template(kind: str, workload: StatefulSet | Deployment) -> str:
     return f"a new pod would have the flag too; {fix}"
 
 
-def restart_record(started_at: str, reason: str) -> dict[str, str]:
+def restart_record(started_at: str, reason: str, attempts: int) -> dict[str, str]:
     """Return the annotation of a pod whose postmaster was started for ``reason``, and still needs a restart."""
-    return {FUTILE_RESTART: f"{started_at} {reason}"}
+    return {FUTILE_RESTART: f"{attempts} {started_at} {reason}"}
+
+
+def futile_restarts(instance: Instance, reason: str) -> int:
+    """Count the consecutive restarts for ``reason`` that led to the running postmaster."""
+    attempts, _, subject = instance.annotations.get(FUTILE_RESTART, "").partition(" ")
+    return int(attempts) if attempts.isdecimal() and subject == f"{instance.started_at} {reason}" else 0
 
 
 def why_not_restart(cluster: Cluster, instance: Instance, reason: str) -> str:
-    """Return an explanation if the running postmaster was already started for ``reason``; otherwise empty."""
-    if not restart_record(instance.started_at, reason).items() <= instance.annotations.items():
+    """Return an explanation if no attempt for ``reason`` remains; otherwise empty."""
+    if futile_restarts(instance, reason) < RESTARTS:
         return ""
     fix = f"check its replay lag and ALTER SYSTEM, then run pgherd restart {cluster.observed.key.name}"
-    return f"its last restart did not apply these values; {fix}"
+    return f"{RESTARTS} restarts did not apply these values; {fix}"
