@@ -25,7 +25,7 @@ from pgherd.plan.apply import difference, is_foreign, plan_apply
 from pgherd.plan.children.pooler_settings import with_present_template
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.pooler_pods import replaces_pods, with_template_digest
-from pgherd.plan.members.repetition import flag_in_template
+from pgherd.plan.comparison.template import flag_in_template
 from pgherd.plan.plan import Blocked
 from pgherd.plan.rollout_slots import held_back
 from pgherd.plan.steps import Apply, Delete, Manifest, Step, Wait

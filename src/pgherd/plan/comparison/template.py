@@ -21,9 +21,10 @@ from hashlib import blake2b
 from typing import Any
 
 from pgherd.api.quantity import parse
-from pgherd.facts.instances import TEMPLATE_DIGEST
+from pgherd.facts.instances import ROLLING_UPDATE_FLAG, TEMPLATE_DIGEST
 from pgherd.facts.requested_images import IMAGES, images_record
-from pgherd.facts.workloads import StatefulSet
+from pgherd.facts.view import fields
+from pgherd.facts.workloads import Deployment, StatefulSet
 from pgherd.plan.comparison.template_changes import template_changes
 from pgherd.plan.steps import Manifest
 
@@ -84,6 +85,15 @@ def is_new_template(current: StatefulSet, statefulset: Manifest) -> bool:
     if template_of(stored) != template_of(statefulset):
         return True
     return not images(statefulset).items() <= images(stored).items()
+
+
+def flag_in_template(kind: str, workload: StatefulSet | Deployment) -> str:
+    """Return an explanation if each new pod gets the rolling update flag; otherwise empty."""
+    annotations = (fields(workload.spec.template).get("metadata") or {}).get("annotations") or {}
+    if annotations.get(ROLLING_UPDATE_FLAG, "").lower() != "true":
+        return ""
+    fix = f"remove the annotation {ROLLING_UPDATE_FLAG} from the pod template of {kind}/{workload.metadata.name}"
+    return f"a new pod would have the flag too; {fix}"
 
 
 def template_of(statefulset: Manifest) -> str:

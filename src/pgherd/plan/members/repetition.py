@@ -8,11 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from pgherd.facts.instances import FUTILE_RESTART, ROLLING_UPDATE_FLAG, Instance
-from pgherd.facts.view import fields
-from pgherd.facts.workloads import REVISION, Deployment, StatefulSet
+from pgherd.facts.instances import FUTILE_RESTART, Instance
+from pgherd.facts.workloads import REVISION
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.comparison.template import is_written
+from pgherd.plan.comparison.template import flag_in_template, is_written
 from pgherd.plan.members.causes import creation_reason
 from pgherd.plan.plan import Blocked
 
@@ -42,15 +41,6 @@ def _why_not_recreate(cluster: Cluster, instance: Instance, reason: str) -> str:
         return ""
     fix = "check what admission webhooks change in it"
     return f"it was created from the current template, so a new pod would be the same; {fix}"
-
-
-def flag_in_template(kind: str, workload: StatefulSet | Deployment) -> str:
-    """Return an explanation if each new pod gets the rolling update flag; otherwise empty."""
-    annotations = (fields(workload.spec.template).get("metadata") or {}).get("annotations") or {}
-    if annotations.get(ROLLING_UPDATE_FLAG, "").lower() != "true":
-        return ""
-    fix = f"remove the annotation {ROLLING_UPDATE_FLAG} from the pod template of {kind}/{workload.metadata.name}"
-    return f"a new pod would have the flag too; {fix}"
 
 
 def restart_record(started_at: str, reason: str, attempts: int) -> dict[str, str]:
