@@ -57,7 +57,9 @@ class Programs:
     async def exec(
         self, namespace: str, pod: str, container: str, command: Sequence[str], *, tty: bool, stdin: bool
     ) -> Exec:
-        """Start an upgrade or a restore."""
+        """Start an upgrade or a restore. A trial of parameters ends without a result."""
+        if "trial" in command:
+            return Done()
 
         def run(line: bytes) -> None:
             request = msgspec.json.decode(line, type=Request)

@@ -47,7 +47,7 @@ def test_eviction_takes_replicas_only(shared: Platform, two: Cluster) -> None:
 
 
 def test_image_that_cannot_be_pulled(two: Cluster) -> None:
-    """The check refuses it. Without the check it costs one replica until it is corrected, and is reported."""
+    """The check refuses it. Without the check it costs one replica for a while, and is reported."""
     primary, replica = two.primary(), two.replicas()[0]
     uid, uids = two.uids()[primary], two.uids()
     with Writer(two) as writer:
