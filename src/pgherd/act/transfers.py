@@ -63,7 +63,7 @@ async def _start(kube: Kube, step: RunTransfer) -> None:
     """Start the worker, or report on the pod why that is impossible. Raises Conflict if the pod was replaced."""
     ref = await jobs.pod_of(kube, step)
     if not (url := await _url(kube, step)):
-        fix = f"create it, or correct spec.{step.request['direction']}.secretName"
+        fix = f"create it, or correct spec.{step.request.direction}.secretName"
         problem = f"Secret {step.secret} with the key {URL} does not exist. To fix: {fix}"
     else:
         arguments = arguments_of(step.request, step.namespace, step.cluster, url, await _labelled(kube, step))
