@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pgarchive import protection
-from pgarchive.numbers import problem, retention_days
+from pgarchive.numbers import SCHEDULE, problem, retention_days
 from pgherd.desired.advice.notice import Notice
 from pgherd.desired.context import Context
 from pgherd.desired.pods.archive_environment import backup_environment
@@ -21,13 +21,15 @@ _ARCHIVES = {
     "file": {"WALG_FILE_PREFIX"},
 }
 """Kind of store → variables that place an archive there."""
+_FIELDS = {SCHEDULE: "spec.backup.schedule"}
+"""Variables that come from a field whose value the schema does not check."""
 
 
 def variables(ctx: Context) -> Iterator[Notice]:
     """Check backup variables from the manifest and the pod environment ConfigMap."""
     own = {str(entry.get("name")): index for index, entry in enumerate(ctx.postgresql.spec.env or ())}
     environment = postgres_environment(ctx)
-    fields = {entry["name"]: "spec.backup" for entry in backup_environment(ctx)}
+    fields = {entry["name"]: _FIELDS.get(entry["name"], "spec.backup") for entry in backup_environment(ctx)}
     for name in sorted(own.keys() & fields.keys()):
         fault = Fault(f"spec.env[{own[name]}].name", "is ignored: spec.backup sets it", "remove it", shown(name))
         yield Notice("VariableIgnored", fault)
