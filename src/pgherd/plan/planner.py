@@ -58,6 +58,7 @@ from pgherd.plan.members.pod_annotations import plan_dropped_annotations, plan_n
 from pgherd.plan.members.refused_pods import plan_refused_pods
 from pgherd.plan.members.store_move import plan_previous_store
 from pgherd.plan.members.template_check import plan_template_check
+from pgherd.plan.members.unbound_claims import plan_unbound_claims
 from pgherd.plan.operations.transfer import plan_transfers
 from pgherd.plan.operations.version import plan_version
 from pgherd.plan.plan import Blocked, Plan, Section
@@ -69,7 +70,6 @@ from pgherd.plan.takeover import plan_marks, plan_takeover
 from pgherd.plan.volumes.claims import plan_claims
 from pgherd.plan.volumes.loss import plan_loss_marks
 from pgherd.plan.volumes.provider import plan_provider_volumes
-from pgherd.plan.volumes.unbound import plan_unbound_claims
 
 
 @dataclass(frozen=True)

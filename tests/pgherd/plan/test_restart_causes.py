@@ -25,5 +25,5 @@ def test_only_listed_causes_plan_restarts() -> None:
         "operations/move.py",
         "databases/passwords.py",
         "takeover.py",
-        "volumes/unbound.py",
+        "members/unbound_claims.py",
     }, "describe the new cause in plan/members/causes.py"
