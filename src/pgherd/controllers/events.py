@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pgherd.history.failovers import REQUESTED
 from pgherd.history.ledger import Cause
 from pgherd.plan.databases.rotation_steps import PublishLogin
-from pgherd.plan.deletion.tear_down import ALL_GONE, DELETED, RELEASE
+from pgherd.plan.deletion.tear_down import DELETED, RELEASE
 from pgherd.plan.members.resize import ResizePod
 from pgherd.plan.operations.steps import ForOperation, StartUpgrade
 from pgherd.plan.operations.version import FAILED, SUCCEEDED
@@ -47,7 +47,7 @@ def event_of(step: Step) -> EventMessage | None:
             return EventMessage(UPGRADE, step.reason)
         case PatchObject(what=what) if what == FAILED:
             return EventMessage(UPGRADE, step.reason, "Warning")
-        case PatchObject(what=what) if what == RELEASE and step.reason.startswith(f"{ALL_GONE}; "):
+        case PatchObject(what=what, is_warning=True) if what == RELEASE:
             return EventMessage("Delete", step.reason, "Warning")
     reason = _reason(inner)
     return EventMessage(reason, f"{step.describe()}: {step.reason}") if reason else None

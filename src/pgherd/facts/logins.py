@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import base64
 import binascii
+import hashlib
 import re
 from dataclasses import dataclass
 
@@ -20,6 +21,7 @@ from pgherd.facts.key import Key
 from pgherd.facts.secret import Secret
 from pgherd.facts.view import Condition, Part, View
 
+_MAX_ROLE_BYTES = 63
 SIGNER = "pgherd.io/login"
 SUBJECT = "pgherd-login {cluster} {verifier}"
 """The common name of the subject; ``cluster`` is ``NAMESPACE/name``."""
@@ -88,3 +90,12 @@ class PendingLogin:
     created: str
     allowed: bool
     edits: bool
+
+
+def login_role(user: str) -> str:
+    """Return the role of a user's login. The operator and the command line both derive it, so it must not change."""
+    name = f"login:{user}"
+    if len(name.encode()) <= _MAX_ROLE_BYTES:
+        return name
+    digest = hashlib.sha256(user.encode()).hexdigest()[:16]
+    return f"{name.encode()[: _MAX_ROLE_BYTES - 17].decode('utf-8', 'ignore')}~{digest}"

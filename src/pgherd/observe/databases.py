@@ -22,7 +22,6 @@ from pgherd.api.manifest.databases import Removal
 from pgherd.desired.context import Context
 from pgherd.desired.databases.contents import DesiredContents, desired_contents
 from pgherd.desired.databases.databases import DesiredDatabases, desired_databases
-from pgherd.desired.databases.personal_logins import login_role
 from pgherd.desired.databases.removal import left
 from pgherd.desired.databases.roles import DesiredRoles, desired_roles
 from pgherd.desired.per_context import per_context
@@ -34,6 +33,7 @@ from pgherd.facts.declared import Declared
 from pgherd.facts.inspection import inspection
 from pgherd.facts.instances import Instance
 from pgherd.facts.key import Key
+from pgherd.facts.logins import login_role
 from pgherd.facts.members import MemberRole
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.unknown import LoginRefused, Unknown

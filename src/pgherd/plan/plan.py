@@ -115,3 +115,5 @@ class DerivedCondition:
     reason: Reason
     message: str = ""
     since: str = ""
+    symptom: str = ""
+    """The message without the causes that another condition also gives, if it has any. It is not stored."""

@@ -226,6 +226,8 @@ class PatchObject(Step):
     uid: str = ""
     resource_version: str = ""
     subresource: str = ""
+    is_warning: bool = False
+    """True if the ``reason`` names a problem that the user should see in an event."""
 
     @property
     def subject(self) -> str:

@@ -20,11 +20,10 @@ import yaml
 from pgherd.act import objects
 from pgherd.client.operations import logins
 from pgherd.client.operations.certificate_request import certificate_request
-from pgherd.desired.databases.personal_logins import login_role
 from pgherd.errors import Forbidden, PgherdError
 from pgherd.facts.catalogs import Catalogs, RoleFacts
 from pgherd.facts.key import Key
-from pgherd.facts.logins import SIGNER, SUBJECT, PendingLogin
+from pgherd.facts.logins import SIGNER, SUBJECT, PendingLogin, login_role
 from pgherd.facts.verifiers import Verifier
 from pgherd.kube.caches import Caches
 from pgherd.kube.client import Kube, connect

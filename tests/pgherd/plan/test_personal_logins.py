@@ -7,9 +7,8 @@ from typing import Any
 
 import pytest
 
-from pgherd.desired.databases.personal_logins import login_role
 from pgherd.facts.catalogs import Catalogs, Membership, RoleFacts
-from pgherd.facts.logins import PendingLogin
+from pgherd.facts.logins import PendingLogin, login_role
 from pgherd.facts.secret import Secret
 from pgherd.facts.teams import AdditionalTeams, Teams
 from pgherd.facts.verifiers import Verifier

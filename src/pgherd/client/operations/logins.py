@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pgherd.client.operations.certificate_request import certificate_request
 from pgherd.errors import Forbidden, PgherdError
 from pgherd.facts.key import Key
-from pgherd.facts.logins import SIGNER, SUBJECT, LoginRequest
+from pgherd.facts.logins import SIGNER, SUBJECT, LoginRequest, login_role
 from pgherd.facts.secret import Secret
 from pgherd.facts.verifiers import SCRAM
 from pgherd.kube.client import Kube
@@ -59,7 +59,7 @@ async def ask(kube: Kube, cluster: Key, within: float = WITHIN) -> GivenLogin:
     verdict = next(iter(answered.status.conditions))
     if verdict.type != "Approved":
         raise PgherdError(f"no login for {answered.spec.username}: {verdict.message}")
-    return GivenLogin(verdict.message.partition(" may log in")[0], password, verdict.message)
+    return GivenLogin(login_role(answered.spec.username), password, verdict.message)
 
 
 async def _answer(kube: Kube, request: LoginRequest, within: float) -> LoginRequest:

@@ -6,7 +6,6 @@ member of ``pam_role_name``, whose members authenticate through PAM instead of a
 
 from __future__ import annotations
 
-import hashlib
 from dataclasses import dataclass
 from datetime import timedelta
 
@@ -16,7 +15,6 @@ from pgherd.facts.logins import PendingLogin
 
 VALID = timedelta(hours=1)
 """Lifetime of the password, counted from the request."""
-_LONGEST = 63
 
 
 @dataclass(frozen=True)
@@ -26,15 +24,6 @@ class Rights:
     superuser: bool
     admin: bool
     why: str
-
-
-def login_role(user: str) -> str:
-    """The name of the role; a long one is cut and made distinct by a digest."""
-    name = f"login:{user}"
-    if len(name.encode()) <= _LONGEST:
-        return name
-    digest = hashlib.sha256(user.encode()).hexdigest()[:16]
-    return f"{name.encode()[: _LONGEST - 17].decode('utf-8', 'ignore')}~{digest}"
 
 
 def rights_of(ctx: Context, pending: PendingLogin) -> Rights:

@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from datetime import UTC, datetime
 
-from pgherd.desired.databases.personal_logins import VALID, login_role, rights_of
+from pgherd.desired.databases.personal_logins import VALID, rights_of
 from pgherd.facts.catalogs import Catalogs
-from pgherd.facts.logins import PendingLogin
+from pgherd.facts.logins import PendingLogin, login_role
 from pgherd.facts.verifiers import Verifier
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.databases.sql_steps import GiveLogin

@@ -261,6 +261,7 @@ def _release(observed: Observed, config: OperatorConfiguration) -> Iterator[Step
             name=observed.key.name,
             patch={"metadata": {"finalizers": [name for name in resource.metadata.finalizers if name != FINALIZER]}},
             what=RELEASE,
+            is_warning=bool(left),
             resource_version=resource.metadata.resource_version,
         )
 

@@ -192,6 +192,7 @@ def _ready(facts: StatusFacts) -> DerivedCondition:
             return DerivedCondition(kind, False, Reason.NO_PRIMARY, f"{lacking} yet: {copying}")
         if switching := _switching(observed):
             return DerivedCondition(kind, False, Reason.NO_PRIMARY, f"{lacking} {switching}")
+        symptom = lacking
         if describe_loss(facts):
             lacking += f"; {GONE}"
         elif causes := store_outage(observed) or causes_of_all(observed):
@@ -203,7 +204,8 @@ def _ready(facts: StatusFacts) -> DerivedCondition:
             )
         if observed.leader is not None and observed.leader.refuses_writes:
             lacking = f"{observed.leader.name} was promoted, but its server is still in recovery and refuses writes"
-        return DerivedCondition(kind, False, Reason.NO_PRIMARY, lacking)
+            symptom = lacking
+        return DerivedCondition(kind, False, Reason.NO_PRIMARY, lacking, symptom=symptom)
     if no_address := why_no_address(observed, primary):
         return DerivedCondition(kind, False, Reason.NO_ADDRESS, no_address)
     pending = isinstance(observed.catalogs, Unknown) and observed.catalogs is not NOT_ASKED

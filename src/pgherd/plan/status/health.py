@@ -118,7 +118,7 @@ def _symptoms(facts: StatusFacts, conditions: Conditions) -> str:
     if not degraded.status:
         return ready.message if is_down else ""
     # Without a primary, both conditions quote the errors of the members.
-    lacking = ready.message.partition("; ")[0] if ready.reason is Reason.NO_PRIMARY else ready.message
+    lacking = ready.symptom or ready.message
     return f"{lacking}; {degraded.message}" if is_down else degraded.message
 
 
