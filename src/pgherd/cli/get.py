@@ -12,6 +12,7 @@ from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
 from pgherd.client.objects import Object, age, at_path, conditions_of, problem_messages
 from pgherd.client.recovery.expiry import describe_clone
+from pgherd.client.released_conditions import rollout_wait
 from pgherd.client.session import ReadingSession
 from pgherd.client.views.overview import find
 from pgherd.columns import POSTGRESQL_COLUMNS
@@ -50,9 +51,8 @@ async def show(invocation: Invocation, names: list[str], everywhere: bool, form:
 
 def _waiting(clusters: list[dict[str, Any]]) -> Counter[str]:
     """Count the clusters that wait for a rollout slot, by reason."""
-    conditions = (conditions_of(cluster).get("Progressing", {}) for cluster in clusters)
-    messages = (str(condition["message"]) for condition in conditions if condition.get("reason") == "OthersFirst")
-    return Counter(message.partition(": ")[2].partition("; pgherd now ")[0] for message in messages)
+    waits = (rollout_wait(conditions_of(cluster).values()) for cluster in clusters)
+    return Counter(wait.shared_reason for wait in waits if wait)
 
 
 async def _find(session: ReadingSession, names: list[str], everywhere: bool) -> list[dict[str, Any]]:

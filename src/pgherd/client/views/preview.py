@@ -20,6 +20,7 @@ from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.client.manifests.apply import send
 from pgherd.client.permissions import is_served
 from pgherd.client.refusals import explained
+from pgherd.client.released_conditions import rollout_wait
 from pgherd.client.session import Session
 from pgherd.client.settings import ASSUMED, UnknownSettings, defaults, of_cluster
 from pgherd.client.views.outside import NamedOrPublished, Outside, SurroundingsOrPublished, TeamsOrPublished
@@ -226,9 +227,8 @@ async def _others_first(
     try:
         resources = await session.kube.list(POSTGRESQLS)
     except Forbidden:
-        conditions = read_status(resource)["conditions"]
-        message = next(str(one["message"]) for one in conditions if one.get("reason") == Reason.OTHERS_FIRST)
-        return message.rpartition("held back: ")[2]
+        wait = rollout_wait(read_status(resource)["conditions"])
+        return wait.reason if wait else ""
     return rollout_slots(resources, now).before(resource.key, config.max_updating_clusters)
 
 

@@ -1,0 +1,22 @@
+"""Reads the facts that the released schema of the status has only in the message of a condition."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Any, NamedTuple
+
+
+class RolloutWait(NamedTuple):
+    """Why a cluster waits for a rollout slot. ``shared_reason`` omits the advice that names this cluster."""
+
+    reason: str
+    shared_reason: str
+
+
+def rollout_wait(conditions: Iterable[Mapping[str, Any]]) -> RolloutWait | None:
+    """Return why the cluster with these conditions waits for a rollout slot, or None if it does not."""
+    for condition in conditions:
+        if condition.get("type") == "Progressing" and condition.get("reason") == "OthersFirst":
+            reason = str(condition["message"]).rpartition("held back: ")[2]
+            return RolloutWait(reason, shared_reason=reason.partition("; pgherd now ")[0])
+    return None
