@@ -150,7 +150,7 @@ async def facts_of(session: Session, result: ClusterPreview, options: PlanOption
             for fault in (result.planned.context.held_parameters if result.planned.context else ())
         },
         "notTried": result.untried,
-        "notHandled": list(result.planned.unhandled),
+        "notHandled": [],  # every field is handled; released scripts may read the key
         "notSeen": [*session.unread.sentences, *result.blind, *result.forecast.unforeseen],
     }
 

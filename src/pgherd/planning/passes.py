@@ -24,7 +24,6 @@ from pgherd.desired.pods.tls import certificates
 from pgherd.desired.poolers.settings import pooler_user
 from pgherd.desired.replicas import replica_count
 from pgherd.desired.template_check import own_libraries
-from pgherd.desired.unhandled import unhandled_fields
 from pgherd.errors import Fault, ManifestError, Misnamed
 from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.certificates import ServerIdentity
@@ -84,10 +83,6 @@ class PlannedPass:
     def desired_members(self) -> int | None:
         """The desired number of members, or None if unknown."""
         return replica_count(self.context) if self.context else None
-
-    @property
-    def unhandled(self) -> Sequence[str]:
-        return tuple(str(field) for field in unhandled_fields(self.context.postgresql)) if self.context else ()
 
     @cached_property
     def advice(self) -> Sequence[Notice]:
@@ -156,7 +151,6 @@ class PlannedPass:
             self.plan,
             self.desired_members,
             failures,
-            self.unhandled,
             previous,
             self.advice,
             self.context,

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import ast
-import copy
 import re
 import typing
 from collections import Counter
@@ -16,19 +15,16 @@ import pytest
 from pydantic import BaseModel
 
 from pgherd import api
-from pgherd.api import parse_configmap, parse_operator_configuration, parse_postgresql
-from pgherd.api.configuration.compat import notices, unhandled_options
+from pgherd.api import parse_configmap, parse_operator_configuration
+from pgherd.api.configuration.compat import notices
 from pgherd.api.configuration.options import all_options
 from pgherd.api.manifest.postgresql import Postgresql
-from pgherd.api.reference import support
 from pgherd.api.reference.docs import compatibility_page
-from pgherd.api.reference.support import GAPS, WITHOUT_EFFECT, Support, verdict_of_field, verdict_of_option
-from pgherd.desired.unhandled import unhandled_fields
-from tests.pgherd.api.manifests import full, minimal
+from pgherd.api.reference.support import WITHOUT_EFFECT, Support, verdict_of_field, verdict_of_option
 
 SOURCES = Path(api.__file__).parents[1]
 DECLARATIONS = {"configuration", "reference", "inherited.py", "faults.py"}
-WORDS = re.compile(r"^\| `([^`]+)` \| \[?(supported|differs|no effect|not yet)\b", re.MULTILINE)
+WORDS = re.compile(r"^\| `([^`]+)` \| \[?(supported|differs|no effect)\b", re.MULTILINE)
 ROWS = WORDS.findall(compatibility_page())
 
 
@@ -75,11 +71,10 @@ def test_every_field_and_option_has_one_verdict() -> None:
 @pytest.mark.parametrize("path", all_options())
 def test_an_option_is_read_exactly_if_it_is_listed_as_supported(path: str) -> None:
     verdict, key = verdict_of_option(path), all_options()[path].key
-    gap = support.gap_of_option(path)
     if verdict.support in (Support.SUPPORTED, Support.DIFFERS):
-        assert is_read(key), "nothing reads it: it belongs to a gap, or has no effect"
-    elif gap is None or not gap.partly:
-        assert not is_read(key), "something reads it by now: take it off the list of what is missing"
+        assert is_read(key), "nothing reads it: list it in WITHOUT_EFFECT"
+    else:
+        assert not is_read(key), "something reads it by now: take it off WITHOUT_EFFECT"
 
 
 def model_fields(model: type[BaseModel], path: str) -> Iterator[tuple[str, str]]:
@@ -113,41 +108,8 @@ def test_a_supported_field_is_read() -> None:
     assert {path for path in unread if verdict_of_field(path).support in (Support.SUPPORTED, Support.DIFFERS)} == set()
 
 
-def test_paths_of_gaps_exist_and_are_unique() -> None:
-    rows = dict(ROWS)
-    listed = [path for gap in GAPS for path in (*gap.fields, *gap.options)] + list(WITHOUT_EFFECT)
-    assert sorted(set(listed)) == sorted(listed)
-    assert set(listed) <= set(rows)
-    assert all(gap.fields or gap.options for gap in GAPS)
-
-
-def value_at(path: str) -> Any:
-    found: Any = {"spec": full()["spec"] | {"standby": {"s3_wal_path": "s3://a/b", "gs_wal_path": "gs://a/b"}}}
-    for word in path.split("."):
-        found = found[word]
-    return found
-
-
-@pytest.mark.parametrize("path", [path for gap in GAPS for path in gap.fields])
-def test_page_and_condition_agree(path: str) -> None:
-    """A manifest with this field gets a notice with the text of the page. One without it gets none."""
-    manifest = copy.deepcopy(minimal())
-    manifest["spec"].pop("preparedDatabases", None)
-    assert unhandled_fields(parse_postgresql(manifest)) == ()
-    *above, last = path.split(".")[1:]
-    place = manifest["spec"]
-    for word in above:
-        place = place.setdefault(word, {})
-    place[last] = value_at(path)
-    (told,) = unhandled_fields(parse_postgresql(manifest))
-    assert told.path == path
-    assert f"| `{path}` | [not yet](#missing) | {told.missing} |" in compatibility_page()
-
-
-def test_the_page_lists_only_known_gaps() -> None:
-    told = {one.path for one in unhandled_fields(parse_postgresql(full()))}
-    said = {path for path, word in ROWS if path.startswith("spec") and word == "not yet"}
-    assert told == {path for path in said if path.rpartition(".")[0] not in said}
+def test_the_options_without_effect_exist() -> None:
+    assert set(WITHOUT_EFFECT) <= set(all_options())
 
 
 def test_options_without_effect_are_reported_when_set() -> None:
@@ -156,19 +118,9 @@ def test_options_without_effect_are_reported_when_set() -> None:
         "timeouts": {"pod_deletion_wait_timeout": "3m"},
     }
     config = parse_operator_configuration({"configuration": given})
-    assert unhandled_options(config) == []
     told = {fault.path: fault.problem for fault in notices(config)}
     assert set(told) == {"timeouts.pod_deletion_wait_timeout"}
     assert told["timeouts.pod_deletion_wait_timeout"].startswith("has no effect here: ")
-
-
-def test_nothing_is_missing() -> None:
-    assert GAPS == ()
-    assert "Missing" not in compatibility_page()
-
-
-def test_etcd_is_supported() -> None:
-    assert not unhandled_options(parse_operator_configuration({"configuration": {"etcd_host": "etcd:2379"}}))
 
 
 @pytest.mark.parametrize(

@@ -12,7 +12,6 @@ from pgherd.desired.children import desired_children
 from pgherd.desired.context import Context
 from pgherd.desired.databases.secrets import role_secrets
 from pgherd.desired.manifest import revealed
-from pgherd.desired.unhandled import unhandled_fields
 from tests.pgherd.desired.combinations import combinations
 from tests.pgherd.desired.golden.files import PASSWORD, identity
 from tests.pgherd.desired.schemas import schema_errors
@@ -73,7 +72,6 @@ def test_every_secret_that_a_pod_reads_is_created(ctx: Context) -> None:
 def test_the_same_context_gives_the_same_manifests(ctx: Context) -> None:
     assert desired_children(ctx) == desired_children(ctx)
     assert advice(ctx) == advice(ctx)
-    assert len(unhandled_fields(ctx.postgresql)) == len({one.path for one in unhandled_fields(ctx.postgresql)})
 
 
 @given(combinations())

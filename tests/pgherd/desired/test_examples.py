@@ -11,7 +11,6 @@ import yaml
 from pgherd.desired.children import desired_children
 from pgherd.desired.manifest import revealed
 from pgherd.desired.pods.statefulset import desired_statefulset
-from pgherd.desired.unhandled import unhandled_fields
 from tests.pgherd.desired.contexts import context
 from tests.pgherd.desired.examples import EXAMPLES, example_b, example_c
 from tests.pgherd.desired.golden.files import BEYOND, identity, objects
@@ -69,4 +68,3 @@ def test_the_minimal_example() -> None:
         "StatefulSet/acid-minimal-cluster",
     ]
     assert {child["metadata"]["namespace"] for child in desired_children(ctx)} == {"default"}
-    assert unhandled_fields(ctx.postgresql) == ()

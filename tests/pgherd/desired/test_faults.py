@@ -9,7 +9,6 @@ import pytest
 
 from pgherd.desired.advice.advice import advice
 from pgherd.desired.children import desired_children
-from pgherd.desired.unhandled import unhandled_fields
 from pgherd.errors import ManifestError
 from tests.pgherd.desired.contexts import context, manifest
 
@@ -113,17 +112,6 @@ def test_faults_are_reported(spec: dict[str, Any], options: dict[str, Any], reas
 
 def test_a_valid_manifest_has_no_notices() -> None:
     assert reasons({"users": {"a": []}, "connectionPooler": {"user": "x"}}) == []
-
-
-def unhandled(spec: dict[str, Any]) -> list[str]:
-    return [field.path for field in unhandled_fields(context(manifest(**spec)).postgresql)]
-
-
-def test_no_field_of_a_manifest_is_accepted_and_ignored() -> None:
-    assert unhandled({"users": {"a": []}, "databases": {"a": "a"}}) == []
-    assert unhandled({"maintenanceWindows": [], "enableConnectionPooler": False}) == []
-    assert unhandled({"volume": {"size": "1Gi", "iops": 3000, "type": "gp3"}}) == []
-    assert unhandled({"maintenanceWindows": ["01:00-02:00"]}) == []
 
 
 def test_a_streams_amount_that_kubernetes_cannot_represent() -> None:

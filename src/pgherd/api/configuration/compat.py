@@ -22,7 +22,7 @@ from pgherd.api.configuration.option import State
 from pgherd.api.configuration.options import Option, all_options, value_of
 from pgherd.api.duration import format_duration
 from pgherd.api.manifest.embedded import check
-from pgherd.api.reference.support import WITHOUT_EFFECT, gap_of_option
+from pgherd.api.reference.support import WITHOUT_EFFECT
 from pgherd.api.schema import structural
 from pgherd.api.types import API_VERSION
 from pgherd.api.windows import parse_window
@@ -196,17 +196,6 @@ def _is_filled_in(config: OperatorConfiguration, option: Option) -> bool:
     )
 
 
-def unhandled_options(config: OperatorConfiguration) -> list[Fault]:
-    """Report options that are set but not implemented in this release."""
-    out = []
-    for path, option in all_options().items():
-        gap = gap_of_option(path)
-        is_set = config.origins.get(path) is Origin.GIVEN and not _is_filled_in(config, option)
-        if gap is not None and gap.is_enabled(config) and is_set and value_of(config, path):
-            out.append(Fault(path, gap.missing))
-    return out
-
-
 def _significant_spaces(path: str, value: Any) -> list[Fault]:
     """Report ConfigMap pairs such as ``when_deleted: delete``, where the space becomes part of the value."""
     pairs = value.items() if isinstance(value, dict) else ()
@@ -234,7 +223,7 @@ def notices(config: OperatorConfiguration, content: Mapping[str, Any] | None = N
             fix = "keep it while the Zalando operator may return, else remove it"
             out.append(Fault(path, f"has no effect here: {WITHOUT_EFFECT[path]}", fix))
         out += _significant_spaces(path, value_of(config, path))
-    out += [*unhandled_options(config), *unusable_options(config), *etcd_warnings(config)]
+    out += [*unusable_options(config), *etcd_warnings(config)]
     out += [Fault(key, "was removed and has no effect", "remove it") for key in content or () if key in REMOVED_OPTIONS]
     for index, text in enumerate(config.maintenance_windows):
         try:

@@ -16,7 +16,7 @@ from pgherd.api.manifest.inherited import MEANINGS, OPTIONS
 from pgherd.api.reference.behaviour_differences import BEHAVIOUR_DIFFERENCES
 from pgherd.api.reference.differences import DEFAULT_DIFFERENCES, SCHEMA_DIFFERENCES, Difference
 from pgherd.api.reference.fields import option_defaults, schemas
-from pgherd.api.reference.support import GAPS, Support, Verdict, verdict_of_field, verdict_of_option
+from pgherd.api.reference.support import Support, Verdict, verdict_of_field, verdict_of_option
 from pgherd.fields.costs import WITH_COSTS, Cost, cost_of
 from pgherd.fields.explanation import rules_of, type_name
 
@@ -243,7 +243,7 @@ def _editor(node: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def compatibility_page() -> str:
-    """Every field and option with its verdict, what is missing, and the list of differences with their reasons."""
+    """Every field and option with its verdict, and the list of differences with their reasons."""
     options = {path: verdict_of_option(path) for path in all_options()}
     fields = dict(_field_verdicts())
     counts = Counter(verdict.support for verdict in (*fields.values(), *options.values()))
@@ -259,11 +259,9 @@ def compatibility_page() -> str:
         f"| supported | {counts[Support.SUPPORTED]} | as in the Zalando operator |",
         f"| differs | {counts[Support.DIFFERS]} | see [Differences](#differences) |",
         f"| no effect | {counts[Support.NO_EFFECT]} | accepted; nothing depends on it |",
-        *([f"| not yet | {counts[Support.NOT_YET]} | not acted upon: see [Missing](#missing) |"] if GAPS else []),
         "",
         "[Quirks](quirks.md) describes differences in child objects, and [Start](../reference/start.md) the flags and",
         "environment variables.",
-        *_missing_section(),
     ]
     lines += ["", "## Differences", ""]
     entries = (*SCHEMA_DIFFERENCES, *DEFAULT_DIFFERENCES, *BEHAVIOUR_DIFFERENCES)
@@ -310,16 +308,8 @@ def _where(entry: Difference) -> str:
     return f"`{_escaped(pattern.replace(chr(92), ''))}`"
 
 
-def _missing_section() -> list[str]:
-    rows = [(gap.name, ", ".join(f"`{path}`" for path in (*gap.fields, *gap.options)), gap.missing) for gap in GAPS]
-    reported = "`pgherd validate` and the condition `ConfigurationValid` (reason `NotYetHandled`) report these."
-    table = _table("What", "Fields and options", "What does not happen", rows=rows)
-    return ["", "## Missing", "", reported, "", *table] if rows else []
-
-
 def _verdict_row(path: str, verdict: Verdict) -> tuple[str, str, str]:
-    anchors = {Support.NOT_YET: "#missing", Support.DIFFERS: "#differences"}
-    word = f"[{verdict.support}]({anchors[verdict.support]})" if verdict.support in anchors else str(verdict.support)
+    word = f"[{verdict.support}](#differences)" if verdict.support is Support.DIFFERS else str(verdict.support)
     return f"`{path}`", word, _escaped(verdict.note)
 
 

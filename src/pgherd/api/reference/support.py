@@ -9,39 +9,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import Any
 
-from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.configuration.option import State
-from pgherd.api.configuration.options import all_options, value_of
+from pgherd.api.configuration.options import all_options
 from pgherd.api.reference.behaviour_differences import BEHAVIOUR_DIFFERENCES
 from pgherd.api.reference.differences import DEFAULT_DIFFERENCES, SCHEMA_DIFFERENCES, Difference
-
-
-@dataclass(frozen=True)
-class Gap:
-    """Something that is not built yet. ``fields`` and ``options`` are paths; all below a field belongs to it.
-
-    ``missing`` says what does not happen, as the end of a sentence about the field.
-    """
-
-    name: str
-    missing: str
-    fields: tuple[str, ...] = ()
-    options: tuple[str, ...] = ()
-    partly: bool = False
-    """Code reads its options already, for the part that is present."""
-    switches: tuple[str, ...] = ()
-    """Options that turn it on. While all of them are off, nothing that is set asks for it."""
-
-    def is_enabled(self, config: OperatorConfiguration) -> bool:
-        """True if the configuration enables the feature, or if the feature has no switch."""
-        return not self.switches or any(value_of(config, path) not in _OFF for path in self.switches)
-
-
-_OFF: tuple[Any, ...] = (None, False, "off", "", [])
-
-GAPS: tuple[Gap, ...] = ()
 
 _NO_WAITS = "pgherd does not block on waits: it reconciles again when something changes"
 
@@ -65,39 +37,24 @@ class Support(StrEnum):
     SUPPORTED = "supported"
     DIFFERS = "differs"
     NO_EFFECT = "no effect"
-    NOT_YET = "not yet"
 
 
 @dataclass(frozen=True)
 class Verdict:
-    """``note``: why, or what is missing."""
+    """The support of a field or option. ``note`` gives the reason or the difference."""
 
     support: Support
     note: str = ""
 
 
-def gap_of_field(path: str) -> Gap | None:
-    """The gap that a field without list marks belongs to."""
-    return next((gap for gap in GAPS for field in gap.fields if path == field or path.startswith(f"{field}.")), None)
-
-
-def gap_of_option(path: str) -> Gap | None:
-    """The gap that an option belongs to."""
-    return next((gap for gap in GAPS if path in gap.options), None)
-
-
 def verdict_of_field(path: str) -> Verdict:
     """Return the verdict for a ``postgresql`` field, given its path without list marks."""
-    if gap := gap_of_field(path):
-        return Verdict(Support.NOT_YET, gap.missing)
     marked = (path, path + "{}", path + "[]", path.replace("additionalVolumes.", "additionalVolumes[]."))
     return _differing(marked, (*SCHEMA_DIFFERENCES, *BEHAVIOUR_DIFFERENCES))
 
 
 def verdict_of_option(path: str) -> Verdict:
     """Return the verdict for an operator option."""
-    if gap := gap_of_option(path):
-        return Verdict(Support.NOT_YET, gap.missing)
     state = all_options()[path].defaults.state
     if state is State.NO_EFFECT:
         return Verdict(Support.NO_EFFECT, "as in the Zalando operator")

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from pgherd.api.configuration.checks import unusable_options
-from pgherd.api.configuration.compat import REMOVED_OPTIONS, RENAMED_OPTIONS, notices, unhandled_options
+from pgherd.api.configuration.compat import REMOVED_OPTIONS, RENAMED_OPTIONS, notices
 from pgherd.api.configuration.configmap import keys
 from pgherd.api.configuration.crd_form import default_configuration
 from pgherd.api.configuration.etcd import etcd_notes
@@ -40,7 +40,7 @@ class Findings:
 
     * ``faults``: errors that make it unusable
     * ``remarks``: warnings; it works, but not quite as written
-    * ``notes``: requested features that this version does not support, and what only the running clusters show
+    * ``notes``: what only the running clusters show
     * ``skipped``: parts that are not created, although the cluster is
     """
 
@@ -111,10 +111,10 @@ def _of_kind(obj: Mapping[str, Any], config: OperatorConfiguration, *, created: 
         prefix = "data." if kind == CONFIG_MAP else "configuration."
         content: Mapping[str, Any] = obj.get(prefix[:-1]) or {}
         settings = parse(obj, kind)
-        notes, faults = unhandled_options(settings), unusable_options(settings)
-        remarks = [_placed(fault, prefix) for fault in notices(settings, content) if fault not in (*notes, *faults)]
+        faults = unusable_options(settings)
+        remarks = [_placed(fault, prefix) for fault in notices(settings, content) if fault not in faults]
         remarks += _unknown_options(content) if kind == CONFIG_MAP else []
-        notes += etcd_notes(settings)
+        notes = etcd_notes(settings)
         placed = (tuple(_placed(fault, prefix) for fault in found) for found in (faults, notes))
         return Findings(next(placed), tuple(remarks), next(placed))
     return Findings()
@@ -124,7 +124,6 @@ def _postgresql(obj: Mapping[str, Any], config: OperatorConfiguration, *, create
     from pgherd.client.manifests.offline import all_manifests, offline_context
     from pgherd.desired.advice.advice import advice
     from pgherd.desired.patroni.unusable_parameters import unusable_parameters
-    from pgherd.desired.unhandled import unhandled_fields
 
     manifest = parse_postgresql(obj)
     if oversized := too_large(manifest):
@@ -145,8 +144,7 @@ def _postgresql(obj: Mapping[str, Any], config: OperatorConfiguration, *, create
     remarks += time_zone_remarks(manifest)
     for fault, is_certain in _database_faults(context):
         (skipped if is_certain else remarks).append(fault)
-    notes = [Fault(field.path, field.missing) for field in unhandled_fields(manifest)]
-    return Findings(tuple(faults), tuple(remarks), tuple(notes), tuple(skipped))
+    return Findings(tuple(faults), tuple(remarks), skipped=tuple(skipped))
 
 
 def _script_faults(context: Context) -> Iterator[Fault]:

@@ -153,9 +153,6 @@ def _validity(facts: StatusFacts) -> DerivedCondition:
         sentences = dict.fromkeys(str(sentence) for fault in faults for sentence in fault.faults)
         return DerivedCondition(kind, False, Reason.INVALID, "; ".join(sentences))
     advice = "; ".join(notice.message for notice in facts.advice)
-    if facts.unhandled:
-        message = f"not handled by this version of pgherd: {', '.join(facts.unhandled)}"
-        return DerivedCondition(kind, True, Reason.NOT_YET_HANDLED, "; ".join(filter(None, (message, advice))))
     if isinstance(manifest, Postgresql) and manifest.spec.postgresql.version in END_OF_LIFE_VERSIONS:
         return DerivedCondition(kind, True, Reason.VERSION_PAST_END_OF_LIFE, advice)
     return DerivedCondition(kind, True, Reason.WARNINGS if advice else Reason.VALID, advice)

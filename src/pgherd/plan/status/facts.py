@@ -20,16 +20,14 @@ NOT_CREATED = ("", ClusterStatus.CREATING, ClusterStatus.CREATE_FAILED, ClusterS
 class StatusFacts:
     """Input of :func:`pgherd.plan.status.derive.derive_status`.
 
-    ``failures`` are error messages. ``advice`` warns about surprising behavior. ``unhandled`` names manifest fields
-    that this version ignores. ``previous`` is the stored status. ``desired`` is the number of members, or None if the
-    manifest is unusable or no longer relevant.
+    ``failures`` are error messages. ``advice`` warns about surprising behavior. ``previous`` is the stored status.
+    ``desired`` is the number of members, or None if the manifest is unusable or no longer relevant.
     """
 
     observed: Observed
     plan: Plan
     desired: int | None
     failures: Sequence[str] = ()
-    unhandled: Sequence[str] = ()
     previous: Mapping[str, Any] = field(default_factory=dict)
     advice: Sequence[Notice] = ()
     context: Context | None = field(default=None, repr=False)

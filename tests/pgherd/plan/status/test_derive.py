@@ -155,14 +155,6 @@ def test_a_fault_of_one_concern() -> None:
     assert found["Progressing"].startswith("False Invalid: ")
 
 
-def test_unhandled_fields_are_reported() -> None:
-    status = derive_status(replace(account([LEADER]), unhandled=("spec.streams",)), NOW)
-    assert told(status)["ConfigurationValid"] == (
-        "True NotYetHandled: not handled by this version of pgherd: spec.streams"
-    )
-    assert status["PostgresClusterStatus"] == "Running"
-
-
 def test_no_instances() -> None:
     found = conditions(spec={"numberOfInstances": 0})
     assert found["Ready"] == "False NoInstances: spec.numberOfInstances is 0"
@@ -266,10 +258,6 @@ def test_advice_is_a_warning_and_nothing_else() -> None:
         **HEALTHY,
         "ConfigurationValid": f"True Warnings: {sentences}",
     }
-    both = replace(advised, unhandled=("spec.streams",))
-    assert told(derive_status(both, NOW))["ConfigurationValid"] == (
-        f"True NotYetHandled: not handled by this version of pgherd: spec.streams; {sentences}"
-    )
 
 
 def test_a_new_cluster_that_copies_its_data_has_not_failed() -> None:
