@@ -222,7 +222,7 @@ async def interrupt(clients: Clients, target: Target, step: Interruption) -> Non
         case NameData():
             await upgrades.name_data(kube, patroni, step, _clients_wait(clients, target, poolers.LONG))
         case RecreatePod():
-            await upgrades.recreate(kube, patroni, step, _clients_wait(clients, target, poolers.LONG))
+            await members.recreate(kube, patroni, step, _clients_wait(clients, target, poolers.LONG))
 
 
 def _clients_wait(

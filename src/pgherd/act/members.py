@@ -6,8 +6,10 @@ that does not name its target.
 
 from __future__ import annotations
 
-from contextlib import suppress
+from contextlib import AbstractAsyncContextManager, suppress
 
+from pgherd.act import objects
+from pgherd.act.waiting import STOPS_WITHIN, becomes_silent
 from pgherd.errors import NotFound, PatroniError, Unreachable
 from pgherd.facts.members import Member
 from pgherd.kube.client import Kube
@@ -15,7 +17,7 @@ from pgherd.kube.resources import PODS
 from pgherd.patroni.client import UNAUTHORIZED, Members
 from pgherd.plan.members.repetition import restart_record
 from pgherd.plan.operations.steps import COPYING, Failover, RebuildMember, ReloadMember
-from pgherd.plan.steps import PatchDynamicConfiguration, RestartMember, Switchover
+from pgherd.plan.steps import PatchDynamicConfiguration, RecreatePod, RestartMember, Switchover
 
 _UNAVAILABLE = 503
 ALIVE_WITHIN = 3.0
@@ -72,6 +74,15 @@ async def record_futile_restart(kube: Kube, patroni: Members, step: RestartMembe
         if status.pending_restart and status.started_at and not status.is_changing:
             record = restart_record(status.started_at, step.reason, step.attempt)
             await kube.patch(PODS.at(step.namespace, step.member), {"metadata": {"annotations": record}})
+
+
+async def recreate(kube: Kube, patroni: Members, step: RecreatePod, gate: AbstractAsyncContextManager[None]) -> None:
+    """Delete the pod of a primary that no replica can replace. Clients wait until it is back."""
+    pod = await kube.find(PODS.at(step.namespace, step.name))
+    async with gate:
+        await objects.delete(kube, step)
+        if pod is not None and pod.status.pod_ip:
+            await becomes_silent(patroni, pod.status.pod_ip, STOPS_WITHIN)
 
 
 async def switchover(patroni: Members, step: Switchover) -> None:

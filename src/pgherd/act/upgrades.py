@@ -1,36 +1,33 @@
-"""Steps that switch a cluster to other data, or replace its only primary, while the poolers hold the clients."""
+"""Steps that switch a cluster to other data while the poolers hold the clients."""
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
-from collections.abc import Awaitable, Callable
 from contextlib import AbstractAsyncContextManager
 from dataclasses import replace
 
 from pgherd.act import jobs, objects
+from pgherd.act.waiting import STOPS_WITHIN, becomes_silent, becomes_true
 from pgherd.errors import Fenced, JobError, PatroniError, PgherdError, Unreachable
 from pgherd.facts.jobs import job_report
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import PODS
 from pgherd.patroni.client import Members
 from pgherd.plan.operations.steps import ExchangeData, NameData, TakeOver
-from pgherd.plan.steps import RecreatePod
 from pgjobs import NAME_DATA, ROLLBACK, UPGRADE, Goal, Phase, Request
 from pgjobs.cutover import NameDataArguments
 
 NOTHING = {"pgherd": None}
 """A no-op configuration patch, which makes a member read the DCS immediately."""
-READY_WITHIN, STOPS_WITHIN = 60.0, 10.0
-"""Timeouts in seconds. After them the step continues without the poolers."""
-EVERY = 0.1
+READY_WITHIN = 60.0
+"""Seconds after which a step continues without the poolers."""
 
 
 async def take_over(kube: Kube, patroni: Members, step: TakeOver, gate: AbstractAsyncContextManager[None]) -> None:
     """Prepare the cutover, then pause clients in ``gate`` until the other version runs. Raises as :func:`jobs.run`."""
     # A rollback that was submitted earlier is still running.
     is_running = await jobs.run(kube, step) or step.request.kind == ROLLBACK
-    if is_running and await _becomes_true(READY_WITHIN, lambda: _waits_for_poolers(kube, step)):
+    if is_running and await becomes_true(READY_WITHIN, lambda: _waits_for_poolers(kube, step)):
         await exchange(kube, patroni, step, gate)
 
 
@@ -71,42 +68,7 @@ async def _name_in_etcd(kube: Kube, step: NameData) -> None:
     raise failure
 
 
-async def recreate(kube: Kube, patroni: Members, step: RecreatePod, gate: AbstractAsyncContextManager[None]) -> None:
-    """Delete the pod of a primary that no replica can replace. Clients wait until it is back."""
-    pod = await kube.find(PODS.at(step.namespace, step.name))
-    async with gate:
-        await objects.delete(kube, step)
-        if pod is not None and pod.status.pod_ip:
-            await becomes_silent(patroni, pod.status.pod_ip, STOPS_WITHIN)
-
-
-async def becomes_silent(patroni: Members, address: str, seconds: float) -> None:
-    """Wait until Patroni has exited, which it does before its server.
-
-    Until then the old server accepts writes, and the poolers would resume too early.
-    """
-    await _becomes_true(seconds, lambda: _has_stopped(patroni, address))
-
-
-async def _becomes_true(seconds: float, question: Callable[[], Awaitable[bool]]) -> bool:
-    with contextlib.suppress(TimeoutError):
-        async with asyncio.timeout(seconds):
-            while True:
-                if await question():
-                    return True
-                await asyncio.sleep(EVERY)
-    return False
-
-
 async def _waits_for_poolers(kube: Kube, step: TakeOver) -> bool:
     pod = await kube.get(PODS.at(step.namespace, step.member))
     report = job_report(pod.metadata.annotations, UPGRADE, step.request.id)
     return report is not None and report.phase is Phase.STOP
-
-
-async def _has_stopped(patroni: Members, address: str) -> bool:
-    try:
-        await patroni.at(address).status()
-    except (PatroniError, Unreachable):
-        return True
-    return False
