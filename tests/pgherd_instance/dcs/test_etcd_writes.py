@@ -32,10 +32,21 @@ for api in ("etcd", "etcd3"):
     assert writes_of(one, {}).identify(read(one, lambda cluster: not cluster.config.data), "2")
     assert one.initialize(create_new=False, sysid="3"), "Patroni's own write has no condition"
 """
+OWN_BOOTSTRAP = """
+common = {"scope": "new", "ttl": 600, "loop_wait": 300, "retry_timeout": 120, "etcd3": {"hosts": [sys.argv[1]]}}
+one, other = (writes_of(get_dcs({**common, "name": name}), {}) for name in ("one", "other"))
+assert one.begin_bootstrap() and not other.begin_bootstrap()
+assert other.own_bootstrap() is None
+version = one.own_bootstrap()
+one.release_bootstrap(version)
+assert other.begin_bootstrap()
+one.release_bootstrap(version)
+assert other.own_bootstrap() is not None, "a repeated release leaves the key of another member"
+"""
 
 
-def test_an_upgrade_does_not_miss_the_end_of_the_pause() -> None:
+def test_a_write_misses_neither_the_end_of_the_pause_nor_another_bootstrap() -> None:
     with etcd_server(v2=True) as etcd:
-        command = [sys.executable, "-c", END_OF_THE_PAUSE, etcd.host]
+        command = [sys.executable, "-c", END_OF_THE_PAUSE + OWN_BOOTSTRAP, etcd.host]
         done = subprocess.run(command, capture_output=True, text=True, timeout=600, check=False)
     assert done.returncode == 0, done.stderr

@@ -1,1 +1,1 @@
-"""Patches that work around a defect. Each has a test against unpatched Patroni, which shows when it can go."""
+"""Patches that work around a defect. Each has a bug report that runs against unpatched Patroni, in the tests."""

@@ -1,4 +1,21 @@
-"""A member that was slow in the race takes the leader lock, although another one has led in between."""
+"""Kubernetes: a slow member takes the leader lock although another one has led in between
+
+## What happens
+
+A member finds the lock free, judges itself healthiest, and is then delayed. Another member takes the lock, leads, and
+releases it. `Kubernetes.attempt_to_acquire_leader` of the first member reads the lock again, and takes it because it is
+free now. Its promotion would discard the commits of the leader in between. This happens with ConfigMaps and with
+Endpoints.
+
+## What should happen
+
+The attempt fails if the lock has changed since the member judged itself. Its next cycle compares the members again.
+
+## A possible fix
+
+Keep the lock's annotations as the HA loop has read them, and write only if they are still the same. Keep them for each
+thread, because `GET /cluster` also reads the lock.
+"""
 
 from __future__ import annotations
 
@@ -7,15 +24,13 @@ import itertools
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
+from harness import Setting, main, until
 from patroni.dcs import get_dcs
 
-from tests.pgherd_instance.patroni.fixes.setting import Setting, until
 
-
-def _race(setting: Setting, *, use_endpoints: bool, was_released: bool) -> bool:
+def a_late_member_misses_a_leader(setting: Setting, *, use_endpoints: bool, was_released: bool) -> bool:
     kubernetes = {"context": setting.context, "labels": {}, "use_endpoints": use_endpoints, "pod_ip": "127.0.0.9"}
-    scope = setting.scope.replace("_", "-")
-    common = {"scope": scope, "ttl": 600, "loop_wait": 1, "retry_timeout": 120, "kubernetes": kubernetes}
+    common = {"scope": setting.scope, "ttl": 600, "loop_wait": 1, "retry_timeout": 120, "kubernetes": kubernetes}
     winner, loser = (get_dcs({**common, "name": name}) for name in ("winner", "loser"))
 
     def await_leader(name: str | None) -> None:
@@ -39,6 +54,10 @@ def _race(setting: Setting, *, use_endpoints: bool, was_released: bool) -> bool:
 
 
 CASES = tuple(
-    functools.partial(_race, use_endpoints=use_endpoints, was_released=was_released)
+    functools.partial(a_late_member_misses_a_leader, use_endpoints=use_endpoints, was_released=was_released)
     for use_endpoints, was_released in itertools.product((False, True), repeat=2)
 )
+NEEDS = ("--context",)
+
+if __name__ == "__main__":
+    main(__doc__, CASES, NEEDS)

@@ -1,13 +1,29 @@
-"""A restarted replica votes for a candidate that lacks its commits."""
+"""Quorum mode: a restarted replica can vote for a candidate that lacks its commits
+
+## What happens
+
+A replica votes for a candidate by reporting a WAL position that is not ahead (`Ha._is_healthiest_node`). After a
+restart, PostgreSQL no longer knows how much it had received, and Patroni reports how much it has replayed so far. The
+only replica that acknowledged a commit can therefore vote for a candidate without it, and the commit would be lost. The
+script delays the replay, and shows that `Ha.fetch_node_status` returns a position before the end of the local WAL.
+
+## What should happen
+
+A replica votes only with a position that covers all WAL on its volume.
+
+## A possible fix
+
+Report in the member's status that it still replays local WAL, and do not count its vote meanwhile. That replay has
+ended once `pg_last_wal_receive_lsn()` is not null, or the startup process waits in `RecoveryRetrieveRetryInterval`.
+"""
 
 from __future__ import annotations
 
 import functools
 import json
 
+from harness import Setting, main, until
 from patroni import global_config
-
-from tests.pgherd_instance.patroni.fixes.setting import Setting, until
 
 
 def a_vote_counts_before_the_replay_ends(setting: Setting, *, mode: str) -> bool:
@@ -33,3 +49,7 @@ def a_vote_counts_before_the_replay_ends(setting: Setting, *, mode: str) -> bool
 
 
 CASES = tuple(functools.partial(a_vote_counts_before_the_replay_ends, mode=mode) for mode in ("quorum", "on"))
+NEEDS = ("--etcd", "--programs")
+
+if __name__ == "__main__":
+    main(__doc__, CASES, NEEDS)

@@ -1,8 +1,24 @@
-"""A replica never starts again after two settings have peaked at different times."""
+"""A replica never starts again after two parameters have peaked at different times
+
+## What happens
+
+PostgreSQL aborts recovery at a record in which the primary's `max_connections`, or a similar parameter, exceeds the
+local value. `ConfigHandler.effective_configuration` consults only `pg_controldata`, which has the values of the last
+replayed record. If two parameters peaked at different times since the last restartpoint, each start fails at the peak
+of the other one.
+
+## What should happen
+
+The replica starts with values that suffice for all WAL that it must replay, and reports a pending restart.
+
+## A possible fix
+
+Keep the highest required value of each parameter across failed starts, until a start succeeds.
+"""
 
 from __future__ import annotations
 
-from tests.pgherd_instance.patroni.fixes.setting import Setting, until
+from harness import Setting, main, until
 
 
 def each_start_fails_at_the_other_peak(setting: Setting) -> bool:
@@ -21,3 +37,7 @@ def each_start_fails_at_the_other_peak(setting: Setting) -> bool:
 
 
 CASES = (each_start_fails_at_the_other_peak,)
+NEEDS = ("--etcd", "--programs")
+
+if __name__ == "__main__":
+    main(__doc__, CASES, NEEDS)

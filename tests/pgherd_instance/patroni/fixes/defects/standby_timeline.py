@@ -1,10 +1,24 @@
-"""A standby leader that does not stream publishes an old timeline."""
+"""A standby leader without a WAL receiver publishes an old timeline
+
+## What happens
+
+Without a WAL receiver, `Ha.touch_member` publishes the timeline of the last restartpoint. After a failover of the
+source, that is the previous timeline, although the standby leader has replayed the new one. Its replicas publish the
+new one, so the members seem to be on different timelines.
+
+## What should happen
+
+The member key has the timeline that the standby leader replays.
+
+## A possible fix
+
+Use `get_replica_timeline()` for a standby leader if `received_timeline()` is empty.
+"""
 
 from __future__ import annotations
 
+from harness import Setting, main, until
 from patroni.postgresql.misc import PostgresqlRole
-
-from tests.pgherd_instance.patroni.fixes.setting import Setting, until
 
 
 def the_previous_timeline_is_published(setting: Setting) -> bool:
@@ -24,3 +38,7 @@ def the_previous_timeline_is_published(setting: Setting) -> bool:
 
 
 CASES = (the_previous_timeline_is_published,)
+NEEDS = ("--etcd", "--programs")
+
+if __name__ == "__main__":
+    main(__doc__, CASES, NEEDS)

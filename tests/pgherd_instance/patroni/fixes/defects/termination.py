@@ -1,4 +1,19 @@
-"""SIGTERM leaves Patroni in a state in which it cannot exit."""
+"""Patroni hangs if SIGTERM arrives while it creates its thread pool
+
+## What happens
+
+Until the shutdown guard is armed, `sigterm_handler` raises `SystemExit` wherever the main thread is. In the constructor
+of `PatroniThreadPoolExecutor`, the first threads then wait forever for those that were not created yet. They are not
+daemon threads, so the process stays until it is killed.
+
+## What should happen
+
+SIGTERM ends a Patroni that is still starting.
+
+## A possible fix
+
+Call `os._exit` in the handler until the guard is armed. Patroni has not started PostgreSQL by then.
+"""
 
 from __future__ import annotations
 
@@ -6,11 +21,10 @@ import os
 import signal
 import threading
 
+from harness import Setting, main
 from patroni.daemon import AbstractPatroniDaemon
 from patroni.log import PatroniLogger
 from patroni.thread_pool import PatroniThreadPoolExecutor
-
-from tests.pgherd_instance.patroni.fixes.setting import Setting
 
 
 class Daemon(AbstractPatroniDaemon):
@@ -39,3 +53,7 @@ def the_first_threads_wait_for_the_others(_: Setting) -> bool:
 
 
 CASES = (the_first_threads_wait_for_the_others,)
+NEEDS = ()
+
+if __name__ == "__main__":
+    main(__doc__, CASES, NEEDS)

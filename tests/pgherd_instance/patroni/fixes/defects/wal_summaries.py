@@ -1,8 +1,25 @@
-"""A promoted server accepts no writes if its summarizer cannot read the WAL."""
+"""A promoted server keeps the lock but accepts no writes if its WAL summarizer fails
+
+## What happens
+
+With `summarize_wal` and archiving, a promoted server stays in recovery until its last WAL is summarized. If the
+summarizer cannot read a segment, the startup process waits forever in `WalSummaryReady`. That wait is in PostgreSQL,
+but Patroni does not notice it: `Postgresql._wait_promote` gives up after `loop_wait`, and the member keeps the leader
+lock.
+
+## What should happen
+
+The leader accepts writes soon after its promotion.
+
+## A possible fix
+
+If the startup process stays in `WalSummaryReady`, restart the server with `summarize_wal = off`. A reload does not end
+the wait. The new timeline already exists, so no commit is lost.
+"""
 
 from __future__ import annotations
 
-from tests.pgherd_instance.patroni.fixes.setting import Setting, cycle, until
+from harness import Setting, cycle, main, until
 
 SUMMARIES = {"summarize_wal": "on", "archive_mode": "on", "archive_command": "true"}
 STARTUP = "SELECT wait_event FROM pg_stat_activity WHERE backend_type = 'startup'"
@@ -25,3 +42,7 @@ def a_promotion_waits_for_a_summary(setting: Setting) -> bool:
 
 
 CASES = (a_promotion_waits_for_a_summary,)
+NEEDS = ("--etcd", "--programs")
+
+if __name__ == "__main__":
+    main(__doc__, CASES, NEEDS)

@@ -1,29 +1,56 @@
-"""Patroni's real classes and real data directories, for the cases in ``defects``."""
+"""Runs the cases of a bug report against the installed Patroni, with its real classes and real servers.
+
+A case returns True if its defect happens. It needs Linux, Python 3.11 and ``pip install "patroni[etcd3,psycopg3]"``.
+Use only disposable servers: the cases leave keys in etcd and objects in Kubernetes.
+"""
 
 from __future__ import annotations
 
+import argparse
+import faulthandler
 import json
+import os
+import platform
+import secrets
 import shutil
+import socket
 import subprocess
+import sys
+import tempfile
 import time
-from collections.abc import Callable
+import traceback
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+import patroni.postgresql  # noqa: F401 - Patroni's circular imports need this one first
 import psycopg
 from patroni.__main__ import Patroni
 from patroni.config import Config
 from patroni.log import PatroniLogger
+from patroni.version import __version__
 
-from tests.support.host.addresses import free_port
-
+HOST = os.environ.get("LISTEN_ADDRESS", "127.0.0.1")
+HAPPENS, DOES_NOT_HAPPEN = 10, 11
+"""Exit statuses of a case's process."""
+OPTIONS = {
+    "--etcd": "HOST:PORT of an etcd that runs with --enable-v2",
+    "--etcd-pid": "process ID of that etcd, which is paused for some seconds",
+    "--programs": "bin directory of PostgreSQL 18, which does not run as root",
+    "--context": "context in your kubeconfig",
+}
 SMALL = {"unix_socket_directories": "", "fsync": "off", "shared_buffers": "16MB"}
 INITDB = ("--no-sync", "--auth=trust", "--locale=C", "--encoding=UTF8", "--wal-segsize=1")
 
 
+def free_port() -> int:
+    with socket.create_server((HOST, 0)) as listener:
+        return int(listener.getsockname()[1])
+
+
 def until(condition: Callable[[], Any]) -> Any:
-    """Return the first true result. ``reproduce`` ends a case that takes too long."""
+    """Return the first true result. ``--timeout`` ends a case that takes too long."""
     while not (result := condition()):
         time.sleep(0.02)
     return result
@@ -53,14 +80,14 @@ class Data:
         return self
 
     def start(self, **settings: object) -> None:
-        values = {**SMALL, "listen_addresses": "127.0.0.1", "port": self.port, "wal_keep_size": "1GB", **settings}
+        values = {**SMALL, "listen_addresses": HOST, "port": self.port, "wal_keep_size": "1GB", **settings}
         self._run("pg_ctl", "start", "-o", " ".join(f"--{name}={value}" for name, value in values.items()))
 
     def stop(self, mode: str = "fast") -> None:
         self._run("pg_ctl", "stop", "-m", mode)
 
     def connect(self) -> psycopg.Connection[Any]:
-        return psycopg.connect(host="127.0.0.1", port=self.port, user="postgres", autocommit=True)
+        return psycopg.connect(host=HOST, port=self.port, user="postgres", autocommit=True)
 
     def sql(self, *statements: str) -> Any:
         """Return the first value of the last statement, or None."""
@@ -89,7 +116,7 @@ class Setting:
     scope: str
     context: str = ""
     etcd: str = ""
-    etcd_pid: int = 0
+    etcd_pid: str = ""
     programs: str = ""
 
     def data(self, name: str) -> Data:
@@ -97,7 +124,7 @@ class Setting:
 
     def member(self, data: Data, dcs: str = "etcd3", **dynamic: Any) -> Patroni:
         """Return a Patroni that has run no cycle yet. ``dynamic`` is its dynamic configuration."""
-        api, server, volume = f"127.0.0.1:{free_port()}", f"127.0.0.1:{data.port}", data.path.parent
+        api, server, volume = f"{HOST}:{free_port()}", f"{HOST}:{data.port}", data.path.parent
         options = (option.removeprefix("--").partition("=") for option in INITDB)
         initdb = [{name: value} if value else name for name, _, value in options]
         configuration = {
@@ -124,3 +151,62 @@ class Setting:
         member = Patroni(Config(str(volume / "patroni.yml")), logger)
         member.api.start()
         return member
+
+    def stop_servers(self) -> None:
+        for pid_file in (self.root / self.scope).glob("*/data/postmaster.pid"):
+            command = [Path(self.programs, "pg_ctl"), "stop", "-m", "immediate", "-D", pid_file.parent]
+            subprocess.run(command, capture_output=True, check=False)
+
+
+Case = Callable[[Setting], bool]
+
+
+def name_of(case: Any) -> str:
+    """Name a function, or a ``partial`` with the keywords of one variant."""
+    return getattr(case, "__name__", None) or f"{case.func.__name__} {case.keywords}"
+
+
+def happens(case: Case, setting: Setting, timeout: int) -> bool:
+    """Run a case in its own process, because Patroni's threads never end and its settings are global."""
+    if (child := os.fork()) == 0:
+        try:
+            os.dup2(2, 1)
+            faulthandler.dump_traceback_later(timeout, exit=True)
+            os._exit(HAPPENS if case(setting) else DOES_NOT_HAPPEN)
+        finally:
+            traceback.print_exc()
+            os._exit(1)
+    try:
+        # In a PID namespace, this also reaps the postmasters.
+        while (ended := os.wait())[0] != child:
+            pass
+    finally:
+        setting.stop_servers()
+    status = os.waitstatus_to_exitcode(ended[1])
+    if status not in (HAPPENS, DOES_NOT_HAPPEN):
+        sys.exit(f"{name_of(case)} ended with status {status}")
+    return status == HAPPENS
+
+
+def main(report: str, cases: Sequence[Case], needs: Sequence[str]) -> None:
+    """Print the report as Markdown, with the result of each case. The logs go to standard error."""
+    parser = argparse.ArgumentParser(description=report.splitlines()[0])
+    parser.add_argument("--timeout", type=int, default=240, help="seconds for each case")
+    for option in needs:
+        parser.add_argument(option, required=True, help=OPTIONS[option])
+    servers = vars(parser.parse_args())
+    timeout = servers.pop("timeout")
+    command = " ".join(["python", parser.prog, *(f"{option} ..." for option in needs)])
+    lines = [
+        f"# {report}",
+        "## How to reproduce it\n",
+        f"Put the attached `{parser.prog}` and `harness.py` into one folder, and run `{command}`.\n",
+        *(f"* `{option}`: {OPTIONS[option]}" for option in needs),
+        f"\nResults with Patroni {__version__} and Python {platform.python_version()}:\n",
+    ]
+    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as root:
+        for case in cases:
+            setting = Setting(Path(root), f"case-{secrets.token_hex(4)}", **servers)
+            result = "reproduced" if happens(case, setting, timeout) else "not reproduced"
+            lines.append(f"* `{name_of(case)}`: {result}")
+    sys.stdout.writelines(f"{line}\n" for line in lines)
