@@ -153,9 +153,7 @@ def _bootstrap(environment: Environment, machine: Machine, major: str) -> dict[s
         "post_init": f'{shlex.quote(f"{script}/post_init.sh")} "{environment.human_role}"',
         "dcs": {
             **archive_settings.standby_cluster(environment, major),
-            "ttl": 30,
-            "loop_wait": 10,
-            "retry_timeout": 10,
+            **dcs.DEFAULT_TIMINGS,
             "maximum_lag_on_failover": 33554432,
             "postgresql": {
                 "use_pg_rewind": True,

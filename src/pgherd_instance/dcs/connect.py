@@ -9,10 +9,9 @@ from typing import Any, TypeVar
 
 from patroni.dcs import get_dcs
 
-from pgherd_instance.config.dcs import uses_etcd
+from pgherd_instance.config.dcs import DEFAULT_TIMINGS, uses_etcd
 from pgherd_instance.system import old_authorities
 
-TIMES = {"ttl": 30, "loop_wait": 10, "retry_timeout": 10}
 Result = TypeVar("Result")
 
 
@@ -27,7 +26,7 @@ def connect(configuration: Mapping[str, Any], *, reports: bool = False) -> Futur
         from pgherd_instance.dcs import etcd_problem
 
         etcd_problem.watch(configuration)
-    settings = {**TIMES, **configuration, **({"patronictl": True} if uses_etcd(configuration) else {})}
+    settings = {**DEFAULT_TIMINGS, **configuration, **({"patronictl": True} if uses_etcd(configuration) else {})}
     return in_background(lambda: get_dcs(settings))
 
 

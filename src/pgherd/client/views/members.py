@@ -14,6 +14,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from pgarchive import progress
 from pgherd.client.objects import Object
 from pgherd.client.session import ReadingSession
 from pgherd.client.views.standby_data import describe_data
@@ -250,14 +251,7 @@ def _number(value: int | Unknown) -> int | None:
 
 def readable(size: int | None) -> str:
     """Format a number of bytes with a binary unit."""
-    if size is None:
-        return "-"
-    amount = float(size)
-    for unit in ("B", "KiB", "MiB", "GiB"):
-        if amount < 1024:
-            return f"{amount:.0f} {unit}" if unit == "B" else f"{amount:.1f} {unit}"
-        amount /= 1024
-    return f"{amount:.1f} TiB"
+    return "-" if size is None else progress.readable(size)
 
 
 async def dynamic_configuration(session: ReadingSession, cluster: str) -> Mapping[str, Any] | Unknown:

@@ -12,6 +12,7 @@ from typing import Any
 
 from pgherd.api.conditions import ConditionType
 from pgherd.desired.patroni.dynamic_configuration import configuration_patch
+from pgherd.desired.patroni.image_defaults import IMAGE_SETTINGS
 from pgherd.desired.patroni.standby_section import SECTION
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import Member
@@ -27,7 +28,7 @@ from pgherd.plan.plan import Blocked
 from pgherd.plan.rollout_slots import held_back
 from pgherd.plan.steps import PatchDynamicConfiguration, RestartMember, Step, Wait
 
-DEFAULT_LOOP_WAIT = 10.0
+DEFAULT_LOOP_WAIT = IMAGE_SETTINGS["loop_wait"]
 RECHECK = 10.0
 LONG_AGO = datetime.fromtimestamp(0, UTC)
 
