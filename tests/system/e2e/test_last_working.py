@@ -114,3 +114,16 @@ def test_the_record_outlives_the_operator_and_the_statefulset(place: Platform, a
     alone.change(dockerImage=f"{IMAGE}-2")
     alone.wait_settled(members=1)
     assert [pod["spec"]["containers"][0]["image"] for pod in alone.pods().values()] == [f"{IMAGE}-2"]
+
+
+def test_a_replica_returns_while_the_primary_keeps_running(alone: Cluster) -> None:
+    alone.change(numberOfInstances=2)
+    alone.wait_settled(members=2)
+    with Writer(alone) as writer:
+        writer.progress()
+        alone.change(sidecars=[FAILS])
+        assert f"{alone.name}-1 did not start with it" in wait_returned(alone)
+        writer.progress()
+        assert (writer.errors, writer.lost()) == ([], set())
+    alone.change(sidecars=None, numberOfInstances=1)
+    alone.wait_settled(members=1)
