@@ -104,6 +104,12 @@ def test_alter_system_is_named_without_secrets(member: Member, name: str, value:
     assert "s3cret" not in member.names(said)
 
 
+def test_a_limit_that_patroni_has_raised_is_explained(member: Member) -> None:
+    with (member.shop.data / "postgresql.conf").open("a") as file:
+        file.write("max_wal_senders = 10\n")
+    assert "the value of the source" in member.names("is higher than configured", max_wal_senders="5")
+
+
 @pytest.mark.parametrize(
     ("file", "line", "said"),
     [

@@ -40,6 +40,11 @@ _UNASKED = {
 }  # fmt: skip
 """The prefixes of the parameters that a file's author adds to it."""
 _SYNONYMS = {("wal_level", "hot_standby"): "replica"}
+_INHERITED = (
+    "max_connections", "max_locks_per_transaction", "max_prepared_transactions", "max_wal_senders",
+    "max_worker_processes",
+)  # fmt: skip
+"""Limits that Patroni raises on a server in recovery, because it cannot replay WAL of a server with higher ones."""
 _AUTOMATIC = ("-1", "0")
 """Values with which the server may choose a size at its start, as for ``wal_buffers``."""
 
@@ -103,7 +108,7 @@ def _difference(name: str, desired: str | None, line: Line | None, running: Runn
         desired = _SYNONYMS.get((name, desired), desired)
     subject = f"parameter {name}{_shown(running)}"
     if line is not None and not _is_expected(line, desired, running):
-        return _foreign(subject, line, is_desired=desired is not None)
+        return _foreign(subject, line, desired)
     if line is None and desired is not None:
         if running is None and "." not in name:
             return f"{subject} does not exist in this version of PostgreSQL. {_CORRECT}"
@@ -121,15 +126,25 @@ def _is_expected(line: Line, desired: str | None, running: Running | None) -> bo
     return desired == line.value or (running is not None and _has(running, desired) and _has(running, line.value))
 
 
-def _foreign(subject: str, line: Line, *, is_desired: bool) -> str:
+def _foreign(subject: str, line: Line, desired: str | None) -> str:
     if line.file_name == ALTERED:
-        overrides = ", which overrides the cluster's value" if is_desired else " instead of the manifest"
+        overrides = ", which overrides the cluster's value" if desired is not None else " instead of the manifest"
         fix = f"ALTER SYSTEM RESET {line.name} and SELECT pg_reload_conf() on that member"
         return f"{subject} is set by ALTER SYSTEM{overrides}. To fix: {fix}"
-    if is_desired:
-        return _ignored(subject)
+    if desired is not None:
+        return _raised(subject) if _is_raised(line, desired) else _ignored(subject)
     fix = "remove that line and reload. To keep the value, add it to spec.postgresql.parameters"
     return f"{subject} is set in {line.place} instead of the manifest. To fix: {fix}"
+
+
+def _is_raised(line: Line, desired: str) -> bool:
+    are_numbers = line.value.isdecimal() and desired.isdecimal()
+    return line.name in _INHERITED and are_numbers and int(line.value) > int(desired)
+
+
+def _raised(subject: str) -> str:
+    cause = "Patroni raises it to its own minimum, and on a standby to the value of the source"
+    return f"{subject} is higher than configured: {cause}. To fix: set this value in spec.postgresql.parameters"
 
 
 def _ignored(subject: str) -> str:
