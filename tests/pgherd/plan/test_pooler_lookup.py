@@ -12,11 +12,13 @@ from pgherd.errors import Fault
 from pgherd.facts.catalogs import Catalogs, RoleFacts
 from pgherd.facts.contents import Contents, FunctionFacts, LookupFacts
 from pgherd.facts.unknown import Unknown
+from pgherd.plan.children.poolers import plan_poolers
 from pgherd.plan.databases.pooler_lookup import lookup_changes
 from pgherd.plan.databases.sql_steps import InstallLookup
 from pgherd.plan.plan import Blocked
 from pgherd.plan.planner import CONCERNS
 from tests.pgherd.plan.demo_context import context
+from tests.pgherd.plan.worlds import LEADER, make_cluster
 
 DESIRED = DesiredLookup("pooler", "pooler")
 FUNCTION = FunctionFacts(
@@ -131,3 +133,10 @@ def test_role_that_does_not_exist_yet() -> None:
 def test_role_before_function_before_pooler() -> None:
     order = [concern.name for concern in CONCERNS]
     assert order.index("roles") < order.index("databases") < order.index("pooler lookup") < order.index("poolers")
+
+
+@pytest.mark.parametrize(("was", "is_held"), [("pooler", True), ("a-b", False)])
+def test_running_poolers_get_no_schema_that_lacks_the_function(was: str, is_held: bool) -> None:
+    spec = {"connectionPooler": {"schema": "a-b", "dockerImage": "pooler:2"}}
+    items = plan_poolers(make_cluster([LEADER], spec=spec, was={"connectionPooler": {"schema": was}}))
+    assert any(isinstance(item, Blocked) and "connectionPooler.schema" in item.because for item in items) is is_held

@@ -13,13 +13,16 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
+from pgherd.desired.databases.pooler_lookup import desired_lookup
 from pgherd.desired.names import ServiceRole, pooler_name
 from pgherd.desired.poolers.container import PLACES
 from pgherd.desired.poolers.deployment import ONE_AT_A_TIME, desired_pooler
 from pgherd.desired.poolers.settings import poolers, runs_beside_postgresql, unknown_users
+from pgherd.errors import Fault
 from pgherd.facts.instances import ROLLING_UPDATE_FLAG
 from pgherd.facts.pods import Pod
 from pgherd.facts.poolers import LABEL
+from pgherd.facts.view import fields
 from pgherd.facts.workloads import Deployment
 from pgherd.plan.apply import difference, is_foreign, plan_apply
 from pgherd.plan.children.pooler_settings import with_present_template
@@ -143,8 +146,20 @@ def _with_impact(cluster: Cluster, step: Step) -> Step | Blocked:
         return step
     if cluster.postgresql.spec.hibernated:
         return step  # its clients have lost their database already
-    missing = cluster.observed.named.missing
-    if missing is not None and (missing.path.startswith("spec.tls") or missing.path.endswith(_PRIORITY_CLASS)):
-        return Blocked(f"replace the pods of {step.subject}", str(missing))
+    if fault := _breaks_new_pods(cluster, current):
+        return Blocked(f"replace the pods of {step.subject}", str(fault))
     held = held_back(cluster, "pooler_update", f"replace the pods of {step.subject}")
     return held or replace(step, replaces_poolers=True)
+
+
+def _breaks_new_pods(cluster: Cluster, current: Deployment) -> Fault | None:
+    """Return why new pods would not start, or would become ready and then refuse the present pods' clients."""
+    missing = cluster.observed.named.missing
+    if missing is not None and (missing.path.startswith("spec.tls") or missing.path.endswith(_PRIORITY_CLASS)):
+        return missing
+    lookup = desired_lookup(cluster.context)
+    if not isinstance(lookup, Fault):
+        return None
+    containers = fields(current.spec.template)["spec"]["containers"]
+    has_schema = any({"name": "PGSCHEMA", "value": lookup.value} in one.get("env", ()) for one in containers)
+    return None if has_schema else lookup
