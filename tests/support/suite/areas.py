@@ -48,6 +48,7 @@ AREAS = {
     ],
     "installation": ["system/chart/*", *_end_to_end("examples", "gitops", "operator_pods", "reference_*")],
     "alerts": ["system/e2e/alerts/*", "system/monitoring/*"],
+    "sweep": ["system/e2e/sweep/*"],
     "damage": ["system/random_user/test_damage.py"],
     "random-user": ["system/random_user/*"],
     "lifecycle": ["system/e2e/*"],
