@@ -15,6 +15,7 @@ from pgherd_instance.jobs.backup import integrity
 from pgherd_instance.jobs.transfer.check import preflight
 from pgherd_instance.jobs.transfer.ending import cleanup
 from pgherd_instance.jobs.transfer.main import compared
+from pgherd_instance.jobs.transfer.schema import definitions, restore
 from pgherd_instance.jobs.transfer.servers import fence
 from tests.pgherd_instance.jobs.transfer.servers import (
     PASSWORD,
@@ -184,6 +185,20 @@ def test_a_writer_that_cannot_be_ended_refuses_the_switch(service: Server, local
     move.reach("switched")
     assert run(local, shop, "SELECT number FROM audit ORDER BY 1") == [(-2,), (-1,)]
     move.reach("done", stage="end")
+
+
+def test_a_table_refuses_writes_as_soon_as_the_target_has_it(service: Server, local: Server, directory: Path) -> None:
+    shop = new_shop(service)
+    move = Move.of(local, service, directory, shop, method="dump")
+    move.reach("ready")
+    run(service, shop, 'CREATE TABLE "new %s" (id int)', "app")
+    (link,) = move.transfer().links()
+    with closing(link):
+        missing = restore.wanted(definitions.dump(link.source), link.target)
+        restore.create(link, [entry for entry in missing if entry.early])
+    with pytest.raises(psycopg.errors.ReadOnlySqlTransaction):
+        run(local, shop, 'BEGIN READ WRITE; INSERT INTO "new %s" VALUES (1)', "app")
+    move.reach("cancelled", stage="end")
 
 
 @pytest.mark.long

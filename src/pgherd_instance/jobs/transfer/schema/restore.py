@@ -19,7 +19,7 @@ from psycopg import errors, sql
 
 from pgherd_instance.jobs.transfer.schema import definitions, refusals, remedies
 from pgherd_instance.jobs.transfer.schema.definitions import OPTIONAL, Entry
-from pgherd_instance.jobs.transfer.servers import failures, left_out
+from pgherd_instance.jobs.transfer.servers import failures, fence, left_out
 from pgherd_instance.jobs.transfer.servers.failures import Failure
 from pgherd_instance.jobs.transfer.servers.sides import Database, Link
 from pgherd_instance.jobs.transfer.servers.state import Refusal
@@ -158,6 +158,8 @@ def _create(entry: Entry, target: Database) -> Refusal | None:
                 _refusal(entry, error), is_partial=True, is_essential=False, consequence=consequence,
                 fix=failures.fix_for(error.sqlstate),
             )  # fmt: skip
+        if entry.kind == "TABLE":
+            fence.cover_new_tables(target)
         if entry.kind == "EXTENSION" and (home := HOME.search(entry.statement)):
             _relocate(target, entry.name, home[1].replace('""', '"'))
     return partial

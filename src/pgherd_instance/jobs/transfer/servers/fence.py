@@ -38,6 +38,11 @@ FENCED = """
 SELECT n.nspname, c.relname FROM pg_trigger t JOIN pg_class c ON c.oid = t.tgrelid
 JOIN pg_namespace n ON n.oid = c.relnamespace WHERE t.tgname = %s AND (t.tgenabled = 'O' OR %s)
 """
+NEW_TABLES = """
+SELECT n.nspname, c.relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+WHERE c.oid = ANY (ARRAY(SELECT relation FROM pg_locks WHERE pid = pg_backend_pid() AND mode = 'AccessExclusiveLock'))
+  AND c.relkind IN ('r', 'p') AND NOT EXISTS (SELECT FROM pg_trigger WHERE tgrelid = c.oid AND tgname = %s)
+"""
 # Autovacuum has no user. A prepared transaction has no process.
 WRITERS = """
 SELECT DISTINCT l.virtualtransaction, coalesce('process ' || l.pid, 'a prepared transaction')
@@ -66,6 +71,13 @@ def install(database: Database) -> None:
         with tables.locked(database, table):
             database.run(NO_TRIGGER, table=table.identifier)
             database.run(TRIGGER, table=table.identifier)
+
+
+def cover_new_tables(database: Database) -> None:
+    """Extend a closed fence to the tables that this transaction has created, before a client can see them."""
+    if is_closed(database):
+        for row in database.run(NEW_TABLES, database.server.name).fetchall():
+            database.run(TRIGGER, table=sql.Identifier(*row))
 
 
 def unfenced(database: Database) -> list[tables.Table]:
