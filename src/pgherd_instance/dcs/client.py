@@ -87,6 +87,14 @@ class Dcs:
         self._writes.publish()
         return True
 
+    def set_position(self, position: int) -> None:
+        """Record the WAL position of the cluster's new data as that of its last leader.
+
+        Once the leader lock has expired, Patroni promotes no member that is far behind the recorded position.
+        """
+        while not _attempt("write the position of the new data to the DCS", self._writes.set_position, position):
+            wait()
+
     def revoke_identifier(self, previous: str, identifier: str) -> None:
         """Change the system identifier back to ``previous``, if it is ``identifier``. The cluster stays paused.
 

@@ -34,10 +34,15 @@ class EtcdWrites:
         return self._keys.change({INITIALIZE: identifier}, unchanged)
 
     def clear_position(self) -> None:
+        self._keys.change({"status": self._status_at(0), "failsafe": None}, {})
+
+    def set_position(self, position: int) -> bool:
+        return self._keys.change({"status": self._status_at(position)}, {})
+
+    def _status_at(self, position: int) -> str:
         """The key ``status`` also has the positions of the slots, which stay."""
         present = self._keys.get("status")
-        status = json.dumps({**json.loads(present.value if present else "{}"), "optime": 0})
-        self._keys.change({"status": status, "failsafe": None}, {})
+        return json.dumps({**json.loads(present.value if present else "{}"), "optime": position})
 
     def begin_bootstrap(self) -> bool:
         """Create the empty :data:`INITIALIZE` and name its owner. Return False if another member was first."""

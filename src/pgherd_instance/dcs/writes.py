@@ -21,6 +21,9 @@ class Writes(Protocol):
     def clear_position(self) -> None:
         """Clear the last leader's WAL position and the ``failsafe_mode`` member list."""
 
+    def set_position(self, position: int) -> bool:
+        """Replace the last leader's WAL position."""
+
     def own_bootstrap(self) -> str | None:
         """Return the version of the empty :data:`INITIALIZE` if this member wrote it."""
 
@@ -56,6 +59,11 @@ class KubernetesWrites:
 
     def clear_position(self) -> None:
         self._dcs.patch_or_create(self._dcs.leader_path, {"optime": "0", "failsafe": None}, patch=True)
+
+    def set_position(self, position: int) -> bool:
+        if self._dcs._kinds.get(self._dcs.leader_path) is None:
+            return True
+        return bool(self._dcs.patch_or_create(self._dcs.leader_path, {"optime": str(position)}, patch=True))
 
     def own_bootstrap(self) -> str | None:
         config = self._dcs._kinds.get(self._dcs.config_path)

@@ -20,6 +20,7 @@ from typing import Any
 
 import pgjobs
 from pgarchive.history import Generation, SwitchKind
+from pgarchive.names import parse_lsn
 from pgarchive.progress import listening
 from pgherd_instance.dcs.client import Dcs
 from pgherd_instance.dcs.reports import report_progress, report_switch
@@ -115,9 +116,11 @@ def _require_clean_stop(layout: InstanceLayout, dcs: Dcs, entry: Journal) -> str
 
 
 def _commit(layout: InstanceLayout, dcs: Dcs, entry: Journal) -> bool:
-    """Write the new identifier to the DCS. Return False if the cluster did not wait for this member."""
+    """Write the new identifier and position to the DCS. Return False if the cluster did not wait for this member."""
     if not dcs.identify(*entry.identifiers):
         return False
+    checkpoint = control(layout, layout.data).get("Latest checkpoint location", "0/0")
+    dcs.set_position(parse_lsn(checkpoint))
     dcs.pause(paused=False)
     journal.write(layout, entry.at(Phase.FINISH))
     # Only now, because until this phase the old data can still be swapped back.

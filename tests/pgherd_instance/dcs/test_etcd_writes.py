@@ -30,6 +30,9 @@ for api in ("etcd", "etcd3"):
     assert other.set_config_value("{}")
     assert not writes_of(one, {}).identify(paused, "2")
     assert writes_of(one, {}).identify(read(one, lambda cluster: not cluster.config.data), "2")
+    one.write_status({"optime": 900, "slots": {"feed": 3}})
+    assert writes_of(one, {}).set_position(7)
+    assert read(other, lambda cluster: cluster.status.last_lsn == 7).status.slots == {"feed": 3}
     assert one.initialize(create_new=False, sysid="3"), "Patroni's own write has no condition"
 """
 OWN_BOOTSTRAP = """

@@ -10,7 +10,7 @@ import pytest
 from pgarchive.restore import MARK
 from pgherd_instance.system.volume import REPLAYING, VolumeLayout
 from tests.pgherd_instance.jobs.restore.restores import MAJOR, archived, restore_to, rows, spoiled
-from tests.pgherd_instance.jobs.upgrade.upgrades import report
+from tests.pgherd_instance.jobs.upgrade.upgrades import report, restarted
 from tests.pgherd_instance.pods import Pods, wait
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long]
@@ -44,6 +44,20 @@ def test_an_outage_and_a_restart_repeat_nothing(pods: Pods) -> None:
     restore_to(pod, moment)
     wait("the past serves", lambda: pod.is_primary() and rows(pod) == "20000", pod)
     assert {file.name for file in pod.data.glob("*")} & {witness.name, REPLAYING, MARK} == {witness.name}
+
+
+def test_data_behind_the_last_leader_serves_after_the_lock_has_expired(pods: Pods) -> None:
+    (pod,), _ = archived(pods, "slow", 1)
+    moment = spoiled(pod)
+    usual = restarted(pod, "before:announce")
+    restore_to(pod, moment)
+    wait("it dies", lambda: pod.process.poll() is not None, pod, lives=False)
+    pod.end()
+    expired = {"leader": None, "optime": str(2**40)}
+    pods.api.call("PATCH", "configmaps/slow-leader", {"metadata": {"annotations": expired}})
+    pod.variables = usual
+    pod.start()
+    wait("the past serves", lambda: pod.is_primary() and rows(pod) == "20000", pod)
 
 
 def test_a_damaged_backup_leaves_no_copy_and_an_abandoned_one_is_deleted(pods: Pods) -> None:
