@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import os
+import pty
 import subprocess
 import sys
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 
 from tests.support.platform.platforms import Platform
 
@@ -11,6 +15,32 @@ from tests.support.platform.platforms import Platform
 def pgherd(place: Platform, *words: str) -> subprocess.CompletedProcess[str]:
     command = [sys.executable, "-m", "pgherd.cli", "--kubeconfig", str(place.kubeconfig), "-n", place.api.namespace]
     return subprocess.run([*command, *words], capture_output=True, text=True, check=False, timeout=400)
+
+
+@contextmanager
+def at_its_question(place: Platform, *words: str) -> Iterator[Callable[[], str]]:
+    """Run a command in a terminal until it asks. The yielded function answers yes, and returns the further output."""
+    command = [sys.executable, "-m", "pgherd.cli", "--kubeconfig", str(place.kubeconfig), "-n", place.api.namespace]
+    ours, theirs = pty.openpty()
+
+    def answer() -> str:
+        os.write(ours, b"y\n")
+        output = b""
+        with suppress(OSError):  # the command has closed the terminal
+            while part := os.read(ours, 4096):
+                output += part
+        return " ".join(output.decode().split())
+
+    with subprocess.Popen([*command, *words], stdin=theirs, stdout=theirs, stderr=theirs) as process:
+        os.close(theirs)
+        try:
+            question = b""
+            while b"y/" not in question.lower():
+                question += os.read(ours, 4096)
+            yield answer
+        finally:
+            process.kill()
+            os.close(ours)
 
 
 def done(place: Platform, *words: str) -> str:

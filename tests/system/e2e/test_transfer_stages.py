@@ -15,7 +15,7 @@ from tests.pgherd_instance.jobs.transfer.servers import PASSWORD, Shop, managed,
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.platforms import Platform, eventually
 from tests.support.servers.postgresql_server import Server
-from tests.system.e2e.commands import command, pgherd
+from tests.system.e2e.commands import at_its_question, command, pgherd
 from tests.system.e2e.role_secrets import secret
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.needs("processes")]
@@ -108,6 +108,21 @@ def test_databases_leave_a_server_one_by_one(user: User) -> None:
         user("--confirm")
         client.assert_complete(here)
         assert traces(service, photos) == retired != traces(service, wiki)
+
+
+def test_a_cancellation_does_not_confirm_a_switch_that_began_during_its_question(user: User) -> None:
+    with managed(18, listen_addresses=user.platform.own_address) as service:
+        shop = new_shop(service)
+        user.start("--from", f"postgresql://master@{service.host}:{service.port}/{shop}")
+        with at_its_question(user.platform, "import", user.cluster.name, "--cancel") as answer:
+            user.cluster.change(**{"import": {"stage": "switch"}})
+            eventually(lambda: "read-only" in traces(service, shop), "the switch has closed the source")
+            said = answer()
+        if "the switch was decided before the cancellation" in said:
+            assert user.section is not None
+            user("--confirm")
+        else:
+            assert traces(service, shop) == [], said
 
 
 def test_an_import_can_always_be_ended(user: User) -> None:

@@ -225,13 +225,13 @@ async def _until_returned(watch: Watch) -> State:
 
 
 async def _stop_switch(session: Session, watch: Watch) -> State:
-    """Withdraw a requested switch. Removing the section at once would confirm it, if it has just been decided."""
-    state = watch.state
+    """Withdraw a requested switch. Removing the section at once would confirm it, if it has just been decided.
+
+    Another user may have requested it while this one read the question. So the state after the write decides.
+    """
+    state = await manifest.edit(session, watch.state, Edit(), "follow")
     if "stage" in (state.section or ()) and state.operation is not None and state.operation.is_running:
-        await manifest.edit(session, state, Edit(), "follow")
         state = await watch.until(lambda now: _has_answered(now) and now.is_switched == now.is_redirected)
-    else:
-        state = await manifest.edit(session, state, Edit(), "follow")
     if state.is_switched:
         raise PgherdError(f"the switch was decided before the cancellation: {refusal(state, 'cancel')}")
     return state
