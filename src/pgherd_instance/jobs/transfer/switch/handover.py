@@ -1,7 +1,10 @@
 """Moves the writes from one side to the other.
 
 The decision is one commit in a target, after all rows of all databases. Before it, any failure opens the source again.
-After it, :func:`settle` completes the switch, however often it is interrupted.
+After it, :func:`settle` completes the switch, however often it is interrupted. A return is the same move with
+the sides exchanged.
+
+This module only acts. :mod:`~pgherd_instance.jobs.transfer.decision` says when each side accepts writes.
 """
 
 from __future__ import annotations
