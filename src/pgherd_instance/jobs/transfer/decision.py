@@ -8,22 +8,24 @@ Time                                              Source      Target
 Copy, comparison and rehearsal                    **writes**  closed
 The switch copies the last rows                   closed      closed
 The switch has failed before its decision         **writes**  closed
-After a cancellation                              **writes**  dropped
-The target has committed ``SWITCHED``             closed      **writes**
+After a cancellation before the switch            **writes**  dropped
+``SWITCHED`` is committed and settled             closed      **writes**
 After a confirmation                              closed      **writes**
 The return copies the last rows                   closed      closed
 The return has failed before its decision         closed      **writes**
-The source has committed ``RETURNED``, and later  **writes**  closed
+``RETURNED`` is committed and settled, and later  **writes**  closed
 ================================================  ==========  ==========
 
 * **A decision is one commit at the side that takes over**, when both sides are closed and have the same rows. It
   applies to all databases. *Settling* then opens that side, and copies the decision to the other.
 * **Only that side's record counts.** If a failover has lost it, rows may be lost too, so the other side opens again.
 * **A side that cannot be read may have decided.** So a closed side stays closed, unless it has a decision of its own
-  to settle. Only the worker that has closed it opens it without asking, if it fails before it tries to decide.
+  to settle. The exception is a worker that has just closed it, and fails before it tries to decide.
 * **A cancellation never undoes a decision**, because the target may have newer rows. The worker then confirms,
-  and reports that the writes have moved. Only the operator knows whether the user had seen the switch. If not, it ends
-  the operation as "not cancelled", and ``--cancel`` fails.
+  and reports that the writes have moved. If the operation's status had not shown the switch yet, the operation ends as
+  "not cancelled", and ``--cancel`` fails.
+
+``Stage.END`` means that the manifest's section was removed. That cancels before the switch, and confirms after it.
 """
 
 from __future__ import annotations
