@@ -127,6 +127,7 @@ class Reason(StrEnum):
     NOT_SYNCHRONOUS = "NotSynchronous"
     ENOUGH = "Enough"
     FILLING = "Filling"
+    NO_STANDBY = "NoStandby"
     READ_ONLY = "ReadOnly"
     AS_USUAL = "AsUsual"
     SLOW = "Slow"
@@ -172,6 +173,7 @@ NEEDS_ACTION = frozenset(
         Reason.DATA_LOST,
         Reason.NO_PRIMARY,
         Reason.NO_ADDRESS,
+        Reason.NO_STANDBY,
         Reason.OBJECT_MISSING,
         Reason.NOT_YET_HANDLED,
         Reason.VERSION_PAST_END_OF_LIFE,
@@ -187,6 +189,7 @@ REASONS: Mapping[ConditionType, Mapping[Reason, str]] = {
         Reason.NO_ADDRESS: "a member accepts writes, but the primary Service does not lead to it",
         Reason.OBJECT_MISSING: "no pod runs, because the manifest names an object that does not exist",
         Reason.READ_ONLY: "the primary's volume is nearly full, so the database is read-only",
+        Reason.NO_STANDBY: "commits wait, because synchronous_mode_strict is on and there is only one member",
         Reason.NO_INSTANCES: "the manifest asks for no members",
         Reason.HIBERNATED: "the cluster is hibernated; pgherd wake starts it",
         Reason.DATABASES_PENDING: "the new primary is up, but roles and databases are not created yet",

@@ -172,7 +172,7 @@ def _impacts(steps: Sequence[Step]) -> dict[str, int]:
 def _noticed(facts: Mapping[str, Any]) -> str:
     """Summarize client impact and duration in one sentence."""
     noticed = ", ".join(f"{impact} ({count})" for impact, count in facts["impacts"].items())
-    ends = facts["writePause"] and str(Impact.AWAY) not in facts["impacts"]
+    ends = facts["writePause"] and {Impact.AWAY, Impact.NO_STANDBY}.isdisjoint(facts["impacts"])
     pause = f"; writes pause for about {in_words(facts['writePause'])}" if ends else ""
     length = f"all steps together take about {in_words(facts['seconds'])}"
     return f"clients notice{f': {noticed}{pause}' if noticed else ' nothing'}; {length}"

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
+from pgherd.errors import Fault
+
 
 @dataclass(frozen=True)
 class TrialResults:
@@ -18,6 +20,8 @@ class TrialResults:
     """Field → why its change could not be tried."""
     has_failed: bool = False
     """True if the operator has asked a healthy member, and the trial did not run."""
+    needed: Mapping[str, Fault] = field(default_factory=dict)
+    """Name → why slots or prepared transactions keep the parameter from being lowered."""
 
 
 NO_RESULTS = TrialResults()

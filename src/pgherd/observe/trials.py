@@ -2,6 +2,7 @@
 
 :mod:`pgjobs.trials` describes a trial. Results are cached, so each change is tried once. A change that cannot be tried
 goes ahead with a warning: it may be the repair, and the operator may lack the right to run commands in pods.
+Slots and prepared transactions come and go, so they are read in each pass that would lower their parameters.
 """
 
 from __future__ import annotations
@@ -16,6 +17,7 @@ from pgherd.api.manifest.checks import DATABASE_CONTAINER
 from pgherd.desired.context import Context
 from pgherd.desired.patroni.current_parameters import current_parameters
 from pgherd.desired.patroni.current_rules import current_rules
+from pgherd.desired.patroni.needed_parameters import WAL_LEVEL, InUse, lowered, still_needed
 from pgherd.desired.patroni.server_parameters import CHOICES
 from pgherd.desired.patroni.unusable_parameters import PARAMETERS
 from pgherd.desired.poolers.settings import pooler_user
@@ -40,6 +42,11 @@ SELECT usename::text, array_agg(DISTINCT host(client_addr)) FROM pg_stat_activit
  WHERE client_addr IS NOT NULL
    AND (backend_type = 'walsender' AND application_name = ANY (%s) OR usename = %s OR %s AND pid = pg_backend_pid())
  GROUP BY usename
+"""
+_IN_USE = """
+SELECT ARRAY(SELECT slot_name::text FROM pg_replication_slots WHERE NOT temporary ORDER BY 1),
+       ARRAY(SELECT slot_name::text FROM pg_replication_slots WHERE NOT temporary AND slot_type = 'logical' ORDER BY 1),
+       (SELECT count(*) FROM pg_prepared_xacts)
 """
 
 
@@ -84,6 +91,17 @@ class Trials:
 
     async def results(self, kube: Kube, observed: Observed, ctx: Context, superuser: Address | None) -> TrialResults:
         """Try what the manifest changes. ``ctx`` has the manifest as it is written."""
+        results = await self._starts(kube, observed, ctx, superuser)
+        if not (values := _lowered(observed, ctx)):
+            return results
+        used = await _in_use(superuser)
+        if used is None and not self.is_operator:
+            reason = "whether slots or prepared transactions need the current value, which the operator checks itself"
+            untried = {f"{PARAMETERS}.{name}": reason for name in values}
+            return replace(results, untried={**results.untried, **untried})
+        return replace(results, needed=dict(still_needed(values, used)))
+
+    async def _starts(self, kube: Kube, observed: Observed, ctx: Context, superuser: Address | None) -> TrialResults:
         change, member = Change.of(observed, ctx), _member(observed)
         if not change.fields:
             self.evict(observed.key)
@@ -124,6 +142,27 @@ class Trials:
         members = [one.name for one in observed.instances]
         async with connect(superuser) as connection:
             return dict(await fetch(connection, _CLIENTS, members, pooler_user(ctx), self.is_operator))
+
+
+def _lowered(observed: Observed, ctx: Context) -> Parameters:
+    """Select the lowered values to check. If no server starts, a lower limit may be the repair."""
+    present, spec, members = current_parameters(observed), ctx.postgresql.spec, observed.instances
+    if present is None or not present.is_whole:
+        return {}
+    values = lowered(present.values, spec.postgresql.parameters or {})
+    if spec.streams:
+        values.pop(WAL_LEVEL, None)  # it stays logical anyway
+    is_broken = any(one.start_failure for one in members) and not any(one.is_healthy for one in members)
+    return {name: value for name, value in values.items() if not is_broken or name.lower() == WAL_LEVEL}
+
+
+async def _in_use(superuser: Address | None) -> InUse | None:
+    if superuser is not None:
+        with suppress(DatabaseError, Unreachable):
+            async with connect(superuser) as connection:
+                (row,) = await fetch(connection, _IN_USE)
+                return InUse(*row)
+    return None
 
 
 def _member(observed: Observed) -> Instance | None:

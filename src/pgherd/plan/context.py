@@ -28,6 +28,7 @@ from pgherd.plan.comparison.access_rules import with_access_rules
 from pgherd.plan.comparison.declared import declared
 from pgherd.plan.comparison.held_extensions import with_held_extensions
 from pgherd.plan.comparison.held_parameters import with_held_parameters
+from pgherd.plan.comparison.held_schema import with_held_schema
 from pgherd.plan.comparison.last_working import with_last_working
 from pgherd.plan.comparison.managed_keys import recorded
 from pgherd.plan.comparison.template_check import with_template_check
@@ -74,6 +75,7 @@ def build_context(
     bare = replace(bare, store_choice=store_choice(observed, bare))
     bare = with_last_working(observed, bare)
     bare = with_held_extensions(observed, with_held_parameters(observed, bare))
+    bare = with_held_schema(observed, bare)
     if bare.failed_change is None:
         bare = with_template_check(observed, bare)
     bare = with_access_rules(observed, bare)

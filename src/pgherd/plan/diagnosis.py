@@ -2,15 +2,24 @@
 
 from __future__ import annotations
 
+import re
+
+from pgherd.api.manifest.checks import DATABASE_CONTAINER
+from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.facts.instances import Instance
 from pgherd.facts.observed import Observed
+from pgherd.facts.pods import Pod
+
+_NO_LIBRARY = re.compile(r'could not access file "([^"]+)"')
+_NO_LOCALE = re.compile(r'invalid locale name "([^"]+)"')
 
 
 def cause(observed: Observed, instance: Instance) -> str:
     """Return why the member is unhealthy; empty if unknown, which is normal during start-up."""
     claim, pod = observed.volumes.claim_of(instance.name), observed.child("Pod", instance.name)
     refusal = observed.refusal_of(claim) or observed.refusal_of(pod)
-    return refusal or instance.start_failure or instance.trouble or _missing_volume(observed, instance)
+    error = _with_fix(observed, instance.start_failure or instance.trouble)
+    return refusal or _lingering_sidecars(observed, instance) or error or _missing_volume(observed, instance)
 
 
 def state(observed: Observed, instance: Instance) -> str:
@@ -59,3 +68,35 @@ def _missing_volume(observed: Observed, instance: Instance) -> str:
         return ""
     kind = f", StorageClass {claim.spec.storage_class_name}" if claim.spec.storage_class_name else ""
     return f"waits for its volume: PersistentVolumeClaim {claim.metadata.name} is not bound{kind}"
+
+
+def _with_fix(observed: Observed, error: str) -> str:
+    """Add the field if the error quotes a value of the manifest."""
+    if not isinstance(observed.manifest, Postgresql):
+        return error
+    spec = observed.manifest.spec
+    preloaded = (spec.postgresql.parameters or {}).get("shared_preload_libraries", "")
+    if (library := _NO_LIBRARY.search(error)) and library[1] in re.split(r'[\s,"]+', preloaded):
+        field = "spec.postgresql.parameters.shared_preload_libraries"
+        return f"{error}. To fix: correct or remove {library[1]} in {field}, or use an image that has it"
+    if (locale := _NO_LOCALE.search(error)) and spec.patroni is not None:
+        for option, value in (spec.patroni.initdb or {}).items():
+            if value == locale[1]:
+                return f"{error}. To fix: set spec.patroni.initdb.{option} to a locale of the image, such as C.UTF-8"
+    return error
+
+
+def _lingering_sidecars(observed: Observed, instance: Instance) -> str:
+    """Name the containers that keep a deleted pod after PostgreSQL has stopped."""
+    pod = observed.child("Pod", instance.name)
+    if not isinstance(pod, Pod) or not instance.terminating or instance.lost:
+        return ""
+    database = pod.container(DATABASE_CONTAINER)
+    containers = (*pod.status.init_container_statuses, *pod.status.container_statuses)
+    running = [one.name for one in containers if one.state.running is not None]
+    if database is None or database.state.terminated is None or not running:
+        return ""
+    return (
+        f"PostgreSQL has stopped, but pod {instance.name} waits for container {', '.join(running)} to end, for up to "
+        "pod_terminate_grace_period. To avoid this wait, make each sidecar exit on SIGTERM"
+    )

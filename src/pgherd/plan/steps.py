@@ -31,6 +31,7 @@ class Impact(StrEnum):
     FEWER_REPLICAS = "fewer replicas"
     AWAY = "the database is away until it has members again"
     STOP_WRITES = "restart of the only standby: writes wait for it (synchronous_mode_strict)"
+    NO_STANDBY = "an outage: synchronous_mode_strict stops all writes until there is a second member"
     RESTART_PRIMARY = "restart of the primary"
     SWITCHOVER = "switchover"
     POOLER = "connections through the pooler end"
@@ -263,10 +264,14 @@ class PatchDynamicConfiguration(Step):
     cluster: str
     patch: Manifest
     addresses: tuple[str, ...]
+    stops_writes: bool = False
+    """Commits begin to wait for a standby that the cluster does not have."""
 
     @property
     def impact(self) -> Impact:
         """A standby leader restarts by itself for a new end of its replay."""
+        if self.stops_writes:
+            return Impact.NO_STANDBY
         own = (self.patch.get("postgresql") or {}).get(SECTION) or {}
         return Impact.RESTART_REPLICA if own.get(STOP_AT) else Impact.RELOAD
 

@@ -45,6 +45,7 @@ from pgherd.plan import credentials
 from pgherd.plan.children.service_account import account_role_notices
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.held_extensions import removed_extensions
+from pgherd.plan.comparison.held_parameters import with_removed_limits
 from pgherd.plan.context import build_context
 from pgherd.plan.databases.creation_notices import creation_notices
 from pgherd.plan.deletion.kept_objects import plan_kept_objects
@@ -177,9 +178,10 @@ async def plan_pass(
         context = await computed(build_context, observed, manifest, config, draw_password)
         if trial is not None:
             superuser = superuser_address(observed, context) if databases.access else None
-            results = await trial(observed, replace(context, postgresql=manifest), superuser)
+            requested = with_removed_limits(observed, replace(context, postgresql=manifest))
+            results = await trial(observed, requested, superuser)
             observed = replace(observed, trials=results)
-            if results.parameters or results.rules or results.clients:
+            if results.parameters or results.rules or results.clients or results.needed:
                 context = await computed(build_context, observed, manifest, config, draw_password)
         if databases.access and (removed := removed_extensions(observed, manifest)):
             used = await used_extensions(removed, superuser_addresses(observed, context), own_libraries(context))

@@ -230,3 +230,17 @@ def test_an_upgrade_lets_a_correction_through(primary: One, replica: str | None,
 def test_a_lazy_upgrade_does_not_keep_an_image_that_fails() -> None:
     broken = CRASHING.but(images={"postgres": "broken"})
     assert effects(plan([broken], options={"enable_lazy_spilo_upgrade": True}), "rolling update") == RECREATE
+
+
+@pytest.mark.parametrize(("old", "new", "returns"), [("logical", "replica", True), ("replica", "logical", False)])
+def test_only_a_lowered_wal_level_returns(old: str, new: str, returns: bool) -> None:
+    change = Change({"postgresql": {"version": "18", "parameters": {"wal_level": new}}})
+    change.run(change.at(0, LEADER.but(pending=(("wal_level", old, new),))))
+    assert [change.run(change.at(seconds, REFUSED)) for seconds in (1, 21)] == [False, returns]
+    assert change.at(22, REFUSED).context.postgresql.spec.postgresql.parameters == {"wal_level": "logical"}
+
+
+def test_a_failed_parameter_of_the_pod_is_named() -> None:
+    change = Change.begin({"postgresql": {"version": "18", "parameters": {"shared_buffers": "99MB"}}}).fail()
+    (held,) = lines(plan_cluster(change.at(22, REFUSED)), "last working")
+    assert "spec.postgresql.parameters.shared_buffers" in held

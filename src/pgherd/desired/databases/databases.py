@@ -9,6 +9,7 @@ from pgherd.api.manifest.database_options import DatabaseOptions, InitSql
 from pgherd.desired.context import Context
 from pgherd.desired.databases.prepared import prepared_databases
 from pgherd.desired.databases.roles import DesiredRoles
+from pgherd.desired.poolers.settings import reserved
 from pgherd.errors import Fault
 from pgherd.facts.catalogs import DatabaseLocale
 from pgherd.fields.suggestions import nearest
@@ -57,6 +58,9 @@ def desired_databases(ctx: Context, roles: DesiredRoles) -> DesiredDatabases:
             faults.append(Fault(path, "not a database name", "use letters, digits and '_', and no digit in front"))
         elif len(name) > _LONGEST_NAME:
             faults.append(Fault(path, f"longer than {_LONGEST_NAME} characters", "choose a shorter name"))
+        elif owner not in roles.roles and owner in reserved(ctx):
+            fix = "choose another owner, or remove the name from the option protected_role_names"
+            faults.append(Fault(path, "the owner is a protected name, which spec.users cannot create", fix, owner))
         elif owner not in roles.roles:
             fix = f"add {owner} to spec.users"
             similar = similar_role(owner, roles)

@@ -12,11 +12,13 @@ from dataclasses import replace
 
 from pgherd.desired.context import Context
 from pgherd.desired.patroni.current_parameters import current_parameters
+from pgherd.desired.patroni.needed_parameters import DEFAULT_LIMITS
 from pgherd.desired.patroni.server_parameters import value_fault
 from pgherd.desired.patroni.unusable_parameters import PARAMETERS, Unusable, unusable_parameters
 from pgherd.errors import Fault, ManifestError
 from pgherd.facts.observed import Observed
 from pgherd.fields.paths import shown
+from pgherd.plan.comparison.managed_keys import recorded
 
 KEPT = "the cluster keeps its current value"
 
@@ -25,21 +27,33 @@ def with_held_parameters(observed: Observed, ctx: Context) -> Context:
     """Return the context with each unusable parameter reset to its current value."""
     written = ctx.postgresql.spec.postgresql.parameters or {}
     present = current_parameters(observed)
-    if not written or present is None:
+    if present is None or not (written or observed.trials.needed):
         return ctx
     held = {
         name: fault
         for name, fault in _faults(observed, ctx).items()
-        if present.is_known(name) and written[name] != present.values.get(name)
+        if present.is_known(name) and written.get(name) != present.values.get(name)
     }
     if not held:
         return ctx
     kept = {name: present.values[name] for name in held if name in present.values}
     parameters = {name: value for name, value in written.items() if name not in held} | kept
+    return replace(_with_parameters(ctx, parameters), held_parameters=tuple(dict.fromkeys(held.values())))
+
+
+def with_removed_limits(observed: Observed, ctx: Context) -> Context:
+    """Return the context with the defaults to which limits return that were removed from the manifest."""
+    written = ctx.postgresql.spec.postgresql.parameters or {}
+    removed = (recorded(observed.statefulset).parameters & DEFAULT_LIMITS.keys()) - written.keys()
+    defaults = {name: DEFAULT_LIMITS[name] for name in sorted(removed)}
+    return _with_parameters(ctx, {**written, **defaults}) if defaults else ctx
+
+
+def _with_parameters(ctx: Context, parameters: dict[str, str]) -> Context:
     spec = ctx.postgresql.spec
     server = spec.postgresql.model_copy(update={"parameters": parameters})
     postgresql = ctx.postgresql.model_copy(update={"spec": spec.model_copy(update={"postgresql": server})})
-    return replace(ctx, postgresql=postgresql, held_parameters=tuple(dict.fromkeys(held.values())))
+    return replace(ctx, postgresql=postgresql)
 
 
 def _faults(observed: Observed, ctx: Context) -> Mapping[str, Fault]:
@@ -51,7 +65,8 @@ def _faults(observed: Observed, ctx: Context) -> Mapping[str, Fault]:
         for name, reason in observed.trials.parameters.items()
         if name in written
     }
-    for one in _unusable(ctx):
+    needed = (Unusable(frozenset({name}), fault) for name, fault in observed.trials.needed.items())
+    for one in (*needed, *_unusable(ctx)):
         fault = Fault(one.fault.path, one.fault.problem, f"{KEPT}; {one.fault.fix}", one.fault.value)
         faults |= dict.fromkeys(one.names, fault)
     return faults

@@ -39,5 +39,12 @@ def must_not_commit_alone(observed: Observed) -> bool:
     return patroni.leader.role is not MemberRole.STANDBY_LEADER and _is_strict(patroni.dynamic)
 
 
+def commits_need_standby(dynamic: Mapping[str, Any]) -> bool:
+    """True if a commit with the server's default settings waits until there is a standby."""
+    parameters = (dynamic.get("postgresql") or {}).get("parameters") or {}
+    is_local = str(parameters.get("synchronous_commit")).lower() in ("local", "off", "false", "no", "0")
+    return _is_strict(dynamic) and not is_local
+
+
 def _is_strict(dynamic: Mapping[str, Any]) -> bool:
     return is_synchronous(dynamic) and str(dynamic.get("synchronous_mode_strict")).lower() in ("true", "on", "yes", "1")

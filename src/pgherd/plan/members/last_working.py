@@ -24,7 +24,8 @@ from pgherd.desired.manifest import without_nulls
 from pgherd.desired.owners import secret_metadata
 from pgherd.desired.patroni.current_parameters import current_parameters
 from pgherd.desired.patroni.dynamic_configuration import same_value
-from pgherd.desired.patroni.spilo_configuration import bootstrap_parameters
+from pgherd.desired.patroni.needed_parameters import WAL_LEVEL, is_logical
+from pgherd.desired.patroni.spilo_configuration import LOCAL_PARAMETERS, bootstrap_parameters
 from pgherd.desired.patroni.unusable_parameters import PARAMETERS
 from pgherd.facts.instances import Instance
 from pgherd.facts.last_working import KEY, FailedChange, LastWorking, Suspicion, record_name
@@ -201,14 +202,22 @@ def _confirm(cluster: Cluster, live: StatefulSet, record: LastWorking, member: s
 def _give_up(cluster: Cluster, live: StatefulSet, record: LastWorking, member: str, reason: str) -> Step:
     ctx, parameters = cluster.context, _changed_parameters(cluster, record)
     parts = template_changes(record.template, _template(live), lazy=False)
+    names = (*_changed_in_template(cluster, record), *parameters)
     failed = FailedChange(
         digest="" if _is_correction_due(cluster, live, record) else ctx.requested_template,
         parameters=parameters,
-        parts=(*parts, *(f"{PARAMETERS}.{name}" for name in parameters)),
+        parts=(*parts, *(f"{PARAMETERS}.{name}" for name in names)),
         cause=f"{member} did not start with it ({reason})",
     )
     record = structs.replace(record, suspicion=None, failed=failed)
     return _write(cluster, GiveUpChange, record, f"{member} does not start: {reason}")
+
+
+def _changed_in_template(cluster: Cluster, record: LastWorking) -> list[str]:
+    """Name the changed parameters that reach a server through its pod."""
+    present = current_parameters(cluster.observed)
+    values = present.values if present is not None else record.parameters
+    return sorted(name for name in LOCAL_PARAMETERS if values.get(name) != record.parameters.get(name))
 
 
 def _is_correction_due(cluster: Cluster, live: StatefulSet, record: LastWorking) -> bool:
@@ -221,13 +230,14 @@ def _is_correction_due(cluster: Cluster, live: StatefulSet, record: LastWorking)
 
 
 def _changed_parameters(cluster: Cluster, record: LastWorking) -> dict[str, str]:
-    """Return the new values in Patroni's configuration. ``wal_level`` stays, because a slot may need it by now."""
+    """Return the new values in Patroni's configuration. A raised ``wal_level`` stays, because a slot may need it."""
+    kept = () if is_logical(record.parameters.get(WAL_LEVEL, "")) else (WAL_LEVEL,)
     manifest = cluster.observed.manifest
     written = (manifest.spec.postgresql.parameters or {}) if isinstance(manifest, Postgresql) else {}
     return {
         name: written[name]
         for name, value in bootstrap_parameters(cluster.context).items()
-        if name in written and name != "wal_level" and not same_value(record.parameters.get(name), value)
+        if name in written and name not in kept and not same_value(record.parameters.get(name), value)
     }
 
 

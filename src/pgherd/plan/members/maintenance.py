@@ -14,12 +14,14 @@ from pgherd.api.conditions import ConditionType
 from pgherd.desired.patroni.dynamic_configuration import configuration_patch
 from pgherd.desired.patroni.image_defaults import IMAGE_SETTINGS
 from pgherd.desired.patroni.standby_section import SECTION
+from pgherd.desired.replicas import replica_count
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import Member
+from pgherd.facts.merge_patch import merged
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.managed_keys import dropped_keys
 from pgherd.plan.databases.publications import in_time
-from pgherd.plan.leadership.only_standby import is_only_standby
+from pgherd.plan.leadership.only_standby import commits_need_standby, is_only_standby
 from pgherd.plan.members.causes import restart_reason
 from pgherd.plan.members.repetition import futile_restarts, why_not_restart
 from pgherd.plan.members.restart_order import only_decreases, take_smaller_values_at
@@ -47,6 +49,7 @@ def plan_configuration(cluster: Cluster, dynamic: Mapping[str, Any], *, changes_
         reason="the values differ from the manifest",
         cluster=cluster.observed.key.name,
         patch=patch,
+        stops_writes=_stops_writes(cluster, dynamic, patch),
         addresses=tuple(instance.address for instance in sorted(running, key=lambda instance: not instance.is_leader)),
     )
     pause = dynamic.get("loop_wait", DEFAULT_LOOP_WAIT)
@@ -54,6 +57,11 @@ def plan_configuration(cluster: Cluster, dynamic: Mapping[str, Any], *, changes_
         reason="Patroni applies the configuration in its next loop",
         seconds=float(pause if isinstance(pause, int | float) else DEFAULT_LOOP_WAIT) + 2,
     )
+
+
+def _stops_writes(cluster: Cluster, dynamic: Mapping[str, Any], patch: Mapping[str, Any]) -> bool:
+    is_alone = replica_count(cluster.context) == 1 and not cluster.context.is_standby
+    return is_alone and commits_need_standby(merged(dynamic, patch)) and not commits_need_standby(dynamic)
 
 
 def plan_restarts(cluster: Cluster, pending: Sequence[Member], outdated: Mapping[str, str]) -> Iterator[Step | Blocked]:

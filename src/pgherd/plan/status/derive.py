@@ -27,6 +27,7 @@ from pgherd.facts.unknown import Unknown
 from pgherd.plan.databases.initialization import InitializeDatabase
 from pgherd.plan.databases.sql_steps import SqlStep
 from pgherd.plan.diagnosis import cause, causes_of_all, state, why_missing
+from pgherd.plan.leadership.only_standby import commits_need_standby
 from pgherd.plan.leadership.replay_stop import replay_state
 from pgherd.plan.leadership.stale_primaries import stale_primaries
 from pgherd.plan.plan import DerivedCondition, describe_blocked
@@ -209,12 +210,31 @@ def _ready(facts: StatusFacts) -> DerivedCondition:
     pending = pending or any(isinstance(step, _IN_DATABASES) for step in facts.plan.steps)
     if pending and not facts.was_ready and not facts.created:
         return DerivedCondition(kind, False, Reason.DATABASES_PENDING, _missing_databases(facts))
+    return _writable(facts, primary)
+
+
+def _writable(facts: StatusFacts, primary: Instance) -> DerivedCondition:
+    """Return ``Ready`` for a primary that clients can reach."""
+    kind, observed = ConditionType.READY, facts.observed
+    if _lacks_standby(facts, primary):
+        message = (
+            f"commits on {primary.name} wait for a standby, and there is no other member. "
+            "To fix: turn off spec.patroni.synchronous_mode_strict, or raise spec.numberOfInstances"
+        )
+        return DerivedCondition(kind, False, Reason.NO_STANDBY, message)
     volume = data_volume(primary.member)
     if volume is not None and volume.read_only:
         message = f"{primary.name} is read-only: {why_read_only(observed, primary)}"
         return DerivedCondition(kind, False, Reason.READ_ONLY, message)
     role = f"is the standby leader{replay_state(observed)}" if _is_standby(facts, primary) else "accepts writes"
     return DerivedCondition(kind, True, Reason.PRIMARY_UP, f"{primary.name} {role}")
+
+
+def _lacks_standby(facts: StatusFacts, primary: Instance) -> bool:
+    patroni = facts.observed.patroni
+    if isinstance(patroni, Unknown) or isinstance(patroni.dynamic, Unknown) or _is_standby(facts, primary):
+        return False
+    return facts.desired == len(facts.observed.instances) == 1 and commits_need_standby(patroni.dynamic)
 
 
 def _missing_databases(facts: StatusFacts) -> str:

@@ -106,7 +106,9 @@ def _problem(facts: StatusFacts, conditions: Conditions, *, was_failing: bool) -
         is_expected = _is_loading(facts) or (not was_failing and _is_starting(facts))
         return None if is_expected else _Problem(Reason.UNHEALTHY, symptoms, AFTER_WAIT)
     stuck = [item for item in blocked if item.seconds is None and item.because != facts.observed.rollout_wait_reason]
-    if stuck and not any(facts.plan.steps):
+    # A needed parameter always has a step that waits for the next reading.
+    work = facts.plan.effects if facts.observed.trials.needed else facts.plan.steps
+    if stuck and not any(work):
         return _Problem(Reason.BLOCKED, describe_blocked(stuck), AFTER_ERROR)
     return None
 
@@ -126,7 +128,7 @@ def _errors(facts: StatusFacts, conditions: Conditions) -> Iterator[str]:
     """Yield the known errors. Waiting for a volume or a node is none, and a silent node may be rebooting."""
     yield from facts.failures
     ready = conditions[ConditionType.READY]
-    if ready.reason in (Reason.READ_ONLY, Reason.OBJECT_MISSING):
+    if ready.reason in (Reason.READ_ONLY, Reason.NO_STANDBY, Reason.OBJECT_MISSING):
         yield ready.message
     for instance in facts.observed.instances:
         is_away = instance.lost or instance.is_unresponsive or instance.terminating
