@@ -57,7 +57,7 @@ def test_an_error_names_its_field(spec, start):
         ({"clientCertificates": {"a": {}}}, "clientCertificates: is skipped: the cluster has no CA"),
         ({"clientCertificates": {"postgres": {}}, "enableServerCertificate": True}, "clientCertificates.postgres: is"),
         ({"connectionPooler": {"sidecar": True, "podLabels": {}}}, "connectionPooler.podLabels: has no effect"),
-        ({"backup": {"schedule": "daily"}}, "backup: cannot be used for BACKUP_SCHEDULE"),
+        ({"backup": {"schedule": "daily"}}, "backup.schedule: cannot be used for BACKUP_SCHEDULE"),
     ],
 )
 def test_a_field_without_effect_gets_a_warning(spec, start):
