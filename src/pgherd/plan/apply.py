@@ -62,18 +62,23 @@ def is_foreign(current: View) -> bool:
     return metadata.adoptable and not is_ours
 
 
-def refuse_other_program(cluster: Cluster, manifest: Manifest) -> None:
-    """Raise ManifestError if another manager's workload has this name, and none of our containers.
+def other_program(cluster: Cluster, manifest: Manifest) -> str:
+    """Name the containers of another manager's workload that has this name and none of ours; empty without one.
 
     An apply keeps the list entries of other managers, so the pods would run both programs.
     """
     current = cluster.live(manifest)
     if not isinstance(current, CronJob | Deployment | StatefulSet) or current.metadata.ownership or is_foreign(current):
-        return
+        return ""
     spec = fields(current.spec) if isinstance(current, CronJob) else {"template": fields(current.spec.template)}
     present = _containers(spec)
-    if present and present.isdisjoint(_containers(manifest["spec"])):
-        subject, names = f"{manifest['kind']}/{current.metadata.name}", ", ".join(sorted(present))
+    return ", ".join(sorted(present)) if present.isdisjoint(_containers(manifest["spec"])) else ""
+
+
+def refuse_other_program(cluster: Cluster, manifest: Manifest) -> None:
+    """Raise ManifestError for a workload of :func:`other_program`."""
+    if names := other_program(cluster, manifest):
+        subject = f"{manifest['kind']}/{manifest['metadata']['name']}"
         fault = Fault(subject, f"already exists with other containers ({names})", "delete it, or rename the cluster")
         raise ManifestError(f"postgresql {cluster.observed.key}", [fault])
 

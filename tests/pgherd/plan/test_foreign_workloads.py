@@ -13,7 +13,6 @@ PODS = {"template": {"spec": {"containers": [{"name": "other", "image": "other:1
 @pytest.mark.parametrize(
     ("kind", "name", "spec"),
     [
-        ("Deployment", "acid-demo-pooler", PODS),
         ("CronJob", "logical-backup-acid-demo", {"jobTemplate": {"spec": PODS}}),
         ("StatefulSet", "acid-demo", PODS),
     ],
@@ -23,3 +22,9 @@ def test_it_is_refused(kind: str, name: str, spec: dict[str, object]) -> None:
     planned = plan([LEADER], spec={**POOLED, "enableLogicalBackup": True}, extra=[other])
     assert f"{kind}/{name}" not in str(effects(planned))
     assert f"{kind}/{name}: already exists with other containers (other); delete it" in str(lines(planned))
+
+
+def test_a_pooler_is_replaced() -> None:
+    other = {"kind": "Deployment", "metadata": {"name": "acid-demo-pooler"}, "spec": PODS}
+    steps = [step.describe() for step in plan([LEADER], spec=POOLED, extra=[other]).effects]
+    assert [step for step in steps if "Deployment/" in step] == ["delete Deployment/acid-demo-pooler"]

@@ -128,6 +128,8 @@ def test_poolers(bare: Platform, single: Cluster) -> None:
     single.change(enableConnectionPooler=True, enableReplicaConnectionPooler=True, enableMasterPoolerLoadBalancer=True)
     eventually(lambda: pooler_objects(single) == (2, 2, 3), "two poolers")
     eventually(lambda: bare.api.get(f"{bare.apps}/deployments/{single.name}-pooler")["spec"]["replicas"] == 2, "ours")
+    pods = bare.api.get(f"{bare.apps}/deployments/{single.name}-pooler")["spec"]["template"]["spec"]
+    assert [container["name"] for container in pods["containers"]] == ["connection-pooler"]
     service = bare.api.get(f"{bare.core}/services/{single.name}-pooler")
     host = service["metadata"]["annotations"]["external-dns.alpha.kubernetes.io/hostname"]
     assert host.startswith(f"{single.name}-pooler.")

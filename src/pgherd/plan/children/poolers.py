@@ -24,7 +24,7 @@ from pgherd.facts.pods import Pod
 from pgherd.facts.poolers import LABEL
 from pgherd.facts.view import fields
 from pgherd.facts.workloads import Deployment
-from pgherd.plan.apply import difference, is_foreign, plan_apply
+from pgherd.plan.apply import difference, is_foreign, other_program, plan_apply
 from pgherd.plan.children.pooler_settings import with_present_template
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.pooler_pods import replaces_pods, with_template_digest
@@ -51,12 +51,32 @@ def plan_poolers(cluster: Cluster) -> Iterator[Step | Blocked]:
             if manifest["kind"] == "Service" and (missing := _missing_pods(cluster, role)):
                 yield Blocked(f"switch Service/{manifest['metadata']['name']} to the new pods", missing)
                 continue
+            if removal := _removal_of_other_program(cluster, manifest):
+                yield removal
+                continue
             if manifest["kind"] == "Deployment":
                 manifest = _with_digest(cluster, _with_room(cluster, with_present_template(cluster, manifest)))
             for step in plan_apply(cluster, manifest):
                 yield _with_impact(cluster, step)
     yield from _flagged_pods(cluster)
     yield from _rollouts(cluster)
+
+
+def _removal_of_other_program(cluster: Cluster, manifest: Manifest) -> Step | None:
+    """Make room for our Deployment. The Zalando operator, too, overwrites one that has the pooler's name."""
+    current = cluster.live(manifest)
+    if current is None or not (containers := other_program(cluster, manifest)):
+        return None
+    if current.metadata.deleting:
+        return Wait(reason=f"Deployment/{current.metadata.name} is being replaced", seconds=RECHECK)
+    return Delete(
+        reason=f"it has the pooler's name and labels, but other containers ({containers})",
+        kind="Deployment",
+        namespace=current.metadata.namespace,
+        name=current.metadata.name,
+        uid=current.metadata.uid,
+        ends_pooler=True,
+    )
 
 
 def _rollouts(cluster: Cluster) -> Iterator[Step | Blocked]:
