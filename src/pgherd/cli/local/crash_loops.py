@@ -10,7 +10,7 @@ import asyncio
 import re
 import time
 from collections.abc import Awaitable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from typing import TypeVar
 
@@ -130,11 +130,17 @@ class MemberWatch:
         return f"{error} (exit code {ended.exit_code})"
 
     async def _read(self, pod: Pod, log: LogOptions) -> str:
-        lines = self._kube.logs(PODS.at(pod.metadata.namespace, pod.metadata.name), log)
-        try:
-            return "\n".join([line async for line in lines])
-        except PgherdError as error:
-            return f"its log cannot be read: {error}"
+        """Read the log of a crash. If the container has just restarted, that has become the previous one."""
+        results = []
+        for options in (log, replace(log, previous=True)):
+            lines = self._kube.logs(PODS.at(pod.metadata.namespace, pod.metadata.name), options)
+            try:
+                if output := "\n".join([line async for line in lines]):
+                    return output
+                results.append("")
+            except PgherdError as error:
+                results.append(f"its log cannot be read: {error}")
+        return results[0]
 
 
 def _loop(subject: str, error: str, log: str) -> LocalError:
