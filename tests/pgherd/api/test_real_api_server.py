@@ -152,7 +152,7 @@ def test_the_server_agrees_about_every_option(server: KubeServer, step: int) -> 
         ours = refused(configuration)
         decoding = all(
             "_definition: is" in one
-            or "duration" in one
+            or ("duration" in one and "must be a duration" not in one)  # the schema knows only its type
             or "has no name" in one
             or "].name: is required" in one
             or "32 bits" in one
