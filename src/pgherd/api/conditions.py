@@ -261,7 +261,7 @@ REASONS: Mapping[ConditionType, Mapping[Reason, str]] = {
         Reason.ARCHIVE_OFF: "the parameter archive_mode is off, so nothing is archived",
         Reason.ARCHIVE_CONFLICT: "the archive belongs to another cluster, so nothing is archived",
         Reason.ARCHIVE_SHARED: "WAL reaches the archive, but another cluster can write there too",
-        Reason.UNKNOWN: "Patroni is unreachable, or no leader has reached the archive in 90 seconds",
+        Reason.UNKNOWN: "Patroni is unreachable, or no leader has reached the archive in 70 seconds",
     },
     ConditionType.BACKED_UP: {
         Reason.RESTORABLE: "the message gives the earliest point in time that can be restored",
