@@ -1,0 +1,95 @@
+"""The recommended settings, for new manifests and as advice on existing ones. Pure.
+
+They are no defaults, because a manifest must mean the same whenever it is applied. A field that a manifest sets, even
+to false, is the user's decision and stays.
+"""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass, replace
+from typing import Any
+
+Spec = Mapping[str, Any]
+
+TTL = 10
+"""Lifetime of the leader lock in seconds."""
+
+
+@dataclass(frozen=True)
+class Recommendation:
+    """``fields`` maps paths below ``spec`` to values. ``finding`` says what happens without them."""
+
+    fields: Mapping[str, bool | int | str]
+    finding: str
+    cost: str
+    suits: Callable[[Spec], bool] = lambda _: True
+
+
+def _has_replicas(spec: Spec) -> bool:
+    return bool(spec.get("numberOfInstances", 0) > 1)
+
+
+def _may_fail_over_early(spec: Spec) -> bool:
+    """A short lock loses commits without synchronous mode, and stops the primary too often without failsafe mode."""
+    is_declined = False in (_value(spec, "patroni.synchronous_mode"), _value(spec, "patroni.failsafe_mode"))
+    return _has_replicas(spec) and not is_declined and not spec.get("standby")
+
+
+def _has_pooler(spec: Spec) -> bool:
+    for_primary = spec.get("enableConnectionPooler", "connectionPooler" in spec)
+    return bool(for_primary or spec.get("enableReplicaConnectionPooler"))
+
+
+RECOMMENDATIONS = (
+    Recommendation(
+        {"patroni.synchronous_mode": True, "patroni.failsafe_mode": True, "patroni.ttl": TTL},
+        "Failover is not set up to take only seconds and keep every commit.",
+        "each commit waits for a replica, and a stalled primary stops sooner; see docs/availability.md",
+        _may_fail_over_early,
+    ),
+    Recommendation(
+        {"spreadMembers": True},
+        "The manifest does not spread the members over zones and nodes.",
+        "restarts the members",
+        lambda spec: _has_replicas(spec) and not spec.get("topologySpreadConstraints"),
+    ),
+    Recommendation(
+        {"enableServerCertificate": True},
+        "The manifest asks for no certificate with which clients can verify the server.",
+        "restarts the members and poolers",
+        lambda spec: not _value(spec, "tls.secretName"),
+    ),
+    Recommendation(
+        {"connectionPooler.startupOptions": "refuse"},
+        "The pooler drops startup options, such as search_path.",
+        "restarts the poolers; clients that send such options can no longer log in",
+        _has_pooler,
+    ),
+)
+
+
+def missing(spec: Spec) -> Iterator[Recommendation]:
+    """Yield the recommendations that suit the cluster, each with only the fields that it leaves unset."""
+    for one in RECOMMENDATIONS:
+        unset = {path: value for path, value in one.fields.items() if _value(spec, path) is None}
+        if unset and one.suits(spec):
+            yield replace(one, fields=unset)
+
+
+def with_recommended(spec: Spec) -> dict[str, Any]:
+    """Return a copy of the spec that lacks no recommended setting."""
+    result = copy.deepcopy(dict(spec))
+    for one in missing(spec):
+        for path, value in one.fields.items():
+            section, _, name = path.rpartition(".")
+            parent = result.setdefault(section, {}) if section else result
+            parent[name] = value
+    return result
+
+
+def _value(spec: Spec, path: str) -> Any:
+    section, _, name = path.rpartition(".")
+    parent = (spec.get(section) or {}) if section else spec
+    return parent.get(name)
