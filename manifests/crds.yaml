@@ -157,6 +157,26 @@ spec:
                 - size
                 description: Data volume of every database pod (PVC `pgdata-<cluster>-<n>`, access mode ReadWriteOnce, mounted
                   at `/home/postgres/pgdata`).
+              walVolume:
+                type: object
+                properties:
+                  size:
+                    type: string
+                    pattern: ^(\d+(e\d+)?|\d+(\.\d+)?(e\d+)?([EPTGMK]i?|k))$
+                    description: 'Requested size: at least twice `max_wal_size`, plus `wal_keep_size`. A larger value expands
+                      the volumes. For a smaller value, `pgherd move` gives each member new volumes.'
+                  maxSize:
+                    type: string
+                    pattern: ^(\d+(e\d+)?|\d+(\.\d+)?(e\d+)?([EPTGMK]i?|k))$
+                    description: Limit for automatic growth. When one WAL volume is 80 % full, those of all members grow by
+                      a quarter, up to this size. If absent, they do not grow automatically.
+                  storageClass:
+                    type: string
+                    description: Storage class of the WAL claims. `pgherd move` migrates existing volumes to it.
+                required:
+                - size
+                description: A separate volume for the WAL of every database pod (PVC `pgwal-<cluster>-<n>`). Adding or removing
+                  it replaces each pod twice. It needs pgherd's image.
               additionalServices:
                 type: array
                 items:

@@ -47,6 +47,17 @@ spec:
     throughput: 1
     # EBS volume type to convert to; only with `storage_resize_mode: mixed`.
     type: "example"
+  # A separate volume for the WAL of every database pod (PVC `pgwal-<cluster>-<n>`). Adding or
+  # removing it replaces each pod twice. It needs pgherd's image.
+  walVolume:
+    # Requested size: at least twice `max_wal_size`, plus `wal_keep_size`. A larger value expands the
+    # volumes. For a smaller value, `pgherd move` gives each member new volumes.
+    size: "10Gi"
+    # Limit for automatic growth. When one WAL volume is 80 % full, those of all members grow by a
+    # quarter, up to this size. If absent, they do not grow automatically.
+    maxSize: "100Mi"
+    # Storage class of the WAL claims. `pgherd move` migrates existing volumes to it.
+    storageClass: "example"
   # More Services, such as an internal and an external load balancer. Removing an entry deletes its
   # Service, if the operator may list Services.
   additionalServices:

@@ -24,6 +24,8 @@ from pgherd.facts.store import Store, StoreKind
 from pgherd.facts.teams import Teams
 from pgherd.facts.template_check import NO_CHECK, TemplateCheck
 from pgherd.facts.unknown import Unknown
+from pgherd.facts.wal_volume import WalSetup
+from pgjobs.wal_volume import Stage
 
 T = TypeVar("T")
 
@@ -127,6 +129,8 @@ class Context:
         member → zone of its node, where that is known.
     ``accepts_writes``
         a member is known to be the primary, and not a standby leader.
+    ``wal_setup``
+        the WAL volume in view of the one that the members have; None if nothing was observed.
     ``store_choice``
         the store in view of the one that the cluster has; None if nothing was observed.
     """
@@ -170,6 +174,7 @@ class Context:
     template_check: TemplateCheck = NO_CHECK
     zones: Mapping[str, str] = field(default_factory=dict)
     accepts_writes: bool = False
+    wal_setup: WalSetup | None = None
     store_choice: StoreChoice | None = None
 
     @property
@@ -218,6 +223,12 @@ class Context:
     def store(self) -> Store:
         """Where the members keep Patroni's state."""
         return self.store_choice.store if self.store_choice is not None else self.configured_store
+
+    @property
+    def wal(self) -> WalSetup:
+        """The WAL volume of new pods, and what they do with it."""
+        volume = self.postgresql.spec.wal_volume
+        return self.wal_setup or WalSetup(Stage.USE if volume else Stage.ABSENT, volume)
 
     @property
     def is_moving(self) -> bool:

@@ -10,6 +10,8 @@ class VolumeLayout:
 
     VOLUME: Final = "pgdata"
     """Name of the volume in a pod, and of the StatefulSet's claim template."""
+    WAL_VOLUME: Final = "pgwal"
+    """The same for ``spec.walVolume``, which Spilo lacks."""
     MOUNT: Final = "/home/postgres/pgdata"
     ROOT: Final = f"{MOUNT}/pgroot"
     """Value of ``PGROOT``: the parent of the data directory."""

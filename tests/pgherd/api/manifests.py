@@ -168,6 +168,7 @@ spec:
     s3_secret_access_key: 0123456789abcdef0123456789abcdef
     s3_force_path_style: true
   tls: {secretName: cert, certificateFile: tls.crt, privateKeyFile: tls.key, caFile: ca.crt, caSecretName: ca}
+  walVolume: {size: 20Gi, maxSize: 100Gi, storageClass: fast}
   additionalVolumes:
   - name: empty
     mountPath: /opt/empty

@@ -293,6 +293,7 @@ VOLUMES = {
             "selector": {"matchLabels": {"disk": "a"}},
         }
     ),
+    "walVolume": _spec(_SIDECAR, walVolume={"size": "4Gi", "storageClass": "fast"}),
     "subPathExpr": _spec(_SIDECAR, volume={"size": "5Gi", "subPath": "$(POD_NAME)", "isSubPathExpr": True}),
     "enable_shm_volume": _options(enable_shm_volume=False),
     "enableShmVolume=true": Variation({"enableShmVolume": True}, {"enable_shm_volume": False}),

@@ -136,9 +136,10 @@ def _quantities(postgresql: Postgresql) -> Iterator[Fault]:
     """The pattern admits exponents that no quantity has."""
     spec = postgresql.spec
     pooler = spec.connection_pooler.resources if spec.connection_pooler else None
-    quantities = [("spec.volume.size", spec.volume.size)]
-    if spec.volume.max_size is not None:
-        quantities.append(("spec.volume.maxSize", spec.volume.max_size))
+    quantities = []
+    for field, volume in (("spec.volume", spec.volume), ("spec.walVolume", spec.wal_volume)):
+        sizes = {"size": volume.size, "maxSize": volume.max_size} if volume else {}
+        quantities += [(f"{field}.{name}", text) for name, text in sizes.items() if text is not None]
     quantities += [*amounts("spec.resources", spec.resources), *amounts("spec.connectionPooler.resources", pooler)]
     for index, sidecar in enumerate(spec.sidecars or ()):
         quantities += amounts(f"spec.sidecars[{index}].resources", sidecar.resources)

@@ -90,6 +90,7 @@ MEANINGS: Mapping[str, str] = {
     "spec.streams.tables.recoveryEventType": "<eventType>-dead-letter-queue when recovery is on",
     "spec.tls.certificateFile": "tls.crt",
     "spec.tls.privateKeyFile": "tls.key",
+    "spec.walVolume.storageClass": "the default storage class of the Kubernetes cluster",
     "spec.volume.storageClass": "the default storage class of the Kubernetes cluster",
 }
 """Field to what absence means."""

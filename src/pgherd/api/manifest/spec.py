@@ -32,7 +32,7 @@ from pgherd.api.manifest.server import ClientCertificate, Patroni, Server, Tls
 from pgherd.api.manifest.services import AdditionalService
 from pgherd.api.manifest.streams import Stream
 from pgherd.api.manifest.transfer import Transfer
-from pgherd.api.manifest.volume import AdditionalVolume, Volume
+from pgherd.api.manifest.volume import AdditionalVolume, Volume, WalVolume
 from pgherd.api.types import Cidr, Cron, Int32, Int64, StringMap, WalAmount, WithoutNulls
 
 
@@ -53,6 +53,10 @@ class PostgresqlSpec(ApiModel):
     volume: Volume
     """Data volume of every database pod (PVC `pgdata-<cluster>-<n>`, access mode ReadWriteOnce, mounted at
     `/home/postgres/pgdata`).
+    """
+    wal_volume: WalVolume | None = Field(default=None, alias="walVolume")
+    """A separate volume for the WAL of every database pod (PVC `pgwal-<cluster>-<n>`). Adding or removing it replaces
+    each pod twice. It needs pgherd's image.
     """
     additional_services: list[AdditionalService] | None = Field(default=None, alias="additionalServices")
     """More Services, such as an internal and an external load balancer. Removing an entry deletes its Service, if the

@@ -38,6 +38,21 @@ class Volume(ApiModel):
     """EBS volume type to convert to; only with `storage_resize_mode: mixed`."""
 
 
+class WalVolume(ApiModel):
+    """WAL volume of every database pod, mounted at ``/home/postgres/pgwal``."""
+
+    size: Memory
+    """Requested size: at least twice `max_wal_size`, plus `wal_keep_size`. A larger value expands the volumes. For a
+    smaller value, `pgherd move` gives each member new volumes.
+    """
+    max_size: Memory | None = Field(default=None, alias="maxSize")
+    """Limit for automatic growth. When one WAL volume is 80 % full, those of all members grow by a quarter, up to this
+    size. If absent, they do not grow automatically.
+    """
+    storage_class: str | None = Field(default=None, alias="storageClass")
+    """Storage class of the WAL claims. `pgherd move` migrates existing volumes to it."""
+
+
 class AdditionalVolume(ApiModel):
     """One extra volume of the database pods."""
 

@@ -234,6 +234,13 @@ SCHEMA_DIFFERENCES: tuple[Difference, ...] = (
         {},
     ),
     Difference(
+        r"spec\.walVolume\b.*",
+        "not available: the WAL is on the data volume",
+        "available, off by default",
+        "commits do not wait behind other writes, and WAL cannot fill the data volume",
+        {},
+    ),
+    Difference(
         r"spec\.volume\.maxSize",
         "not available: a volume grows only when the manifest changes",
         "available, off by default",

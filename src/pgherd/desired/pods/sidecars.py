@@ -23,6 +23,7 @@ from pgherd.desired.pods.environment import (
 from pgherd.desired.pods.resources import RequestedResources, container_resources, postgres_defaults, requested_by
 from pgherd.desired.pods.security import with_security
 from pgherd.desired.pods.volumes import POSTGRES, PodVolumes, data_mount
+from pgherd.desired.pods.wal_volume import wal_mounts
 from pgherd.desired.poolers.container import PLACES
 from pgherd.desired.poolers.settings import sidecar_poolers
 from pgherd.errors import Fault
@@ -121,7 +122,7 @@ def _scalyr(ctx: Context) -> Iterator[Manifest]:
 def _completed(ctx: Context, container: Manifest, volumes: PodVolumes) -> Manifest:
     """Add the data volume, the pod's shared mounts, and the variables that every sidecar gets."""
     own = map(user_variable, container.get("env", ()))
-    mounts = [*container.get("volumeMounts", ()), data_mount(ctx), *volumes.mounts(container["name"])]
+    mounts = [*container.get("volumeMounts", ()), data_mount(ctx), *wal_mounts(ctx), *volumes.mounts(container["name"])]
     complete = {**container, "env": appended(_injected(ctx), own), "volumeMounts": unique_mounts(mounts)}
     return with_security(ctx, complete)
 

@@ -5,6 +5,7 @@ Update strategy ``OnDelete``: writing a new template restarts nothing. Pods are 
 
 from __future__ import annotations
 
+from pgherd.api.manifest.volume import Volume, WalVolume
 from pgherd.api.quantity import canonical
 from pgherd.desired.annotations import inherited_annotations, pod_annotations, workload_annotations
 from pgherd.desired.context import Context
@@ -20,10 +21,12 @@ from pgherd.desired.pods.resources import postgres_resources
 from pgherd.desired.pods.security import container_security, pod_security, taken_over_mark, with_security
 from pgherd.desired.pods.sidecars import sidecars, unique_mounts
 from pgherd.desired.pods.volumes import POSTGRES, PodVolumes, data_mount, pod_volumes
+from pgherd.desired.pods.wal_volume import wal_environment, wal_mounts
 from pgherd.desired.poolers.container import pooler_sidecars, sidecar_label, user_list_volumes
 from pgherd.desired.replicas import replica_count
 from pgherd.facts.temporary_clone import CREATED_FOR
 from pgherd.facts.volume_layout import VolumeLayout
+from pgherd.facts.wal_volume import CREATED_FOR_WAL
 
 _FIXED_PORTS = {"PGPORT": "5432", "APIPORT": "8008"}
 _POD_MANAGEMENT = {"ordered_ready": "OrderedReady", "parallel": "Parallel"}
@@ -52,7 +55,7 @@ def desired_statefulset(ctx: Context) -> Manifest:
             "persistentVolumeClaimRetentionPolicy": _claim_retention(ctx),
             "selector": {"matchLabels": base_labels(ctx)},
             "template": pod_template(ctx),
-            "volumeClaimTemplates": [_claim_template(ctx)],
+            "volumeClaimTemplates": _claim_templates(ctx),
         },
     }
 
@@ -93,10 +96,10 @@ def _postgres_container(ctx: Context, volumes: PodVolumes) -> Manifest:
             "image": spec.docker_image or ctx.config.docker_image,
             "imagePullPolicy": "IfNotPresent",
             "ports": container_ports(*PORTS),
-            "env": postgres_environment(ctx),
+            "env": [*postgres_environment(ctx), *wal_environment(ctx)],
             "envFrom": without_nulls(spec.env_from or []),
             "resources": resources,
-            "volumeMounts": unique_mounts([data_mount(ctx), *volumes.mounts(POSTGRES)]),
+            "volumeMounts": unique_mounts([data_mount(ctx), *wal_mounts(ctx), *volumes.mounts(POSTGRES)]),
             "securityContext": container_security(ctx, database=True),
             "readinessProbe": _READINESS if kubernetes.enable_readiness_probe else None,
             "livenessProbe": without_nulls(spec.liveness_probe or kubernetes.liveness_probe),
@@ -124,20 +127,28 @@ def _init_containers(ctx: Context) -> list[Manifest]:
     return [with_security(ctx, container) for container in containers]
 
 
-def _claim_template(ctx: Context) -> Manifest:
+def _claim_templates(ctx: Context) -> list[Manifest]:
     annotations = inherited_annotations(ctx) | ({CREATED_FOR: ctx.uid} if ctx.is_temporary_clone else {})
     metadata = {"name": VolumeLayout.VOLUME, "labels": full_labels(ctx), "annotations": annotations}
-    return {"metadata": present(metadata), "spec": claim_spec(ctx)}
+    templates = [{"metadata": present(metadata), "spec": claim_spec(ctx)}]
+    if volume := ctx.wal.volume:
+        own = {"name": VolumeLayout.WAL_VOLUME, "annotations": {**annotations, CREATED_FOR_WAL: "true"}}
+        templates.append({"metadata": {**metadata, **own}, "spec": _claim_spec(ctx, "spec.walVolume", volume)})
+    return templates
 
 
 def claim_spec(ctx: Context) -> Manifest:
     """Return the spec of a data volume claim. Raises ManifestError for a size that cannot be read."""
     volume = ctx.postgresql.spec.volume
+    return present({**_claim_spec(ctx, "spec.volume", volume), "selector": without_nulls(volume.selector)})
+
+
+def _claim_spec(ctx: Context, field: str, volume: Volume | WalVolume) -> Manifest:
     try:
         size = canonical(volume.size)
     except ValueError:
         raise ctx.fault(
-            "spec.volume.size", "is not a Kubernetes quantity", fix="write it like 10Gi", value=volume.size
+            f"{field}.size", "is not a Kubernetes quantity", fix="write it like 10Gi", value=volume.size
         ) from None
     return present(
         {
@@ -145,7 +156,6 @@ def claim_spec(ctx: Context) -> Manifest:
             "volumeMode": "Filesystem",
             "resources": {"requests": {"storage": size}},
             "storageClassName": volume.storage_class,
-            "selector": without_nulls(volume.selector),
         }
     )
 

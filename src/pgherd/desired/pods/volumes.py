@@ -16,6 +16,7 @@ from pgherd.desired.pods.extensions import extension_volumes
 from pgherd.desired.pods.security import is_restricted
 from pgherd.desired.pods.store import store_volumes
 from pgherd.desired.pods.tls import certificates
+from pgherd.desired.pods.wal_volume import wal_mounts
 from pgherd.errors import Fault
 from pgherd.facts.volume_layout import VolumeLayout
 
@@ -182,6 +183,10 @@ def _refuse_ambiguous_names(ctx: Context, placements: Sequence[Placement]) -> No
     by_name: dict[str, Manifest] = {VolumeLayout.VOLUME: {}}
     for placement in placements:
         name = placement.volume["name"]
+        # It may hold the WAL of the user's own arrangement, so it is never just left out.
+        if any(name == wal["name"] or placement.mount["mountPath"] == wal["mountPath"] for wal in wal_mounts(ctx)):
+            problem = "has a volume with the name or the mount path of spec.walVolume"
+            raise ctx.fault("spec.additionalVolumes", problem, fix="remove one of the two", value=name)
         if by_name.setdefault(name, placement.volume) != placement.volume:
             raise ctx.fault(
                 "spec.additionalVolumes",

@@ -72,6 +72,7 @@ def _wrong_units(section: str) -> Edit:
 
 def _against_the_schema() -> Iterator[Mistake]:
     yield Mistake("version-with-minor", {"postgresql.version": "18.1"})
+    yield Mistake("wal-volume-units", _below("walVolume", size="10GB", maxSize="1TB"))
     yield Mistake("volume-units", _below("volume", size="10GB", maxSize="1TB"))
     yield Mistake("resource-units", _wrong_units("resources"))
     yield Mistake("sidecar-units", _wrong_units("sidecars[0].resources"), beside=SIDECAR)
@@ -251,6 +252,7 @@ def _for_kubernetes() -> Iterator[Mistake]:
     yield Mistake("node-port", {"masterNodePort": 5432}, "valid range", beside={"enableMasterNodePort": True})
     yield Mistake("sidecar-port", {"sidecars[0].ports[0]": {"containerPort": 91870}}, "91870", beside=SIDECAR)
     yield Mistake("negative-groups", {"spiloRunAsGroup": -1, "spiloFSGroup": -1}, "-1")
+    yield Mistake("wal-volume-class", _below("walVolume", size="3Gi", storageClass="fsat"), "fsat")
     yield Mistake("volume-class", {"volume.storageClass": "fsat"}, "fsat")
     yield Mistake("volume-beyond-the-quota", {"volume.size": "10Ti"}, "forbidden|expan")
     yield Mistake("volume-selector", {"volume.selector": {"matchLabels": {"disk": "fsat"}}}, answer=APPLIED)
