@@ -2697,6 +2697,12 @@ spec:
                 description: 'Change data capture for the FabricEventStream operator (`zalando.org/v1`). Entries force `wal_level:
                   logical` and create the role `fes_user`, slots, publications `fes_<database>_<applicationId>` and one FabricEventStream
                   per applicationId. Skipped when its CRD is not installed.'
+              synchronousTimeoutSeconds:
+                type: integer
+                format: int32
+                minimum: 1
+                description: A synchronous replica that confirms nothing for this long becomes asynchronous, so that commits
+                  continue. Patroni checks this every `loop_wait`.
               tls:
                 type: object
                 properties:

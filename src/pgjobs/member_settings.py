@@ -10,6 +10,8 @@ from enum import StrEnum
 SECTION = "pgherd"
 ZONES = "zones"
 """Member → zone. Synchronous standbys are chosen outside the primary's zone."""
+SYNCHRONOUS_TIMEOUT = "synchronous_timeout"
+"""Seconds after which commits no longer wait for a standby that confirms nothing."""
 CERTIFICATE_ROLES = "certificate_roles"
 """Roles that log in only with a client certificate."""
 ACCESS_RULES = "access_rules"

@@ -617,6 +617,9 @@ spec:
     filter: {"example": "example"}
     # Annotation `fes.zalando.org/FES_MEMORY`; the largest value per applicationId wins.
     memory: "100Mi"
+  # A synchronous replica that confirms nothing for this long becomes asynchronous, so that commits
+  # continue. Patroni checks this every `loop_wait`.
+  synchronousTimeoutSeconds: 1
   # Custom server certificate. Needs a suitable fsGroup so that Postgres can read the files (mode
   # 0640).
   tls:

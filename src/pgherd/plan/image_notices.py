@@ -53,6 +53,11 @@ def ignored_settings(observed: Observed, ctx: Context) -> Iterator[Notice]:
         ("spec.clientCertificates", certificate_roles(ctx), "still admit these roles with a password"),
         ("spec.backup.recover", spec.backup and spec.backup.recover, "would start empty after a disaster"),
         ("spec.spreadMembers", spec.spread_members and is_synchronous, "choose synchronous standbys in any zone"),
+        (
+            "spec.synchronousTimeoutSeconds",
+            spec.synchronous_timeout_seconds and is_synchronous,
+            "wait for a silent replica until wal_sender_timeout",
+        ),
     ):
         if is_set and members:
             problem = f"is not known to the image of {', '.join(members)}, which {lacking}"

@@ -206,6 +206,7 @@ spec:
   spiloRunAsUser: 101
   podSecurityRestricted: false
   fastFailover: true
+  synchronousTimeoutSeconds: 4
   enableScheduledJobs: true
   extensions: [{name: pg_ivm, image: "registry.example.com/pg-ivm:1.9", preload: [pg_ivm]}]
   maxReplicaLag: 16Mi

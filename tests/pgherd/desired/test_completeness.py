@@ -25,6 +25,7 @@ FIELDS_WITHOUT_OBJECT = {
     "type",
     "extensions",
     "fastFailover",
+    "synchronousTimeoutSeconds",
     "grants",
     "role",
     "privileges",

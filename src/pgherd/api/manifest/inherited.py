@@ -73,6 +73,7 @@ MEANINGS: Mapping[str, str] = {
     "spec.patroni.pg_hba": "the image's default lines",
     "spec.patroni.retry_timeout": "the image's default, 10 seconds",
     "spec.patroni.synchronous_node_count": "Patroni's default, 1",
+    "spec.synchronousTimeoutSeconds": "commits wait until wal_sender_timeout disconnects the replica",
     "spec.patroni.ttl": "the image's default, 30 seconds",
     "spec.preparedDatabases": "off; an empty mapping means one database named like the cluster",
     "spec.preparedDatabases.schemas": "one schema `data` with default roles",

@@ -237,6 +237,12 @@ class PostgresqlSpec(ApiModel):
     and create the role `fes_user`, slots, publications `fes_<database>_<applicationId>` and one FabricEventStream
     per applicationId. Skipped when its CRD is not installed.
     """
+    synchronous_timeout_seconds: Annotated[Int32, Field(ge=1)] | None = Field(
+        default=None, alias="synchronousTimeoutSeconds"
+    )
+    """A synchronous replica that confirms nothing for this long becomes asynchronous, so that commits continue. Patroni
+    checks this every `loop_wait`.
+    """
     tls: Tls | None = None
     """Custom server certificate. Needs a suitable fsGroup so that Postgres can read the files (mode 0640)."""
     tolerations: list[Toleration] | None = None

@@ -227,6 +227,13 @@ SCHEMA_DIFFERENCES: tuple[Difference, ...] = (
         {},
     ),
     Difference(
+        r"spec\.synchronousTimeoutSeconds",
+        "not available",
+        "available, off by default",
+        "a shorter wal_sender_timeout would also disconnect logical consumers",
+        {},
+    ),
+    Difference(
         r"spec\.enableServerCertificate|configuration\.enable_server_certificates",
         "not available: without a certificate of your own, pods use self-signed ones",
         "available, off by default: signed by a per-cluster CA and renewed automatically",

@@ -50,6 +50,12 @@ RECOMMENDATIONS = (
         _may_fail_over_early,
     ),
     Recommendation(
+        {"synchronousTimeoutSeconds": 4},
+        "A silent synchronous replica holds up all commits for 20 seconds or longer.",
+        "while a stalled replica is asynchronous, it is not promoted",
+        _may_fail_over_early,
+    ),
+    Recommendation(
         {"spreadMembers": True},
         "The manifest does not spread the members over zones and nodes.",
         "restarts the members",

@@ -36,7 +36,7 @@ OMITTED_FIELDS = frozenset(
         # Features of long-lived clusters with several members.
         "enableBackupProof", "enableLogicalBackup", "fastFailover", "hibernated", "livenessProbe",
         "logicalBackupRetention", "logicalBackupSchedule", "maintenanceWindows", "patroni", "sidecars", "standby",
-        "maxReplicaLag", "spreadMembers", "topologySpreadConstraints",
+        "maxReplicaLag", "spreadMembers", "synchronousTimeoutSeconds", "topologySpreadConstraints",
     }
 )  # fmt: skip
 """Fields that neither the data nor the pod needs. All others are copied, including fields added in the future."""

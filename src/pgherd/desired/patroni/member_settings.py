@@ -9,7 +9,7 @@ from pgherd.desired.context import Context
 from pgherd.desired.databases.client_certificates import certificate_roles
 from pgherd.facts.member_settings import present_settings
 from pgjobs.access_rules import Replacement
-from pgjobs.member_settings import ACCESS_RULES, CERTIFICATE_ROLES, SECTION, STOP_AT, ZONES
+from pgjobs.member_settings import ACCESS_RULES, CERTIFICATE_ROLES, SECTION, STOP_AT, SYNCHRONOUS_TIMEOUT, ZONES
 
 
 def member_settings_change(ctx: Context, effective: Mapping[str, Any]) -> dict[str, Any]:
@@ -19,6 +19,7 @@ def member_settings_change(ctx: Context, effective: Mapping[str, Any]) -> dict[s
         ACCESS_RULES: Replacement(ctx.access_rules, list(ctx.replaced_rules)).setting,
         CERTIFICATE_ROLES: certificate_roles(ctx) or None,
         STOP_AT: _stop(ctx, present.get(STOP_AT)),
+        SYNCHRONOUS_TIMEOUT: ctx.postgresql.spec.synchronous_timeout_seconds,
         ZONES: _zones(ctx, present.get(ZONES) or {}),
     }
     change = {key: value for key, value in desired.items() if present.get(key) != value}

@@ -1,21 +1,28 @@
-"""Applies the operator's settings for access rules, certificates and zones (:mod:`pgjobs.member_settings`)."""
+"""Applies the operator's settings for logins and synchronous standbys (:mod:`pgjobs.member_settings`)."""
 
 from __future__ import annotations
 
+import logging
+import time
 from collections.abc import Mapping, Sequence
 from typing import Any
 
 from patroni import global_config
 
 from pgherd_instance.config.access_rules import KEY, RuleSources
+from pgherd_instance.patroni.stalled_replicas import Stalls
 from pgherd_instance.system.patching import Original, wrap
 from pgjobs.access_rules import TAG
-from pgjobs.member_settings import ACCESS_RULES, CERTIFICATE_ROLES, KNOWS_TAG, SECTION, ZONES
+from pgjobs.member_settings import ACCESS_RULES, CERTIFICATE_ROLES, KNOWS_TAG, SECTION, SYNCHRONOUS_TIMEOUT, ZONES
+
+logger = logging.getLogger(__name__)
+
+_STALLS = Stalls()
 
 
 def install() -> None:
     wrap("patroni.config.Config._build_effective_configuration", _build_access_rules)
-    wrap("patroni.postgresql.sync._ReplicaList.__init__", _prefer_other_zones)
+    wrap("patroni.postgresql.sync._ReplicaList.__init__", _choose_standbys)
 
 
 def tags(ha: Any) -> dict[str, Any]:
@@ -41,12 +48,28 @@ def certificate_lines(roles: Sequence[str]) -> list[str]:
     return [line for role in quoted for line in (f"hostssl all {role} all cert", f"hostnossl all {role} all reject")]
 
 
-def _prefer_other_zones(collect: Original, replicas: Any, postgresql: Any, cluster: Any) -> None:
+def _choose_standbys(collect: Original, replicas: Any, postgresql: Any, cluster: Any) -> None:
+    """Shorten Patroni's list of candidates. Patroni bars the others from promotion before commits stop waiting."""
     collect(replicas, postgresql, cluster)
-    if zones := (postgresql.config.get(SECTION) or {}).get(ZONES):
+    settings = postgresql.config.get(SECTION) or {}
+    if timeout := settings.get(SYNCHRONOUS_TIMEOUT):
+        replicas[:] = _without_stalled(replicas, postgresql, timeout)
+    if zones := settings.get(ZONES):
         limit = global_config.maximum_lag_on_syncnode
         eligible = [one for one in replicas if limit <= 0 or replicas.max_lsn - one.lsn <= limit]
         replicas[:] = candidates(eligible, zones, postgresql.name, global_config.synchronous_node_count)
+
+
+def _without_stalled(replicas: Sequence[Any], postgresql: Any, timeout: int) -> Sequence[Any]:
+    flushed = {row["application_name"]: row["flush_lsn"] or 0 for row in postgresql.pg_stat_replication()}
+    seconds = _STALLS.measure(flushed, postgresql.last_operation(), time.monotonic())
+    stalled = [one for one in replicas if seconds.get(one.application_name, 0) >= timeout]
+    if global_config.is_synchronous_mode_strict and len(stalled) == len(replicas):
+        return replicas  # commits would still wait, and no replica could be promoted
+    for one in stalled:
+        if one.sync_state != "async":
+            logger.warning("%s has confirmed no WAL for %s s; it becomes asynchronous", one.application_name, timeout)
+    return [one for one in replicas if one not in stalled]
 
 
 def candidates(replicas: Sequence[Any], zones: Mapping[str, str], primary: str, count: int) -> list[Any]:

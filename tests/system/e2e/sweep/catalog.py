@@ -118,7 +118,8 @@ def _in_the_server() -> Iterator[Mistake]:
     yield Mistake("standby-of-nothing", source, "cannot verify")
     yield Mistake("window-over-midnight", {"maintenanceWindows": ["23:00-01:00"]})
     failover = _below("patroni", failsafe_mode=False, maximum_lag_on_failover=32, synchronous_node_count=5)
-    yield Mistake("failover-settings", {**failover, "fastFailover": True}, answer=APPLIED)
+    failover |= {"fastFailover": True, "synchronousTimeoutSeconds": 4000}
+    yield Mistake("failover-settings", failover, answer=APPLIED)
     yield Mistake("tls-secret", {"tls.secretName": "certifcate"})
     yield Mistake("tls-secret-of-another-kind", {"tls.secretName": "keys"}, "tls.crt")
     yield Mistake("tls-certificate", {"tls.certificateFile": "tls.cert"}, "tls.cert", beside=TLS)
