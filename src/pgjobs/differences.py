@@ -45,9 +45,13 @@ class Difference(msgspec.Struct, frozen=True, kw_only=True):
             objects=tuple(objects),
         )
 
-    def __str__(self) -> str:
+    @property
+    def problem(self) -> str:
         place = f" in database {self.database}" if self.database and self.object != f"database {self.database}" else ""
-        return f"{self.object}{place}: {self.what}. {self.consequence}" + (f". To fix: {self.fix}" if self.fix else "")
+        return f"{self.object}{place}: {self.what}. {self.consequence}"
+
+    def __str__(self) -> str:
+        return f"{self.problem}. To fix: {self.fix}" if self.fix else self.problem
 
 
 _LETTERS = str.maketrans("0123456789", "ghjkmnpqrs")

@@ -1,6 +1,7 @@
 """Errors of the pod's programs.
 
 ``InstanceError``
+├── ``FixableError``         has its problem and its fix as fields
 └── ``ConfigurationError``   an invalid variable, file or installation; the message names it and the fix
 """
 
@@ -9,6 +10,15 @@ from __future__ import annotations
 
 class InstanceError(Exception):
     """An error that exits the program with a message and no traceback."""
+
+
+class FixableError(InstanceError):
+    """A ``problem`` whose ``fix`` is known."""
+
+    def __init__(self, problem: str, fix: str) -> None:
+        super().__init__(f"{problem}. To fix: {fix}")
+        self.problem = problem
+        self.fix = fix
 
 
 class ConfigurationError(InstanceError):

@@ -156,7 +156,6 @@ def _manifest(name: str, version: str, size: int, parameters: Mapping[str, str])
 async def _standby_steps(session: Session, name: str, url: str, source: survey.Survey) -> str:
     """Return a shell script. Raises PgherdError if the source cannot have a standby."""
     if reason := source.no_standby or (str(source.major) not in STABLE and f"it needs one of {', '.join(STABLE)}"):
-        reason = reason if source.major else source.findings.obstacles[0].partition(". To fix")[0]
         raise PgherdError(f"a standby is not possible: {reason}. To fix: omit --method")
     config = await readable(session)
     parts = urlsplit(url)

@@ -134,7 +134,7 @@ def _of_servers(transfer: Transfer, found: list[Finding], *, foresees: bool) -> 
         return replace(findings, notes=notes, differences=differences, staying=staying(source.server, dict(names)))
 
 
-def of_remote(request: TransferRequest, remote: Server) -> Iterator[Finding]:
+def of_remote(request: TransferRequest, remote: Server) -> Iterator[Obstacle]:
     """Yield the obstacles that make further checks pointless. Raises psycopg.OperationalError if it is unreachable."""
     with remote.connect() as session:
         asks_password = session.pgconn.used_password

@@ -46,7 +46,7 @@ def run(request: TransferRequest) -> Survey:
     source = replace(Server.of_url(request, Path(), f"{request.name}_check"), selection=Selection.of(request))
     try:
         if found := list(preflight.of_remote(request, source)):
-            return Survey(result_of(found))
+            return Survey(result_of(found), no_standby=found[0].problem)
         facts = ServerFacts.of(source)
         findings = _findings(request, facts)
         return Survey(findings, facts.major, dict(source.rows(SIZES)), facts.settings, _no_standby(facts))

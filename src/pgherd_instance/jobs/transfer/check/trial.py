@@ -19,7 +19,6 @@ from pgherd_instance.jobs.transfer.schema.definitions import OPTIONAL, Entry
 from pgherd_instance.jobs.transfer.servers import failures, left_out
 from pgherd_instance.jobs.transfer.servers.sides import Link
 from pgherd_instance.jobs.transfer.servers.state import Refusal
-from pgherd_instance.postgres.obstacles import Obstacle
 from pgherd_instance.system.errors import InstanceError
 from pgjobs.transfer import TransferRequest
 
@@ -48,8 +47,7 @@ def _of_database(request: TransferRequest, link: Link, deadline: float) -> Itera
     try:
         entries = [restore.without_owner(one) for one in definitions.dump(link.source) if one.kind not in OPTIONAL]
     except InstanceError as error:
-        problem, _, fix = failures.with_fix(error).partition(failures.FIX)
-        yield Obstacle(problem, fix)
+        yield failures.as_obstacle(error)
         return
     try:
         refused, left = _tried(link, entries, deadline)
@@ -59,11 +57,9 @@ def _of_database(request: TransferRequest, link: Link, deadline: float) -> Itera
     undecided = _undecided(link, entries, refused)
     refused = [one for one in refused if one.key not in undecided and one.cause not in undecided]
     for refusal in (one for one in refused if one.is_essential):
-        problem, _, fix = str(restore.failure(link.target, refusal, refused)).partition(failures.FIX)
-        yield Obstacle(problem, fix)
+        yield failures.as_obstacle(restore.failure(link.target, refusal, refused))
     if not any(one.is_essential for one in refused):
-        for sentence in refusals.blocking(name, refused, request.accepted):
-            yield Obstacle(*sentence.split(failures.FIX, 1))
+        yield from refusals.blocking(name, refused, request.accepted)
     tried = len(entries) - left - len(undecided)
     rest = f"; the worker tries the other {len(entries) - tried}" if tried < len(entries) else ""
     yield f"{tried} definitions of {name} were tried in a scratch database{rest}"

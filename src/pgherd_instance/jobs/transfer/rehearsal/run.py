@@ -88,7 +88,7 @@ class Rehearsal:
     def _problem(self, link: Link, attempt: _Attempt) -> str:
         found = refusals.blocking(link.source.name, refusals.read(link.target), self._transfer.request.accepted)
         more = f" (and {len(found) - MAX_SHOWN} more)" if len(found) > MAX_SHOWN else ""
-        return attempt.failure or ". ".join(found[:MAX_SHOWN]) + more
+        return attempt.failure or ". ".join(map(str, found[:MAX_SHOWN])) + more
 
     def _attempt(self, link: Link, entries: Sequence[Entry], attempt: _Attempt) -> None:
         if not self._problem(link, attempt) or not link.target.state.rehearsal.get():
@@ -106,7 +106,7 @@ class Rehearsal:
             # The worker would repeat a long rehearsal at once, and keep the source busy.
             if not isinstance(error, Failure) and time.monotonic() - began < LONG_REHEARSAL:
                 raise
-            attempt.failure = failures.with_fix(error)
+            attempt.failure = str(failures.as_obstacle(error))
             link.close()
 
     def _rehearse(self, link: Link, entries: Sequence[Entry]) -> list[str]:

@@ -14,7 +14,7 @@ from psycopg import sql
 from pgherd_instance.jobs.transfer.rows import replication
 from pgherd_instance.jobs.transfer.servers.sides import Database
 from pgherd_instance.jobs.transfer.servers.tables import Table
-from pgherd_instance.system.errors import InstanceError
+from pgherd_instance.system.errors import FixableError
 
 SINCE = 14
 """The first version of a target that reports the progress of a COPY."""
@@ -61,7 +61,7 @@ def store(target: Database, max_rate: int) -> None:
 def install(target: Database, table: Table) -> None:
     """Limit the copy of a table that has not begun. Raises InstanceError if the target is too old."""
     if target.major < SINCE:
-        raise InstanceError(f"PostgreSQL {target.major} cannot limit the rate of a copy. To fix: pass --max-rate 0")
+        raise FixableError(f"PostgreSQL {target.major} cannot limit the rate of a copy", "pass --max-rate 0")
     body = (
         sql.SQL(BODY)
         .format(name=sql.Identifier(target.server.name), key=target.state.max_rate.key)

@@ -25,7 +25,7 @@ from pgherd_instance.jobs.transfer.servers.tables import Table
 from pgherd_instance.replication import catch_up, event_triggers, limits, publishable, subscriptions
 from pgherd_instance.replication.slots import Slots, create_slot
 from pgherd_instance.system import whole_files
-from pgherd_instance.system.errors import InstanceError
+from pgherd_instance.system.errors import FixableError
 
 # Older servers do not let every user read the OID in pg_subscription.
 SUBSCRIBED = """
@@ -124,7 +124,7 @@ def add(source: Database, table: Table) -> None:
     adding_it = adding.format(sql.Identifier(source.server.name), table.identifier)
     with tables.locked(source, table):
         for problem in publishable.attempt(source.session, adding_it, [table.oid]):
-            raise InstanceError(f"the table {table.name} of {source} {problem.reason}. To fix: {problem.fix}")
+            raise FixableError(f"the table {table.name} of {source} {problem.reason}", problem.fix)
 
 
 def add_all(source: Database, wanted: Sequence[Table]) -> list[Table]:

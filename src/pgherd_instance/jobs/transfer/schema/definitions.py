@@ -22,7 +22,7 @@ from pgherd_instance.jobs.transfer.schema import catalogs
 from pgherd_instance.jobs.transfer.servers import left_out
 from pgherd_instance.jobs.transfer.servers.failures import Failure
 from pgherd_instance.jobs.transfer.servers.sides import Database
-from pgherd_instance.system.errors import InstanceError
+from pgherd_instance.system.errors import FixableError, InstanceError
 from pgjobs.transfer import PREFIX
 
 OMITTED = ("--no-publications", "--no-subscriptions", "--no-security-labels", "--no-tablespaces")
@@ -137,9 +137,7 @@ def entries_of(database: Database, file: str) -> list[Entry]:
     _, *parts = HEADER.split(script[: end.start()])
     numbers = parts[::8]
     if sorted(numbers) != sorted(everything):
-        raise InstanceError(
-            f"the dump of {database} does not match its table of contents. To fix: report this as a bug"
-        )
+        raise FixableError(f"the dump of {database} does not match its table of contents", "report this as a bug")
     entries: dict[str, Entry] = {}
     for start in range(0, len(parts), 8):
         number, catalog, oid, needs, name, kind, schema, text = parts[start : start + 8]

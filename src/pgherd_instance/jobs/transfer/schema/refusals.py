@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterable, Iterator
 
 from pgherd_instance.jobs.transfer.servers.sides import Database
 from pgherd_instance.jobs.transfer.servers.state import Refusal
+from pgherd_instance.postgres.obstacles import Obstacle
 from pgjobs.differences import Difference
 
 
@@ -34,7 +35,7 @@ def differences(database: str, refusals: Iterable[Refusal]) -> Iterator[Differen
         yield Difference.of(database, keys, what, consequence, fix, needs_acceptance=not is_partial)
 
 
-def blocking(database: str, refusals: Iterable[Refusal], accepted: Collection[str] | None) -> list[str]:
-    """Return a sentence for each refusal that the user has not accepted."""
+def blocking(database: str, refusals: Iterable[Refusal], accepted: Collection[str] | None) -> list[Obstacle]:
+    """Return an obstacle for each refusal that the user has not accepted."""
     found = (one for one in differences(database, refusals) if one.needs_acceptance and one.id not in (accepted or ()))
-    return [f"{one}; or accept this with --accept {one.id}" for one in found]
+    return [Obstacle(one.problem, f"{one.fix}; or accept this with --accept {one.id}") for one in found]

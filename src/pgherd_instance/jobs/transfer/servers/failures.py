@@ -10,7 +10,8 @@ from contextlib import contextmanager
 import psycopg
 
 from pgherd_instance.jobs.transfer.servers.sides import first_line
-from pgherd_instance.system.errors import InstanceError
+from pgherd_instance.postgres.obstacles import Obstacle
+from pgherd_instance.system.errors import FixableError
 
 FIX = ". To fix: "
 UNREACHABLE = "make the server reachable from this cluster's pods, or correct the URL"
@@ -36,11 +37,8 @@ TRANSIENT_REPEATS = 8
 """The same for transient errors. They take about two minutes, which outlasts a failover."""
 
 
-class Failure(InstanceError):
+class Failure(FixableError):
     """A step that PostgreSQL refuses because of the object. It blocks when it occurs twice."""
-
-    def __init__(self, problem: str, fix: str) -> None:
-        super().__init__(f"{problem}{FIX}{fix}")
 
 
 def is_transient(error: Exception) -> bool:
@@ -65,16 +63,22 @@ def fix_for(sqlstate: str | None, otherwise: str = "remove the cause that this m
 
 def describe(error: Exception) -> str:
     """Return the message, and the place that :func:`concerning` or the database has noted."""
-    places = getattr(error, "__notes__", ())
-    return f"{places[-1]}: {message(error)}" if places else message(error)
+    return _at_place(error, message(error))
 
 
-def with_fix(error: Exception) -> str:
-    if FIX in (text := describe(error)):
-        return text
+def as_obstacle(error: Exception) -> Obstacle:
+    """Return the problem of any error, with the best fix that is known."""
+    if isinstance(error, FixableError):
+        return Obstacle(_at_place(error, error.problem), error.fix)
     if not isinstance(error, psycopg.Error):
-        return text + FIX + (LOCKED if "holds a lock" in text else fix_for(None))
-    return text + FIX + (UNREACHABLE if is_transient(error) and not error.sqlstate else fix_for(error.sqlstate))
+        return Obstacle(describe(error), fix_for(None))
+    is_unreachable = is_transient(error) and not error.sqlstate
+    return Obstacle(describe(error), UNREACHABLE if is_unreachable else fix_for(error.sqlstate))
+
+
+def _at_place(error: Exception, text: str) -> str:
+    places = getattr(error, "__notes__", ())
+    return f"{places[-1]}: {text}" if places else text
 
 
 @contextmanager

@@ -19,7 +19,7 @@ from psycopg import errors, sql
 
 from pgherd_instance.jobs.transfer.servers import tables
 from pgherd_instance.jobs.transfer.servers.sides import Database
-from pgherd_instance.system.errors import InstanceError
+from pgherd_instance.system.errors import FixableError
 from pgjobs.transfer import PREFIX
 
 FUNCTION: LiteralString = "CREATE OR REPLACE FUNCTION {name}.fence() RETURNS trigger LANGUAGE plpgsql AS {body}"
@@ -114,7 +114,7 @@ def drain(database: Database) -> None:
     _disconnect(database)
     if writers := _await_end(database, {**writers, **_writers(database)}, END_WITHIN):
         fix = "end it, or grant pg_signal_backend to the user of the URL"
-        raise InstanceError(f"{min(writers.values())} keeps writing to {database}. To fix: {fix}")
+        raise FixableError(f"{min(writers.values())} keeps writing to {database}", fix)
 
 
 def open_(database: Database) -> None:

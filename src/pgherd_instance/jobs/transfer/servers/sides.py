@@ -27,7 +27,7 @@ from pgherd_instance.jobs.transfer.servers import state_storage
 from pgherd_instance.jobs.transfer.servers.state import TransferState
 from pgherd_instance.replication import Session, event_triggers
 from pgherd_instance.replication.event_triggers import SILENCE, QuietSession
-from pgherd_instance.system.errors import InstanceError
+from pgherd_instance.system.errors import FixableError
 from pgjobs.transfer import TransferRequest
 
 # These override the settings of the role and the database. Both sides must print values in the same way.
@@ -101,7 +101,7 @@ class Server:
             libpq = {}
         if not all(libpq.get(key) for key in ("host", "user", "password")):
             form = "postgresql://USER:PASSWORD@HOST:PORT/DATABASE, with special characters percent-encoded"
-            raise InstanceError(f"the URL of the other server is incomplete. To fix: write it as {form}")
+            raise FixableError("the URL of the other server is incomplete", f"write it as {form}")
         return cls({"port": "5432", **libpq}, request.name, programs, application=application)
 
     def __str__(self) -> str:

@@ -14,10 +14,11 @@ from typing import Any, LiteralString
 
 from psycopg import errors, sql
 
-from pgherd_instance.jobs.transfer.servers import left_out
+from pgherd_instance.jobs.transfer.servers import failures, left_out
 from pgherd_instance.jobs.transfer.servers.sides import Database
+from pgherd_instance.postgres.obstacles import Obstacle
 from pgherd_instance.replication import publishable
-from pgherd_instance.system.errors import InstanceError
+from pgherd_instance.system.errors import FixableError
 from pgjobs.transfer import PREFIX
 
 # Of an extension's tables, only those that it marks as configuration hold user data, as in pg_dump.
@@ -45,6 +46,11 @@ ELSE p.database = current_database() AND EXISTS (
   SELECT FROM pg_locks own JOIN pg_locks held USING (virtualtransaction)
   WHERE own.transactionid = p.transaction AND held.relation = %s::oid AND held.mode <> 'AccessShareLock') END
 ORDER BY prepared LIMIT 3
+"""
+OLDEST_WRITER = """
+SELECT pid FROM pg_locks l JOIN pg_stat_activity a USING (pid)
+WHERE l.relation = %s::oid AND a.datname = current_database() AND l.granted AND pid <> pg_backend_pid()
+  AND l.mode NOT IN ('AccessShareLock', 'RowShareLock', 'SIReadLock') ORDER BY a.xact_start LIMIT 1
 """
 SEQUENCES = """
 SELECT c.oid, n.nspname, c.relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
@@ -171,20 +177,28 @@ def locked(database: Database, table: Table) -> Iterator[None]:
             database.run("LOCK TABLE ONLY {table} IN SHARE ROW EXCLUSIVE MODE", table=table.identifier)
             yield
     except errors.LockNotAvailable:
-        holder = next(iter(prepared_transactions(database, table)), "")
-        if holder:
-            raise InstanceError(f"{table.name} in {database} is locked by {holder}") from None
-        raise InstanceError(f"a long transaction holds a lock on {table.name} in {database}") from None
+        raise _lock_error(database, table) from None
 
 
-def prepared_transactions(database: Database, locking: Table | None = None) -> list[str]:
+def _lock_error(database: Database, table: Table) -> FixableError:
+    """Name the transaction that keeps a table locked."""
+    if prepared := prepared_transactions(database, table):
+        return FixableError(f"{table.name} in {database} is locked by {prepared[0].problem}", prepared[0].fix)
+    pid = database.value(OLDEST_WRITER, table.oid)
+    fix = f"end the transaction of process {pid}" if pid else failures.LOCKED
+    return FixableError(f"a long transaction holds a lock on {table.name} in {database}", fix)
+
+
+def prepared_transactions(database: Database, locking: Table | None = None) -> list[Obstacle]:
     """Describe the prepared transactions of the server that are older than a minute, or those that lock the table.
 
     No session shows them, so each comes with its fix.
     """
     rows = database.run(PREPARED, *[locking.oid if locking else None] * 2).fetchall()
     ending = "COMMIT PREPARED {0} or ROLLBACK PREPARED {0}"
-    return [f"the prepared transaction {gid}. To fix: in database {name}: {ending.format(gid)}" for gid, name in rows]
+    return [
+        Obstacle(f"the prepared transaction {gid}", f"in database {name}: {ending.format(gid)}") for gid, name in rows
+    ]
 
 
 def replicated(database: Database) -> list[Table]:

@@ -104,7 +104,7 @@ class Worker:
             self._disconnect()
             report = Report(Phase.INTERRUPTED, f"{failures.describe(error)}; trying again")
             if self._errors.blocks(error):
-                report = Report(Phase.BLOCKED, failures.with_fix(error))
+                report = Report(Phase.BLOCKED, str(failures.as_obstacle(error)))
         return self._with_facts(report)
 
     def _step(self) -> Report | None:
