@@ -81,9 +81,10 @@ def cover_new_tables(database: Database) -> None:
 
 
 def unfenced(database: Database) -> list[tables.Table]:
-    """Return the tables without an enabled trigger. An extension's tables may belong to a superuser, and get none."""
+    """Return the tables without an enabled trigger. Those of an extension count only if the user owns them."""
     fenced = {tables.name_of(*row) for row in database.run(FENCED, database.server.name, False).fetchall()}
-    return [table for table in tables.read(database) if table.name not in fenced and not table.of_extension]
+    fenceable = (table for table in tables.read(database) if table.is_owned or not table.of_extension)
+    return [table for table in fenceable if table.name not in fenced]
 
 
 def is_closed(database: Database) -> bool:
