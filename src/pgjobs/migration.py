@@ -99,12 +99,16 @@ class GuardStatus(Struct, frozen=True, kw_only=True):
     notes: tuple[str, ...] = ()
     obstacle: str = ""
     is_settling: bool = False
+    waited: float | None = None
+    """Longest wait of a client so far, in seconds."""
 
 
 class MigrationResult(Struct, frozen=True, kw_only=True):
     """The result in the guard's reports to the operator: a sentence for each cancelled statement."""
 
     stalls: list[str] = []
+    waited: float | None = None
+    """Longest wait of a client that the guard has seen, in seconds. Older images do not report it."""
 
 
 def role_of(job: str) -> str:

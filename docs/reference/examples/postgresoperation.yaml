@@ -29,9 +29,11 @@ spec:
   # `Confirm`: `expired` (set by the operator when the rollback period is over). `Rotate`: `role` (the
   # role, by default all that have rotation enabled). `Restore`: `at` (required: the point in time,
   # such as `2026-12-31T14:05:00Z`, or `latest`), `backup` (the backup to start from), `check` (`true`
-  # only runs the checks). `Migrate`: `database` (required: the database that is migrated). `Import`:
-  # `id` (set by the operator), `secretName` (set by the operator). `Export`: `id` (set by the
-  # operator), `secretName` (set by the operator).
+  # only runs the checks). `Migrate`: `database` (required: the database that is migrated), `tool`
+  # (the name of the migration's program), `file` (the name of the migration's SQL file), `author`
+  # (the user who started the migration, as stated by the command line). `Import`: `id` (set by the
+  # operator), `secretName` (set by the operator). `Export`: `id` (set by the operator), `secretName`
+  # (set by the operator).
   arguments: {"example": "example"}
   # The operation waits until `metadata.generation` of the `postgresql` resource has reached this
   # number. If absent, it uses the newest manifest.

@@ -6,6 +6,7 @@ import re
 
 COMMIT_SOONER = "commit right after the change: use one transaction per migration, and move slow work into another"
 IN_QUIET_HOURS = "split it into shorter statements, or run it in a quiet hour with a larger --max-wait"
+UNOBSERVED = "run it with pgherd migrate, because its dynamic SQL, functions or triggers can lock a table unseen"
 BATCHES = "change the rows in small batches, and commit after each"
 _BY_STATEMENT = {
     r"CREATE (UNIQUE )?INDEX (?!CONCURRENTLY)": "use CREATE INDEX CONCURRENTLY, outside a transaction",

@@ -10,9 +10,10 @@ from enum import StrEnum
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pgdiagnosis.migration.advice import BATCHES, COMMIT_SOONER, IN_QUIET_HOURS, gentler
+from pgdiagnosis.migration.advice import BATCHES, COMMIT_SOONER, IN_QUIET_HOURS, UNOBSERVED, gentler
 from pgdiagnosis.migration.holds import ALL, EXCLUSIVE, ROWS, UNKNOWN_TABLE, Hold, holds_of, may_lock_unseen
 from pgdiagnosis.migration.measurements import Measurements, Record
+from pgdiagnosis.migration.opaque import opaque_steps
 from pgdiagnosis.migration.steps import Step, steps_of
 
 MEASURABLE = 0.02
@@ -27,6 +28,8 @@ class Verdict(StrEnum):
     PROLONGS = "prolongs"
     """It is slow while an earlier statement's lock is held."""
     BRIEF = "brief"
+    UNKNOWN = "unknown"
+    """No lock was seen, but it runs code whose brief locks cannot be observed."""
     HARMLESS = "harmless"
 
 
@@ -66,10 +69,11 @@ def findings(records: Iterable[Record], measured: Measurements, max_wait: float)
         own[hold.step].append(hold)
     rewrites, names = _rewrites(steps, measured, own), {relation.name for relation in measured.relations.values()}
     long_holds = [hold for hold in holds if hold.end - hold.start > max_wait / 2]
+    opaque = set(opaque_steps(steps, measured.opaque or ()))
     found: dict[tuple[str, Verdict, str], Finding] = {}
     for step in steps:
         locks = _locks(step, own.get(step, ()), max_wait)
-        verdict = _verdict(step, locks, long_holds, max_wait)
+        verdict = _verdict(step, locks, long_holds, max_wait, is_opaque=step in opaque)
         finding = Finding(
             verdict=verdict,
             statement=step.text,
@@ -103,18 +107,24 @@ def _locks(step: Step, holds: Iterable[Hold], max_wait: float) -> tuple[Lock, ..
     return tuple(lock for _, lock in sorted(longest.items()) if matters(lock))
 
 
-def _verdict(step: Step, locks: Sequence[Lock], long_holds: Sequence[Hold], max_wait: float) -> Verdict:
+def _verdict(
+    step: Step, locks: Sequence[Lock], long_holds: Sequence[Hold], max_wait: float, *, is_opaque: bool
+) -> Verdict:
     if any(lock.seconds > max_wait / 2 for lock in locks):
         return Verdict.STALLS
     middle = (step.start + step.end) / 2
     if step.seconds > max_wait / 10 and any(hold.start < middle < hold.end for hold in long_holds):
         return Verdict.PROLONGS
-    return Verdict.BRIEF if locks else Verdict.HARMLESS
+    if locks:
+        return Verdict.BRIEF
+    return Verdict.UNKNOWN if is_opaque else Verdict.HARMLESS
 
 
 def _advice(step: Step, verdict: Verdict, locks: Sequence[Lock]) -> str:
     if verdict is Verdict.HARMLESS:
         return ""
+    if verdict is Verdict.UNKNOWN:
+        return UNOBSERVED
     if verdict is Verdict.BRIEF:
         return "run it with pgherd migrate, because clients queue behind it while it waits for its lock"
     if verdict is Verdict.PROLONGS:

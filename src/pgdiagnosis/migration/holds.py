@@ -19,6 +19,7 @@ from pgdiagnosis.migration.steps import Step
 
 EXCLUSIVE = "AccessExclusiveLock"
 ALL, WRITES, ROWS = "reads and writes", "writes", "changes of some rows"
+INSERTS = "inserts"
 BLOCKS = {EXCLUSIVE: ALL} | dict.fromkeys(("ExclusiveLock", "ShareRowExclusiveLock", "ShareLock"), WRITES)
 OF_ROWS = ("RowExclusiveLock", "RowShareLock")
 """Modes that block no client, but that every transaction with row locks has."""
@@ -78,7 +79,14 @@ def holds_of(steps: Sequence[Step], measured: Measurements, least: float) -> lis
     for step in unseen:
         named = sorted({tables[word] for word in re.findall(r"\w+", step.text) if word in tables})
         found += [Hold(step, table, ALL, EXCLUSIVE, step.start, step.end) for table in named or [UNKNOWN_TABLE]]
-    return found
+    return [*found, *_through_sequences(found, measured)]
+
+
+def _through_sequences(holds: Sequence[Hold], measured: Measurements) -> Iterator[Hold]:
+    """Yield a hold on each table whose inserts wait for a locked sequence."""
+    for hold in holds:
+        for table in measured.sequences.get(hold.table, ()):
+            yield Hold(hold.step, table, INSERTS, hold.mode, hold.start, hold.end)
 
 
 def may_lock_unseen(step: Step, measured: Measurements) -> bool:

@@ -187,7 +187,12 @@ KINDS: Mapping[str, OperationKind] = {
     ),
     "Migrate": OperationKind(
         "`pgherd migrate` creates it. While the migration runs, the operator restarts nothing.",
-        {"database": "the database that is migrated"},
+        {
+            "database": "the database that is migrated",
+            "tool": "the name of the migration's program",
+            "file": "the name of the migration's SQL file",
+            "author": "the user who started the migration, as stated by the command line",
+        },
         required=("database",),
         disturbs=True,
     ),

@@ -1,4 +1,4 @@
-"""The disk space of a statement, for samples that a real server gives only now and then."""
+"""The disk space and the verdict of a statement, for samples that a real server gives only now and then."""
 
 from __future__ import annotations
 
@@ -26,3 +26,20 @@ FROM_10_TO_11 = [
 def test_extra_disk_counts_from_the_start_of_the_statement(sizes, growth):
     measured = Measurements(relations={}, files={}, spans=[], wal=[], disk=sizes)
     assert [finding.disk for finding in findings(FROM_10_TO_11, measured, 1)] == [growth]
+
+
+@pytest.mark.parametrize(
+    ("statements", "verdict"),
+    [
+        (["/* chores */ DO $$ BEGIN EXECUTE (TABLE chores); END $$"], "unknown"),
+        (["DO 'plpy.run()' LANGUAGE plpython3u"], "unknown"),
+        (["CREATE FUNCTION pg_temp.Run(c text) RETURNS void AS 'BEGIN EXECUTE c; END'", "SELECT run('')"], "unknown"),
+        (["PREPARE plain AS SELECT 1", "EXECUTE plain"], "harmless"),
+        (["INSERT INTO notes VALUES ('execute it')"], "harmless"),
+    ],
+)
+def test_locks_of_dynamic_sql_are_unknown_if_no_sample_saw_one(statements, verdict):
+    start, end = FROM_10_TO_11
+    records = [one for text in statements for one in (start._replace(message=f"statement: {text}"), end)]
+    measured = Measurements(relations={}, files={}, spans=[], wal=[], disk=[])
+    assert findings(records, measured, 1)[-1].verdict == verdict

@@ -83,7 +83,15 @@ def node(folder: Path, *, second: bool) -> list[str]:
     return [str(from_npm("node-pg-migrate@8") / "node_modules/.bin/node-pg-migrate"), "up", "-m", str(folder)]
 
 
-TOOLS = {tool.__name__: tool for tool in (django, alembic, flyway, node)}
+def dbmate(folder: Path, *, second: bool) -> list[str]:
+    """It is written in Go, and uses the driver lib/pq."""
+    step = "-- migrate:up\n{};\n-- migrate:down\n"
+    files = {"1_first.sql": step.format("CREATE TABLE dbmate_orders (id int PRIMARY KEY)")}
+    _write(folder, files, second and {"2_note.sql": step.format("ALTER TABLE dbmate_orders ADD note text")})
+    return [str(from_npm("dbmate@2") / "node_modules/.bin/dbmate"), "--no-dump-schema", "-d", str(folder), "up"]
+
+
+TOOLS = {tool.__name__: tool for tool in (django, alembic, flyway, node, dbmate)}
 
 
 def _write(folder: Path, files: dict[str, str], more: dict[str, str] | bool) -> None:

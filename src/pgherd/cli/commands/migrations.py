@@ -24,6 +24,10 @@ Words = Annotated[
 ]
 Database = Annotated[str, typer.Option("--dbname", "-d", help="Database to migrate.", show_default=False)]
 File = Annotated[str, typer.Option("--file", "-f", help="Run this file of SQL instead of a command.")]
+FromLine = Annotated[
+    int, typer.Option(min=0, show_default=False, help="With --file: continue at this line, after a failure.")
+]
+Atomic = Annotated[bool, typer.Option("--single-transaction", "-1", help="With --file: commit all statements or none.")]
 Role = Annotated[str, typer.Option(help="Act as this role. Default: the database's owner.")]
 MaxWait = Annotated[str, typer.Option(help="How long a client may wait for the migration.")]
 
@@ -34,6 +38,8 @@ def migrate(  # noqa: PLR0913 - the parameters of a command are its options
     database: Database,
     words: Words = None,
     file: File = "",
+    is_atomic: Atomic = False,
+    from_line: FromLine = 0,
     role: Role = "",
     max_wait: MaxWait = "1s",
     timeout: Annotated[str, typer.Option(help="How long to wait for locks and to retry.")] = "10m",
@@ -57,6 +63,7 @@ def migrate(  # noqa: PLR0913 - the parameters of a command are its options
 
     if sum(map(bool, (words, file, serve))) != 1:
         raise typer.BadParameter("pass exactly one of: a command after --, --file and --serve")
+    script = _sql_file(file, from_line, is_atomic=is_atomic)
     limits = {"max_wait": _seconds("--max-wait", max_wait), "timeout": _seconds("--timeout", timeout)}
     options = migrate_.MigrateOptions(
         MigrationSettings(database=_require_database(database), role=role, **limits), retry, before_retry
@@ -65,7 +72,7 @@ def migrate(  # noqa: PLR0913 - the parameters of a command are its options
         run(migrate_.serve(invocation_of(context), name, options, serve))
         return
     try:
-        outcome = run(migrate_.migrate(invocation_of(context), name, options, _tool(words, file)))
+        outcome = run(migrate_.migrate(invocation_of(context), name, options, script or _program(words)))
     except asyncio.CancelledError:
         raise typer.Exit(128 + signal.SIGTERM) from None
     note(f"pgherd: {outcome.message}", style="red" if outcome.status else "")
@@ -78,6 +85,8 @@ def rehearse(  # noqa: PLR0913 - the parameters of a command are its options
     database: Database,
     words: Words = None,
     file: File = "",
+    is_atomic: Atomic = False,
+    from_line: FromLine = 0,
     role: Role = "",
     max_wait: MaxWait = "1s",
     clone: Annotated[str, typer.Option("--on", help="Use this clone of pgherd clone --writable, and keep it.")] = "",
@@ -101,7 +110,8 @@ def rehearse(  # noqa: PLR0913 - the parameters of a command are its options
         database=_require_database(database), role=role, max_wait=_seconds("--max-wait", max_wait)
     )
     try:
-        tool = _tool(words, file, is_rehearsed=True, is_isolated=not allow_network)
+        script = _sql_file(file, from_line, is_atomic=is_atomic)
+        tool = script or _program(words, is_rehearsed=True, is_isolated=not allow_network)
         status = run(
             rehearse_.rehearse(invocation_of(context), name, rehearse_.RehearseOptions(settings, clone, output), tool)
         )
@@ -111,13 +121,20 @@ def rehearse(  # noqa: PLR0913 - the parameters of a command are its options
     raise typer.Exit(status)
 
 
-def _tool(words: list[str] | None, file: str, **precautions: bool) -> Tool:
-    from pgherd.cli.migration.program import Program
+def _sql_file(file: str, from_line: int, *, is_atomic: bool) -> Tool | None:
     from pgherd.cli.migration.sql_file import SqlFile
 
-    if not words:
-        return SqlFile(file)
-    program = Program(words, **precautions)
+    if file:
+        return SqlFile(file, from_line=from_line, is_atomic=is_atomic)
+    if from_line or is_atomic:
+        raise typer.BadParameter("--single-transaction and --from-line need --file")
+    return None
+
+
+def _program(words: list[str] | None, **precautions: bool) -> Tool:
+    from pgherd.cli.migration.program import Program
+
+    program = Program(words or (), **precautions)
     run(program.check())
     return program
 

@@ -20,13 +20,15 @@ from pgherd.cli.migration.retries import (
     Outcome,
     danger_of,
     gave_up_waiting,
+    never_connected,
     outcome_of,
     pause_after,
     stopped_repetition,
 )
-from pgherd.cli.migration.tunnel import NEVER_CONNECTED, Tool, Tunnel, open_tunnel
+from pgherd.cli.migration.tunnel import Tool, Tunnel, open_tunnel
 from pgherd.cli.operations import TAKEN_UP_WITHIN
 from pgherd.cli.polling import cancel_at_sigterm
+from pgherd.client.author import author_of
 from pgherd.client.operations import requests
 from pgherd.client.session import Session
 from pgherd.client.views.members import read_members
@@ -45,9 +47,7 @@ GUARD_INTERVAL = 0.25
 CLUSTER_INTERVAL = 3.0
 """Seconds between two readings of the members and the operation."""
 RECORDED_WITHIN = 20.0
-INTERRUPTED = "interrupted; the open transaction is rolled back, and earlier ones stay committed"
-SHELL_CANNOT_START = (126, 127)
-NOT_STARTED = "the command could not be started. To fix: check its name, and that it is installed and executable"
+INTERRUPTED = "interrupted; the open transaction is rolled back"
 
 
 @dataclass(frozen=True)
@@ -65,7 +65,8 @@ async def migrate(invocation: Invocation, name: str, options: MigrateOptions, to
     async with invocation.session() as session:
         if (await find(session, name))["spec"].get("standby"):
             raise PgherdError(f"{name} is a standby cluster. To fix: migrate its source")
-        manifest = await requests.operation_manifest(session, name, "Migrate", {"database": options.settings.database})
+        arguments = {"database": options.settings.database, "author": await author_of(session), **tool.identity()}
+        manifest = await requests.operation_manifest(session, name, "Migrate", arguments)
         manifest["spec"]["startingDeadlineSeconds"] = max(60, math.ceil(options.settings.timeout))
         operation = await requests.request(session, name, manifest)
         try:
@@ -141,10 +142,14 @@ async def _run_guarded(session: Session, operation: PostgresOperation, options: 
         except PgherdError as error:
             outcome = Outcome(1, str(error))
         except asyncio.CancelledError:
-            output.note(f"pgherd: {INTERRUPTED}", style="yellow")
+            await tunnel.disconnect()
+            output.note(f"pgherd: {INTERRUPTED}. {tool.aftermath(tunnel)}", style="yellow")
             raise
         finally:
             following.cancel()
+        if tunnel.connections:
+            await tunnel.disconnect()
+            outcome = tool.aftermath(tunnel).added_to(outcome)
         with contextlib.suppress(JobError, Unreachable):  # the operator cleans up then
             await run.finish(outcome)
         return outcome
@@ -193,7 +198,7 @@ class _GuardedRun:
             ledger = Ledger(previous=self._tunnel.ledger) if retry is None else None
             status = await self._attempt(tool, ledger)
             if not self._tunnel.connections:
-                return Outcome(status or 1, NOT_STARTED if status in SHELL_CANNOT_START else NEVER_CONNECTED)
+                return never_connected(status)
             if ledger and ledger.repetition:
                 return stopped_repetition(ledger.repetition)
             committed = tool.danger(self._tunnel) or self._tunnel.lasting_danger

@@ -15,7 +15,9 @@ import shlex
 from collections.abc import AsyncIterator, Iterator, Sequence
 from pathlib import Path
 
-from pgherd.cli.migration.tunnel import Tunnel
+from pgherd.cli.migration.commits.targets import tool_name
+from pgherd.cli.migration.retries import Aftermath
+from pgherd.cli.migration.tunnel import WITHHELD, Tunnel
 from pgherd.errors import PgherdError
 
 SCRIPT = """\
@@ -36,7 +38,7 @@ fi
 echo "pgherd: the guard's container has stopped" >&2
 exit 1
 """
-_UNSET = "unset PGHOSTADDR PGSERVICE PGSSLROOTCERT PGSSLCERT PGSSLKEY PGCHANNELBINDING"
+_UNSET = f"unset {' '.join(WITHHELD)}"
 
 
 class Neighbour:
@@ -53,6 +55,12 @@ class Neighbour:
 
     def danger(self, tunnel: Tunnel) -> str:
         return tunnel.danger(self._argv)
+
+    def aftermath(self, tunnel: Tunnel) -> Aftermath:
+        return tunnel.aftermath(self._argv)
+
+    def identity(self) -> dict[str, str]:
+        return {"tool": tool_name(self._argv)}
 
     def has_input(self) -> bool:
         return self._has_input

@@ -18,7 +18,9 @@ from dataclasses import dataclass, field
 from importlib import resources
 from pathlib import Path
 
-from pgherd.cli.migration.tunnel import Tunnel
+from pgherd.cli.migration.commits.targets import tool_name
+from pgherd.cli.migration.retries import Aftermath
+from pgherd.cli.migration.tunnel import WITHHELD, Tunnel
 from pgherd.errors import PgherdError
 
 STOPS_WITHIN = 5.0
@@ -26,8 +28,11 @@ NOWHERE = "postgresql://127.0.0.1:1/not-in-a-rehearsal"
 _URL = re.compile(r"\bpostgres(ql)?(\+\w+)?://", re.IGNORECASE)
 _HOST = re.compile(r"(^|\s)(--host\b|(host|hostaddr|service)=[\w./])|\bpsql\b.* -h")
 _OURS = re.compile(r"\$\{?(PGHOST|DATABASE_URL|FLYWAY_URL)\b")
-_OTHER_SERVER = re.compile(r"PG(HOSTADDR|SERVICE.*|SSL.*|REQUIRE.*|GSS.*|CHANNELBINDING|TARGETSESSIONATTRS)")
-"""Variables of libpq that lead to another server, or that only another server can satisfy."""
+_WITHOUT_ISOLATION = (
+    "allow user namespaces; on Ubuntu and GitHub's runners: "
+    "sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0. "
+    "Or make sure that the tool's own configuration names no database, and pass --allow-network"
+)
 
 
 def require_no_address(argv: Sequence[str]) -> None:
@@ -66,7 +71,7 @@ class Program:
             await process.wait()
 
     async def run(self, tunnel: Tunnel) -> int:
-        environment = {name: value for name, value in os.environ.items() if not _OTHER_SERVER.fullmatch(name)}
+        environment = {name: value for name, value in os.environ.items() if name not in WITHHELD}
         if self.is_rehearsed:
             environment |= dict.fromkeys(urls_in(environment), NOWHERE)
         environment |= tunnel.variables
@@ -84,6 +89,12 @@ class Program:
 
     def danger(self, tunnel: Tunnel) -> str:
         return tunnel.danger(self.argv)
+
+    def aftermath(self, tunnel: Tunnel) -> Aftermath:
+        return tunnel.aftermath(self.argv)
+
+    def identity(self) -> dict[str, str]:
+        return {"tool": tool_name(self.argv)}
 
     def has_input(self) -> bool:
         """True if standard input may have data. A terminal has none, nor has the closed pipe that CI systems pass."""
@@ -120,8 +131,7 @@ class Program:
         if not descriptors:
             await process.wait()
             problem = f"this machine cannot keep the command from other servers ({reason.decode()})"
-            fix = "make sure that the tool's own configuration names no database, and pass --allow-network"
-            raise PgherdError(f"{problem}. To fix: {fix}")
+            raise PgherdError(f"{problem}. To fix: {_WITHOUT_ISOLATION}")
         return process, socket.socket(fileno=descriptors[0])
 
 

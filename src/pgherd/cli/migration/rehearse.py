@@ -24,7 +24,8 @@ from pgherd.cli import output
 from pgherd.cli.clone import NewClone, create_clone, plan_clone
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.migration.program import urls_in
-from pgherd.cli.migration.tunnel import NEVER_CONNECTED, Tool, open_tunnel
+from pgherd.cli.migration.retries import never_connected
+from pgherd.cli.migration.tunnel import Tool, open_tunnel
 from pgherd.cli.output import Format
 from pgherd.cli.polling import cancel_at_sigterm
 from pgherd.cli.psql import primary
@@ -43,6 +44,7 @@ STALLS, FAILED = 1, 2
 """Exit statuses."""
 LIFETIME = timedelta(hours=12)
 """After this time, the operator deletes the clone of a command line that was killed."""
+OLDER_IMAGE = "brief locks in triggers and nested functions: the clone's image is older than this command"
 INDENT = " " * 19
 MAX_STATEMENT_LENGTH = 160
 
@@ -77,7 +79,7 @@ async def rehearse(invocation: Invocation, name: str, options: RehearseOptions, 
         else:
             _print(rehearsal, everything=options.form is Format.WIDE)
     if not rehearsal.statements:
-        raise PgherdError(NEVER_CONNECTED)
+        raise PgherdError(never_connected(rehearsal.status).message)
     if rehearsal.status:
         raise PgherdError(f"the migration failed on the clone, with exit status {rehearsal.status}")
     return STALLS if any(one.verdict is Verdict.STALLS for one in rehearsal.statements) else 0
@@ -125,9 +127,8 @@ async def _measure(session: Session, clone: str, settings: MigrationSettings, to
         stopped = await observer.ask(Request(kind=STOP))
         measured = msgspec.convert(stopped, Measurements, str_keys=True)
         records = await _records(observer)
-    return Rehearsal(
-        running.result(), settings.max_wait, findings(records, measured, settings.max_wait), measured.unseen
-    )
+    unseen = measured.unseen if measured.opaque is not None else (*measured.unseen, OLDER_IMAGE)
+    return Rehearsal(running.result(), settings.max_wait, findings(records, measured, settings.max_wait), unseen)
 
 
 async def _records(observer: Conversation) -> list[Record]:
@@ -138,7 +139,7 @@ async def _records(observer: Conversation) -> list[Record]:
 
 
 def _print(rehearsal: Rehearsal, *, everything: bool) -> None:
-    styles = {Verdict.STALLS: "red", Verdict.PROLONGS: "yellow"}
+    styles = {Verdict.STALLS: "red", Verdict.PROLONGS: "yellow", Verdict.UNKNOWN: "yellow"}
     for one in rehearsal.statements:
         if everything or one.verdict is not Verdict.HARMLESS or one.error or one.seconds >= rehearsal.max_wait:
             text = (

@@ -15,6 +15,8 @@ _FIXES = {
     HAS_INPUT: ". To fix: pass the SQL with --file, or add < /dev/null if the command reads no input",
 }
 """The advice for the reasons against a retry that say nothing about the data."""
+CHECK_FIRST = "check the schema and the data, and run only what is missing"
+SHELL_CANNOT_START = (126, 127)
 MAX_LONG_HOLDS = 2
 """A statement that holds its lock for too long gets a second attempt, because the first may have met a cold cache."""
 
@@ -25,6 +27,24 @@ class Outcome:
 
     status: int
     message: str
+
+
+@dataclass(frozen=True)
+class Aftermath:
+    """The ``state`` in which a failed migration has left the database, and the user's next step."""
+
+    state: str
+    next_step: str = ""
+
+    def __str__(self) -> str:
+        sentence = self.state if self.state.startswith(("pg", "dblink")) else self.state[0].upper() + self.state[1:]
+        return f"{sentence}. To continue: {self.next_step}" if self.next_step else sentence
+
+    def added_to(self, outcome: Outcome) -> Outcome:
+        """Complete the message of a failure, unless that already has the state."""
+        if not outcome.status or self.state in outcome.message:
+            return outcome
+        return Outcome(outcome.status, f"{outcome.message}. {self}")
 
 
 @dataclass(frozen=True)
@@ -78,6 +98,19 @@ def _outcome_without_stall(status: int, attempts: int) -> Outcome:
         return Outcome(status, f"the migration failed by itself, with exit status {status}")
     fix = "if the tool has recorded the cancellation as a failure, repair that with --before-retry"
     return Outcome(status, f"the retry failed with exit status {status}. To fix: {fix}")
+
+
+def never_connected(status: int) -> Outcome:
+    """Explain a command that has ended with this exit status, and has not used the tunnel."""
+    if status in SHELL_CANNOT_START:
+        fix = "check its name, and that it is installed and executable"
+        return Outcome(status, f"the command could not be started. To fix: {fix}")
+    problem = "the command never connected to the database that pgherd gave it"
+    fix = "make the tool read DATABASE_URL, or PGHOST, PGPORT, PGDATABASE, PGUSER and PGPASSWORD"
+    if status:
+        problem += f", and failed with exit status {status}"
+        fix = f"see its own error above. If that is about another server, {fix}"
+    return Outcome(status or 1, f"{problem}. If it used another one, nothing there was guarded. To fix: {fix}")
 
 
 def gave_up_waiting(blocker: str) -> Outcome:

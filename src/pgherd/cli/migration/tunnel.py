@@ -16,6 +16,7 @@ from pgherd.cli import output
 from pgherd.cli.migration.commits import other_sessions, probe
 from pgherd.cli.migration.commits.ledger import Ledger
 from pgherd.cli.migration.commits.relay import Relay
+from pgherd.cli.migration.retries import CHECK_FIRST, Aftermath
 from pgherd.client.failover_strings import PORT
 from pgherd.client.session import Session
 from pgherd.errors import PgherdError, UnknownJob
@@ -26,10 +27,14 @@ from pgjobs import Goal, Request
 from pgjobs.migration import Login, MigrationSettings
 
 HOST = "127.0.0.1"
-NEVER_CONNECTED = (
-    "the command never connected to the database that pgherd gave it. If it used another one, nothing there was "
-    "guarded. To fix: make the tool read DATABASE_URL, or PGHOST, PGPORT, PGDATABASE, PGUSER and PGPASSWORD"
-)
+WITHHELD = (
+    "PGHOSTADDR", "PGSERVICE", "PGSERVICEFILE", "PGSYSCONFDIR", "PGLOCALEDIR", "PGTARGETSESSIONATTRS",
+    "PGCHANNELBINDING", "PGREQUIREAUTH", "PGREQUIREPEER", "PGREQUIRESSL",
+    "PGGSSDELEGATION", "PGGSSENCMODE", "PGGSSLIB", "PGKRBSRVNAME", "PGREALM",
+    "PGSSLCERT", "PGSSLCERTMODE", "PGSSLCOMPRESSION", "PGSSLCRL", "PGSSLCRLDIR", "PGSSLKEY", "PGSSLNEGOTIATION",
+    "PGSSLMAXPROTOCOLVERSION", "PGSSLMINPROTOCOLVERSION", "PGSSLROOTCERT", "PGSSLSNI",
+)  # fmt: skip
+"""Variables of libpq that no tool gets. They lead to another server, suit only that one, or stop Go's lib/pq."""
 
 
 class Tunnel:
@@ -69,12 +74,11 @@ class Tunnel:
         return {
             "PGHOST": HOST,
             "PGSSLMODE": "disable" if self.allows_plaintext else "require",
-            "PGGSSENCMODE": "disable",
             "PGPORT": str(self.port),
             "PGDATABASE": self.database,
             "PGUSER": user,
             "PGPASSWORD": password,
-            "DATABASE_URL": f"postgresql://{user}:{password}@{place}",
+            "DATABASE_URL": f"postgresql://{user}:{quote(password, safe='')}@{place}",
             "FLYWAY_URL": f"jdbc:postgresql://{place}{jdbc_options}",
             "FLYWAY_USER": user,
             "FLYWAY_PASSWORD": password,
@@ -83,6 +87,12 @@ class Tunnel:
     def danger(self, argv: Sequence[str]) -> str:
         """Return why another run of this command could do more than the first was meant to, or ''."""
         return self.ledger.danger_for(argv) if self.ledger else "pgherd has not followed its commits"
+
+    def aftermath(self, argv: Sequence[str]) -> Aftermath:
+        """Describe what this command has left after a failure."""
+        if danger := self.danger(argv) or self.lasting_danger:
+            return Aftermath(danger, CHECK_FIRST)
+        return Aftermath("only what the tool's history table records is committed", "run it again")
 
     async def accept_on(self, listener: socket.socket) -> None:
         self._servers.append(await asyncio.start_server(self._serve, sock=listener))
@@ -128,6 +138,12 @@ class Tool(Protocol):
 
     def danger(self, tunnel: Tunnel) -> str:
         """Return why another run after the last failure could change something twice, or ''."""
+
+    def aftermath(self, tunnel: Tunnel) -> Aftermath:
+        """Describe what the last failure has left."""
+
+    def identity(self) -> dict[str, str]:
+        """Return the name of the ``tool`` or of the ``file``. A command's arguments may be secret."""
 
     def has_input(self) -> bool:
         """Before the first run, tell whether there is standard input that a run could use up."""

@@ -18,6 +18,8 @@ async def migrations(request: PageRequest) -> Page:
         {
             "name": one.metadata.name,
             "database": one.spec.arguments.get("database", ""),
+            "means": one.spec.arguments.get("tool") or one.spec.arguments.get("file", ""),
+            "author": one.spec.arguments.get("author", ""),
             "phase": one.status.phase or "Pending",
             "mark": MARKS.get(one.status.phase, "changing"),
             "message": one.status.message,

@@ -42,7 +42,8 @@ class _Reporter:
         self._final_message = "the command line is gone; the migration was stopped"
 
     def record_stalls(self, status: GuardStatus) -> None:
-        self._result = MigrationResult(stalls=[str(stall) for stall in status.stalls[:MAX_REPORTED_STALLS]])
+        stalls = [str(stall) for stall in status.stalls[:MAX_REPORTED_STALLS]]
+        self._result = MigrationResult(stalls=stalls, waited=status.waited)
 
     def record_outcome(self, arguments: GuardArguments) -> None:
         self._final_phase = Phase.DONE if arguments.succeeded else Phase.FAILED

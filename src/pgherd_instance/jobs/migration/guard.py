@@ -127,6 +127,8 @@ class LockGuard:
         self._awaited: dict[tuple[int, datetime], str] = {}
         self._checked_at = self._builds_read_at = time.monotonic()
         self.stalls: list[Stall] = []
+        self.longest_wait = 0.0
+        """Most seconds that a client of any member has waited for the migration."""
         self.foreign_indexes: set[int] = set()
         """Indexes that other roles were seen building."""
         self.waits_for = ""
@@ -175,6 +177,7 @@ class LockGuard:
             wait = self._client_waits.setdefault(transaction, ClientWait())
             wait.seconds += elapsed
             wait.seen_at = self._checked_at
+            self.longest_wait = max(self.longest_wait, wait.seconds)
         blocking_pids = {client.blocker for client in clients}
         self._blocking_times = {pid: self._blocking_times.get(pid, BlockingTime()) for pid in blocking_pids}
         for pid, blocking in self._blocking_times.items():
@@ -198,6 +201,7 @@ class LockGuard:
         A replica replays an exclusive lock, and keeps it until the transaction ends on the primary.
         """
         late = self._replicas.late
+        self.longest_wait = max(self.longest_wait, self._replicas.longest_wait)
         if not sessions or not late:
             return
         holders = self._connection.execute(_HOLDERS, [list(sessions), list(late)]).fetchall()

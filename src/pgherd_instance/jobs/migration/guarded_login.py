@@ -54,6 +54,7 @@ class GuardedLogin:
             notes=tuple(self._notes),
             obstacle=self._guard.obstacle,
             is_settling=is_settling,
+            waited=round(self._guard.longest_wait, 2),
         )
 
     def settle(self) -> None:

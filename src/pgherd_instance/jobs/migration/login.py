@@ -122,6 +122,8 @@ def remove(server: Mapping[str, str], user: str, kept: Collection[int] | None = 
     role = sql.Identifier(user)
     notes = list[str]()
     with contextlib.closing(connect(server, user)) as connection:
+        if not connection.execute("SELECT FROM pg_roles WHERE rolname = %s", [user]).rowcount:
+            return notes
         # Sessions end first: if a synchronous standby is missing, no change of the role can commit.
         end_sessions(connection, user, timeout=0)
         connection.execute("SET synchronous_commit = local")

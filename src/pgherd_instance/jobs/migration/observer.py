@@ -18,6 +18,7 @@ import psycopg
 from psycopg import sql
 
 from pgdiagnosis.migration.measurements import UNTRIGGERED, Measurements, Record, Relation, Span
+from pgdiagnosis.migration.opaque import Definition, opaque_uses
 from pgherd_instance.jobs.migration.login import Connection
 from pgherd_instance.system.errors import InstanceError
 
@@ -41,6 +42,28 @@ FROM pg_class AS c LEFT JOIN pg_index ON indexrelid = c.oid JOIN pg_class AS t O
 WHERE c.oid >= 16384 AND nspname <> 'pg_toast'"""
 """An index counts as its table, because planning a query locks all indexes of the table."""
 _LOCKERS = "SELECT DISTINCT proname::text FROM pg_proc WHERE oid >= 16384 AND prosrc ~* ('\\m(?:' || %s || ')')"
+_DEFINITIONS = """
+SELECT proname::text, false, pg_get_functiondef(p.oid) FROM pg_proc AS p JOIN pg_language AS l ON l.oid = prolang
+WHERE p.oid >= 16384 AND lanname NOT IN ('c', 'internal')
+UNION ALL
+SELECT relname::text, on_write, code FROM pg_class JOIN (
+    SELECT tgrelid, true, tgfoid::regproc::text FROM pg_trigger WHERE NOT tgisinternal
+    UNION ALL SELECT ev_class, ev_type <> '1', pg_get_ruledef(oid) FROM pg_rewrite WHERE oid >= 16384
+    UNION ALL SELECT ev_class, true, 'UPDATE ' || pg_get_ruledef(oid) FROM pg_rewrite WHERE oid >= 16384
+    UNION ALL SELECT adrelid, true, pg_get_expr(adbin, 0) FROM pg_attrdef
+        JOIN pg_attribute ON (attrelid, attnum) = (adrelid, adnum) WHERE attgenerated = ''
+    UNION ALL SELECT inhparent, true, 'UPDATE ' || inhrelid::regclass FROM pg_inherits
+    UNION ALL SELECT confrelid, true, 'UPDATE ' || conrelid::regclass FROM pg_constraint
+        WHERE confdeltype IN ('c', 'n', 'd') OR confupdtype IN ('c', 'n', 'd')
+) AS reached (relation, on_write, code) ON relation = oid WHERE code IS NOT NULL"""
+"""A write also reaches the tables of a view, the partitions, and the tables with a cascading foreign key."""
+_SEQUENCES = """
+SELECT sequence, array_agg(DISTINCT filled) FROM pg_sequence JOIN (
+    SELECT refobjid, adrelid FROM pg_depend JOIN pg_attrdef AS a ON (a.tableoid, a.oid) = (classid, objid)
+    WHERE refclassid = 'pg_class'::regclass
+    UNION ALL SELECT objid, refobjid FROM pg_depend WHERE classid = 'pg_class'::regclass AND deptype = 'i'
+) AS used (sequence, filled) ON sequence = seqrelid GROUP BY 1"""
+"""The tables whose defaults or identity columns use each sequence."""
 _SAMPLE = """
 SELECT extract(epoch FROM clock_timestamp())::float8, (pg_current_wal_insert_lsn() - '0/0')::int8, (
     SELECT coalesce(json_agg(json_build_array(pid, virtualtransaction, relation::int8, mode)), '[]') FROM pg_locks
@@ -95,6 +118,8 @@ class Observer:
         self._unseen = disable_remote_access(samples)
         self._relations = {oid: Relation(*rest) for oid, *rest in samples.execute(_RELATIONS)}
         self._lockers = tuple(name for (name,) in samples.execute(_LOCKERS, [UNTRIGGERED]))
+        self._definitions = self._read_definitions()
+        self._sequences = self._read_sequences()
         self._newest = max(self._relations, default=0)
         self._spans: list[Span] = []
         self._open: dict[tuple[int, str, int, str], Span] = {}
@@ -146,6 +171,8 @@ class Observer:
             wal=self._wal,
             disk=self._disk,
             lockers=self._lockers,
+            opaque=tuple(opaque_uses(self._definitions | self._read_definitions())),
+            sequences=self._sequences,
             unseen=tuple(self._unseen),
         )
 
@@ -168,6 +195,17 @@ class Observer:
                 at = _as_utc(row.time) - offset
                 statement = row.statement if is_error else ""
                 yield Record(at, int(row.pid), row.transaction, is_error, row.message, statement)
+
+    def _read_definitions(self) -> set[Definition]:
+        return {Definition(*row) for row in self._samples.execute(_DEFINITIONS)}
+
+    def _read_sequences(self) -> dict[str, list[str]]:
+        names = {oid: relation.name for oid, relation in self._relations.items()}
+        return {
+            names[sequence]: [names[table] for table in tables if table in names]
+            for sequence, tables in self._samples.execute(_SEQUENCES)
+            if sequence in names
+        }
 
     def _rows(self) -> Iterator[LogRow]:
         csv.field_size_limit(sys.maxsize)

@@ -61,6 +61,7 @@ class ReplicaWatcher:
         self._signalled_pids: list[int] = []
         self.is_gone = threading.Event()
         self.was_tried = False
+        self.longest_wait = 0.0
         self.readers: dict[int, str] = {}
         """Relation → a long transaction that has read it."""
         self.late: dict[int, LockQueue] = {}
@@ -103,6 +104,7 @@ class ReplicaWatcher:
             for relation, waiting in queued.items()
         }
         self.readers = readers
+        self.longest_wait = max([self.longest_wait, *(queue.waited for queue in queues.values())])
         self.late = {relation: queue for relation, queue in queues.items() if queue.waited >= self._max_wait / 2}
         if self.late:
             # While the replay waits for one lock, it also keeps the others.
@@ -150,6 +152,11 @@ class ReplicaGuard:
     def close(self) -> None:
         self.follow({})
         self._connection.close()
+
+    @property
+    def longest_wait(self) -> float:
+        """Most seconds that a reader has waited for a lock on any replica."""
+        return max((one.longest_wait for one in self._replicas.values()), default=0.0)
 
     @property
     def late(self) -> dict[int, LockQueue]:

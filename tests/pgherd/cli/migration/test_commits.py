@@ -371,8 +371,9 @@ async def test_a_real_tool_is_retried_after_it_has_created_its_history(database,
         tunnel = Tunnel(None, None, Login("postgres", SUPERUSER_PASSWORD.reveal(), "postgres"), "postgres")
         tunnel.port, tunnel.allows_plaintext = attempt.keywords["port"], True
         first = await asyncio.create_subprocess_exec(*command, env=os.environ | tunnel.variables)
-        await until(lambda: application.execute(f"SELECT pg_cancel_backend(pid) {WAITING}").rowcount)
-        assert (await first.wait(), attempt.ledger.danger) == (1, "")
+        cancel = f"SELECT pg_cancel_backend(pid) {WAITING}"
+        await until(lambda: first.returncode is not None or application.execute(cancel).rowcount)
+        assert (await first.wait(), attempt.ledger.danger) == (2 if name == "dbmate" else 1, "")
         # The tests start Flyway from a Java class, whose target pgherd cannot know.
         assert bool(attempt.ledger.danger_for(command)) == (name == "flyway" and blocked == "ALTER TABLE")
     application.execute("SELECT pg_advisory_unlock(1)")

@@ -6,7 +6,7 @@ import shlex
 
 import pytest
 
-from pgherd.cli.migration.commits.targets import has_fixed_target
+from pgherd.cli.migration.commits.targets import has_fixed_target, tool_name
 
 FIXED = [
     "alembic upgrade head",
@@ -15,6 +15,7 @@ FIXED = [
     "flyway -locations=filesystem:sql migrate",
     "npx node-pg-migrate up -m migrations",
     "bin/rails db:migrate",
+    "npx dbmate --no-dump-schema -d db up",
 ]
 RELATIVE_OR_UNKNOWN = [
     "alembic downgrade -2",
@@ -26,6 +27,7 @@ RELATIVE_OR_UNKNOWN = [
     "node-pg-migrate down 2",
     "bin/rails db:rollback STEP=2",
     "sh -c 'alembic downgrade -1 && alembic upgrade head'",
+    "dbmate rollback",
     "npm run migrate",
     "",
 ]
@@ -34,3 +36,16 @@ RELATIVE_OR_UNKNOWN = [
 @pytest.mark.parametrize("command", FIXED + RELATIVE_OR_UNKNOWN)
 def test_a_target_is_fixed_only_if_that_is_known(command):
     assert has_fixed_target(shlex.split(command)) == (command in FIXED)
+
+
+@pytest.mark.parametrize(
+    ("command", "name"),
+    [
+        ("/venv/bin/python3.13 -m alembic -x password=secret upgrade head", "alembic"),
+        ("uv run python manage.py migrate", "manage.py"),
+        ("python -c secret", "python"),
+        ("", ""),
+    ],
+)
+def test_only_the_name_of_the_tool_is_recorded(command, name):
+    assert tool_name(shlex.split(command)) == name

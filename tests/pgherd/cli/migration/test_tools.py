@@ -146,9 +146,9 @@ def ask(tunnel, query):
         return cursor.fetchall() if cursor.description else None
 
 
-def script(folder, text, encoding="utf-8"):
+def script(folder, text, encoding="utf-8", **options):
     (folder / "change.sql").write_bytes(text.encode(encoding))
-    return SqlFile(os.fspath(folder / "change.sql"))
+    return SqlFile(os.fspath(folder / "change.sql"), **options)
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
@@ -210,6 +210,69 @@ async def test_nothing_is_retried_in_a_database_with_dblink(direct, tmp_path):
     assert await creation.run(direct) == 0
     await try_login(direct)
     assert direct.lasting_danger == creation.danger(direct) == "dblink may have committed in another session"
+
+
+MISSPELT = "SET search_path = s;\nINSERT INTO t VALUES ('a');\n-- next\nALTER TABLE t ADD b txet;"
+
+
+async def test_a_corrected_file_continues_where_its_failure_says(direct, tmp_path):
+    file = script(tmp_path, MISSPELT)
+    assert await file.run(direct) == 1
+    assert str(file.aftermath(direct)) == (
+        "Everything before line 4 is committed, and nothing else. To continue: run it again with --from-line 4"
+    )
+    assert await script(tmp_path, MISSPELT.replace("txet", "text"), from_line=4).run(direct) == 0
+    assert ask(direct, "TABLE s.t") == [("a", None)]
+
+
+async def test_a_file_in_a_single_transaction_commits_all_or_nothing(direct, tmp_path):
+    file = script(tmp_path, MISSPELT, is_atomic=True)
+    assert (await file.run(direct), ask(direct, "TABLE s.t")) == (1, [])
+    assert file.aftermath(direct).state == "nothing is committed"
+    file = script(tmp_path, MISSPELT.replace("txet", "text") + CANCEL, is_atomic=True)
+    assert (await file.run(direct), file.danger(direct), await file.run(direct)) == (1, "", 0)
+    assert ask(direct, "TABLE s.t") == [("a", None)]
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        ("SELECT;\nBEGIN;\nSELECT;\nSELECT 1/0;\nCOMMIT", "--from-line 2"),
+        (
+            "SELECT;\nSELECT; SELECT 1/0",
+            "before statement 2 of line 2 is committed, and nothing else. To continue: rem",
+        ),
+        ("CREATE TEMP TABLE t ();\nSELECT 1/0", "To continue: remove"),
+        ("SELECT;\nDO 'BEGIN COMMIT; PERFORM 1/0; END'", "perhaps a part of the rest. To continue: check"),
+        ("BEGIN; COMMIT AND CHAIN; SELECT 1/0", "perhaps a part"),
+        ("SELECT;\nSELECT pg_terminate_backend(pg_backend_pid()), pg_sleep(9)", "perhaps a part"),
+    ],
+)
+async def test_a_line_is_offered_only_if_continuing_there_is_safe(direct, tmp_path, text, expected):
+    file = script(tmp_path, text)
+    assert await file.run(direct) == 1
+    assert expected in str(file.aftermath(direct))
+
+
+@pytest.mark.parametrize(
+    ("text", "options", "message"),
+    [
+        ("SELECT\n1;\nSELECT", {"from_line": 2}, "no statement begins"),
+        ("BEGIN;\nSELECT;\nCOMMIT", {"from_line": 2}, "inside the transaction of line 1"),
+        ("BEGIN; COMMIT AND CHAIN;\nSELECT;\nCOMMIT", {"from_line": 2}, "inside the transaction"),
+        ("CREATE TEMP TABLE t ();\nDELETE FROM t", {"from_line": 2}, "would lack the effect of line 1"),
+        ("SAVEPOINT a; ROLLBACK TO a;\nCOMMIT; SELECT", {"is_atomic": True}, "change.sql:2: this begins or ends"),
+    ],
+)
+def test_options_that_do_not_suit_the_file_are_refused(tmp_path, text, options, message):
+    with pytest.raises(PgherdError, match=message):
+        script(tmp_path, text, **options)
+
+
+async def test_a_command_gets_no_variable_that_the_driver_of_go_refuses(direct, monkeypatch):
+    for name in ("PGREALM", "PGKRBSRVNAME", "PGSSLCRL"):
+        monkeypatch.setenv(name, "of-the-user")
+    assert await Program(["sh", "-c", 'test -z "$PGGSSENCMODE$PGREALM$PGKRBSRVNAME$PGSSLCRL"']).run(direct) == 0
 
 
 async def test_a_missing_commit_fails(direct, tmp_path):

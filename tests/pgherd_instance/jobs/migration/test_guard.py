@@ -85,6 +85,27 @@ def test_a_held_lock_is_released(shop, statements, client):
     assert shop.sql("SELECT count(*) FROM pg_attribute WHERE attname = 'x'") == 0
 
 
+def test_a_wait_below_the_limit_is_recorded(shop):
+    guarding, migration = guarded(shop, max_wait=600), tool(shop)
+    migration.execute(f"BEGIN; {ALTER}")
+    assert guarding.status().waited == 0
+    in_background(shop.connect("client"), READ)
+    eventually(lambda: guarding.status().waited, "the client has waited")
+    migration.execute("COMMIT")
+    assert not guarding.status().stalls
+
+
+def test_removing_a_role_that_is_gone_logs_no_error(shop):
+    def log():
+        return shop.sql("SELECT pg_read_file(pg_current_logfile('csvlog'))", user="postgres")
+
+    gone = role_of("gone")
+    assert login.remove(server_of(shop), gone) == []
+    shop.sql("DO $$ BEGIN RAISE LOG 'after the removal'; END $$")
+    eventually(lambda: "after the removal" in log(), "the log is written")
+    assert f'{gone}"" does not exist' not in log()
+
+
 def test_waits_that_the_migration_does_not_cause_are_left_alone(shop):
     guarding, migration, holder = guarded(shop), tool(shop), shop.connect("holder")
     migration.execute("BEGIN; ALTER TABLE spare ADD x int; SELECT pg_advisory_lock(7)")

@@ -111,6 +111,35 @@ def test_a_statement_is_harmless_exactly_if_no_client_waits_for_its_table_locks(
     assert judged == {statement: blocks_a_client(shop, statement) for statement in ON_TABLES}
 
 
+def test_a_lock_that_only_a_sample_could_show_is_never_harmless(shop):
+    shop.sql("""
+        CREATE TABLE chores AS SELECT 'LOCK TABLE orders' AS code;
+        CREATE FUNCTION "do chore"() RETURNS int LANGUAGE plpgsql AS 'BEGIN EXECUTE (TABLE chores); RETURN 1; END';
+        CREATE FUNCTION tidy() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM "do chore"(); RETURN NEW; END';
+        CREATE TRIGGER tidy AFTER INSERT ON events_1 FOR EACH ROW EXECUTE FUNCTION tidy();
+        CREATE VIEW innocent AS SELECT "do chore"();
+        CREATE TABLE notes (done int DEFAULT "do chore"())""")
+    statements = [
+        "DO $$ BEGIN EXECUTE (SELECT code FROM chores); END $$",
+        'SELECT "do chore"()',
+        "INSERT INTO events VALUES (2, 1)",
+        "TABLE innocent",
+        "INSERT INTO notes DEFAULT VALUES",
+    ]
+    assert all(blocks_a_client(shop, statement) for statement in statements)
+    found = rehearsed(shop, NEVER, *statements)
+    assert [one.statement for one in found if one.error or one.verdict is Verdict.HARMLESS] == []
+    plain = rehearsed(shop, NEVER, "TABLE events", "INSERT INTO spare VALUES (3, 3)", "DO $$ BEGIN PERFORM 1; END $$")
+    assert {one.verdict for one in plain} == {Verdict.HARMLESS}
+
+
+def test_a_lock_on_a_sequence_blocks_inserts_into_its_tables(shop):
+    shop.sql("CREATE TABLE items (id int GENERATED ALWAYS AS IDENTITY)")
+    found = rehearsed(shop, NEVER, "ALTER SEQUENCE orders_id_seq RESTART 900", "ALTER SEQUENCE items_id_seq RESTART")
+    blocked = [[lock.table for lock in one.locks if lock.blocks == "inserts"] for one in found]
+    assert blocked == [["app.orders"], ["app.items"]]
+
+
 def test_rows_that_stay_locked_stall_exactly_if_a_client_waits_for_them(shop):
     messages = [one for statement in ON_ROWS for one in ("BEGIN", statement, "SELECT pg_sleep(0.5)", "ROLLBACK")]
     found = [
