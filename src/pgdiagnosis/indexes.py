@@ -62,7 +62,10 @@ class Proposal:
 
     @property
     def finding(self) -> str:
-        goal = f"sort them by {', '.join(self.scan.order)}" if not self.rows else f"find about {number(self.rows)}"
+        if self.rows:
+            goal = f"find about {number(self.rows)}"
+        else:
+            goal = f"sort them by {', '.join(self.scan.order)}" if self.scan.order else "find the first that match"
         amount = f"all {counted(self.table.rows, 'row')}" if self.scan.sequential else "many rows"
         return f"reads {amount} of {self.table.name} to {goal}"
 

@@ -97,7 +97,7 @@ def tables(plan: Plan) -> str:
             CASE WHEN dead > 0 OR pg_relation_size(oid) <> relpages * 8192::bigint OR relkind = 'p'
                 OR greatest(pg_stat_get_last_vacuum_time(oid), pg_stat_get_last_autovacuum_time(oid))
                     > greatest(pg_stat_get_last_analyze_time(oid), pg_stat_get_last_autoanalyze_time(oid), 'epoch')
-            THEN pg_stat_get_mod_since_analyze(oid) ELSE 0 END AS changed_rows,
+            THEN pg_stat_get_mod_since_analyze(oid) ELSE 0 END AS changed_rows, greatest(reltuples, 0) AS counted_rows,
             extract(epoch FROM greatest(pg_stat_get_last_vacuum_time(oid), pg_stat_get_last_autovacuum_time(oid)))
                 AS vacuumed,
             extract(epoch FROM greatest(pg_stat_get_last_analyze_time(oid), pg_stat_get_last_autoanalyze_time(oid)))

@@ -58,6 +58,8 @@ class Table(Struct, frozen=True, omit_defaults=True):
     types: dict[str, str] = {}
     root: tuple[str, str] | None = None
     partitions: tuple[tuple[str, str], ...] = ()
+    counted_rows: float = 0
+    """Rows at its last ANALYZE or VACUUM; 0 if unknown."""
 
     @property
     def sql(self) -> str:

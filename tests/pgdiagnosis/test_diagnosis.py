@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from pgdiagnosis import incidents
 from pgdiagnosis.activity import Activity, Reads
-from pgdiagnosis.causes import Change, Kind
+from pgdiagnosis.causes import Cause, Change, Kind
 from pgdiagnosis.charging import charge
 from pgdiagnosis.conditions import Term
 from pgdiagnosis.diagnosis import diagnose
@@ -226,3 +226,53 @@ def test_old_statistics_are_not_blamed_if_sessions_ignore_the_index_that_they_le
         state=replace(USUAL.state, activity=activity),
     )
     assert diagnose(frame, USUAL)[0].cause == kind
+
+
+COSTLY_INDEXES = Change(9_500, "", "random_page_cost changed from 4 to 9000", "", "random_page_cost", "4")
+COSTLY_SCAN = replace(scan(), at=9_990, settings={"random_page_cost": "9000"})
+
+
+def first_cause(before: Work | None, plan: Plan | None, *changes: Change) -> Cause:
+    """Diagnose a lookup that now reads its whole table."""
+    activity = {"shop": Activity((Reads("public", "orders", blocks=160_000, rows=8e6, scanned=8e6),))}
+    earlier = quiet(9_000, statements={"lookup": before} if before else {"other": lookup()})
+    return diagnose(slower({"activity": activity}, blocks=1_600_000, plan=plan), merged([earlier] * 6), changes)[0]
+
+
+@pytest.mark.parametrize(
+    ("before", "plan"),
+    [
+        pytest.param(lookup(blocks=4000), COSTLY_SCAN, id="both plans"),
+        pytest.param(lookup(blocks=4000, plan=None), COSTLY_SCAN, id="no earlier plan"),
+        pytest.param(lookup(blocks=4000, plan=COSTLY_SCAN), COSTLY_SCAN, id="first examined after the change"),
+        pytest.param(lookup(blocks=4000), BY_INDEX, id="not examined again"),
+        pytest.param(lookup(blocks=4000, plan=None), None, id="no plan at all"),
+        pytest.param(None, COSTLY_SCAN, id="too cheap to be recorded"),
+    ],
+)
+def test_a_changed_planner_setting_is_the_first_suspect(before, plan):
+    cause = first_cause(before, plan, COSTLY_INDEXES)
+    assert cause.title.startswith("a change of random_page_cost")
+    assert [fix.code for fix in cause.fixes] == ["pgherd set NAME postgresql.parameters.random_page_cost=4"]
+
+
+def test_the_plans_show_a_setting_that_changed_while_the_pod_was_replaced():
+    assert first_cause(lookup(blocks=4000), COSTLY_SCAN).fixes[0].note == "set random_page_cost back to its default"
+
+
+def test_a_setting_that_left_the_plan_as_it_was_is_not_blamed():
+    assert first_cause(lookup(blocks=4000, plan=scan()), COSTLY_SCAN, COSTLY_INDEXES).cause == Kind.LARGE_SCAN
+
+
+@pytest.mark.parametrize(
+    ("growth", "end"),
+    [
+        ({}, "it reads many rows of orders to find the first that match."),
+        ({"counted_rows": 600, "changed_rows": 399_400}, "399,400 rows of orders have changed since its last ANALYZE."),
+    ],
+)
+def test_a_walk_along_an_index_gets_another_index_only_if_the_statistics_are_current(growth, end):
+    terms = (Term("note", ("note",)),)
+    walk = replace(BY_INDEX.scans[0], columns=("note",), terms=terms, filtered=True, limited=True)
+    plan = replace(BY_INDEX, scans=(walk,), tables=(replace(ORDERS, **growth),))
+    assert first_cause(None, plan).sentence.endswith(end)

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 from msgspec.structs import replace
 
 from pgdiagnosis.causes import ALTER_SYSTEM, Cause, Change, Fix, Kind, set_field
-from pgdiagnosis.plans import Plan, Table
+from pgdiagnosis.indexes import SELECTIVE
+from pgdiagnosis.plans import LARGE, Plan, Table
 from pgdiagnosis.rules import reads, vacuum
 from pgdiagnosis.rules.comparison import MUCH
 from pgdiagnosis.rules.suspects import WASTE, Suspect
@@ -20,6 +21,11 @@ WARMING_UP = 1800
 """Seconds after a start in which reads from disk are blamed on the cache."""
 MANY_SCANS, MANY_VALUES = 8, 150
 """Size of a statement from which planning it takes milliseconds."""
+OUTGROWN = 10
+"""Factor of growth from which a table's statistics say nothing about most of its rows."""
+_PLANNER_SETTING = re.compile(
+    r"enable_\w+|(?!jit_)\w+_cost|\w+_collapse_limit|effective_cache_size|plan_cache_mode|cursor_tuple_fraction"
+)
 _NEW_SESSIONS = "applies to new connections, so restart the application"
 
 
@@ -115,15 +121,58 @@ def _compilation(suspect: Suspect) -> Cause | None:
     return replace(cause, objects=("jit", "jit_above_cost"))
 
 
-def _changed_setting(suspect: Suspect) -> Cause | None:
+def _differing_settings(suspect: Suspect) -> list[str]:
+    """Return the settings that differ between the usual plan and a new one."""
     now, before = suspect.plan.settings, suspect.former_plan.settings
-    differing = [name for name in sorted({*now, *before}) if now.get(name) != before.get(name)]
-    for name in differing if suspect.has_new_plan else ():
-        if fixes := _reversal(suspect, name):
-            title = f"a change of {name} has changed the plan of a statement"
-            detail = f"{name} is now {now.get(name, 'at its default')}"
-            return replace(suspect.cause(Kind.CHANGED_PLAN, title, detail, *fixes), objects=(name,))
-    return None
+    return [name for name in sorted({*now, *before}) if suspect.has_new_plan and now.get(name) != before.get(name)]
+
+
+def _changed_setting(suspect: Suspect) -> Cause | None:
+    names = [name for name in _differing_settings(suspect) if _reversal(suspect, name)]
+    return _blame_settings(suspect, names, "has changed") if names else None
+
+
+def _preceding_setting(suspect: Suspect) -> Cause | None:
+    """Suspect a setting if only the change or only its effect on the plan is known.
+
+    A cheap statement may never have been examined, and a new pod has not seen the previous value.
+    """
+    names = _differing_settings(suspect)
+    if not names and ((suspect.waste and suspect.is_costlier) or _passes_over_index(suspect)):
+        changes = (change for change in suspect.seen.changes if _PLANNER_SETTING.fullmatch(change.setting))
+        names = sorted({change.setting for change in changes if _may_have_changed_plan(suspect, change)})
+    return _blame_settings(suspect, names, "has probably changed") if names else None
+
+
+def _may_have_changed_plan(suspect: Suspect, change: Change) -> bool:
+    """False if the plans from before and after the change are equal, or if the plan changed only later."""
+    before, now = suspect.former_plan, suspect.plan
+    if not (before.outline and now.outline):
+        return True
+    return suspect.has_new_plan == (before.at < change.at <= now.at)
+
+
+def _passes_over_index(suspect: Suspect) -> bool:
+    """True if the plan scans a large table for a few rows, although an index leads to them."""
+    return any(
+        keys[0] in scan.columns and name not in table.special
+        for scan in suspect.plan.scans
+        if scan.sequential and (table := suspect.plan.table(scan))
+        if table.rows >= LARGE and scan.rows <= SELECTIVE * table.rows
+        for name, keys in table.indexes.items()
+    )
+
+
+def _blame_settings(suspect: Suspect, names: Sequence[str], verb: str) -> Cause:
+    recorded = {change.setting: change.what for change in suspect.seen.changes}
+    details: list[str] = []
+    fixes: list[Fix] = []
+    for name in names:
+        details.append(recorded.get(name) or f"{name} is now {suspect.plan.settings.get(name, 'at its default')}")
+        advice = Fix("", f"set {name} back to {suspect.former_plan.settings.get(name, 'its default')}")
+        fixes += _reversal(suspect, name) or (advice,)
+    title = f"a change of {' or '.join(names)} {verb} the plan of a statement"
+    return replace(suspect.cause(Kind.CHANGED_PLAN, title, "; ".join(details), *fixes), objects=tuple(names))
 
 
 def _is_underestimated(suspect: Suspect) -> bool:
@@ -148,6 +197,12 @@ def _stale_statistics(suspect: Suspect, share: float = 0.2) -> Cause | None:
         fixes.append(suspect.sql(f"ALTER TABLE {table.sql} RESET (autovacuum_enabled)", "keeps them up to date"))
     detail = f"{number(table.changed_rows)} rows of {table.name} have changed since its last ANALYZE"
     return suspect.cause(Kind.STALE_STATISTICS, f"the statistics of table {table.name} are stale", detail, *fixes)
+
+
+def _outgrown_statistics(suspect: Suspect) -> Cause | None:
+    """The proposal of an index relies on the planner's estimates, so these come first if they are far off."""
+    has_grown = any(table.rows >= OUTGROWN * table.counted_rows > 0 for table in suspect.tables)
+    return _stale_statistics(suspect) if has_grown and _is_underestimated(suspect) else None
 
 
 def _has_new_estimate(suspect: Suspect, table: Table) -> bool:
@@ -240,11 +295,12 @@ _RULES: tuple[tuple[Callable[[Suspect], Cause | None], bool], ...] = (
     (vacuum.dead_rows, True),
     (_more_rows, False),
     (_less_memory, False),
-    (_compilation, False),
     (_changed_setting, True),
+    (_compilation, False),
     (_cold_cache, False),
     (vacuum.empty_pages, True),
     (reads.hidden_column, True),
+    (_outgrown_statistics, True),
     (reads.missing_index, True),
     (reads.deep_offset, True),
     (_new_temporary_files, False),
@@ -252,6 +308,7 @@ _RULES: tuple[tuple[Callable[[Suspect], Cause | None], bool], ...] = (
     (vacuum.worn_index, True),
     (vacuum.unmarked_pages, True),
     (reads.endless_recursion, True),
+    (_preceding_setting, True),
     (_stale_statistics, True),
     (reads.ignored_index, True),
     (reads.generic_plan, True),
