@@ -28,7 +28,7 @@ No message holds a secret. A message names the object and, where there is one, t
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 
 class PgherdError(Exception):
@@ -47,11 +47,18 @@ class Fault:
     problem: str
     fix: str = ""
     value: str = ""
+    intended_key: str = field(default="", compare=False)
+    """The correct spelling, if the last key of ``path`` is misspelt."""
 
     def __str__(self) -> str:
         shown = f" (is {self.value})" if self.value else ""
         fix = f"; {self.fix}" if self.fix else ""
         return f"{self.path}: {self.problem}{shown}{fix}"
+
+    @classmethod
+    def of_unknown_key(cls, path: str, problem: str, nearest: str) -> Fault:
+        """Suggest the ``nearest`` known key, or else the removal of the key."""
+        return cls(path, problem, f"did you mean {nearest}?" if nearest else "remove it", intended_key=nearest)
 
 
 class ManifestError(PgherdError):

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple
 
+from pgherd.facts.refusals import REFUSES
+
 
 class RolloutWait(NamedTuple):
     """Why a cluster waits for a rollout slot. ``shared_reason`` omits the advice that names this cluster."""
@@ -20,3 +22,9 @@ def rollout_wait(conditions: Iterable[Mapping[str, Any]]) -> RolloutWait | None:
             reason = str(condition["message"]).rpartition("held back: ")[2]
             return RolloutWait(reason, shared_reason=reason.partition("; pgherd now ")[0])
     return None
+
+
+def quoted_refusals(conditions: Iterable[Mapping[str, Any]]) -> list[str]:
+    """Return the messages that quote Kubernetes' refusal of a pod or a volume."""
+    quoting = (one for one in conditions if one.get("type") in ("Degraded", "Dumped", "BackupProved"))
+    return [one["message"] for one in quoting if REFUSES in one.get("message", "")]

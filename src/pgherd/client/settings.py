@@ -5,7 +5,7 @@ Invariant: the defaults never silently replace settings that may not be read.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any
 
@@ -33,6 +33,12 @@ class UnknownSettings(Forbidden):
 
 class UnclearSettings(PgherdError):
     """There are several configurations, and nothing shows which one the operator uses."""
+
+    fix = "name one with --configuration"
+
+    def __init__(self, names: Iterable[str]) -> None:
+        self.problem = f"there are several OperatorConfigurations: {', '.join(names)}"
+        super().__init__(f"{self.problem}. To fix: {self.fix}")
 
 
 @dataclass(frozen=True)
@@ -264,10 +270,7 @@ async def _used(session: Session, configurations: list[dict[str, Any]], controll
     if len(configurations) > 1:
         own = [one for one in configurations if one["metadata"]["namespace"] == session.namespace]
         if len(own) != 1:
-            names = ", ".join(_name(configuration) for configuration in configurations)
-            raise UnclearSettings(
-                f"there are several OperatorConfigurations: {names}. To fix: name one with --configuration"
-            )
+            raise UnclearSettings(map(_name, configurations))
         configurations = own
     return configurations[0]
 

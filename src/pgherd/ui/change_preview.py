@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from fractions import Fraction
@@ -19,7 +18,6 @@ from pgherd.facts.differences import Difference, compare
 from pgherd.facts.redaction import LAST_APPLIED
 
 OWN = ("name", "namespace", "labels", "annotations")
-_MEANT = re.compile(r"did you mean ([\w.-]+)\?")
 
 
 @dataclass(frozen=True)
@@ -29,12 +27,8 @@ class Remark:
     line: int
     text: str
     stops: bool
-
-    @property
-    def instead(self) -> str:
-        """The suggested spelling, or an empty string."""
-        match = _MEANT.search(self.text)
-        return match[1] if match else ""
+    instead: str = ""
+    """The correct spelling of the key in that line, if it is misspelt."""
 
 
 @dataclass(frozen=True)
@@ -70,9 +64,11 @@ def read(text: str, namespace: str, name: str) -> Draft:
         return Draft(text, None, (Remark(1, "write one manifest of the kind postgresql", stops=True),))
     document = manifests[0]
     result = findings(document)
-    remarks = [Remark(document.line(fault.path), str(fault), stops=True) for fault in result.faults]
+    remarks = [
+        Remark(document.line(fault.path), str(fault), stops=True, instead=fault.intended_key) for fault in result.faults
+    ]
     remarks += [
-        Remark(document.line(fault.path), str(fault), stops=False)
+        Remark(document.line(fault.path), str(fault), stops=False, instead=fault.intended_key)
         for fault in (*result.skipped, *result.remarks, *result.notes)
     ]
     metadata = document.content.get("metadata") or {}

@@ -60,3 +60,11 @@ def test_only_differences_are_sent() -> None:
         "postgresql": {"parameters": None},
         "users": {"app": []},
     }
+
+
+def test_only_a_misspelt_key_is_offered_as_a_replacement_for_the_key() -> None:
+    text = editable(RESOURCE).replace("work_mem", "work_men")
+    text += "  tolerationz: []\n  users: {shop_owner: []}\n  databases: {shop: shop_ownr}\n"
+    remarks = read(text, "default", "acid-demo").remarks
+    assert any("did you mean shop_owner?" in remark.text for remark in remarks)
+    assert {remark.instead for remark in remarks} == {"", "work_mem", "tolerations"}

@@ -77,5 +77,4 @@ def _unknown(node: Mapping[str, Any], value: Any, at: tuple[str | int, ...]) -> 
             yield from _unknown(node["additionalProperties"], child, (*at, key))
         elif properties:
             near = nearest(str(key), properties)
-            fix = f"did you mean {near}?" if near else "remove it"
-            yield Fault(path_of((*at, str(key))), "is not a field and is ignored", fix)
+            yield Fault.of_unknown_key(path_of((*at, str(key))), "is not a field and is ignored", near)

@@ -190,6 +190,5 @@ def _unknown_options(data: Mapping[str, Any]) -> list[Fault]:
             out.append(Fault(f"data.{key}", "was renamed and is ignored", f"write {RENAMED_OPTIONS[key]}"))
         elif key not in keys() and key not in REMOVED_OPTIONS:
             near = nearest(str(key), keys())
-            fix = f"did you mean {near}?" if near else "remove it"
-            out.append(Fault(f"data.{key}", "is not an option and is ignored", fix))
+            out.append(Fault.of_unknown_key(f"data.{key}", "is not an option and is ignored", near))
     return out

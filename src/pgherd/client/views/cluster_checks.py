@@ -7,19 +7,18 @@ from collections.abc import AsyncIterator, Sequence
 from dataclasses import replace
 from typing import Any
 
-from pgherd.api.conditions import ConditionType
 from pgherd.api.crd import crds
 from pgherd.api.release import released
 from pgherd.api.types import KUBERNETES_VERSIONS
 from pgherd.client.objects import conditions_of
 from pgherd.client.permissions import Right, is_served, may
 from pgherd.client.refusals import USER_ROLES
+from pgherd.client.released_conditions import quoted_refusals
 from pgherd.client.session import Session, Unread
-from pgherd.client.settings import UnknownSettings, of_cluster
+from pgherd.client.settings import UnclearSettings, UnknownSettings, of_cluster
 from pgherd.client.views.checks import Check, CheckState
 from pgherd.errors import Forbidden, KubernetesError, NotFound, PgherdError
 from pgherd.facts import fingerprint
-from pgherd.facts.refusals import REFUSES
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import (
     CHILDREN,
@@ -38,7 +37,6 @@ from pgherd.kube.resources import (
 
 LISTED = 3
 """Number of missing permissions that a check names."""
-_QUOTING = (ConditionType.DEGRADED, ConditionType.DUMPED, ConditionType.BACKUP_PROVED)
 
 
 async def installation(session: Session) -> AsyncIterator[Check]:
@@ -138,9 +136,10 @@ async def operator_settings(session: Session) -> Check:
     except UnknownSettings:
         found = f"not readable, and not published in namespace {session.namespace}"
         return Check("settings", CheckState.WARNING, found, "create a cluster there, or ask for an operator update")
+    except UnclearSettings as error:
+        return Check("settings", CheckState.WARNING, error.problem, error.fix)
     except PgherdError as error:
-        found, _, fix = str(error).partition(". To fix: ")
-        return Check("settings", CheckState.WARNING, found, fix)
+        return Check("settings", CheckState.WARNING, str(error))
     return Check("settings", CheckState.OK, settings.source)
 
 
@@ -154,6 +153,5 @@ async def refused_objects(session: Session) -> list[Check]:
     return [
         Check(f"cluster {cluster['metadata']['name']}", CheckState.WARNING, message, fix)
         for cluster in clusters
-        for kind, condition in conditions_of(cluster).items()
-        if kind in _QUOTING and REFUSES in (message := condition.get("message", ""))
+        for message in quoted_refusals(conditions_of(cluster).values())
     ]

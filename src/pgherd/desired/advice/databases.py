@@ -117,7 +117,7 @@ def pooler(ctx: Context) -> Iterator[Notice]:
         if name not in KNOWN_SETTINGS:
             path, near = path_of(("spec", "connectionPooler", "parameters", name)), nearest(name, KNOWN_SETTINGS)
             problem = "is not a known setting, and PgBouncer does not start with one that it lacks"
-            yield Notice("PoolerSettingUnknown", Fault(path, problem, f"did you mean {near}?" if near else "remove it"))
+            yield Notice("PoolerSettingUnknown", Fault.of_unknown_key(path, problem, near))
     if section and section.schema_ and lookup_schema(section.schema_) is None:
         fault = Fault("spec.connectionPooler.schema", UNUSABLE_SCHEMA, SCHEMA_FIX, shown(section.schema_))
         yield Notice("PoolerSchemaRefused", fault)

@@ -161,8 +161,7 @@ def parameter_fault(path: str, name: str, value: str) -> Fault | None:
         return Fault(path, "has no effect: Patroni decides what a server recovers from", fix)
     if name.lower() not in KINDS:
         near = nearest(name.lower(), KINDS)
-        fix = f"did you mean {near}?" if near else "remove it"
-        return Fault(path, "is not a PostgreSQL parameter and is ignored", fix)
+        return Fault.of_unknown_key(path, "is not a PostgreSQL parameter and is ignored", near)
     return value_fault(path, name, value)
 
 
