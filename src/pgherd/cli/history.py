@@ -53,7 +53,7 @@ async def show(invocation: Invocation, name: str, options: HistoryOptions) -> No
     if not items:
         output.say("no changes recorded")
         return
-    output.table(["WHEN", "WHY", "WHAT", "TOOK", "NO WRITES FOR"], [_row(item) for item in items])
+    output.table(["WHEN", "WHAT", "IMPACT", "TOOK", "WHY"], [_row(item) for item in items])
 
 
 async def explain(invocation: Invocation, name: str, at: str, form: Format) -> None:
@@ -118,10 +118,11 @@ def _near(incidents: list[Incident], timestamp: datetime | None) -> list[Inciden
 
 def _row(item: Entry | Incident) -> list[str | None]:
     if isinstance(item, Entry):
-        return [_format_time(item.began), sentences.reason(item), sentences.summary(item), _took(item), _paused(item)]
+        title, reason = output.one_line(sentences.title(item)), output.one_line(sentences.reason(item))
+        return [_format_time(item.began), title, sentences.impact(item) or None, _took(item), reason]
     took = "in progress" if item.ongoing else f"{item.until - item.began:.0f} s" if item.sessions else None
     began = _format_time(datetime.fromtimestamp(item.began, UTC))
-    return [began, output.one_line(item.title), f"incident on {item.member}", took, None]
+    return [began, f"incident on {item.member}", None, took, output.one_line(item.title)]
 
 
 def _tell_incident(incident: Incident, name: str) -> None:
@@ -160,8 +161,8 @@ async def _held_back(invocation: Invocation, name: str) -> list[str]:
 def _tell(entry: Entry, name: str) -> None:
     """Print one entry. With the cluster's ``name``, a long entry only counts its steps without client impact."""
     reasons = tuple(sentences.reasons(entry)) or (sentences.reason(entry),)
-    output.say(f"{_format_time(entry.began)}  {reasons[0]}", style="bold")
-    for line in reasons[1:]:
+    output.verbatim(f"{_format_time(entry.began)}  {sentences.title(entry)}", style="bold")
+    for line in reasons:
         output.say(f"    {line}")
     quiet = [step for step in entry.steps if not step.noticeable] if name and len(entry.steps) > MANY else []
     for step in entry.steps:
@@ -183,13 +184,7 @@ def _format_time(timestamp: datetime) -> str:
 
 
 def _took(entry: Entry) -> str | None:
-    if entry.ended is None:
-        return "in progress"
-    noticed = any(step.noticeable for step in entry.steps)
-    return f"{(entry.ended - entry.began).total_seconds():.0f} s" if noticed else None
-
-
-def _paused(entry: Entry) -> str | None:
-    if not entry.noticed:
-        return None
-    return "not measured" if entry.paused is None else f"{entry.paused:g} s"
+    if state := sentences.state(entry):
+        return state
+    is_timed = entry.created or any(step.noticeable for step in entry.steps)
+    return f"{max(0, (entry.ended - entry.began).total_seconds()):.0f} s" if entry.ended and is_timed else None

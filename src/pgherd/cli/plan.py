@@ -20,6 +20,7 @@ from pgherd.errors import KubernetesError, ManifestError, PgherdError
 from pgherd.facts.differences import differences
 from pgherd.forecast.durations import in_words
 from pgherd.forecast.forecast import Forecast, ForecastStep
+from pgherd.forecast.similar_steps import similar_steps
 from pgherd.kube.resources import resource_of
 from pgherd.plan.plan import Plan
 from pgherd.plan.steps import Apply, Impact, PatchDynamicConfiguration, Step, Wait, leaves
@@ -116,12 +117,15 @@ async def facts_of(session: Session, result: ClusterPreview, options: PlanOption
     detailed = options.reasons or options.form.for_programs
     plan, ahead = result.planned.plan, result.forecast
     steps = ahead.changes or tuple(ForecastStep(1, "", step) for step in plan.effects)
+    first_alike = {index + 1: group[0] + 1 for group in similar_steps(steps) for index in group}
     return {
         "cluster": str(plan.cluster),
         "configuration": result.configuration,
+        "intent": list(result.intent),
         "steps": [
             {
                 "number": number,
+                "group": first_alike[number],
                 "pass": forecast.number,
                 "step": forecast.step.describe(),
                 "subject": forecast.step.subject,
@@ -228,8 +232,25 @@ def _parts(patch: dict[str, Any], path: str) -> list[str]:
     return []
 
 
+def _print_table(steps: Sequence[Mapping[str, Any]], *, everything: bool) -> None:
+    """Print a row for each group of similar steps, or with ``everything`` for each step."""
+    groups: dict[int, list[Mapping[str, Any]]] = {}
+    for step in steps:
+        groups.setdefault(step["number" if everything else "group"], []).append(step)
+    rows = []
+    for number, group in groups.items():
+        alike = f" and {len(group) - 1} like it" if len(group) > 1 else ""
+        seconds = sum(step["seconds"] for step in group)
+        rows.append([number, group[0]["step"] + alike, group[0]["impact"], in_words(seconds)])
+    output.table(["#", "STEP", "IMPACT", "ABOUT"], rows)
+    if len(rows) < len(steps):
+        output.say(f"a plan with -o wide lists all {len(steps)} steps", style="dim")
+
+
 def _print(facts: dict[str, Any], options: PlanOptions) -> None:
     steps = facts["steps"]
+    if steps and facts["intent"]:
+        output.verbatim(f"{facts['cluster']}: {'; '.join(facts['intent'])}", style="bold")
     if not steps:
         output.say(f"{facts['cluster']}: nothing to do")
     elif options.reasons:
@@ -241,8 +262,7 @@ def _print(facts: dict[str, Any], options: PlanOptions) -> None:
             for change in step["changes"]:
                 output.say(f"      {change}")
     else:
-        rows = [[step["number"], step["step"], step["impact"], in_words(step["seconds"])] for step in steps]
-        output.table(["#", "STEP", "IMPACT", "ABOUT"], rows)
+        _print_table(steps, everything=options.form is Format.WIDE)
     for sentence in _waits(steps):
         output.say(sentence, style="yellow")
     if steps:

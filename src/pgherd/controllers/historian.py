@@ -30,6 +30,7 @@ from pgherd.history.failovers import Leadership, leadership_of, new_failovers, n
 from pgherd.history.ledger import Cause, Ledger, Origin
 from pgherd.history.pages import history_of, load, manifest_of, store
 from pgherd.history.recording import Times
+from pgherd.history.requests import note_results
 from pgherd.kube.caches import Caches
 from pgherd.kube.client import Kube, Preconditions
 from pgherd.kube.resources import CONFIG_MAPS, POSTGRESQLS, Ref
@@ -102,6 +103,7 @@ class Historian:
                 await self._write(resource, record, config)
             return failovers
         record = self.forecasts.added(observed.key, record)
+        record = note_results(record, observed.operations or ())
         if planned.plan.effects or causes.is_changed(record, resource):
             self._at_rest.pop(observed.key, None)
             record = await self._undertake(planned, config, record, first=first)
@@ -180,7 +182,7 @@ class Historian:
         """Add the plan's steps and their causes. ``first`` marks the first pass with this configuration."""
         resource, times = planned.observed.resource, Times(datetime.now(UTC), self.leading_since)
         assert resource is not None
-        news = News(self._settings_of(config), first)
+        news = News(self._settings_of(config), first, operations=planned.observed.operations or ())
         if causes.is_changed(record, resource):
             news = replace(news, writer=await self._writer(resource))
         reasons, begun = await computed(_begun, record, resource, planned.plan, news, times)
@@ -279,9 +281,10 @@ def _is_worth_writing(previous: Ledger, record: Ledger) -> bool:
         return True
     if not before:
         return True
-    if [entry.forecast for entry in record.entries] != [entry.forecast for entry in previous.entries]:
+    pairs = zip(previous.entries, record.entries, strict=False)
+    if any((old.forecast, old.causes) != (new.forecast, new.causes) for old, new in pairs):
         return True
     going_on = {step.identity: step for step in before[0].steps if not step.ended}
     begun = any(step.identity not in going_on for step in after[0].steps if not step.ended)
     ended = after[0].ended is not None and any(step.noticeable or step.failed for step in after[0].steps)
-    return begun or ended or before[0].causes != after[0].causes or bool(after[0].waiting)
+    return begun or ended or bool(after[0].waiting)

@@ -13,6 +13,7 @@ from pgherd.fields.paths import SENSITIVE, path_of
 SERVERS_OWN = ("managedFields", "resourceVersion", "generation", "creationTimestamp", "uid", "selfLink")
 LONGEST = 100
 """Values are truncated to this many characters."""
+REDACTED = "<redacted>"
 
 _SECRET_WORDS = ("password", "secret_access_key", "token", "credential")
 
@@ -55,11 +56,11 @@ def _differ(before: Any, after: Any, at: tuple[str | int, ...], secret: bool) ->
     if isinstance(before, Mapping) and isinstance(after, Mapping):
         for key in [*before, *(key for key in after if key not in before)]:
             yield from _pair(before, after, key, at, secret)
-    elif (old := _by_name(before)) is not None and (new := _by_name(after)) is not None:
+    elif (old := by_name(before)) is not None and (new := by_name(after)) is not None:
         for key in [*old, *(key for key in new if key not in old)]:
             yield from _pair(old, new, key, at, secret)
     else:
-        yield Difference(path_of(at), _shown(before, at, secret), _shown(after, at, secret))
+        yield Difference(path_of(at), shown_value(before, at, secret), shown_value(after, at, secret))
 
 
 def _pair(
@@ -67,14 +68,14 @@ def _pair(
 ) -> Iterator[Difference]:
     parts = (*at, key)
     if key not in after:
-        yield Difference(path_of(parts), old=_shown(before[key], parts, secret))
+        yield Difference(path_of(parts), old=shown_value(before[key], parts, secret))
     elif key not in before:
-        yield Difference(path_of(parts), new=_shown(after[key], parts, secret))
+        yield Difference(path_of(parts), new=shown_value(after[key], parts, secret))
     else:
         yield from _differ(before[key], after[key], parts, secret)
 
 
-def _by_name(value: Any) -> dict[str, Any] | None:
+def by_name(value: Any) -> dict[str, Any] | None:
     """A list of named things as a mapping, so that containers and variables are compared by name."""
     if not isinstance(value, Sequence) or isinstance(value, str) or not value:
         return None
@@ -84,12 +85,13 @@ def _by_name(value: Any) -> dict[str, Any] | None:
     return named if len(named) == len(value) else None
 
 
-def _shown(value: Any, at: tuple[str | int, ...], secret: bool) -> str:
+def shown_value(value: Any, at: tuple[str | int, ...], secret: bool = False) -> str:
+    """Format the value of a field as JSON, unless it may be secret. ``secret`` marks a field of a Secret."""
     below_data = secret and at[:1] in (("data",), ("stringData",))
     text = json.dumps(redacted(value), ensure_ascii=False, default=str)
     path = " ".join(str(part) for part in at).lower()
     if below_data or SENSITIVE.intersection(at) or any(word in path for word in _SECRET_WORDS):
-        return "<redacted>"
+        return REDACTED
     if secret and isinstance(value, Mapping):
         return "an object"
     return text if len(text) <= LONGEST else text[: LONGEST - 1] + "…"

@@ -45,6 +45,8 @@ class OperationKind:
     """Title of its page in the console. Empty if it has none."""
     menu: str = ""
     """Its entry in the console's menu of a cluster, if any."""
+    intent: tuple[str, ...] = ()
+    """Parts of its title in the history, beginning with a verb. A part whose argument is missing is left out."""
 
     @property
     def ends_sessions(self) -> bool:
@@ -65,6 +67,7 @@ KINDS: Mapping[str, OperationKind] = {
         restarts="Restarts the old primary as a replica. Rolling updates, drains and scaling down also switch over.",
         disturbs=True,
         button="Switch over",
+        intent=("switch over", "to {to}"),
     ),
     "Failover": OperationKind(
         "A member is promoted when there is no leader.",
@@ -73,6 +76,7 @@ KINDS: Mapping[str, OperationKind] = {
         restarts="Restarts the old primary as a replica when it comes back.",
         disturbs=True,
         queueing=Queueing.FIRST,
+        intent=("fail over", "to {to}"),
     ),
     "Restart": OperationKind(
         "PostgreSQL restarts, replicas first.",
@@ -82,6 +86,7 @@ KINDS: Mapping[str, OperationKind] = {
         disturbs=True,
         button="Restart",
         menu="Restart",
+        intent=("restart PostgreSQL", "in {member}"),
     ),
     "Reload": OperationKind(
         "The servers read their configuration again.",
@@ -89,6 +94,7 @@ KINDS: Mapping[str, OperationKind] = {
         consequence="Clients are not affected, unless the configuration changed.",
         button="Reload",
         menu="Reload",
+        intent=("reload the configuration", "of {member}"),
     ),
     "Rebuild": OperationKind(
         "One member's data is discarded and copied again.",
@@ -98,18 +104,21 @@ KINDS: Mapping[str, OperationKind] = {
         restarts="Stops one replica and copies its data again.",
         button="Rebuild",
         menu="Rebuild a member",
+        intent=("reinitialize", "{member}"),
     ),
     "Pause": OperationKind(
         "Automatic failover is disabled until you resume.",
         consequence="There will be no automatic failover until you run pgherd resume.",
         button="Pause",
         menu="Pause",
+        intent=("pause automatic failover",),
     ),
     "Resume": OperationKind(
         "Automatic failover is enabled again.",
         consequence="Automatic failover will be enabled again.",
         button="Resume",
         menu="Resume",
+        intent=("resume automatic failover",),
     ),
     "Upgrade": OperationKind(
         "The operator creates it when `spec.postgresql.version` is raised.",
@@ -125,6 +134,7 @@ KINDS: Mapping[str, OperationKind] = {
         disturbs=True,
         replaces_data=True,
         breaks_transfers=True,
+        intent=("upgrade", "to PostgreSQL {to}"),
     ),
     "Revert": OperationKind(
         "The cluster rolls back to the previous data, from before an upgrade or restore.",
@@ -133,11 +143,13 @@ KINDS: Mapping[str, OperationKind] = {
         disturbs=True,
         replaces_data=True,
         breaks_transfers=True,
+        intent=("roll back to the previous data",),
     ),
     "Confirm": OperationKind(
         "The previous data is deleted.",
         {"expired": "set by the operator when the rollback period is over"},
         consequence="The data from before the upgrade or restore is deleted. Only the archive can restore it then.",
+        intent=("delete the previous data",),
     ),
     "Rotate": OperationKind(
         "Passwords change now. Applications must read the new password from the Secret.",
@@ -149,28 +161,33 @@ KINDS: Mapping[str, OperationKind] = {
         ),
         restarts="Sets the rolling update flag if it changes the superuser or replication password.",
         button="Rotate the password",
+        intent=("rotate credentials", "of {role}"),
     ),
     "Backup": OperationKind(
         "A member takes a full base backup, which only adds disk load.",
         consequence="The only impact is disk load on the member that takes the backup.",
         button="Back up",
         menu="Back up now",
+        intent=("back up the cluster",),
     ),
     "Promote": OperationKind(
         "A standby cluster accepts writes, even if the check of its source fails or the source is unreachable.",
         disturbs=True,
+        intent=("promote the standby cluster",),
     ),
     "Demote": OperationKind(
         "The cluster follows `spec.standby`, even if the check of that source fails or it is unreachable.",
         restarts="Restarts the primary as a standby leader. Adding `spec.standby` has the same effect.",
         disturbs=True,
         breaks_transfers=True,
+        intent=("demote the cluster to a standby",),
     ),
     "Move": OperationKind(
         "Each member gets a new volume with the class and size in the manifest.",
         consequence="Each member in turn copies the data to a new volume. Writes pause once, for a few seconds.",
         restarts="Recreates each pod whose volume has the wrong storage class or is too large.",
         disturbs=True,
+        intent=("move the data to new volumes",),
     ),
     "Restore": OperationKind(
         "Point-in-time recovery in place.",
@@ -184,6 +201,7 @@ KINDS: Mapping[str, OperationKind] = {
         disturbs=True,
         replaces_data=True,
         breaks_transfers=True,
+        intent=("restore the data", "to {at}"),
     ),
     "Migrate": OperationKind(
         "`pgherd migrate` creates it. While the migration runs, the operator restarts nothing.",
@@ -195,9 +213,14 @@ KINDS: Mapping[str, OperationKind] = {
         },
         required=("database",),
         disturbs=True,
+        intent=("migrate", "{database}", "with {tool}", "with {file}"),
     ),
-    "Import": OperationKind("The operator creates it for `spec.import`.", _TRANSFER, queueing=Queueing.BESIDE),
-    "Export": OperationKind("The operator creates it for `spec.export`.", _TRANSFER, queueing=Queueing.BESIDE),
+    "Import": OperationKind(
+        "The operator creates it for `spec.import`.", _TRANSFER, queueing=Queueing.BESIDE, intent=("run the import",)
+    ),
+    "Export": OperationKind(
+        "The operator creates it for `spec.export`.", _TRANSFER, queueing=Queueing.BESIDE, intent=("run the export",)
+    ),
 }
 UNKNOWN = OperationKind("An action of a newer release.")
 

@@ -7,9 +7,13 @@ own plan whether the step was done: a step that is planned again was not.
 ``ledger``     the data types: entries with their causes and steps
 ``recording``  updates in each pass
 ``causes``     changes since the manifest and configuration were last reconciled
+``edits``      a change of the manifest in the user's terms
+``requests``   the request and the result of an operation
 ``durations``  measured step durations, for the next forecast
 ``pages``      the storage format: recent entries as JSON, older ones compressed
 ``failovers``  unplanned leader changes, from Patroni's timeline history
+``released``   the intent of entries that released operators have written
+``intent``     words for edits and requests, also in previews
 ``sentences``  descriptions of entries for users
 =============  =====================================================================================
 """

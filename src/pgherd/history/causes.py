@@ -15,10 +15,13 @@ from pgherd.api.configuration.operator_configuration import OperatorConfiguratio
 from pgherd.api.configuration.options import all_options, value_of
 from pgherd.columns import UNPROCESSED
 from pgherd.facts.differences import compare
+from pgherd.facts.operations import PostgresOperation
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.view import fields
 from pgherd.fields.paths import SENSITIVE
+from pgherd.history.edits import creation_of, edits_between
 from pgherd.history.ledger import Cause, Ledger, Origin
+from pgherd.history.requests import cause_of
 from pgherd.plan.operations.steps import ForOperation
 from pgherd.plan.plan import Plan
 
@@ -38,6 +41,7 @@ class News:
     settings: Mapping[str, Any] = field(default_factory=dict)
     first: bool = False
     writer: tuple[str, datetime | None] = ("", None)
+    operations: Sequence[PostgresOperation] = ()
 
 
 def is_changed(ledger: Ledger, resource: PostgresqlResource) -> bool:
@@ -47,15 +51,18 @@ def is_changed(ledger: Ledger, resource: PostgresqlResource) -> bool:
 
 def causes_of(ledger: Ledger, resource: PostgresqlResource, plan: Plan, news: News) -> tuple[Cause, ...]:
     """Return the causes of the planned steps; empty if they continue the last entry."""
-    operations = sorted({step.operation for step in plan.effects if isinstance(step, ForOperation)})
-    noted = ledger.open.causes if ledger.open is not None else ()
-    causes = [cause for name in operations if (cause := Cause(Origin.OPERATION, note=name)) not in noted]
+    requested = {step.operation: step for step in plan.effects if isinstance(step, ForOperation)}
+    noted = {cause.note for cause in ledger.open.causes} if ledger.open is not None else set()
+    causes = [cause_of(requested[name], news.operations) for name in sorted(requested.keys() - noted)]
     if is_changed(ledger, resource):
-        changes = compare("postgresql", {"spec": ledger.spec}, {"spec": visible(fields(resource.spec))})
-        causes.append(Cause(Origin.MANIFEST, changes, *news.writer, note="" if changes else NOT_SHOWN))
+        spec = visible(fields(resource.spec))
+        changes = compare("postgresql", {"spec": ledger.spec}, {"spec": spec})
+        edits = edits_between(ledger.spec, spec)
+        causes.append(Cause(Origin.MANIFEST, changes, *news.writer, note="" if changes else NOT_SHOWN, edits=edits))
     elif not ledger.entries and msgspec.json.decode(resource.status) in (None, "", {}, UNPROCESSED):
         created = resource.metadata.creation_timestamp
-        causes.append(Cause(Origin.CREATION, at=datetime.fromisoformat(created) if created else None))
+        at = datetime.fromisoformat(created) if created else None
+        causes.append(Cause(Origin.CREATION, at=at, edits=(creation_of(fields(resource.spec)),)))
     if news.first and ledger.settings and (changes := compare("", ledger.settings, news.settings)):
         causes.append(Cause(Origin.CONFIGURATION, changes))
     return tuple(causes)

@@ -29,6 +29,30 @@ class Origin(StrEnum):
     """The cluster drifted from the desired state. The steps give the details."""
 
 
+class Edit(msgspec.Struct, frozen=True, omit_defaults=True):
+    """One intent of a manifest, such as to ``add`` each ``user`` in ``names``, and ``more`` that are not named.
+
+    Without a ``noun``, the names are fields or parameters. Words are no enums, so that a later release can add some.
+    """
+
+    verb: str
+    noun: str = ""
+    names: tuple[str, ...] = ()
+    more: int = 0
+    value: str = ""
+
+
+class Request(msgspec.Struct, frozen=True, omit_defaults=True):
+    """An operation. ``succeeded`` is None until it has finished, with ``result`` as its message."""
+
+    action: str
+    arguments: dict[str, str] = {}
+    succeeded: bool | None = None
+    result: str = ""
+    waited: float | None = None
+    """Longest wait of a client for the locks of a migration, in seconds; None if not measured."""
+
+
 class Cause(msgspec.Struct, frozen=True, omit_defaults=True):
     """One cause of an entry.
 
@@ -42,6 +66,8 @@ class Cause(msgspec.Struct, frozen=True, omit_defaults=True):
     at: datetime | None = None
     note: str = ""
     """Additional text, such as the name of an operation or the description of a failover."""
+    edits: tuple[Edit, ...] = ()
+    request: Request | None = None
 
     @property
     def led_before(self) -> bool:
@@ -115,9 +141,25 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
         return any(cause.origin is Origin.CREATION for cause in self.causes)
 
     @property
+    def requests(self) -> tuple[Request, ...]:
+        """The operations among the causes."""
+        return tuple(cause.request for cause in self.causes if cause.request)
+
+    @property
+    def in_progress(self) -> bool:
+        """True if work remains. The end of quiet steps is stored late, so their operations' results count too."""
+        is_answered = bool(self.requests) and all(request.succeeded is not None for request in self.requests)
+        return self.ended is None and not (is_answered and not any(step.noticeable for step in self.steps))
+
+    @property
+    def waited(self) -> float | None:
+        """Longest wait of a client for a migration, in seconds; None if a migration did not measure it."""
+        return next((request.waited for request in self.requests if request.action == "Migrate"), 0)
+
+    @property
     def noticed(self) -> bool:
-        """True if the entry has a failover or a step that disturbs clients."""
-        return self.failed_over or any(step.noticeable for step in self.steps)
+        """True if the entry has a failover, a step that disturbs clients, or a migration that made them wait."""
+        return self.failed_over or bool(self.waited) or any(step.noticeable for step in self.steps)
 
     @property
     def stopped(self) -> bool:

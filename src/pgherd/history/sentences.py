@@ -1,46 +1,79 @@
-"""Describes a history entry: its causes, its steps and its outcome."""
+"""Describes a history entry: its intent, its causes, its steps and its outcome."""
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator
 
+from pgdiagnosis.units import counted, number
+from pgherd.history import intent
 from pgherd.history.ledger import Cause, Entry, Origin, RecordedStep
 
 SHOWN = 3
-"""Number of changed fields that fit on one line."""
+"""Number of changes that fit on one line."""
+
+
+def title(entry: Entry) -> str:
+    """Say what was intended. An entry without a known intent is named after its most noticeable step."""
+    phrases = [phrase for cause in entry.causes for phrase in _intents(cause)]
+    if len(phrases) > SHOWN:
+        phrases[SHOWN:] = [counted(len(phrases) - SHOWN, "more change")]
+    if entry.failed_over:
+        phrases.append(_failover(entry))
+    main = max(entry.steps, key=lambda step: (step.moves_leader, step.noticeable), default=None)
+    return "; ".join(phrases) or (main.what if main else "nothing had to be done")
+
+
+def _intents(cause: Cause) -> list[str]:
+    if cause.request:
+        return [intent.of_request(cause.request)]
+    if cause.origin is Origin.CONFIGURATION:
+        options = [change.path for change in cause.changes]
+        if "pgherd" in options:
+            return ["updated the operator"]
+        return [f"changed the operator's {intent.listed(options[:SHOWN], len(options[SHOWN:]))}"]
+    if cause.origin is Origin.MANIFEST and not cause.edits:
+        return ["changed the manifest"]
+    return [intent.past(intent.of_edit(edit)) for edit in cause.edits]
+
+
+def impact(entry: Entry) -> str:
+    """Say in a few words what clients noticed. Empty for a creation, which has no clients."""
+    if entry.stopped:
+        return "the database was stopped"
+    noticed = Counter(step.impact for step in entry.steps if step.noticeable)
+    parts = [kind if count == 1 else f"{kind} ({count})" for kind, count in noticed.items()]
+    if entry.paused:
+        parts.append(f"writes paused {number(entry.paused)} s")
+    elif entry.paused is None and not entry.in_progress:
+        parts.append("pause not measured")
+    if entry.waited != 0:
+        parts.append("waits not measured" if entry.waited is None else f"clients waited {number(entry.waited)} s")
+    return ", ".join(parts) or ("" if entry.created or entry.in_progress else "no client impact")
+
+
+def state(entry: Entry) -> str:
+    """Say why the intent was not fulfilled when the entry was last written. Empty if it was."""
+    if entry.in_progress:
+        return "failing" if any(step.failed and not step.ended for step in entry.steps) else "in progress"
+    return "held back" if entry.waiting else ""
 
 
 def reason(entry: Entry) -> str:
-    """Return the causes in one line. An entry without a cause uses the reason of its first step."""
+    """Say in one line who or what caused it. An entry without a cause uses the reason of its first step."""
     if not entry.causes:
         return entry.steps[0].why if entry.steps else ""
-    return "; ".join(_cause(cause, SHOWN) for cause in entry.causes)
+    return "; ".join(map(_cause, entry.causes))
 
 
 def reasons(entry: Entry) -> Iterator[str]:
     """Yield the causes with one line per changed field."""
     for cause in entry.causes:
         if cause.changes and cause.origin is not Origin.FAILOVER:
-            message = "the operator's configuration" if cause.origin is Origin.CONFIGURATION else "the manifest"
-            yield f"{message} was changed{_writer(cause)}:"
+            yield f"{_cause(cause)}:"
             yield from (f"  {change}" for change in cause.changes)
         else:
-            yield _cause(cause, SHOWN)
-
-
-def summary(entry: Entry) -> str:
-    """Summarize the steps by their impact on clients."""
-    noticed = Counter(step.impact for step in entry.steps if step.noticeable)
-    silent = [step for step in entry.steps if not step.noticeable]
-    quiet = sum(1 + step.alike for step in silent)
-    parts = [_failover(entry)] if entry.failed_over else []
-    parts += [impact if count == 1 else f"{impact} ({count})" for impact, count in noticed.items()]
-    if quiet == 1 and not parts:
-        return silent[0].what
-    if quiet:
-        parts.append(f"{quiet} {'quiet ' if entry.noticed else ''}step{'s' if quiet > 1 else ''}")
-    return ", ".join(parts) or "nothing had to be done"
+            yield _cause(cause)
 
 
 def line(step: RecordedStep) -> str:
@@ -54,14 +87,17 @@ def line(step: RecordedStep) -> str:
 
 def outcome(entry: Entry) -> Iterator[str]:
     """Yield the duration, the write pause and any deviations from the forecast."""
-    if entry.ended is None:
+    yield from (f"result: {request.result}" for request in entry.requests if request.result)
+    if entry.in_progress:
         yield "in progress"
         return
-    if any(step.noticeable for step in entry.steps):
+    if entry.ended and any(step.noticeable for step in entry.steps):
         yield f"it took {(entry.ended - entry.began).total_seconds():.0f} s; {_writes(entry)}"
-    elif entry.noticed:
+    elif entry.failed_over:
         yield _writes(entry)
-    if entry.forecast is not None:
+    if entry.waited != 0:
+        yield impact(entry)  # no forecast knows the locks of a migration
+    elif entry.forecast is not None:
         more, fewer = deviations(entry)
         if entry.failed_over:
             more = (_failover(entry), *more)
@@ -94,19 +130,18 @@ def _writes(entry: Entry) -> str:
     return f"writes paused for {entry.paused:g} s" if entry.paused else "writes were not interrupted"
 
 
-def _cause(cause: Cause, shown: int) -> str:
+def _cause(cause: Cause) -> str:
     match cause.origin:
         case Origin.CREATION:
-            return "the cluster was created"
+            return "a new manifest was applied"
         case Origin.OPERATION:
-            return f"requested by PostgresOperation {cause.note}"
+            return f"requested by {cause.by or f'PostgresOperation {cause.note}'}"
         case Origin.FAILOVER:
             kind = f"switchover through {cause.by}" if cause.by else "automatic failover"
             return cause.note if cause.led_before else f"{kind}: {cause.note}"
-    changes = [str(change) for change in cause.changes[:shown]]
-    more = f" and {len(cause.changes) - shown} more" if len(cause.changes) > shown else ""
-    whose = "the operator's " if cause.origin is Origin.CONFIGURATION else ""
-    return f"{whose}{', '.join(changes) or cause.note}{more}{_writer(cause)}"
+        case Origin.CONFIGURATION:
+            return "the operator's configuration was changed"
+    return f"{cause.note or 'the manifest was changed'}{_writer(cause)}"
 
 
 def _writer(cause: Cause) -> str:

@@ -6,6 +6,7 @@ from pgherd.facts.key import Key
 from pgherd.history.ledger import Entry
 from pgherd.history.pages import history_of, load, older
 from pgherd.history.recording import Times, rested
+from pgherd.history.released import with_intent
 from pgherd.kube.reader import Reader
 from pgherd.kube.resources import CONFIG_MAPS, POSTGRESQLS
 
@@ -23,4 +24,4 @@ async def read_history(kube: Reader, cluster: Key) -> tuple[Entry, ...]:
         resource = await kube.find(POSTGRESQLS.at(*cluster))
         if resource is not None and (since := resource.reconciled_since()) is not None:
             ledger = rested(ledger, since, Times(since, since))
-    return (*older(stored.get("binaryData") or {}), *ledger.entries)
+    return with_intent((*older(stored.get("binaryData") or {}), *ledger.entries), ledger.spec)

@@ -20,6 +20,7 @@ def forecast_view(key: Key, ahead: ClusterPreview) -> dict[str, Any]:
     leader = ahead.planned.observed.leader
     return {
         "key": key,
+        "intent": ahead.intent,
         "steps": steps,
         "forecast": ahead.forecast,
         "lanes": lanes(steps, members, leader.name if leader else ""),

@@ -14,6 +14,7 @@ from pgherd import __version__
 from pgherd.client.recovery.sizes import shown_data_size
 from pgherd.client.views.members import readable
 from pgherd.forecast.durations import in_words
+from pgherd.forecast.similar_steps import similar_steps
 from pgherd.history import sentences
 from pgherd.ui.assets import ADDRESS
 from pgherd.ui.clock import span
@@ -31,6 +32,7 @@ NO_CONDITION = {"status": "", "reason": "", "message": ""}
 """A condition that the cluster does not have."""
 TEMPLATES.globals.update(
     sentences=sentences,
+    similar_steps=similar_steps,
     readable=readable,
     shown_data_size=shown_data_size,
     in_words=in_words,

@@ -17,7 +17,7 @@ from pgherd.history.failovers import (
     timelines,
 )
 from pgherd.history.ledger import Cause, Entry, Ledger, Origin, RecordedStep
-from pgherd.history.sentences import outcome, reason, reasons, summary
+from pgherd.history.sentences import outcome, reason, reasons, title
 from pgherd.plan.steps import Impact
 
 NOW = datetime(2026, 12, 17, 12, tzinfo=UTC)
@@ -46,7 +46,7 @@ def test_a_failover_is_never_reported_as_without_impact() -> None:
     """The write pause was not measured."""
     alone = note_failovers(Ledger(timeline=1), read_changes(patronis((1, NOW))), NOW).entries[0]
     during = structs.replace(alone, forecast=(), steps=(RecordedStep("grow", "", "Grow", NOW, ended=True),))
-    assert (summary(alone), summary(during)) == ("another member took over", "another member took over, 1 quiet step")
+    assert (title(alone), title(during)) == ("another member took over", "another member took over")
     unmeasured = "the write pause was not measured"
     assert list(outcome(alone)) == [unmeasured]
     assert list(outcome(during)) == [unmeasured, "not in the forecast: another member took over"]
@@ -121,7 +121,7 @@ def test_a_returning_primary_is_not_reported_as_another_member() -> None:
     """Everything had stopped, and the same member leads again, on a new timeline."""
     ledger = note_failovers(Ledger(timeline=2), read_changes(patronis((1, NOW), (2, NOW), leader="demo-1")), NOW)
     [entry] = ledger.entries
-    assert (summary(entry), reason(entry)) == (
+    assert (title(entry), reason(entry)) == (
         "the primary started again",
         "demo-1 stopped and became the leader again (timeline 3)",
     )

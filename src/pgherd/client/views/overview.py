@@ -10,6 +10,7 @@ from pgherd.client.objects import age, at_path, conditions_of
 from pgherd.client.operations.requests import of_cluster
 from pgherd.client.recovery.expiry import describe_clone
 from pgherd.client.session import ReadingSession
+from pgherd.client.views.creation import Stage, creation_stages
 from pgherd.client.views.members import Members, read_members, server_version
 from pgherd.client.views.poolers import read_poolers
 from pgherd.columns import UNPROCESSED
@@ -31,6 +32,7 @@ class Overview:
     facts: Mapping[str, Any]
     unprocessed: str = ""
     """Set if the conditions describe an earlier manifest."""
+    creation: tuple[Stage, ...] = ()
 
 
 async def overview(session: ReadingSession, name: str) -> Overview:
@@ -52,9 +54,8 @@ async def overview(session: ReadingSession, name: str) -> Overview:
         "services": await _services(session, members),
         "events": await _events(session, name),
     }
-    return Overview(
-        members, {**_facts(resource, members, await server_version(members)), **beside}, unprocessed(resource)
-    )
+    facts = {**_facts(resource, members, await server_version(members)), **beside}
+    return Overview(members, facts, unprocessed(resource), creation_stages(resource, members.rows))
 
 
 def unprocessed(resource: Mapping[str, Any]) -> str:

@@ -29,7 +29,7 @@ from pgherd.facts.key import Key
 from pgherd.facts.memory_kills import REPORTED_FOR, memory_kills
 from pgherd.facts.pods import Pod
 from pgherd.history import sentences
-from pgherd.history.ledger import Entry
+from pgherd.history.ledger import Entry, Origin
 from pgherd.kube.jobs import query
 from pgherd.kube.resources import PODS
 from pgherd.observe.history import read_history
@@ -167,7 +167,9 @@ def _with_history(answer: Report, entries: Sequence[Entry]) -> Report:
 def _changes(entries: Sequence[Entry]) -> Iterator[Change]:
     for entry in entries:
         if entry.causes and not entry.created:
-            yield Change(entry.began.timestamp(), entry.causes[0].origin.value, sentences.reason(entry))
+            cause = entry.causes[0]
+            what = sentences.reason(entry) if cause.origin is Origin.FAILOVER else sentences.title(entry)
+            yield Change(entry.began.timestamp(), cause.origin.value, what, cause.by)
 
 
 def _addressed(cause: Cause, name: str, replica: str) -> Cause:

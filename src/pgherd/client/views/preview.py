@@ -35,9 +35,13 @@ from pgherd.facts.operations import PostgresOperation
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.rollout_slots import rollout_slots
 from pgherd.facts.unknown import Unknown
+from pgherd.facts.view import fields
 from pgherd.forecast.durations import Durations
 from pgherd.forecast.forecast import Forecast, forecast
 from pgherd.history.durations import measured, pauses
+from pgherd.history.edits import contents_of, creation_of, edits_between
+from pgherd.history.intent import of_edit
+from pgherd.history.ledger import Edit
 from pgherd.history.pages import history_of, load
 from pgherd.kube.caches import Caches
 from pgherd.kube.client import Selection
@@ -99,6 +103,8 @@ class ClusterPreview:
     at_once: Forecast | None = None
     unread: tuple[str, ...] = ()
     """The part of ``blind`` that is about objects and settings, and not about running servers."""
+    intent: tuple[str, ...] = ()
+    """The edits of the manifest, in the words that the history will use."""
 
     @property
     def untried(self) -> list[str]:
@@ -154,7 +160,17 @@ async def preview_cluster(
     durations = Durations(measured(entries), pauses(entries))
     ahead = forecast(result, config, now, durations)
     at_once = _at_once(ahead, partial(forecast, config=config, now=now, measured=durations), result, now)
-    return ClusterPreview(planned, config, settings.source, ahead, blind, at_once, lacking)
+    intent = tuple(map(of_edit, await _edits(session, resource, scenario)))
+    return ClusterPreview(planned, config, settings.source, ahead, blind, at_once, lacking, intent)
+
+
+async def _edits(session: Session, edited: PostgresqlResource, scenario: Scenario) -> tuple[Edit, ...]:
+    """Compare the scenario's manifest with the stored one."""
+    if scenario.manifest is None and scenario.patch is None:
+        return ()
+    spec = fields(edited.spec)
+    stored = await session.kube.find(POSTGRESQLS.at(*edited.key))
+    return (creation_of(spec), *contents_of(spec)) if stored is None else edits_between(fields(stored.spec), spec)
 
 
 async def _resource(session: Session, name: str, scenario: Scenario) -> PostgresqlResource:

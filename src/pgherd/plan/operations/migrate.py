@@ -14,7 +14,7 @@ from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.pod_job import is_silent, job_id, report_on, step_in
 from pgherd.plan.operations.progress import Progress, failed, pending, running
 from pgherd.plan.operations.steps import EndMigration
-from pgjobs import END_MIGRATION, MIGRATE, Phase, Request
+from pgjobs import END_MIGRATION, MIGRATE, Phase, Report, Request
 from pgjobs.migration import MigrationResult, MigrationSettings
 
 GUARD = "guard"
@@ -33,7 +33,7 @@ def migrate(cluster: Cluster, operation: PostgresOperation) -> Progress:
         if operation.step(name := f"cancellation {number}") is None:
             return running(stall, OperationStep(name=name))
     if report is not None and report.phase.is_final:
-        return _end(cluster, operation, report.message, has_succeeded=report.phase is Phase.DONE)
+        return _end(cluster, operation, report.message, final=report)
     if leader is not None and leader.is_healthy and leader.name != member:
         return _end(cluster, operation, f"{member} is no longer the primary; the migration was stopped")
     if report is None and begun.age(cluster.now) > STARTED_WITHIN:
@@ -52,14 +52,16 @@ def _begin(cluster: Cluster) -> Progress:
     return running(f"the guard starts in {leader.name}", OperationStep(name=GUARD, before={"member": leader.name}))
 
 
-def _end(cluster: Cluster, operation: PostgresOperation, message: str, *, has_succeeded: bool = False) -> Progress:
+def _end(cluster: Cluster, operation: PostgresOperation, message: str, final: Report | None = None) -> Progress:
     """Clean up and finish. Without a primary, stay pending, because a later operation may be needed to get one."""
     leader = cluster.observed.leader
     if leader is None or not leader.is_healthy:
         return pending(f"{message}; waits for a primary to clean up")
     settings = MigrationSettings(database=operation.spec.arguments["database"])
     request = Request.of(END_MIGRATION, settings, id=job_id(operation))
-    step = step_in(leader, operation, EndMigration, request=request, outcome=message)
+    waited = final.result_as(MigrationResult).waited if final else None
+    step = step_in(leader, operation, EndMigration, request=request, outcome=message, waited=waited)
+    has_succeeded = final is not None and final.phase is Phase.DONE
     return Progress(
         OperationPhase.SUCCEEDED if has_succeeded else OperationPhase.FAILED, message, act=(step,), harmless=True
     )

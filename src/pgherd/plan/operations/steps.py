@@ -202,6 +202,8 @@ class EndMigration(SubmitJob):
     """Remove the temporary role and the invalid indexes of a migration, unless its guard has done so."""
 
     outcome: str
+    waited: float | None = None
+    """Longest wait of a client in seconds; None if the guard has not reported it."""
 
     def describe(self) -> str:
         return f"end the migration of {self.request.arguments_as(MigrationSettings).database}: {self.outcome}"

@@ -44,6 +44,7 @@ async def cluster(request: PageRequest) -> Page:
             "row": fleet.row(resource) if resource is not None else None,
             "facts": seen.facts,
             "conditions": {condition["type"]: condition for condition in seen.facts["conditions"]},
+            "creation": seen.creation,
             "menu": MENU,
             "moves": moves,
             "closed": closed,
