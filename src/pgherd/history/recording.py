@@ -181,7 +181,7 @@ def identity(step: Step) -> tuple[str, str]:
 
 
 def _deletes_operation(step: Step) -> bool:
-    """Each new operation pushes out an old one. That step would hide the new one's result in the summary."""
+    """Each new operation pushes out an old one. That step is no part of what the user asked for."""
     return isinstance(step, Delete) and step.kind == KIND
 
 

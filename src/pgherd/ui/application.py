@@ -64,6 +64,7 @@ PAGES: tuple[tuple[str, Handler, str], ...] = (
     ("/new", editor.new, "GET"),
     ("/new", editor.create, "POST"),
     (HERE, cluster.cluster, "GET"),
+    (f"{HERE}/extend", cluster.extend, "POST"),
     (f"{HERE}/performance", performance.performance, "GET"),
     (f"{HERE}/performance/statement", performance.statement, "GET"),
     (f"{HERE}/performance/advice", performance.advice, "GET"),

@@ -61,7 +61,11 @@ def parameters(**values):
         ({"numberOfInstances": 1}, {"numberOfInstances": 3}, "scaled to 3 members"),
         ({"hibernated": True}, {}, "woke the cluster"),
         ({}, {"resources": {"limits": {"cpu": "2"}}}, "set resources.limits.cpu to 2"),
-        ({}, {"env": [{"name": "KEY", "value": "hush"}]}, "added the variable KEY"),
+        (
+            {"env": [{"name": "A"}]},
+            {"env": [{"name": "A"}, {"name": "KEY", "value": "hush"}]},
+            "added the variable KEY",
+        ),
         (parameters(my_token="hush"), parameters(my_token="quiet"), "changed my_token"),
         ({}, {"patroni": {"pg_hba": ["host all all all ldap ldapbindpasswd=hush"]}}, "changed patroni.pg_hba"),
         ({}, parameters(a="1", b="2", c="", d="4"), 'set a to 1; set b to 2; set c to ""; 1 more change'),
@@ -90,10 +94,10 @@ def requested(request, leader=LEADER):
 
 
 def test_an_operation_is_in_the_past_tense_only_after_its_success():
-    assert [(title(entry), state(entry)) for entry in requested(operation("Backup"))] == [
-        ("asked to back up the cluster", "in progress"),
-        ("backed up the cluster", ""),
-        ("failed to back up the cluster", ""),
+    assert [(title(entry), state(entry)) for entry in requested(operation("Reload"))] == [
+        ("asked to reload the configuration", "in progress"),
+        ("reloaded the configuration", ""),
+        ("failed to reload the configuration", ""),
     ]
 
 

@@ -8,7 +8,7 @@ from pgherd.facts.key import Key
 from pgherd.history.durations import measured
 from pgherd.history.ledger import Cause, Ledger, Origin
 from pgherd.history.recording import LONGEST, Times, add_forecast, begin, fail, identity, rest, rested
-from pgherd.history.sentences import deviations, outcome, title
+from pgherd.history.sentences import deviations, outcome
 from pgherd.plan.plan import Plan, Section
 from pgherd.plan.steps import Delete, PatchDynamicConfiguration, RecreatePod, RestartMember, Step, Switchover, Wait
 
@@ -64,7 +64,7 @@ def test_deleting_an_old_operation_is_not_recorded() -> None:
     patch = PatchDynamicConfiguration(reason="", cluster="demo", patch={}, addresses=())
     assert begin(Ledger(), plan(delete), (), at(0)) == Ledger()
     (entry,) = begin(begin(Ledger(), plan(patch), EDIT, at(0)), plan(delete), (), at(1)).entries
-    assert title(entry) == patch.describe()
+    assert [step.what for step in entry.steps] == [patch.describe()]
 
 
 def test_the_same_text_about_another_pod_is_another_step() -> None:

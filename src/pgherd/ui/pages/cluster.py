@@ -4,22 +4,28 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
+from datetime import UTC, datetime, timedelta
 
+from pgherd.client.manifests.apply import change
+from pgherd.client.recovery.expiry import require_temporary
+from pgherd.client.recovery.temporary_clone import expiry_annotations
 from pgherd.client.transfers.state import read_state
 from pgherd.client.views.overview import find, overview
 from pgherd.client.views.performance import read_incidents
 from pgherd.errors import PgherdError
+from pgherd.facts.temporary_clone import expiry_of, lifetime_of
 from pgherd.fields.operation_kinds import KINDS
 from pgherd.history.timeline import in_order
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.observe.history import read_history
 from pgherd.ui import fleet
 from pgherd.ui.overview_charts import overview_charts
-from pgherd.ui.page_request import Page, PageRequest
+from pgherd.ui.page_request import Page, PageRequest, address, go_to
 from pgherd.ui.topology import draw
 from pgherd.ui.transfer_view import Summary, summary
 
 LAST = 3
+EXTENSION = timedelta(days=1)
 MENU = tuple((action.lower(), kind.menu) for action, kind in KINDS.items() if kind.menu)
 
 
@@ -58,6 +64,19 @@ async def cluster(request: PageRequest) -> Page:
         live=True,
         reads_later=True,
     )
+
+
+async def extend(request: PageRequest) -> Page:
+    """Postpone the deletion of a temporary clone. Raises PgherdError for any other cluster."""
+    resource = await find(request.session, request.key.name)
+    require_temporary(resource)
+    present = resource["metadata"]["annotations"]
+    now = datetime.now(UTC)
+    lifetime = lifetime_of(present)
+    until = now + lifetime if lifetime else max(now, expiry_of(present) or now)
+    annotations = expiry_annotations(until + EXTENSION, is_ready=lifetime is None)
+    await change(request.kube, POSTGRESQLS.at(*request.key), {"metadata": {"annotations": annotations}}, resource)
+    return go_to(address(request.key))
 
 
 async def _moves(request: PageRequest) -> list[Summary]:
