@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field
 from typing import Any
 
 from pgherd.client.objects import age, at_path, conditions_of
@@ -28,6 +28,7 @@ OPERATIONS_SHOWN = 4
 class Overview:
     """``facts`` is all of it as plain data: cluster, conditions, members, operations, poolers, services, events."""
 
+    resource: Mapping[str, Any] = field(repr=False)
     members: Members
     facts: Mapping[str, Any]
     unprocessed: str = ""
@@ -55,7 +56,7 @@ async def overview(session: ReadingSession, name: str) -> Overview:
         "events": await _events(session, name),
     }
     facts = {**_facts(resource, members, await server_version(members)), **beside}
-    return Overview(members, facts, unprocessed(resource), creation_stages(resource, members.rows))
+    return Overview(resource, members, facts, unprocessed(resource), creation_stages(resource, members.rows))
 
 
 def unprocessed(resource: Mapping[str, Any]) -> str:
@@ -101,7 +102,7 @@ def _facts(resource: Mapping[str, Any], members: Members, runs: str) -> dict[str
     return {
         "cluster": {
             "status": "asleep" if conditions.get("Ready", {}).get("reason") == "Hibernated" else summary,
-            "now": _trouble(members) or _slowness(conditions),
+            "now": _creation(resource, members) or _trouble(members) or _slowness(conditions),
             "data": members.leader.data if members.leader else "",
             "team": at_path(resource, ".spec.teamId") or "",
             "members": f"{len(members.rows)} of {at_path(resource, '.spec.numberOfInstances')} desired",
@@ -119,6 +120,14 @@ def _facts(resource: Mapping[str, Any], members: Members, runs: str) -> dict[str
         "members": [asdict(row) for row in members.rows],
         "membersFrom": str(members.view) if isinstance(members.view, Unknown) else "Patroni",
     }
+
+
+def _creation(resource: Mapping[str, Any], members: Members) -> str:
+    stages = creation_stages(resource, members.rows)
+    for number, stage in enumerate(stages, 1):
+        if not stage.is_done:
+            return f"being created, stage {number} of {len(stages)}: {stage.task}"
+    return ""
 
 
 def _trouble(members: Members) -> str:

@@ -7,6 +7,7 @@ from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 
 from pgherd.client.manifests.apply import change
+from pgherd.client.objects import at_path
 from pgherd.client.recovery.expiry import require_temporary
 from pgherd.client.recovery.temporary_clone import expiry_annotations
 from pgherd.client.transfers.state import read_state
@@ -42,6 +43,7 @@ async def cluster(request: PageRequest) -> Page:
     for service in seen.facts["services"][:2]:
         replicas = service["name"].endswith("-repl")
         endpoints.append((service["name"], "read only" if replicas else closed or "read and write", not replicas))
+    annotations = seen.resource["metadata"].get("annotations") or {}
     resource = request.console.changes.caches.get(POSTGRESQLS, *key)
     return Page(
         "cluster.html",
@@ -51,6 +53,9 @@ async def cluster(request: PageRequest) -> Page:
             "facts": seen.facts,
             "conditions": {condition["type"]: condition for condition in seen.facts["conditions"]},
             "creation": seen.creation,
+            "source": at_path(seen.resource, ".spec.clone.cluster"),
+            "expires": expiry_of(annotations),
+            "lifetime": lifetime_of(annotations),
             "menu": MENU,
             "moves": moves,
             "closed": closed,
