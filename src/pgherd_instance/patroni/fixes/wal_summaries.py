@@ -81,9 +81,9 @@ class Summaries:
         try:
             # A retry would delay the next cycle, in which Patroni renews the lock.
             summarizer, startup, begin, end = server.query(STATE, retry=False)[0]
-            if startup == WAITING:
-                # The promotion took longer than Patroni watches it.
-                ha._async_executor.try_run_async("promote", self.end_wait, args=(server,))
+            if startup == WAITING or (server.role == PostgresqlRole.PROMOTED and ha.is_leader()):
+                # The promotion takes longer than Patroni watches it.
+                ha._async_executor.try_run_async("promote", server._wait_promote, args=(ha.dcs.loop_wait,))
             elif self.unreadable and begin > self.unreadable:
                 self._apply(0)
             elif not self.unreadable:
@@ -157,9 +157,11 @@ def install() -> None:
 
 
 def _end_wait_first(wait_promote: Original, server: Any, wait_seconds: int) -> Any:
-    deadline = time.monotonic() + NORMAL
+    """Watch the whole promotion, because the wait for summaries begins only after all WAL is replayed."""
+    deadline = time.monotonic() + wait_seconds
     while time.monotonic() < deadline:
         if server.controldata().get("Database cluster state") == "in production" or SUMMARIES.end_wait(server):
-            break
+            return wait_promote(server, wait_seconds)
         time.sleep(POLL)
-    return wait_promote(server, wait_seconds)
+    # Unlike None, this starts Patroni's next cycle at once. After it, the watch continues.
+    return False

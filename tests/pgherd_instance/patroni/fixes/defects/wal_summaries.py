@@ -19,14 +19,16 @@ the wait. The new timeline already exists, so no commit is lost.
 
 from __future__ import annotations
 
+from functools import partial
+
 from harness import Setting, cycle, main, until
 
 SUMMARIES = {"summarize_wal": "on", "archive_mode": "on", "archive_command": "true"}
 STARTUP = "SELECT wait_event FROM pg_stat_activity WHERE backend_type = 'startup'"
 
 
-def a_promotion_waits_for_a_summary(setting: Setting) -> bool:
-    """A WAL segment before the last checkpoint is missing. Only the summarizer needs it."""
+def a_promotion_waits_for_a_summary(setting: Setting, seconds: int) -> bool:
+    """A WAL segment that only the summarizer needs is missing. Recovery takes ``seconds`` to end."""
     data = setting.data("one").initdb()
     data.start()
     switch = ("CREATE TEMPORARY TABLE t ()", "SELECT pg_walfile_name(pg_switch_wal())")
@@ -34,14 +36,14 @@ def a_promotion_waits_for_a_summary(setting: Setting) -> bool:
     data.stop()
     (data.path / "pg_wal" / segments[1]).unlink()
     (data.path / "standby.signal").touch()
-    member = setting.member(data, postgresql={"parameters": SUMMARIES})
+    section = {"parameters": SUMMARIES, "recovery_conf": {"recovery_end_command": f"sleep {seconds}"}}
+    member = setting.member(data, loop_wait=10, postgresql=section)
     until(lambda: cycle(member).startswith("promoted self"))
     until(lambda: data.sql("SELECT NOT pg_is_in_recovery()") or data.sql(STARTUP) == "WalSummaryReady")
-    cycle(member)
     return bool(data.sql("SELECT pg_is_in_recovery()"))
 
 
-CASES = (a_promotion_waits_for_a_summary,)
+CASES = tuple(partial(a_promotion_waits_for_a_summary, seconds=seconds) for seconds in (0, 3))
 NEEDS = ("--etcd", "--programs")
 
 if __name__ == "__main__":
