@@ -15,12 +15,13 @@ from pgherd.cli import output
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
 from pgherd.cli.psql import primary
-from pgherd.client.credentials import connection_strings, credentials, pooler_strings
+from pgherd.client.credentials import connection_strings, credentials, pooler_strings, recommended_strings
 from pgherd.client.failover_strings import PORT, Server, failover_strings
 from pgherd.client.session import Session
 from pgherd.client.views.members import Members, read_members
 from pgherd.client.views.overview import find
 from pgherd.desired.databases import client_timeouts
+from pgherd.desired.databases.uri_variants import CERTIFICATES
 from pgherd.errors import Forbidden, NotFound, PgherdError
 from pgherd.facts.reads import READS, SERVING
 from pgherd.kube.port_forward import forward
@@ -45,7 +46,7 @@ async def connect(invocation: Invocation, name: str, options: ConnectOptions) ->
     """Print the settings; with a tunnel, serve until the command is interrupted."""
     async with invocation.session() as session:
         members = await read_members(session, name)
-        await _target(session, name, members, options.replica)
+        pod = await _target(session, name, members, options.replica)
         options = replace(options, user=options.user or members.superuser)
         service = await session.kube.get(
             SERVICES.whole().at(session.namespace, f"{name}-repl" if options.replica else name)
@@ -53,11 +54,13 @@ async def connect(invocation: Invocation, name: str, options: ConnectOptions) ->
         address = _cluster_ip(service)
         is_direct = not options.port and await _is_open(address)
         for_applications = await _for_applications(session, name, options, members, is_direct=is_direct)
+        recommended = await _recommended(session, name, options, pod)
+        tell = partial(_tell, session, name, options, recommended, for_applications)
         if is_direct:
-            _tell(session, name, options, (address, PORT), for_applications)
+            tell((address, PORT))
             return
         server = await asyncio.start_server(partial(_serve, session, name, options.replica), "127.0.0.1", options.port)
-        _tell(session, name, options, server.sockets[0].getsockname(), for_applications)
+        tell(server.sockets[0].getsockname())
         sys.stdout.flush()  # a script reads the settings while the tunnel is open
         output.note("the tunnel is open until Ctrl-C")
         async with server:
@@ -126,6 +129,19 @@ def _server(members: Members, replica: bool) -> Server:
     return Server.ANY if members.leader is not None and members.leader.role == "standby_leader" else Server.WRITABLE
 
 
+async def _recommended(session: Session, name: str, options: ConnectOptions, pod: str) -> dict[str, str]:
+    """Return the strings that verify the server; empty if the pod is not known to have a CA."""
+    try:
+        containers = (await session.kube.get(PODS.whole().at(session.namespace, pod)))["spec"]["containers"]
+    except Forbidden as refusal:
+        session.unread.add("the server's certificate", refusal)
+        return {}
+    if not any(variable["name"] == "SSL_CA_FILE" for one in containers for variable in one.get("env", ())):
+        return {}
+    service = f"{name}-repl" if options.replica else name
+    return {**recommended_strings(f"{service}.{session.namespace}.svc", options.database, options.user)}
+
+
 async def _for_applications(
     session: Session, name: str, options: ConnectOptions, members: Members, *, is_direct: bool
 ) -> dict[str, str]:
@@ -151,7 +167,12 @@ async def _for_applications(
 
 
 def _tell(
-    session: Session, name: str, options: ConnectOptions, place: tuple[str, int], for_applications: dict[str, str]
+    session: Session,
+    name: str,
+    options: ConnectOptions,
+    recommended: dict[str, str],
+    for_applications: dict[str, str],
+    place: tuple[str, int],
 ) -> None:
     """Print the connection settings in all formats, without the password."""
     (host, port), user, database = place, options.user, options.database
@@ -167,6 +188,10 @@ def _tell(
         **for_applications,
     }
     if options.form.for_programs:
-        output.data(facts, options.form)
+        output.data(recommended | facts, options.form)
+        return
+    if recommended:
+        output.heading(f"Recommended for pods, with the CA mounted at {CERTIFICATES}", recommended)
     else:
-        output.heading(f"postgresql {session.namespace}/{name}", facts)
+        output.note("These strings do not verify the server. To fix: set spec.enableServerCertificate")
+    output.heading(f"postgresql {session.namespace}/{name}", facts)

@@ -7,6 +7,7 @@ from urllib.parse import quote
 
 from pgherd.client.session import ReadingSession
 from pgherd.client.views.members import Members
+from pgherd.desired.databases.uri_variants import RECOMMENDED
 from pgherd.facts.config_and_storage import SecretObject
 from pgherd.facts.secret_owner import claimed_by
 from pgherd.kube.reader import Selection
@@ -29,6 +30,13 @@ async def credentials(session: ReadingSession, members: Members) -> dict[str, Se
 
 def _is_local(secret: SecretObject) -> bool:
     return claimed_by(secret).partition("/")[0] in ("", secret.metadata.namespace)
+
+
+def recommended_strings(host: str, database: str, role: str) -> Mapping[str, str]:
+    """Return the Secret's recommended keys without the password. ``host`` must be a name in the certificate."""
+    strings = connection_strings(host, 5432, database, role)
+    plain = {"uri": strings["URI"], "jdbc-uri": strings["JDBC"]}
+    return {key: variant.of(plain[variant.plain]) for key, variant in RECOMMENDED.items()}
 
 
 def pooler_strings(host: str, database: str, role: str) -> Mapping[str, str]:

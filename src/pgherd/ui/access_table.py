@@ -11,9 +11,10 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 from pgherd.api.manifest.databases import Grant
-from pgherd.client.credentials import connection_strings, pooler_strings
+from pgherd.client.credentials import connection_strings, pooler_strings, recommended_strings
 from pgherd.client.failover_strings import Server, failover_strings
 from pgherd.desired.context import Context
+from pgherd.desired.databases.connection_keys import has_authority
 from pgherd.desired.databases.databases import DesiredDatabase, desired_databases
 from pgherd.desired.databases.roles import DesiredRole, desired_roles
 from pgherd.desired.databases.secrets import RoleOrigin, role_secrets
@@ -142,6 +143,12 @@ def _grant(grant: Grant) -> str:
     tables = f".{', '.join(grant.tables)}" if grant.tables else ""
     place = f" on {grant.schema_}{tables}" if grant.schema_ else ""
     return f"{grant.role}: {', '.join(map(str, grant.privileges))}{place}"
+
+
+def recommended(ctx: Context, role: str, database: str, *, replica: bool = False) -> Mapping[str, str]:
+    """Return the recommended string of each driver; empty if clients cannot verify the server."""
+    service = service_name(ctx, ServiceRole.REPLICA if replica else ServiceRole.MASTER)
+    return recommended_strings(f"{service}.{ctx.namespace}.svc", database, role) if has_authority(ctx) else {}
 
 
 def settings(ctx: Context, role: str, database: str, *, replica: bool = False) -> Mapping[str, str]:

@@ -85,7 +85,11 @@ def test_the_verifying_keys_come_and_go_with_the_authority() -> None:
     world = running()
     before = written(world, LOGIN)
     change(world, enableServerCertificate=True)
-    assert keys(world).keys() - before.keys() == {"verified-uri", "verified-jdbc-uri", "verified-asyncpg-uri"}
+    verified = {"verified-uri", "verified-jdbc-uri", "verified-asyncpg-uri"}
+    recommended = {f"recommended-{driver}uri" for driver in ("", "jdbc-", "node-", "asyncpg-", "pgx-")}
+    assert keys(world).keys() - before.keys() == verified | recommended
+    options = conninfo_to_dict(keys(world)["recommended-uri"])
+    assert (options["sslmode"], options["tcp_user_timeout"]) == ("verify-full", "7000")
     assert keys(world)["verified-uri"].endswith("/shop?sslmode=verify-full&sslrootcert=/etc/pgherd/ca.crt")
     change(world)
     assert keys(world) == before
@@ -146,6 +150,14 @@ def test_uris_with_timeouts_are_added_with_the_next_change_or_on_request() -> No
     metadata = live(world).metadata
     annotations = {**metadata.annotations, "pgherd.io/connection-keys": "true"}
     assert written(world, plain, metadata=msgspec.structs.replace(metadata, annotations=annotations)) == ours
+
+
+def test_a_secret_without_the_recommended_keys_gets_them_with_its_next_change() -> None:
+    world = running(enableConnectionPooler=True, enableServerCertificate=True)
+    ours = keys(world)
+    released = {key: text for key, text in ours.items() if "recommended" not in key}
+    assert written(world, released) == released != ours, "an update of the operator changes nothing"
+    assert written(world, released | {"dbname": "other"}).keys() == ours.keys()
 
 
 def test_timeouts_of_the_user_stay() -> None:

@@ -25,6 +25,7 @@ def visitor(browser: Browser, tmp_path_factory: pytest.TempPathFactory) -> Itera
         for definition in crds():
             api.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", definition)
         spec = {"preparedDatabases": {"shop": {"defaultUsers": True}}, "enableConnectionPooler": True}
+        spec["enableServerCertificate"] = True
         api.call("POST", "/apis/acid.zalan.do/v1/namespaces/default/postgresqls", manifest("acid-shop", **spec))
         with visiting(browser, server.kubeconfig, tmp_path_factory.mktemp("console")) as one:
             yield one
@@ -43,6 +44,8 @@ def test_the_string_of_a_chosen_login_is_copied(visitor: Visitor, has_api: bool)
     page.evaluate("() => { window.board = navigator.clipboard; }")
     if not has_api:
         page.evaluate("() => { Object.defineProperty(navigator, 'clipboard', {value: undefined}); }")
+    expect(page.locator(".connect dt").first).to_have_text("recommended-uri")
+    page.get_by_text("Strings that do not verify the server").click()
     form, port = ("pooler URI", "-pooler") if has_api else ("URI", "")
     page.get_by_role("button", name=f"Copy {form}", exact=True).press("Enter")
     uri = f"postgresql://foo_user@acid-shop{port}.default.svc:5432/foo?sslmode=require"

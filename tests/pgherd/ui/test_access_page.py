@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pgherd.ui.access_table import access, command, proposed_login, settings
+from pgherd.ui.access_table import access, command, proposed_login, recommended, settings
 from tests.pgherd.desired.contexts import context, manifest
 
 SHOP = {"shop": {"defaultUsers": True, "schemas": {"data": {}, "history": {"defaultUsers": True}}}}
@@ -28,6 +28,15 @@ def test_the_pooler_and_the_secret_are_shown_only_if_they_exist() -> None:
     assert shown["pooler URI"] == "postgresql://shop_reader_user@acid-demo-pooler.pg-demo.svc:5432/shop?sslmode=require"
     assert shown["Secret"] == "shop-reader-user.acid-demo.credentials.postgresql.acid.zalan.do"
     assert not {"pooler URI", "Secret"} & settings(context(manifest()), "other", "postgres").keys()
+
+
+def test_the_recommended_strings_need_an_authority() -> None:
+    assert not recommended(context(manifest()), "app", "shop")
+    shown = recommended(context(manifest(enableServerCertificate=True)), "app", "shop", replica=True)
+    assert shown["recommended-pgx-uri"] == (
+        "postgresql://app@acid-demo-repl.pg-demo.svc:5432/shop"
+        "?sslmode=verify-full&sslrootcert=/etc/pgherd/ca.crt&connect_timeout=5"
+    )
 
 
 def test_replicas_have_their_own_service_and_pooler() -> None:

@@ -14,7 +14,7 @@ import yaml
 from tests.support.clients.framework_clients import with_java, with_node, with_pgx, with_python
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.platforms import eventually
-from tests.system.e2e.commands import command
+from tests.system.e2e.commands import command, pgherd
 
 pytestmark = [
     pytest.mark.cluster,
@@ -78,18 +78,27 @@ def addresses(cluster: Cluster):
 
 @pytest.mark.parametrize("client", CLIENTS)
 def test_a_framework_connects_with_its_keys(clusters, client, tmp_path):
-    row = next(
-        line for line in (DOCS / "drivers.md").read_text().splitlines() if line.startswith("|") and client in line
-    )
-    names = re.findall(r"`([\w-]*uri)`", row)
+    rows = [line for line in (DOCS / "drivers.md").read_text().splitlines() if line.startswith("|") and client in line]
+    recommended, plain, verified = re.findall(r"`([\w-]*uri)`", "".join(rows))
     (tmp_path / "ca.crt").write_bytes(secret(clusters[1], "acid-verified-certificate")["ca.crt"])
-    for cluster, name in zip(clusters, names, strict=True):
+    for cluster, name in ((clusters[0], plain), (clusters[1], verified), (clusters[1], recommended)):
         for prefix in ("", "pooler-"):
             done = connect(client, keys(cluster)[prefix + name], tmp_path, addresses(cluster))
             assert done.stdout.split()[-1:] == ["foo_user"], (prefix + name, done.stderr[-1500:])
     impostor = dict.fromkeys(addresses(clusters[1]), clusters[0].service_address())
-    refused = connect(client, keys(clusters[1])[names[1]], tmp_path, impostor)
-    assert re.search(r"certificate|PKIX", refused.stderr), refused.stderr[-1500:]
+    for name in (verified, recommended):
+        refused = connect(client, keys(clusters[1])[name], tmp_path, impostor)
+        assert re.search(r"certificate|PKIX", refused.stderr), refused.stderr[-1500:]
+
+
+def test_the_command_line_leads_with_the_recommended_string(shared, clusters):
+    plain, verified = (
+        json.loads(pgherd(shared, "connect", one.name, "-U", "foo_user", "-d", "foo", "-o", "json").stdout)
+        for one in clusters
+    )
+    stored = {key: value.decode() for key, value in keys(clusters[1]).items()}
+    assert next(iter(verified.values())) == stored["recommended-uri"].replace(f":{stored['password']}@", "@")
+    assert "recommended-uri" not in plain
 
 
 def test_frameworks_log_in_with_a_client_certificate(clusters, tmp_path):

@@ -6,8 +6,9 @@ from dataclasses import dataclass
 from urllib.parse import quote
 
 from pgherd.desired.context import Context
-from pgherd.desired.databases.connection_keys import CERTIFICATES, PORT, VERIFIED, default_database
+from pgherd.desired.databases.connection_keys import PORT, default_database
 from pgherd.desired.databases.secrets import RoleOrigin, RoleSecret, encoded, role_secrets
+from pgherd.desired.databases.uri_variants import CERTIFICATES, VERIFIED
 from pgherd.desired.labels import CLIENT_CERTIFICATE
 from pgherd.desired.manifest import Manifest
 from pgherd.desired.names import ServiceRole, client_certificate_secret, service_name

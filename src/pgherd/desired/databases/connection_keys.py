@@ -13,20 +13,18 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass
 from urllib.parse import quote, unquote
 
 from pgherd.desired.context import Context
-from pgherd.desired.databases import client_timeouts
 from pgherd.desired.databases.prepared import prepared_databases, roles_of
 from pgherd.desired.databases.removal import named_databases
 from pgherd.desired.databases.secrets import RoleOrigin, RoleSecret, encoded, encoded_secret
+from pgherd.desired.databases.uri_variants import EDITIONS, VARIANTS
 from pgherd.desired.manifest import Manifest
 from pgherd.desired.names import ServiceRole, pooler_name, service_name
 from pgherd.desired.per_context import per_context
 from pgherd.desired.poolers.settings import poolers
 from pgherd.desired.server_certificate import server_tls
-from pgherd.facts.certificates import AUTHORITIES
 from pgherd.facts.config_and_storage import SecretObject
 from pgherd.facts.secret import Secret
 
@@ -38,40 +36,7 @@ PORT = "5432"
 POOLER = "pooler-"
 """Prefix of the keys that lead to the primary's pooler."""
 _PLAIN = ("uri", "jdbc-uri", "pgpass")
-_REQUIRE = "sslmode=require"
-_SCHEME = "postgresql://"
 _ENCODED = r"[\w.~%-]*"
-
-
-CERTIFICATES = "/etc/pgherd"
-"""The directory in which an application mounts its certificates."""
-VERIFIED = f"sslmode=verify-full&sslrootcert={CERTIFICATES}/{AUTHORITIES}"
-
-
-@dataclass(frozen=True)
-class _Variant:
-    """The URI of the key ``plain``, with other ``parameters`` instead of ``sslmode=require``."""
-
-    plain: str
-    parameters: str
-    scheme: str = _SCHEME
-
-    def of(self, uri: str) -> str:
-        return uri.removesuffix(_REQUIRE).replace(_SCHEME, self.scheme, 1) + self.parameters
-
-
-_ASYNCPG = "postgresql+asyncpg://"
-_VARIANTS = {
-    "libpq-uri": _Variant("uri", f"{_REQUIRE}&{client_timeouts.LIBPQ}"),
-    "jdbc-timeout-uri": _Variant("jdbc-uri", f"{_REQUIRE}&{client_timeouts.JDBC}"),
-    # Without the second parameter, node-pg verifies the server.
-    "node-uri": _Variant("uri", f"{_REQUIRE}&uselibpqcompat=true"),
-    # SQLAlchemy passes each parameter to asyncpg as an argument. Only the argument dsn can name a CA's file.
-    "asyncpg-uri": _Variant("uri", "ssl=require", _ASYNCPG),
-    "verified-uri": _Variant("uri", VERIFIED),
-    "verified-jdbc-uri": _Variant("jdbc-uri", VERIFIED),
-    "verified-asyncpg-uri": _Variant("uri", f"dsn={_SCHEME}?{quote(VERIFIED, safe='/=')}", _ASYNCPG),
-}
 
 
 def with_connection_keys(ctx: Context, secret: RoleSecret, manifest: Manifest) -> Manifest:
@@ -86,9 +51,9 @@ def key_changes(ctx: Context, secret: RoleSecret, live: SecretObject, username: 
         return {}
     present = {key: value.reveal() for key, value in live.data.items()}
     changes = _changes(ctx, secret, present, username, password)
-    is_current = "node-uri" in present  # then only a change of the manifest can add a key
-    can_wait = all(key.removeprefix(POOLER) in _VARIANTS and key not in present for key in changes)
-    if can_wait and not is_current and live.metadata.annotations.get(ENABLED) != "true":
+    newer = {key for edition in EDITIONS if edition.keys().isdisjoint(present) for key in edition}
+    can_wait = all(key.removeprefix(POOLER) in newer and key not in present for key in changes)
+    if can_wait and live.metadata.annotations.get(ENABLED) != "true":
         return {}
     return changes if _accepts_keys(live) else {key: value for key, value in changes.items() if key in present}
 
@@ -105,13 +70,13 @@ def _changes(ctx: Context, secret: RoleSecret, present: Mapping[str, str], usern
         for name in (service_name(ctx, ServiceRole.MASTER), pooler_name(ctx, ServiceRole.MASTER))
     )
     database = present.get("dbname") or _database_in(present.get("uri", ""), direct) or default_database(ctx, secret)
-    tls = server_tls(ctx.postgresql, ctx.config)
-    has_authority = tls is not None and bool(tls.secret_name and tls.ca_file)
+    can_verify = has_authority(ctx)
     changes: Changes = {} if present.get("dbname") else {"dbname": encoded(database)}
     for prefix, host, is_desired in (("", direct, True), (POOLER, pooler, ServiceRole.MASTER in poolers(ctx))):
         written_for = _written_for(present, prefix) or host
         for key, value in _values(host, database, username, password.reveal()).items():
-            is_usable = is_desired and (has_authority or not key.startswith("verified-"))
+            verifies = key in VARIANTS and VARIANTS[key].verifies
+            is_usable = is_desired and (can_verify or not verifies)
             old, new = present.get(prefix + key), value if is_usable else None
             if old == new or (old is not None and not _is_ours(key, old, written_for)):
                 continue
@@ -120,6 +85,12 @@ def _changes(ctx: Context, secret: RoleSecret, present: Mapping[str, str], usern
             else:
                 changes[prefix + key] = encoded(new) if key in ("host", "port") else encoded_secret(Secret(new))
     return changes
+
+
+def has_authority(ctx: Context) -> bool:
+    """True if clients can verify the server with a CA."""
+    tls = server_tls(ctx.postgresql, ctx.config)
+    return tls is not None and bool(tls.secret_name and tls.ca_file)
 
 
 def _written_for(present: Mapping[str, str], prefix: str) -> str:
@@ -156,13 +127,13 @@ def _values(host: str, database: str, username: str, password: str) -> dict[str,
         "jdbc-uri": f"jdbc:postgresql://{host}:{PORT}/{path}?user={user}&password={secret}&sslmode=require",
         "pgpass": f"{host}:{PORT}:*:{login}\n",
     }
-    return values | {key: variant.of(values[variant.plain]) for key, variant in _VARIANTS.items()}
+    return values | {key: variant.of(values[variant.plain]) for key, variant in VARIANTS.items()}
 
 
 def _is_ours(key: str, value: str, host: str) -> bool:
     """True if the value is one that :func:`_values` gives for some login and database."""
-    if (variant := _VARIANTS.get(key)) is not None:
-        plain = value.removesuffix(variant.parameters).replace(variant.scheme, _SCHEME, 1) + _REQUIRE
+    if (variant := VARIANTS.get(key)) is not None:
+        plain = variant.original(value)
         return variant.of(plain) == value and _is_ours(variant.plain, plain, host)
     place = re.escape(f"{host}:{PORT}")
     patterns = {

@@ -8,7 +8,7 @@ from pgherd.client.views.preview import preview_cluster
 from pgherd.errors import NotFound, PgherdError
 from pgherd.facts.config_and_storage import SecretObject
 from pgherd.kube.resources import SECRETS
-from pgherd.ui.access_table import Access, access, command, proposed_login, settings
+from pgherd.ui.access_table import Access, access, command, proposed_login, recommended, settings
 from pgherd.ui.page_request import Page, PageRequest
 
 logger = logging.getLogger(__name__)
@@ -43,6 +43,7 @@ async def _page(request: PageRequest, shown: str = "") -> Page:
         "access": table,
         "shown": shown,
         "secret": secret,
+        "recommended": recommended(ahead.planned.context, role, database, replica=replica),
         "settings": settings(ahead.planned.context, role, database, replica=replica),
         "command": command("connect", ahead.planned.context, role, database, replica=replica),
         "role": role,

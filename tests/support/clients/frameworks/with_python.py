@@ -11,7 +11,7 @@ async def with_sqlalchemy():
     from sqlalchemy import text
     from sqlalchemy.ext.asyncio import create_async_engine
 
-    engine = create_async_engine(uri)
+    engine = create_async_engine(uri, connect_args={"timeout": 5})
     async with engine.connect() as connection:
         role = await connection.scalar(text(QUERY))
     await engine.dispose()
