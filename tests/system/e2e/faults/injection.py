@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 import signal
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager
 from typing import Any
 
+from localkube.node.volumes import claim_directory
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.localkube_platform import LocalkubePlatform
 from tests.support.platform.platforms import eventually, kill_at_once, signal_all
@@ -37,6 +39,7 @@ class Injection:
         self.machine, self.cluster, self.link = machine, cluster, link
         self.rules: list[dict[str, Any]] = []
         self._is_down = False
+        self._fillings = itertools.count()
 
     def begin(self, kind: str, pod: str) -> AbstractContextManager[None]:
         """Return a context manager that keeps the fault active during its block."""
@@ -104,7 +107,11 @@ class Injection:
 
     @contextlib.contextmanager
     def _full(self, pod: str) -> Iterator[None]:
-        file = self.machine.volume(pod) / "filled-by-a-test"
+        """Fill one of the member's volumes. If it has two, they take turns, beginning with the WAL's."""
+        claims = self.cluster.children("persistentvolumeclaims")
+        own = sorted((name for name in claims if name.endswith(f"-{pod}")), reverse=True)
+        claim = claims[own[next(self._fillings) % len(own)]]
+        file = claim_directory(self.machine.home, claim) / "filled-by-a-test"
         try:
             with contextlib.suppress(OSError), file.open("wb", buffering=0) as filling:
                 while filling.write(bytes(1 << 16)):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import random
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 KILL = "kill"
 """All processes of a pod die at once, and stay dead for a while."""
@@ -55,10 +55,21 @@ class Schedule:
     faults: tuple[Fault, ...]
     etcd: bool = False
     """Patroni's store is etcd instead of Kubernetes."""
+    recommended: bool = False
+    """The cluster has the recommended settings and a WAL volume."""
+
+    def as_recommended(self) -> Schedule:
+        """Return the same faults for the recommended cluster, which must lose no commit."""
+        return replace(self, mode="synchronous", failsafe=True, recommended=True)
 
     def __str__(self) -> str:
         faults = ", ".join(f"{one.kind} {one.victim} {one.seconds:.0f} s" for one in self.faults)
-        traits = {"etcd": self.etcd, "failsafe": self.failsafe, "operator dies": self.operator_dies}
+        traits = {
+            "recommended": self.recommended,
+            "etcd": self.etcd,
+            "failsafe": self.failsafe,
+            "operator dies": self.operator_dies,
+        }
         more = [word for word, is_so in traits.items() if is_so]
         return f"seed {self.seed}: {'; '.join([self.mode, *more])}: {faults}"
 

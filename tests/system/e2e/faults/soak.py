@@ -15,6 +15,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).parents[4]))
 
+from pgherd.client.manifests.recommended import TTL
 from tests.support.platform.clusters import QUICK
 from tests.support.platform.platforms import platform
 from tests.system.e2e.faults.schedule import schedule
@@ -24,8 +25,9 @@ from tests.system.soak_results import KEPT, Results, Run, new_seeds
 
 def run_of(result: Result, ttl: int) -> Run:
     planned = result.schedule
+    mode = "recommended" if planned.recommended else planned.mode
     return Run(
-        f"faults, {planned.mode}{', etcd' if planned.etcd else ''}, ttl {ttl}",
+        f"faults, {mode}{', etcd' if planned.etcd else ''}, ttl {ttl}",
         planned.seed,
         len(planned.faults),
         result.acknowledged,
@@ -44,24 +46,28 @@ def keep(home: Path, seed: int) -> None:
 
 def main(results: Results) -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--ttl", type=int, default=QUICK["ttl"])
+    parser.add_argument("--ttl", type=int)
+    parser.add_argument("--recommended", action="store_true", help="use the recommended settings and a WAL volume")
     parser.add_argument("--etcd", action="store_true", help="use etcd for all seeds")
     parser.add_argument("seeds", type=int, nargs="*")
     options = parser.parse_args()
+    ttl = options.ttl or (TTL if options.recommended else QUICK["ttl"])
     with platform({"kubernetes": {"enable_finalizers": True}}, limited=True) as machine:
         machine.operator.start()
         for seed in options.seeds or new_seeds():
             planned = schedule(seed, etcd=options.etcd)
+            if options.recommended:
+                planned = planned.as_recommended()
             print(planned, flush=True)  # noqa: T201
             result = Result(planned)
             try:
-                result = carry_out(machine, planned, options.ttl)  # type: ignore[arg-type]
+                result = carry_out(machine, planned, ttl)  # type: ignore[arg-type]
             except AssertionError:
                 result.broken.append(traceback.format_exc(limit=-2))
             if result.complaints():
                 keep(machine.home, seed)
             if not options.seeds:
-                results.add(run_of(result, options.ttl))
+                results.add(run_of(result, ttl))
             said = "; ".join(result.complaints()) or "passed"
             print(  # noqa: T201
                 f"  {result.acknowledged} commits, {result.lost} lost, gap {result.longest_gap:.0f} s, "

@@ -5,16 +5,19 @@ from __future__ import annotations
 import contextlib
 import time
 from dataclasses import dataclass, field
+from typing import Any
 
 from tests.support.platform.clusters import QUICK, Cluster
 from tests.support.platform.localkube_platform import LocalkubePlatform
 from tests.support.platform.platforms import broken_invariants, eventually
 from tests.system.e2e.faults.etcd_link import EtcdLink, etcd_link
 from tests.system.e2e.faults.injection import Injection
+from tests.system.e2e.faults.recommended import recommended
 from tests.system.e2e.faults.schedule import MODES, OUTAGE, PRIMARY, Fault, Schedule
 from tests.system.e2e.faults.workloads import Append, Bank, Register, Workload
 
 MEMBERS = 3
+VOLUME = {"size": "500Mi"}
 SMALL = {"max_wal_size": "96MB", "min_wal_size": "32MB", "shared_buffers": "32MB"}
 
 
@@ -49,17 +52,17 @@ def carry_out(machine: LocalkubePlatform, schedule: Schedule, ttl: int = QUICK["
             machine.configure(etcd_host=None)
 
 
+def _spec(schedule: Schedule, ttl: int) -> dict[str, Any]:
+    spec = {"numberOfInstances": MEMBERS, "volume": VOLUME, "users": {}, "databases": {}}
+    if schedule.recommended:
+        return recommended(**spec, walVolume=VOLUME, patroni={"ttl": ttl})
+    patroni = {**MODES[schedule.mode], "failsafe_mode": schedule.failsafe, "ttl": ttl}
+    return {**spec, "patroni": patroni, "postgresql": {"version": "18", "parameters": SMALL}}
+
+
 def _carry_out(machine: LocalkubePlatform, schedule: Schedule, ttl: int, link: EtcdLink | None) -> Result:
     result = Result(schedule)
-    patroni = {**MODES[schedule.mode], "failsafe_mode": schedule.failsafe, "ttl": ttl}
-    cluster = Cluster(machine.api, f"acid-{schedule.seed}").create(
-        numberOfInstances=MEMBERS,
-        volume={"size": "500Mi"},
-        users={},
-        databases={},
-        patroni=patroni,
-        postgresql={"version": "18", "parameters": SMALL},
-    )
+    cluster = Cluster(machine.api, f"acid-{schedule.seed}").create(**_spec(schedule, ttl))
     cluster.wait_settled(members=MEMBERS)
     assert not link or any(key.endswith(f"/{cluster.name}/leader") for key in link.etcd.keys())  # noqa: SIM118
     if schedule.mode != "asynchronous":
