@@ -13,6 +13,8 @@ from typer.main import get_command
 from typer.testing import CliRunner
 
 from pgherd.cli.application import app
+from pgherd.desired.databases.uri_variants import RECOMMENDED
+from pgherd.desired.names import certificate_secret
 from tests.docs.pages import ROOT, examples, tokens
 from tests.pgherd.desired.schemas import KUBERNETES_VERSIONS, schema_errors
 from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, running_server
@@ -101,18 +103,20 @@ def test_operator_options_are_valid() -> None:
             pgherd("validate", "-f", "-", stdin=yaml.safe_dump(document | {"configuration": options}))
 
 
-def test_the_application_uses_a_service_and_a_secret_of_its_cluster() -> None:
+def test_the_application_uses_the_secrets_of_its_cluster() -> None:
     manifest, application, *_ = (text for page, text in examples("yaml") if page == "docs/connect.md")
     rendered = yaml.safe_load_all(pgherd("render", "-f", "-", stdin=manifest))
     children = {(one["kind"], one["metadata"]["name"]): one for one in rendered}
     deployment = yaml.safe_load(application)
     assert schema_errors(deployment, KUBERNETES_VERSIONS[-1]) == []
-    variables = {one["name"]: one for one in deployment["spec"]["template"]["spec"]["containers"][0]["env"]}
-    assert ("Service", variables["PGHOST"]["value"]) in children
-    for name in ("PGUSER", "PGPASSWORD"):
-        reference = variables[name]["valueFrom"]["secretKeyRef"]
-        secret = children["Secret", reference["name"]]
-        assert reference["key"] in secret.get("stringData", secret.get("data"))
+    pod = deployment["spec"]["template"]["spec"]
+    (container,) = pod["containers"]
+    reference = container["env"][0]["valueFrom"]["secretKeyRef"]
+    assert ("Secret", reference["name"]) in children
+    authority = pod["volumes"][0]["secret"]
+    assert authority["secretName"] == certificate_secret(yaml.safe_load(manifest)["metadata"]["name"])
+    file = f"{container['volumeMounts'][0]['mountPath']}/{authority['items'][0]['path']}"
+    assert f"sslrootcert={file}&" in RECOMMENDED[reference["key"]].parameters
 
 
 @pytest.mark.system
