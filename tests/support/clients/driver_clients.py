@@ -103,11 +103,11 @@ class Clients:
 
 
 @contextlib.contextmanager
-def writing(keys: Mapping[str, str], neighbour: int) -> Iterator[Clients]:
-    """Run all programs until the end of the block, in the network of the process ``neighbour``."""
+def writing(programs: Mapping[str, tuple[list[str], int]], neighbour: int) -> Iterator[Clients]:
+    """Run these :func:`commands` until the end of the block, in the network of the process ``neighbour``."""
     clients = Clients()
     with contextlib.ExitStack() as stack:
-        for name, (command, sessions) in commands(keys).items():
+        for name, (command, sessions) in programs.items():
             inside = ["nsenter", f"--target={neighbour}", "--net", "--", *command]
             process = subprocess.Popen(inside, stdout=subprocess.PIPE, text=True)
             client = clients.each[name] = Client(sessions)

@@ -8,6 +8,8 @@ import time
 
 import psycopg
 
+PAUSE = float(os.environ.get("WRITER_PAUSE", "0.5"))
+
 
 def write(uri: str, session: int, rows: int) -> None:
     while True:
@@ -16,10 +18,10 @@ def write(uri: str, session: int, rows: int) -> None:
                 for _ in itertools.islice(itertools.count(), rows or None):
                     (row,) = connection.execute("INSERT INTO driven DEFAULT VALUES RETURNING id").fetchall()
                     os.write(1, f"{session} {row[0]}\n".encode())
-                    time.sleep(0.5)
+                    time.sleep(PAUSE)
         except psycopg.Error as error:
             os.write(1, f"{session} error {' '.join(str(error).split())}\n".encode())
-            time.sleep(0.5)
+            time.sleep(PAUSE)
 
 
 if __name__ == "__main__":
