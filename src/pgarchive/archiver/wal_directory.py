@@ -164,7 +164,9 @@ class WalDirectory:
     def mark(self, name: str) -> None:
         """Record that the file is durably archived."""
         if is_segment(name):
-            self._marks.mkdir(parents=True, exist_ok=True)
+            # Never ``pg_wal`` itself, which is absent for an instant while it moves to another volume.
+            self._marks.parent.mkdir(exist_ok=True)
+            self._marks.mkdir(exist_ok=True)
             (self._marks / name).touch()
 
     def is_marked(self, name: str) -> bool:

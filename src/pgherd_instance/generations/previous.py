@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 from pgherd_instance.generations.history import Record
 from pgherd_instance.postgres.data_directory import delete_data, identifier
 from pgherd_instance.postgres.programs import InstanceLayout
-from pgherd_instance.system import lock
+from pgherd_instance.system import lock, wal_volume
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.volume import VolumeLayout, major_of
 
@@ -26,8 +26,13 @@ ANNOTATION = "pgherd.io/former-data"
 
 def find(layout: InstanceLayout, desired: str) -> Path | None:
     """Return the previous data with this system identifier. A spare does not count: another member has more rows."""
-    own = (directory for directory in layout.all_previous() if not layout.is_spare(directory))
+    own = (directory for directory in layout.all_previous() if _can_serve(layout, directory))
     return next((directory for directory in own if identifier(layout, directory) == desired), None)
+
+
+def _can_serve(layout: VolumeLayout, directory: Path) -> bool:
+    """Data that has lost its WAL counts as a spare: it is kept, but a rollback to it would stop the cluster."""
+    return not layout.is_spare(directory) and not wal_volume.is_lost(directory)
 
 
 def record_no_unique_rows(directory: Path) -> None:
@@ -58,13 +63,13 @@ def report(layout: InstanceLayout, dcs: Dcs, state: str = "") -> None:
     if not directories:
         dcs.annotate(ANNOTATION, None)
         return
-    shown = min(directories, key=layout.is_spare)
+    shown = min(directories, key=lambda directory: not _can_serve(layout, directory))
     if not state and (layout.directory / lock.FOLLOWS).exists():
         # The replication starts shortly after this.
         state = lock.CATCHES_UP
     details = {
         "state": state,
-        "spare": "true" if layout.is_spare(shown) else "",
+        "spare": "" if _can_serve(layout, shown) else "true",
         "superseded": "" if any(Record.read(one).has_unique_rows for one in directories) else "true",
     }
     dcs.annotate(ANNOTATION, describe(layout, shown) | {name: value for name, value in details.items() if value})

@@ -27,6 +27,7 @@ from pgherd_instance.patroni.features import (
     slowness,
     upgrade_pause,
     upgrades,
+    wal_volume,
 )
 from pgherd_instance.patroni.fixes import bootstrap, interrupted_rewind, wal_summaries
 from pgherd_instance.system.patching import Original, wrap
@@ -36,6 +37,7 @@ TAGS = (
     slowness.REPLICATION.tags,
     reinitialize.tags,
     failed_start.tags,
+    wal_volume.CARETAKER.tags,
     archive.tags,
     full_volume.GUARD.tags,
     upgrade_pause.ESTIMATE.tags,
@@ -88,7 +90,7 @@ Wrappers = Mapping[str, tuple[Callable[..., Any], ...]]
 """The wrappers of each method, the outermost first."""
 
 WRAPPERS: Wrappers = {
-    "patroni.ha.Ha.__init__": (dead_server.start_watcher,),
+    "patroni.ha.Ha.__init__": (dead_server.start_watcher, wal_volume.CARETAKER.start),
     "patroni.ha.Ha.get_effective_tags": (_add_tags,),
     "patroni.ha.Ha.run_cycle": (_run_callbacks,),
     # This is the part of the cycle in which Patroni catches errors.
@@ -101,11 +103,13 @@ WRAPPERS: Wrappers = {
     "patroni.ha.Ha._handle_dcs_error": (bootstrap.wait_for_dcs,),
     "patroni.ha.Ha.acquire_lock": (keepalive.note_time,),
     "patroni.ha.Ha.cancel_initialization": (failed_start.report_bootstrap, bootstrap.delete_marker),
+    "patroni.ha.Ha.recover": (dead_server.fail_over_first, wal_volume.CARETAKER.require_wal),
     "patroni.ha.Ha.shutdown": (leader_key.note_shutdown,),
     "patroni.postgresql.Postgresql.initdb": (failed_start.report_initdb, bootstrap.initdb_in_staging),
     "patroni.postgresql.bootstrap.Bootstrap.create_replica": (reused_files.keep_files,),
     "patroni.postgresql.config.ConfigHandler.get_server_parameters": (_change_parameters,),
     "patroni.postgresql.postmaster.PostmasterProcess.start": (
+        wal_volume.CARETAKER.place,
         local_replicas.confine,
         scheduled_jobs.add_options,
         failed_start.read_errors,

@@ -9,7 +9,7 @@ import logging
 from pathlib import Path
 
 from pgarchive.restored_parts import MARK
-from pgherd_instance.system import tablespaces
+from pgherd_instance.system import tablespaces, wal_volume
 from pgherd_instance.system.volume import VolumeLayout, major_of
 
 logger = logging.getLogger(__name__)
@@ -18,7 +18,8 @@ logger = logging.getLogger(__name__)
 def keep(data: Path) -> None:
     """Move discarded data to the staging directory, unless it is more than a plain directory or that one is taken."""
     staging = VolumeLayout(data).staging
-    is_plain = not (data.is_symlink() or (data / "pg_wal").is_symlink() or tablespaces.exist(data))
+    has_users_link = (data / "pg_wal").is_symlink() and wal_volume.target_of(data / "pg_wal") is None
+    is_plain = not (data.is_symlink() or has_users_link or tablespaces.exist(data))
     if major_of(data) and is_plain and not staging.exists():
         logger.info("keeping the files of the discarded data, to copy only what differs")
         data.rename(staging)

@@ -31,6 +31,16 @@ def find(data: Path) -> int | None:
         return None
 
 
+def has_processes(data: Path) -> bool:
+    """True if a process of PostgreSQL works in this directory. A backend can outlive its postmaster."""
+    place = data.resolve()
+    for process in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):
+            if (process / "cwd").readlink() == place and (process / "comm").read_text().startswith("post"):
+                return True
+    return False
+
+
 def remove_stale_locks(data: Path, sockets: Path) -> None:
     """Remove the lock files of servers that died with an earlier container. Call it while holding the volume's lock.
 

@@ -21,7 +21,7 @@ from pgherd_instance.dcs import reports
 from pgherd_instance.generations import journal
 from pgherd_instance.jobs.backup import own_archive
 from pgherd_instance.jobs.log_shipping import settings as log_settings
-from pgherd_instance.postgres import extended_installation, postmaster
+from pgherd_instance.postgres import extended_installation, postmaster, wal_placement
 from pgherd_instance.postgres.data_directory import delete_new_data
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.supervisor import certificates, contract_files, pause
@@ -97,8 +97,10 @@ def main(_: Sequence[str]) -> NoReturn:
     extended_installation.provide(os.environ, paths)
     environment, observed = prepare()
     postmaster.remove_stale_locks(environment.paths.data, environment.paths.sockets(environment.port))
+    wal_placement.repair(VolumeLayout(paths.data))
     if settle(environment):
         observed = machine.observe(environment, encoding.candidates(environment))
+    wal_placement.place_all(VolumeLayout(paths.data))
     observed = ask_the_cluster(environment, observed)
     observed = ask_the_store(environment, observed)
     become_supervisor(environment, configure(environment, observed))

@@ -1,4 +1,4 @@
-"""Free space on the data volume, and the thresholds at which a primary stops accepting writes.
+"""Free space on a volume, and the thresholds at which a primary stops accepting writes.
 
 Invariant: new client transactions never fill the volume. Without space for WAL, PostgreSQL stops and stays down until
 the volume is enlarged, and no rows can be deleted. So the database becomes read-only before that:
@@ -40,11 +40,12 @@ class Volume:
 
     size: int
     free: int
+    least_reserve: int = 0
 
     @property
     def reserve(self) -> float:
         """Bytes reserved for running transactions and for freeing space."""
-        return min(RESERVE * self.size, LARGEST_RESERVE)
+        return max(min(RESERVE * self.size, LARGEST_RESERVE), self.least_reserve)
 
     @property
     def used(self) -> int:
@@ -65,10 +66,11 @@ class Volume:
         return self.free < self.reserve / 2
 
 
-def measure(directory: Path) -> Volume:
+def measure(directory: Path, least_reserve: int = 0) -> Volume:
     """Measure the file system that contains this directory."""
     found = os.statvfs(directory)
-    return Volume((found.f_blocks - found.f_bfree + found.f_bavail) * found.f_frsize, found.f_bavail * found.f_frsize)
+    usable = found.f_blocks - found.f_bfree + found.f_bavail
+    return Volume(usable * found.f_frsize, found.f_bavail * found.f_frsize, least_reserve)
 
 
 def used_by(directory: Path) -> int:

@@ -18,6 +18,7 @@ from pathlib import Path
 
 from pgherd_instance.system.errors import ConfigurationError
 from pgherd_instance.system.paths import Paths
+from pgherd_instance.system.wal_volume import WalVolume
 
 # ``libnss-extrausers`` reads only this path.
 USERS = Path("/var/lib/extrausers/passwd")
@@ -63,6 +64,9 @@ def drop_root(paths: Paths, *arguments: str) -> None:
         os.chown(paths.run_dir, found.pw_uid, found.pw_gid)
         for tree in (paths.certificates, paths.real(paths.pgroot), paths.log, paths.data):
             chown_tree(tree, found.pw_uid, found.pw_gid)
+        if wal := WalVolume.of_pod():
+            wal.root.mkdir(mode=0o700, exist_ok=True)
+            chown_tree(wal.root, found.pw_uid, found.pw_gid)
         command = setpriv_command(found, os.getgroups(), can_drop=_has_capability(_CAN_DROP))
         sys.stderr.flush()
         os.execvp(command[0], [*command, *arguments])

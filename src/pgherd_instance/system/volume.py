@@ -62,6 +62,10 @@ class VolumeLayout:
         directories = self.root.glob(f"{self.data.name}_*")
         return [directory for directory in directories if directory.name.rpartition("_")[2].isdigit()]
 
+    def all_data(self) -> list[Path]:
+        """Return the data directory and all others of its kind, including one that Patroni has set aside."""
+        return [directory for directory in sorted(self.root.glob(f"{self.data.name}*")) if directory.is_dir()]
+
     def make_private(self) -> None:
         """Reset the mode of all data directories.
 
@@ -123,6 +127,11 @@ class VolumeLayout:
     def volume_lock(self) -> Path:
         """The file that the running pod locks."""
         return self.beside("in-use")
+
+    @property
+    def identity(self) -> Path:
+        """The file with the random name by which a WAL volume knows this volume."""
+        return self.beside("volume-identity")
 
     @property
     def archiver(self) -> Path:

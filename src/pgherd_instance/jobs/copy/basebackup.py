@@ -24,6 +24,7 @@ from pgarchive.progress import Progress, readable
 from pgarchive.server import ServerError
 from pgherd_instance.jobs.copy import copy_progress, new_data
 from pgherd_instance.postgres import connection, local_files
+from pgherd_instance.postgres.wal_placement import basebackup_options
 from pgherd_instance.system import termination_log
 from pgherd_instance.system.errors import InstanceError
 
@@ -86,7 +87,7 @@ def copy(data: Path, connstring: str, retries: int) -> bool:
         if attempt:
             time.sleep(PAUSE * attempt)
         new_data.empty(data)
-        command = ["pg_basebackup", "--pgdata", str(data), "--dbname", connstring]
+        command = ["pg_basebackup", "--pgdata", str(data), "--dbname", connstring, *basebackup_options(data)]
         try:
             run(command)
         except InstanceError as error:

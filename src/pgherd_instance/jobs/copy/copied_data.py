@@ -29,6 +29,7 @@ from pgherd_instance.postgres.data_directory import delete_data
 from pgherd_instance.postgres.pg_upgrade import pg_upgrade
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.postgres.replay import PORT, beside_original, recovered, replay
+from pgherd_instance.postgres.wal_placement import place_wal
 from pgherd_instance.replication import subscriptions
 from pgherd_instance.system.errors import ConfigurationError, InstanceError
 from pgherd_instance.system.tablespaces import SharedTablespace
@@ -80,6 +81,7 @@ class Copy:
         :raises InstanceError: the recovery or the upgrade failed.
         """
         source = major_of(self.layout.data)
+        place_wal(self.layout.data)
         if source == self.target:
             with _apart_from_source(self.layout.data) as log:
                 replay(self.layout.data, self._programs(source), settings, environment, log)
@@ -100,6 +102,7 @@ class Copy:
         Only :meth:`move_into_place` may follow: another private server would discard WAL. Raises InstanceError.
         """
         data = self.layout.data
+        place_wal(data)
         with (
             contextlib.nullcontext() if is_source_gone else _apart_from_source(data) as log,
             recovered(data, self._programs(self.target), {**settings, **KEEP_WAL}, environment, log) as socket,

@@ -28,7 +28,8 @@ from pgherd_instance.postgres import connection, postmaster, sessions
 from pgherd_instance.postgres.data_directory import delete_new_data
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.postgres.replay import beside_original, private_server
-from pgherd_instance.system import disk_space, lock, tablespaces, threads
+from pgherd_instance.postgres.wal_placement import place_wal
+from pgherd_instance.system import lock, tablespaces, threads, wal_volume
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.lock import FOLLOWS, PUBLISHED
 from pgherd_instance.system.volume import major_of
@@ -38,7 +39,6 @@ logger = logging.getLogger(__name__)
 MAX_LAG = 1024 * 1024
 """Maximum lag of the new server when the old one stops, in bytes. Applying it takes milliseconds."""
 PAUSE = 0.5
-FULL = "the volume is almost full"
 NO_TABLESPACES = "a logical upgrade does not support tablespaces. To fix: upgrade in place"
 MAKE_SLOT = "SELECT pg_catalog.pg_create_physical_replication_slot(%s, true)"
 DROP_SLOT = "SELECT pg_catalog.pg_drop_replication_slot(%s)"
@@ -70,17 +70,19 @@ def prepare(layout: InstanceLayout, source: str, target: str, say: Say, may_end:
 
 @contextmanager
 def disk_space_guard(layout: InstanceLayout) -> Iterator[None]:
-    """Interrupt the block with InstanceError as soon as the volume is almost full.
+    """Interrupt the block with InstanceError as soon as a volume is almost full.
 
     The copy and the WAL that it retains must not stop the running server.
     """
+    full = ""
 
     def give_up(*_: object) -> None:
         raise _VolumeFull
 
     def watch(ended: threading.Event) -> None:
+        nonlocal full
         while not ended.wait(PAUSE):
-            if not disk_space.measure(layout.root).has_space_for(0):
+            if full := wal_volume.nearly_full(layout.root):
                 os.kill(os.getpid(), signal.SIGUSR2)
                 return
 
@@ -89,7 +91,7 @@ def disk_space_guard(layout: InstanceLayout) -> Iterator[None]:
         with threads.beside_block(watch, "disk-space"):
             yield
     except _VolumeFull:
-        raise InstanceError(FULL) from None
+        raise InstanceError(f"{full} is almost full") from None
     finally:
         signal.signal(signal.SIGUSR2, previous)
 
@@ -98,6 +100,7 @@ def _prepare(layout: InstanceLayout, source: str, target: str, say: Say, may_end
     say("copying the data; the database is available")
     with listening(say):
         position = _copy(layout, source, target)
+    place_wal(layout.new)  # now, because it would lengthen the pause
     say("the new version is catching up; the database is available")
     settings = {
         **subscriber.settings(layout, len(publisher.databases(source)), target),
@@ -218,8 +221,8 @@ def catch_up(layout: InstanceLayout, source: str, say: Say, monitor: subscriber.
         behind, all_follow = publisher.behind(source, past)
         if all_follow and behind <= MAX_LAG and not (monitor and monitor.is_retrying):
             return
-        if not disk_space.measure(layout.root).has_space_for(0):
-            raise InstanceError(f"{FULL}, and the subscriber is {behind >> 20} MiB behind")
+        if full := wal_volume.nearly_full(layout.root):
+            raise InstanceError(f"{full} is almost full, and the subscriber is {behind >> 20} MiB behind")
         say(f"the new version is catching up: {behind >> 20} MiB left; the database is available")
         time.sleep(PAUSE)
 

@@ -20,6 +20,7 @@ from pgherd_instance.jobs.runner import Job
 from pgherd_instance.postgres import connection, sessions
 from pgherd_instance.postgres.data_directory import delete_data
 from pgherd_instance.postgres.replay import private_server
+from pgherd_instance.postgres.wal_placement import basebackup_options
 from pgherd_instance.system import whole_files
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.lock import COPY
@@ -49,7 +50,7 @@ def follow_copy(job: Job, version: str) -> None:
         source = f"host={_leader(job.dcs)} port={PORT} user={replication.name} sslmode=require"
         with disk_space_guard(layout):
             command = [layout.program(version, "pg_basebackup"), "--pgdata", str(directory), "--dbname", source]
-            basebackup.run(command, environment)
+            basebackup.run([*command, *basebackup_options(directory)], environment)
             (directory / "standby.signal").touch(mode=0o600)
             settings = {
                 **subscriber.settings(layout, len(publisher.databases(local)), version),

@@ -29,7 +29,7 @@ from pgherd_instance.jobs.logical_upgrade import publisher, subscriber
 from pgherd_instance.jobs.logical_upgrade.preparation import as_superuser, private_conninfo, subscriber_server
 from pgherd_instance.postgres import connection, postmaster, sessions
 from pgherd_instance.postgres.programs import InstanceLayout
-from pgherd_instance.system import disk_space, lock, whole_files
+from pgherd_instance.system import lock, wal_volume, whole_files
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.volume import major_of
 
@@ -116,8 +116,8 @@ def _follow(layout: InstanceLayout, dcs: Dcs, note: Note) -> str:
             monitor.keep_running()
             if other := _other_leader(dcs):
                 return other
-            if not disk_space.measure(data.parent).has_space_for(0):
-                return "the volume is almost full"
+            if full := wal_volume.nearly_full(data.parent):
+                return f"{full} is almost full"
             _take_sequences(old, primary)
             time.sleep(RETRY_PAUSE if monitor.is_retrying else PAUSE)
 

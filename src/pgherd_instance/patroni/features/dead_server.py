@@ -28,7 +28,7 @@ from typing import IO, Any
 from patroni.postgresql.misc import PostgresqlRole, PostgresqlState
 
 from pgherd_instance.postgres import postmaster
-from pgherd_instance.system.patching import Original, wrap
+from pgherd_instance.system.patching import Original
 
 logger = logging.getLogger(__name__)
 
@@ -39,12 +39,12 @@ OWN_TIMEOUT = ("primary_start_timeout", "master_start_timeout")
 
 
 class Disk:
-    """Overwrites one block next to the WAL in the background, as a commit does."""
+    """Overwrites one block next to the WAL and one next to the data, in the background."""
 
     def __init__(self) -> None:
         self._thread = ThreadPoolExecutor(1, "disk")
         self._write: Future[None] | None = None
-        self._file: IO[bytes] | None = None
+        self._files: dict[Path, IO[bytes]] = {}
 
     def is_busy(self, data: Path) -> bool:
         """Return True if the previous write has not finished. Otherwise start the next one."""
@@ -54,10 +54,13 @@ class Disk:
         return False
 
     def _overwrite(self, data: Path) -> None:
-        """An error, such as a full volume, is no hang, and remains in the future."""
-        self._file = self._file or tempfile.TemporaryFile(dir=(data / "pg_wal").resolve().parent)  # noqa: SIM115
-        os.pwrite(self._file.fileno(), bytes(4096), 0)
-        os.fdatasync(self._file.fileno())
+        for directory in {(data / "pg_wal").resolve().parent, data.resolve()}:
+            # An error, such as a full volume, is no hang.
+            with contextlib.suppress(OSError):
+                if directory not in self._files:
+                    self._files[directory] = tempfile.TemporaryFile(dir=directory)  # noqa: SIM115
+                os.pwrite(self._files[directory].fileno(), bytes(4096), 0)
+                os.fdatasync(self._files[directory].fileno())
 
 
 class Watcher:
@@ -143,17 +146,13 @@ def _has_ended(pid: int) -> bool:
     return True
 
 
-def install() -> None:
-    wrap("patroni.ha.Ha.recover", _fail_over_first)
-
-
 def start_watcher(initialize: Original, ha: Any, *arguments: Any) -> None:
     initialize(ha, *arguments)
     ha.server_watcher = Watcher(ha)
     threading.Thread(target=ha.server_watcher.run, name="server", daemon=True).start()
 
 
-def _fail_over_first(recover: Original, ha: Any) -> str:
+def fail_over_first(recover: Original, ha: Any) -> str:
     watcher = ha.server_watcher
     if watcher.has_crashed() and ha.has_lock() and ha.update_lock() and watcher.can_fail_over():
         logger.error("PostgreSQL has died; releasing the leader lock to a synchronous standby")

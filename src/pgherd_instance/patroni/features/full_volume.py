@@ -1,4 +1,4 @@
-"""Makes the database read-only while its volume is nearly full (:mod:`pgherd_instance.system.disk_space`).
+"""Makes the database read-only while one of its volumes is nearly full (:mod:`pgherd_instance.system.disk_space`).
 
 A thread measures every second, because a fast writer can fill a small volume between two of Patroni's cycles. The
 thread only wakes Patroni, which applies the parameter like any other. No state is stored: a restarted Patroni measures
@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from pgherd_instance.system import disk_space
+from pgherd_instance.system.wal_volume import WalVolume, target_of
 
 logger = logging.getLogger(__name__)
 
@@ -29,10 +30,12 @@ WHERE backend_type = 'client backend' AND backend_xid IS NOT NULL AND pid <> pg_
 
 
 class FullVolumeGuard:
-    """Watches the volume. ``refuses`` is the desired read-only state, and ``applied`` is the one PostgreSQL has."""
+    """Watches the volumes. ``refuses`` is the desired read-only state, and ``applied`` is the one PostgreSQL has."""
 
     def __init__(self) -> None:
         self.refuses = self.applied = False
+        self._data_is_full = self.wal_is_full = self._terminates = False
+        self._wal: disk_space.Volume | None = None
         self._growth = disk_space.Growth()
         self._volume: disk_space.Volume | None = None
         self._thread: threading.Thread | None = None
@@ -44,18 +47,23 @@ class FullVolumeGuard:
             self._thread.start()
 
     def _run(self, ha: Any) -> None:
-        directory = Path(ha.state_handler.data_dir).parent
+        data, wal = Path(ha.state_handler.data_dir), WalVolume.of_pod()
         while True:
             try:
-                self._observe(ha, disk_space.measure(directory))
+                self._observe(ha, data, wal)
             except OSError as error:
-                logger.warning("cannot measure the free space of %s: %s", directory, error.strerror)
+                logger.warning("cannot measure the free space of %s: %s", error.filename, error.strerror)
             time.sleep(POLL_INTERVAL)
 
-    def _observe(self, ha: Any, volume: disk_space.Volume) -> None:
-        self._volume = volume
+    def _observe(self, ha: Any, data: Path, wal: WalVolume | None) -> None:
+        self._volume = volume = disk_space.measure(data.parent)
+        self._wal = wal.measure() if wal else None
+        in_use = self._wal if wal and target_of(data / "pg_wal") else None
         self._growth.note(volume, datetime.now(UTC))
-        refuses = volume.refuses_writes(already=self.refuses)
+        self._data_is_full = volume.refuses_writes(already=self._data_is_full)
+        self.wal_is_full = in_use is not None and in_use.refuses_writes(already=self.wal_is_full)
+        self._terminates = any(one.terminates_writers for one in (volume, in_use) if one)
+        refuses = self._data_is_full or self.wal_is_full
         if refuses != self.refuses:
             self.refuses = refuses
             ha.wakeup()
@@ -73,14 +81,10 @@ class FullVolumeGuard:
             if self.refuses != applied:
                 self.applied = self.refuses
                 ha.state_handler.reload_config(ha.patroni.config["postgresql"])
-                verb = "is read-only: its volume is nearly full" if self.applied else "accepts writes again"
+                volume = "WAL volume" if self.wal_is_full else "volume"
+                verb = f"is read-only: its {volume} is nearly full" if self.applied else "accepts writes again"
                 logger.warning("the database %s", verb)
-            elif (
-                applied
-                and self._volume is not None
-                and self._volume.terminates_writers
-                and ha.state_handler.is_primary()
-            ):
+            elif applied and self._terminates and ha.state_handler.is_primary():
                 ha.state_handler.query(END_WRITERS)
         except Exception as error:
             self.applied = applied
@@ -96,6 +100,10 @@ class FullVolumeGuard:
             return {}
         full = self._growth.full_at(datetime.now(UTC))
         return {TAG: disk_space.tag(self._volume, full, read_only=self.applied)}
+
+    def wal_usage(self) -> Mapping[str, Any]:
+        """Return the same for the WAL volume. It has no forecast, because WAL grows only until the next checkpoint."""
+        return disk_space.tag(self._wal, None, read_only=self.applied and self.wal_is_full) if self._wal else {}
 
 
 GUARD = FullVolumeGuard()
