@@ -18,7 +18,8 @@ async def confirm_release(kube: Kube, observed: Observed, step: Step) -> None:
     release = released_by(observed, step)
     if release == NOTHING:
         return
-    claims = await read_claims(kube, observed.key.namespace, (instance.name for instance in observed.instances))
+    names = [name for instance in observed.instances for name in observed.claim_names_of(instance.name)]
+    claims = await read_claims(kube, observed.key.namespace, names)
     current = replace(observed, children={**observed.children, CLAIM: claims}, uncached_claims={})
     if reason := why_not_release(current, release):
         raise Conflict(reason, code=409)

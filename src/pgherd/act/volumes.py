@@ -23,7 +23,7 @@ from pgherd.plan.volumes.provider import ASKED, LATER, AdjustVolume, VolumeSpec
 
 GROW = f"""
 set -e
-set -- $(df -T {VolumeLayout.MOUNT} | tail -n 1)
+set -- $(df -T "${{1:-{VolumeLayout.MOUNT}}}" | tail -n 1)
 case $2 in
 ext2 | ext3 | ext4) resize2fs "$1" ;;
 *) echo "a file system of the kind $2 is not grown by resize2fs" >&2; exit 1 ;;
@@ -92,7 +92,8 @@ async def _volume(kube: Kube, name: str) -> PersistentVolume:
 
 
 async def _grow_file_system(kube: Kube, step: AdjustVolume) -> None:
-    done = await execute(kube, PODS.at(step.namespace, step.pod), Command(["sh", "-c", GROW], "postgres", timeout=300))
+    command = Command(["sh", "-c", GROW, "sh", step.mount], "postgres", timeout=300)
+    done = await execute(kube, PODS.at(step.namespace, step.pod), command)
     if done.exit_code:
         complaint = done.stderr.decode("utf-8", "replace").strip()[-300:]
         raise CloudError(

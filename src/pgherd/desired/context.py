@@ -14,6 +14,7 @@ from typing import TypeVar
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.manifest.postgresql import Postgresql
+from pgherd.api.manifest.volume import Volume, WalVolume
 from pgherd.desired.store import StoreChoice, configured_store
 from pgherd.errors import Fault, ManifestError
 from pgherd.facts.declared import NOTHING_DECLARED, Declared
@@ -24,6 +25,7 @@ from pgherd.facts.store import Store, StoreKind
 from pgherd.facts.teams import Teams
 from pgherd.facts.template_check import NO_CHECK, TemplateCheck
 from pgherd.facts.unknown import Unknown
+from pgherd.facts.volume_kinds import DATA, WAL, VolumeKind
 from pgherd.facts.wal_volume import WalSetup
 from pgjobs.wal_volume import Stage
 
@@ -229,6 +231,12 @@ class Context:
         """The WAL volume of new pods, and what they do with it."""
         volume = self.postgresql.spec.wal_volume
         return self.wal_setup or WalSetup(Stage.USE if volume else Stage.ABSENT, volume)
+
+    @property
+    def volumes(self) -> Mapping[VolumeKind, Volume | WalVolume]:
+        """The volumes that the manifest gives each member."""
+        spec = self.postgresql.spec
+        return {DATA: spec.volume, WAL: spec.wal_volume} if spec.wal_volume else {DATA: spec.volume}
 
     @property
     def is_moving(self) -> bool:

@@ -1,4 +1,4 @@
-"""Disk usage that a member reports in the Patroni tag ``volume``. Only pgherd's image reports it."""
+"""Disk usage that a member reports in a Patroni tag for each volume. Only pgherd's image reports it."""
 
 from __future__ import annotations
 
@@ -6,8 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from pgherd.facts.members import Member
-
-TAG = "volume"
+from pgherd.facts.volume_kinds import DATA, VolumeKind
 
 
 @dataclass(frozen=True)
@@ -19,12 +18,12 @@ class DataVolume:
     full: str = ""
     """Predicted time (UTC) at which the volume fills up; empty if that is days away or unknown."""
     read_only: bool = False
-    """True if space is so low that the member refuses writes as primary."""
+    """True if space is so low that the member refuses writes as primary. The data volume also says so for the WAL's."""
 
 
-def data_volume(member: Member | None) -> DataVolume | None:
+def data_volume(member: Member | None, kind: VolumeKind = DATA) -> DataVolume | None:
     """Return the member's disk usage, or None if it reports none."""
-    said = member.tags.get(TAG) if member is not None else None
+    said = member.tags.get(kind.tag) if member is not None else None
     if not isinstance(said, Mapping):
         return None
     size, used, full = said.get("size"), said.get("used"), said.get("full")

@@ -17,7 +17,7 @@ from functools import cached_property
 from itertools import count
 
 from pgherd.facts.config_and_storage import PersistentVolumeClaim
-from pgherd.facts.volume_layout import VolumeLayout
+from pgherd.facts.volume_kinds import DATA, VolumeKind
 
 _NUMBER = "pgherd.io/led"
 _STARTS_ALONE = "pgherd.io/asleep"
@@ -53,15 +53,16 @@ class FirstToStart:
 
 @dataclass(frozen=True)
 class MemberVolumes:
-    """The data volumes of a cluster. ``labeled`` has all claims with the cluster's labels, by name."""
+    """A cluster's volumes of one kind. ``labeled`` has all claims with the cluster's labels, by name."""
 
     cluster: str
     labeled: Mapping[str, PersistentVolumeClaim] = field(default_factory=dict)
+    kind: VolumeKind = DATA
 
     @staticmethod
     def claim_name(member: str) -> str:
-        """Return the name that the StatefulSet gives to a member's claim."""
-        return f"{VolumeLayout.VOLUME}-{member}"
+        """Return the name that the StatefulSet gives to a member's data claim."""
+        return DATA.claim_name(member)
 
     def ordinal_of(self, claim_name: str) -> int | None:
         """Return the ordinal of the member that uses a claim of this name; None if no member of this cluster does."""
@@ -70,7 +71,7 @@ class MemberVolumes:
 
     def claim_of(self, member: str) -> PersistentVolumeClaim | None:
         """Return a member's claim, even if it is being deleted."""
-        return self.labeled.get(self.claim_name(member))
+        return self.labeled.get(self.kind.claim_name(member))
 
     @property
     def claims(self) -> Mapping[str, PersistentVolumeClaim]:
@@ -121,7 +122,7 @@ class MemberVolumes:
 
     @property
     def _prefix(self) -> str:
-        return self.claim_name(f"{self.cluster}-")
+        return self.kind.claim_name(f"{self.cluster}-")
 
 
 def mark_changes(claim: PersistentVolumeClaim, mark: Mark | None) -> dict[str, str | None]:

@@ -38,8 +38,10 @@ from pgherd.facts.temporary_clone import is_temporary_clone
 from pgherd.facts.trials import NO_RESULTS, TrialResults
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import View, fields
+from pgherd.facts.volume_kinds import DATA, KINDS, WAL, VolumeKind
 from pgherd.facts.workloads import Deployment, StatefulSet
 from pgjobs.image_needs import Needs
+from pgjobs.wal_volume import Stage
 
 Children = Mapping[str, Mapping[str, View]]
 """Kind → name → view, of one cluster."""
@@ -239,9 +241,15 @@ class Observed:
         children = self.children.get("Secret", {})
         return {name: view for name, view in children.items() if isinstance(view, SecretObject)}
 
-    @property
+    @cached_property
     def claims(self) -> Mapping[str, PersistentVolumeClaim]:
-        """Name → claim."""
+        """Name → claim that may have data. A WAL claim alone is no copy of the database."""
+        wal = self.volumes_of(WAL)
+        return {name: claim for name, claim in wal.labeled.items() if wal.ordinal_of(name) is None}
+
+    @cached_property
+    def all_claims(self) -> Mapping[str, PersistentVolumeClaim]:
+        """Name → claim of any kind."""
         children = self.children.get("PersistentVolumeClaim", {})
         return {name: view for name, view in children.items() if isinstance(view, PersistentVolumeClaim)}
 
@@ -250,9 +258,30 @@ class Observed:
         """The members' data volumes."""
         return MemberVolumes(self.key.name, self.claims)
 
-    def claim_used_by(self, member: str) -> PersistentVolumeClaim | None:
+    def volumes_of(self, kind: VolumeKind) -> MemberVolumes:
+        return MemberVolumes(self.key.name, self.all_claims, kind)
+
+    def wal_stage_of(self, member: str) -> Stage:
+        """Return what a member's pod does with the WAL volume."""
+        pod = self.child("Pod", member)
+        containers = pod.spec.containers if isinstance(pod, Pod) else ()
+        return Stage.of(next((one.wal_stage for one in containers if one.wal_stage), None))
+
+    def kinds_of(self, member: str) -> tuple[VolumeKind, ...]:
+        """Return the kinds of volumes that a member's pod mounts."""
+        return (DATA,) if self.wal_stage_of(member) is Stage.ABSENT else KINDS
+
+    def claim_names_of(self, member: str) -> list[str]:
+        return [kind.claim_name(member) for kind in self.kinds_of(member)]
+
+    def claims_of(self, member: str) -> dict[VolumeKind, PersistentVolumeClaim]:
+        """Return the labeled claims that a member's pod mounts."""
+        claims = {kind: self.volumes_of(kind).claim_of(member) for kind in self.kinds_of(member)}
+        return {kind: claim for kind, claim in claims.items() if claim is not None}
+
+    def claim_used_by(self, member: str, kind: VolumeKind = DATA) -> PersistentVolumeClaim | None:
         """Return the claim of a member's pod, whatever its labels."""
-        return self.volumes.claim_of(member) or self.uncached_claims.get(MemberVolumes.claim_name(member))
+        return self.volumes_of(kind).claim_of(member) or self.uncached_claims.get(kind.claim_name(member))
 
     @property
     def is_temporary_clone(self) -> bool:

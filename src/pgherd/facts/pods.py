@@ -10,6 +10,7 @@ from msgspec.structs import force_setattr
 
 from pgherd.facts.store import Store, store_in
 from pgherd.facts.view import EMPTY, Condition, Part, View
+from pgjobs import wal_volume
 
 
 class Running(Part, frozen=True, kw_only=True):
@@ -68,6 +69,7 @@ _KEPT = {
     "PGVERSION": "version",
     "SPILO_CONFIGURATION": "configuration",
     "PGHERD_EXTENSIONS": "extensions",
+    wal_volume.VARIABLE: "wal_stage",
 }
 """Variable → field of :class:`Container`."""
 
@@ -83,6 +85,7 @@ class Container(Part, frozen=True, kw_only=True):
     configuration: str = ""
     extensions: str = ""
     aws_role: str = ""
+    wal_stage: str = ""
     store: Store | None = None
 
     def __post_init__(self) -> None:

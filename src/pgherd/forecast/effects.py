@@ -194,7 +194,7 @@ def _succeed(world: World, step: CheckTemplate | ResizePod) -> None:
 
 def _adjust_volume(world: World, step: AdjustVolume) -> None:
     """Modify the volume. In the model, AWS finishes immediately."""
-    claim = world.observed.claims[step.claim]
+    claim = world.observed.all_claims[step.claim]
     annotations = {**claim.metadata.annotations, ADJUSTED: str(step.desired)}
     spec = {"resources": {"requests": {"storage": claim.spec.storage}}}
     kind = "PersistentVolumeClaim"
@@ -323,7 +323,7 @@ def _patch(world: World, step: PatchObject) -> None:
     elif "ownerReferences" in step.patch.get("metadata", {}):
         _patch_owners(world, step)
     elif step.kind == "PersistentVolumeClaim":
-        claim = world.observed.claims[step.name]
+        claim = world.observed.all_claims[step.name]
         changed_annotations = (step.patch.get("metadata") or {}).get("annotations") or {}
         annotations = merged(dict(claim.metadata.annotations), changed_annotations)
         size = step.patch.get("spec", {}).get("resources", {}).get("requests", {}).get("storage", claim.spec.storage)

@@ -5,15 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from pgherd.facts.config_and_storage import PersistentVolumeClaim
-from pgherd.facts.member_volumes import MemberVolumes
 from pgherd.kube.client import Kube, Selection
 from pgherd.kube.resources import CLAIMS
 
 
-async def read_claims(kube: Kube, namespace: str, members: Iterable[str]) -> dict[str, PersistentVolumeClaim]:
-    """Return the existing claims of these members by name. The operator may list claims, but not get them."""
+async def read_claims(kube: Kube, namespace: str, names: Iterable[str]) -> dict[str, PersistentVolumeClaim]:
+    """Return those of these claims that exist, by name. The operator may list claims, but not get them."""
     claims: list[PersistentVolumeClaim] = []
-    for member in members:
-        by_name = Selection(namespace, fields=f"metadata.name={MemberVolumes.claim_name(member)}")
+    for name in names:
+        by_name = Selection(namespace, fields=f"metadata.name={name}")
         claims += await kube.list(CLAIMS, by_name)
     return {claim.metadata.name: claim for claim in claims}

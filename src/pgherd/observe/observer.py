@@ -159,11 +159,12 @@ class Observer:
 
     async def _with_uncached_claims(self, observed: Observed) -> Observed:
         """Look for the claims that pods use and the caches lack. A user may have created them without our labels."""
-        members = [one.name for one in observed.instances if one.node and observed.volumes.claim_of(one.name) is None]
-        if not members or CLAIMS.kind in observed.unread:
+        used = (name for one in observed.instances if one.node for name in observed.claim_names_of(one.name))
+        names = [name for name in used if name not in observed.all_claims]
+        if not names or CLAIMS.kind in observed.unread:
             return observed
         try:
-            claims = await read_claims(self.surroundings.kube, observed.key.namespace, members)
+            claims = await read_claims(self.surroundings.kube, observed.key.namespace, names)
         except Forbidden as refusal:
             return replace(observed, unread={**observed.unread, CLAIMS.kind: str(refusal)})
         return replace(observed, uncached_claims=claims)

@@ -80,8 +80,8 @@ def _starts(observed: Observed) -> Iterator[_Due]:
 
 def _volumes(observed: Observed) -> Iterator[_Due]:
     for instance in observed.instances:
-        claim = observed.volumes.claim_of(instance.name)
-        if claim is not None and not claim.spec.volume_name and not instance.running:
+        claims = () if instance.running else observed.claims_of(instance.name).values()
+        for claim in (claim for claim in claims if not claim.spec.volume_name):
             metadata = claim.metadata
             yield _Due(claim, f"a volume for {metadata.name}", metadata.uid, metadata.creation_timestamp or "")
 

@@ -63,8 +63,8 @@ def why_missing(observed: Observed) -> str:
 
 def _missing_volume(observed: Observed, instance: Instance) -> str:
     """Report an unbound claim, which the pod's own status does not show."""
-    claim = observed.volumes.claim_of(instance.name)
-    if instance.running or instance.node or claim is None or claim.spec.volume_name:
+    claim = next((one for one in observed.claims_of(instance.name).values() if not one.spec.volume_name), None)
+    if instance.running or instance.node or claim is None:
         return ""
     kind = f", StorageClass {claim.spec.storage_class_name}" if claim.spec.storage_class_name else ""
     return f"waits for its volume: PersistentVolumeClaim {claim.metadata.name} is not bound{kind}"

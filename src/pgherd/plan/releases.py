@@ -9,7 +9,6 @@ Only the teardown of a deleted cluster is exempt (:mod:`pgherd.plan.deletion.tea
 
 from __future__ import annotations
 
-from pgherd.facts.member_volumes import MemberVolumes
 from pgherd.facts.observed import Observed
 from pgherd.facts.workloads import PodDisruptionBudget
 from pgherd.plan import steps
@@ -24,7 +23,7 @@ from pgherd.plan.operations import steps as operation_steps
 from pgherd.plan.operations.steps import ForOperation, RebuildMember, StartRestore, StartUpgrade
 from pgherd.plan.steps import Adopt, Apply, Delete, Manifest, PatchObject, Step
 from pgherd.plan.store_steps import ReleaseLock
-from pgherd.plan.volumes.last_copy import NOTHING, Release, why_not_release
+from pgherd.plan.volumes.last_copy import NOTHING, Release, needed_kinds, why_not_release
 from pgherd.plan.volumes.provider import AdjustVolume
 
 RELEASE_NOTHING = (
@@ -119,8 +118,8 @@ def _by_deletion(observed: Observed, step: Delete) -> Release:
         case "Pod":
             return Release(recreated=_pods(observed) & {step.name})
         case "PersistentVolumeClaim":
-            owners = (member for member in _members(observed) if MemberVolumes.claim_name(member) == step.name)
-            return Release(erased=frozenset(owners))
+            needed = ((member, kind) for member in _members(observed) for kind in needed_kinds(observed, member))
+            return Release(erased=frozenset(member for member, kind in needed if kind.claim_name(member) == step.name))
         case "StatefulSet" if step.propagation != "Orphan":
             return _everything(observed)
         case "PodDisruptionBudget":

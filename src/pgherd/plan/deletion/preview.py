@@ -51,7 +51,7 @@ def deletion_preview(observed: Observed, config: OperatorConfiguration, now: dat
         for group in groups(observed, config)
         for kind, view in members_of(group, observed, config)
     }
-    goes |= {f"{CLAIM}/{name}": None for name, claim in observed.claims.items() if claim.metadata.deleting}
+    goes |= {f"{CLAIM}/{name}": None for name, claim in observed.all_claims.items() if claim.metadata.deleting}
     options = config.kubernetes
     reasons = {
         CLAIM: NOT_OURS if options.enable_persistent_volume_claim_deletion else "volumes are kept by the configuration",

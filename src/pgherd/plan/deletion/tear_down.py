@@ -36,6 +36,7 @@ from pgherd.desired.names import (
     proof_job_name,
 )
 from pgherd.desired.template_check import NAME_SUFFIX
+from pgherd.facts import volume_kinds
 from pgherd.facts.member_volumes import MemberVolumes
 from pgherd.facts.observed import Observed
 from pgherd.facts.pods import Pod
@@ -183,7 +184,7 @@ def is_ours(kind: str, name: str, patroni: str, config: OperatorConfiguration) -
         case "PostgresOperation":
             return True  # it names the cluster itself
         case "PersistentVolumeClaim":
-            return MemberVolumes(patroni).ordinal_of(name) is not None
+            return any(MemberVolumes(patroni, kind=one).ordinal_of(name) is not None for one in volume_kinds.KINDS)
         case "Pod":
             pattern = rf"{mine}(-\d+|{NAME_SUFFIX})"
         case "Secret":

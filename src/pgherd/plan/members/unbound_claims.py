@@ -1,4 +1,4 @@
-"""Replaces a claim that never got a volume, once ``spec.volume`` has changed. Kubernetes cannot edit such a claim.
+"""Replaces a claim that never got a volume, once its field has changed. Kubernetes cannot edit such a claim.
 
 Invariant: a claim is deleted only in the version that was seen unbound, and only if it cannot be waiting for the
 cluster's data, as a claim does that a backup tool restores.
@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pgherd.facts.config_and_storage import PersistentVolumeClaim
 from pgherd.facts.no_data import never_started
 from pgherd.facts.view import View
 from pgherd.plan.cluster import Cluster
@@ -30,10 +31,10 @@ def plan_unbound_claims(cluster: Cluster) -> Iterator[Step]:
         return
     namespace = observed.key.namespace
     for instance in pending:
-        claim = observed.volumes.claim_of(instance.name)
-        if claim is None or claim.spec.volume_name or claim.spec.has_source or not _is_older(claim, live):
+        outdated = [claim for claim in observed.claims_of(instance.name).values() if _is_outdated(claim, live)]
+        if not outdated:
             continue
-        if not claim.metadata.deleting:
+        for claim in (claim for claim in outdated if not claim.metadata.deleting):
             yield Delete(
                 reason=NO_VOLUME.reason(),
                 kind=CLAIM,
@@ -43,6 +44,10 @@ def plan_unbound_claims(cluster: Cluster) -> Iterator[Step]:
                 resource_version=claim.metadata.resource_version,
             )
         yield RecreatePod(reason=NO_VOLUME.reason(), namespace=namespace, name=instance.name, uid=instance.uid)
+
+
+def _is_outdated(claim: PersistentVolumeClaim, statefulset: View) -> bool:
+    return not claim.spec.volume_name and not claim.spec.has_source and _is_older(claim, statefulset)
 
 
 def _is_older(first: View, second: View) -> bool:

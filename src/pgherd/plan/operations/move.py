@@ -1,8 +1,8 @@
 """``Move``: each member gets a volume of another storage class, or a smaller one, which Kubernetes cannot do in place.
 
 Invariant: a volume is deleted only while all other members are healthy and caught up, so at most one copy is missing.
-Replicas move first. The leader switches over and moves last. No state is needed: a member has moved when its claim
-matches the manifest.
+Replicas move first. The leader switches over and moves last. No state is needed: a member has moved when its claims
+match the manifest.
 
 A member whose claim was deleted moves too, and before the others, because their volumes are the safe ones.
 """
@@ -19,6 +19,7 @@ from pgherd.facts.config_and_storage import PersistentVolumeClaim, PersistentVol
 from pgherd.facts.instances import Instance
 from pgherd.facts.operations import OperationStep, PostgresOperation
 from pgherd.facts.unknown import Unknown
+from pgherd.facts.volume_kinds import KINDS, VolumeKind
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.candidates import NoCandidate, maximum_lag
 from pgherd.plan.leadership.handover import hand_over
@@ -33,7 +34,7 @@ def move(cluster: Cluster, operation: PostgresOperation) -> Progress:
     """Move the next member whose claim differs from the manifest."""
     instances, at_risk = cluster.observed.instances, volumes_at_risk(cluster.observed)
     wait = running if operation.status.steps else pending
-    left = [one for one in instances if one.name in at_risk or _differs(cluster, _claim(cluster, one))]
+    left = [one for one in instances if one.name in at_risk or _has_wrong_claim(cluster, one)]
     if not left:
         waits = _unready(cluster, None)
         return running(waits) if waits and operation.status.steps else succeeded("all volumes match the manifest")
@@ -61,20 +62,19 @@ def _move_of(instance: Instance) -> str:
     return f"move {instance.name}"
 
 
-def _claim(cluster: Cluster, instance: Instance) -> PersistentVolumeClaim | None:
-    return cluster.observed.volumes.claim_of(instance.name)
+def _has_wrong_claim(cluster: Cluster, instance: Instance) -> bool:
+    claims = cluster.observed.claims_of(instance.name)
+    return any(claim.metadata.deleting or _must_move(cluster, kind, claim.spec) for kind, claim in claims.items())
 
 
-def _differs(cluster: Cluster, claim: PersistentVolumeClaim | None) -> bool:
-    return claim is not None and (claim.metadata.deleting or _must_move(cluster, claim.spec))
-
-
-def _must_move(cluster: Cluster, spec: PersistentVolumeClaimSpec) -> bool:
+def _must_move(cluster: Cluster, kind: VolumeKind, spec: PersistentVolumeClaimSpec) -> bool:
     """True if the claim has the wrong storage class or is too large.
 
     If the manifest sets no class, any class matches. A claim that is too small is resized instead.
     """
-    volume = cluster.postgresql.spec.volume
+    volume = cluster.context.volumes.get(kind)
+    if volume is None:
+        return False
     largest = max(parse(volume.size), parse(volume.max_size or "0"))
     other_class = bool(volume.storage_class) and spec.storage_class_name != volume.storage_class
     return other_class or parse(spec.storage or "0") > largest
@@ -85,7 +85,8 @@ def _outdated_template(cluster: Cluster) -> str:
     statefulset = cluster.observed.statefulset
     if statefulset is not None:
         templates = msgspec.json.decode(statefulset.spec.volume_claim_templates, type=list[PersistentVolumeClaim])
-        if not any(_must_move(cluster, template.spec) for template in templates):
+        specs = {template.metadata.name: template.spec for template in templates}
+        if not any(_must_move(cluster, kind, specs[kind.template]) for kind in KINDS if kind.template in specs):
             return ""
     return "the StatefulSet does not have the new volume template yet"
 
@@ -112,9 +113,14 @@ def _unready(cluster: Cluster, chosen: Instance | None) -> str:
 
 
 def _renew(cluster: Cluster, instance: Instance, reason: str) -> Iterator[Step]:
-    """Delete the claim and the pod that holds it. The StatefulSet recreates both."""
-    claim, namespace = _claim(cluster, instance), cluster.observed.key.namespace
-    if claim is not None and not claim.metadata.deleting:
+    """Delete the claims and the pod that holds them. The StatefulSet recreates them.
+
+    All claims go, because one that stays would tie the member to its zone. A wrong one goes last, so that an
+    interrupted move is repeated.
+    """
+    claims, namespace = cluster.observed.claims_of(instance.name), cluster.observed.key.namespace
+    kinds = sorted(claims, key=lambda kind: _must_move(cluster, kind, claims[kind].spec))
+    for claim in (claims[kind] for kind in kinds if not claims[kind].metadata.deleting):
         name, uid = claim.metadata.name, claim.metadata.uid
         yield Delete(reason=reason, kind="PersistentVolumeClaim", namespace=namespace, name=name, uid=uid)
     if not instance.terminating:

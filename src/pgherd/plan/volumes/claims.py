@@ -12,6 +12,7 @@ from collections.abc import Iterator
 
 from pgherd.api.quantity import parse
 from pgherd.facts.config_and_storage import PersistentVolumeClaim
+from pgherd.facts.volume_kinds import VolumeKind
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import PatchObject, Step
@@ -21,19 +22,24 @@ from pgherd.plan.volumes.growth import GIBIBYTE, Size, desired_size
 def plan_claims(cluster: Cluster) -> Iterator[Step | Blocked]:
     if cluster.config.kubernetes.storage_resize_mode not in ("pvc", "mixed"):
         return
-    claims = {name: claim for name, claim in cluster.observed.volumes.claims.items() if claim.spec.storage}
+    for kind in cluster.context.volumes:
+        yield from _plan_kind(cluster, kind)
+
+
+def _plan_kind(cluster: Cluster, kind: VolumeKind) -> Iterator[Step | Blocked]:
+    claims = {name: claim for name, claim in cluster.observed.volumes_of(kind).claims.items() if claim.spec.storage}
     # A request that cannot be fulfilled must not set the size of the other volumes.
     sizes = {
         name: parse(claim.capacity if claim.cannot_grow else claim.spec.storage) // GIBIBYTE
         for name, claim in claims.items()
     }
-    desired = desired_size(cluster, sizes)
+    desired = desired_size(cluster, kind, sizes)
     for claim in claims.values():
         requested = parse(claim.spec.storage) // GIBIBYTE
         if desired.gibibytes > requested:
             yield _resize(claim, desired, "grow")
         elif desired.gibibytes < requested:
-            yield _lower(cluster, claim, desired)
+            yield _lower(cluster, kind, claim, desired)
 
 
 def _resize(claim: PersistentVolumeClaim, desired: Size, what: str) -> PatchObject:
@@ -48,7 +54,7 @@ def _resize(claim: PersistentVolumeClaim, desired: Size, what: str) -> PatchObje
     )
 
 
-def _lower(cluster: Cluster, claim: PersistentVolumeClaim, desired: Size) -> PatchObject | Blocked:
+def _lower(cluster: Cluster, kind: VolumeKind, claim: PersistentVolumeClaim, desired: Size) -> PatchObject | Blocked:
     requested, present = claim.spec.storage, claim.capacity
     if parse(present) < parse(desired.text):
         return _resize(claim, desired, "lower the unfulfilled request")
@@ -57,10 +63,10 @@ def _lower(cluster: Cluster, claim: PersistentVolumeClaim, desired: Size) -> Pat
         least = f"{parse(present) // GIBIBYTE + 1}Gi"
         return Blocked(
             f"lower the request of {name} from {requested} to {desired.text}",
-            f"the request must exceed the current capacity ({present}). To fix: set spec.volume.size to {least}",
+            f"the request must exceed the current capacity ({present}). To fix: set {kind.field}.size to {least}",
         )
     return Blocked(
         f"shrink {name} from {requested} to {desired.text}",
         f"Kubernetes cannot shrink a volume. To fix: pgherd move {cluster.observed.key.name} copies the data to "
-        "new ones; or set spec.volume.size back",
+        f"new ones; or set {kind.field}.size back",
     )

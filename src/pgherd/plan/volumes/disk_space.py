@@ -1,4 +1,4 @@
-"""Derives the DiskSpace condition from the usage of the members' data volumes.
+"""Derives the DiskSpace condition from the usage of the members' volumes.
 
 A volume can be a directory on a shared disk (hostPath, NFS, local-path). The member then measures the whole disk. Such
 a disk is reported as shared, only when it is nearly full, and without an estimate of when it fills up.
@@ -6,13 +6,14 @@ a disk is reported as shared, only when it is nearly full, and without an estima
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from pgherd.api.conditions import ConditionType, Reason
 from pgherd.api.quantity import parse
 from pgherd.facts.data_volume import DataVolume, data_volume
 from pgherd.facts.instances import Instance
 from pgherd.facts.observed import Observed
+from pgherd.facts.volume_kinds import DATA, KINDS, WAL, VolumeKind
 from pgherd.plan.plan import DerivedCondition
 from pgherd.plan.volumes.growth import FILLED, LARGER
 
@@ -27,12 +28,7 @@ def disk_space_conditions(observed: Observed) -> Sequence[DerivedCondition]:
     if not volumes:
         return ()
     kind = ConditionType.DISK_SPACE
-    shared = {name for name, volume in volumes.items() if is_shared(observed, name, volume)}
-    filling = [
-        _sentence(name, volume, shared=name in shared)
-        for name, volume in volumes.items()
-        if _is_filling(volume, shared=name in shared)
-    ]
+    filling = [sentence for one in KINDS for sentence in _filling(observed, one)]
     leader = observed.leader
     if leader is not None and leader.name in volumes and volumes[leader.name].read_only:
         message = f"{leader.name} accepts no writes: {why_read_only(observed, leader)}"
@@ -42,9 +38,17 @@ def disk_space_conditions(observed: Observed) -> Sequence[DerivedCondition]:
     return (DerivedCondition(kind, True, Reason.ENOUGH),)
 
 
-def is_shared(observed: Observed, member: str, volume: DataVolume) -> bool:
+def _filling(observed: Observed, kind: VolumeKind) -> Iterator[str]:
+    for instance in observed.instances:
+        if volume := data_volume(instance.member, kind):
+            shared = is_shared(observed, instance.name, volume, kind)
+            if _is_filling(volume, shared=shared):
+                yield _sentence(instance.name, kind, volume, shared=shared)
+
+
+def is_shared(observed: Observed, member: str, volume: DataVolume, kind: VolumeKind = DATA) -> bool:
     """True if the file system is larger than the member's claim, which indicates a shared disk."""
-    claim = observed.volumes.claim_of(member)
+    claim = observed.volumes_of(kind).claim_of(member)
     if claim is None or not claim.capacity:
         return False
     return volume.size * 2**20 > LARGER * parse(claim.capacity)
@@ -52,7 +56,10 @@ def is_shared(observed: Observed, member: str, volume: DataVolume) -> bool:
 
 def why_read_only(observed: Observed, leader: Instance) -> str:
     """Explain why the leader is read-only and how to fix it."""
-    volume = data_volume(leader.member)
+    volume, wal = data_volume(leader.member), data_volume(leader.member, WAL)
+    if wal is not None and wal.read_only:
+        space = "free space on its disk" if is_shared(observed, leader.name, wal, WAL) else f"increase {WAL.field}.size"
+        return f"its WAL volume is nearly full. To fix: {space}; or repair the archive or the slot that retains WAL"
     if volume is not None and is_shared(observed, leader.name, volume):
         full, fix = "the disk that its volume shares with others is nearly full", "free space on that disk"
     else:
@@ -64,10 +71,10 @@ def _is_filling(volume: DataVolume, *, shared: bool) -> bool:
     return volume.used >= SHARED_FILLED if shared else bool(volume.full) or volume.used >= FILLED
 
 
-def _sentence(name: str, volume: DataVolume, *, shared: bool) -> str:
+def _sentence(name: str, kind: VolumeKind, volume: DataVolume, *, shared: bool) -> str:
     """Describe the usage, rounded down to 5 % so that the status does not change with every percent."""
     used = f"over {volume.used // 5 * 5} %"
     if shared:
-        return f"the disk that the volume of {name} shares with others is {used} full"
+        return f"the disk that the {kind.noun} of {name} shares with others is {used} full"
     when = f", and at this rate it will be full at about {volume.full}" if volume.full else ""
-    return f"{name} has used {used} of its volume{when}"
+    return f"{name} has used {used} of its {kind.noun}{when}"

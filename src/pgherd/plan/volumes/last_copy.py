@@ -2,6 +2,7 @@
 
 Kubernetes keeps a deleted claim only while its pod exists, and the deletion cannot be undone. Such a volume is *at
 risk*: ending its pod, which is usually harmless, destroys it. A claim that could not be read counts as deleted.
+Data cannot start without its WAL, so the same holds for a WAL volume.
 
 1. A volume is destroyed only while another member is the confirmed leader and keeps running. Only the leader is known
    to have every row.
@@ -17,11 +18,11 @@ from dataclasses import dataclass
 
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.facts.instances import Instance
-from pgherd.facts.member_volumes import MemberVolumes
 from pgherd.facts.no_data import never_started
 from pgherd.facts.observed import Observed
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.upgrades import previous_data
+from pgherd.facts.volume_kinds import DATA, KINDS, VolumeKind
 from pgherd.plan.leadership.candidates import maximum_lag
 
 CLAIM = "PersistentVolumeClaim"
@@ -69,8 +70,18 @@ def why_not_release(observed: Observed, release: Release) -> str:
 
 def volumes_at_risk(observed: Observed) -> Mapping[str, str]:
     """Map each member whose volume may not outlive its pod to the reason."""
-    risks = {instance.name: _risk(observed, instance) for instance in observed.instances}
-    return {member: f"{CLAIM} {MemberVolumes.claim_name(member)} {risk}" for member, risk in risks.items() if risk}
+    return {
+        instance.name: f"{CLAIM} {kind.claim_name(instance.name)} {risk}"
+        for instance in observed.instances
+        for kind in reversed(needed_kinds(observed, instance.name))
+        if (risk := _risk(observed, instance, kind))
+    }
+
+
+def needed_kinds(observed: Observed, member: str) -> tuple[VolumeKind, ...]:
+    """Return the volumes without which the member's data may be useless. Only its pod can rule out the WAL's."""
+    has_pod = any(instance.name == member for instance in observed.instances)
+    return (DATA,) if has_pod and not observed.wal_stage_of(member).may_hold_wal else KINDS
 
 
 def cure(observed: Observed) -> str:
@@ -89,24 +100,24 @@ def cure(observed: Observed) -> str:
     return f"{move}. If no primary returns, save the volume yourself, and annotate its claim with {RELEASE_VOLUME}=true"
 
 
-def _risk(observed: Observed, instance: Instance) -> str:
+def _risk(observed: Observed, instance: Instance, kind: VolumeKind) -> str:
     if CLAIM in observed.unread:
         return f"cannot be read ({observed.unread[CLAIM]})"
-    claim = observed.claim_used_by(instance.name)
+    claim = observed.claim_used_by(instance.name, kind)
     if claim is None:
         # A pod gets a node only after it has its claim. So the claim's finalizer was removed.
         return "no longer exists" if instance.node else ""
-    return "is marked for deletion" if claim.metadata.deleting and not _has_no_volume(observed, instance) else ""
+    return "is marked for deletion" if claim.metadata.deleting and not _has_no_volume(observed, instance, kind) else ""
 
 
-def _has_no_volume(observed: Observed, instance: Instance) -> bool:
-    claim = observed.claim_used_by(instance.name)
+def _has_no_volume(observed: Observed, instance: Instance, kind: VolumeKind = DATA) -> bool:
+    claim = observed.claim_used_by(instance.name, kind)
     return claim is not None and not claim.spec.volume_name and not instance.running
 
 
 def _is_given_up(observed: Observed, member: str) -> bool:
-    claim = observed.claim_used_by(member)
-    return claim is not None and claim.metadata.annotations.get(RELEASE_VOLUME) == "true"
+    claims = (observed.claim_used_by(member, kind) for kind in needed_kinds(observed, member))
+    return any(claim is not None and claim.metadata.annotations.get(RELEASE_VOLUME) == "true" for claim in claims)
 
 
 def _keeps_other_rows(instance: Instance) -> bool:

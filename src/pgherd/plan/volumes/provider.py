@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 
-from pgherd.facts.member_volumes import MemberVolumes
+from pgherd.facts.volume_kinds import DATA, VolumeKind
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step, Wait
@@ -61,6 +61,7 @@ class AdjustVolume(Step):
     desired: VolumeSpec
     region: str
     pod: str = ""
+    mount: str = DATA.mount
 
     @property
     def subject(self) -> str:
@@ -73,13 +74,18 @@ class AdjustVolume(Step):
 def plan_provider_volumes(cluster: Cluster) -> Iterator[Step | Blocked]:
     """Modify the volumes of existing members. Other claims are left alone."""
     mode = cluster.config.kubernetes.storage_resize_mode
-    if mode not in ("ebs", "mixed"):
-        return
-    sizes = claim_sizes(cluster)
-    size = desired_size(cluster, sizes)
+    for kind in cluster.context.volumes:
+        # The WAL volume has no settings besides its size.
+        if mode == "ebs" or (mode == "mixed" and kind is DATA):
+            yield from _plan_kind(cluster, kind, mode)
+
+
+def _plan_kind(cluster: Cluster, kind: VolumeKind, mode: str) -> Iterator[Step | Blocked]:
+    sizes = claim_sizes(cluster, kind)
+    size = desired_size(cluster, kind, sizes)
     for instance in cluster.observed.instances:
-        name = MemberVolumes.claim_name(instance.name)
-        claim = cluster.observed.claims.get(name)
+        name = kind.claim_name(instance.name)
+        claim = cluster.observed.claims_of(instance.name).get(kind)
         if claim is None or name not in sizes or not claim.spec.volume_name:
             continue
         desired = _grown(size, sizes[name]) if mode == "ebs" else _adjusted(cluster, size, sizes[name])
@@ -100,6 +106,7 @@ def plan_provider_volumes(cluster: Cluster) -> Iterator[Step | Blocked]:
             desired=desired,
             region=cluster.config.aws_or_gcp.aws_region,
             pod=instance.name if mode == "ebs" else "",
+            mount=kind.mount,
         )
 
 
