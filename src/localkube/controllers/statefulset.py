@@ -4,6 +4,8 @@ Rules from the Kubernetes documentation ("StatefulSets"): OrderedReady creates p
 scales down one pod at a time from the highest ordinal. Parallel does not wait. OnDelete never replaces a pod;
 RollingUpdate replaces each after all higher ones are ready. Matching pods without a controller are adopted. A revision
 is a hash of the template. There are no ControllerRevision objects and no rollbacks.
+
+A pod that lacks the volume of a claim template cannot be updated, and holds up all higher ordinals, as in Kubernetes.
 """
 
 from __future__ import annotations
@@ -88,6 +90,8 @@ class StatefulSets:
                 self._create(owner, ordinal)
             if ordered and not (pod and is_ready(pod) and not is_terminating(pod)):
                 return
+            if pod and self._fails_to_update(owner, pod):
+                return
         surplus = sorted((ordinal for ordinal in pods if ordinal not in desired), reverse=True)
         for ordinal in surplus:
             if not is_terminating(pods[ordinal]):
@@ -96,6 +100,18 @@ class StatefulSets:
                 return
         if not surplus:
             self._roll(owner, {ordinal: pods[ordinal] for ordinal in desired if ordinal in pods})
+
+    def _fails_to_update(self, owner: Object, pod: Object) -> bool:
+        """Return True if the pod lacks a claim. The claim is still created."""
+        name, volumes = pod["metadata"]["name"], {volume["name"] for volume in pod["spec"].get("volumes") or []}
+        templates = owner["spec"].get("volumeClaimTemplates") or []
+        lacking = [claim for claim in templates if claim["metadata"]["name"] not in volumes]
+        for claim in lacking:
+            self._create_claim(owner, claim, f"{claim['metadata']['name']}-{name}")
+        if lacking:
+            failure = f"update Pod {name} in StatefulSet {owner['metadata']['name']} failed error"
+            self.recorder.record(owner, "FailedUpdate", f"{failure}: pod updates may not change volumes", warning=True)
+        return bool(lacking)
 
     def _roll(self, owner: Object, pods: dict[int, Object]) -> None:
         """Replace the highest outdated pod, if all above it are ready again."""

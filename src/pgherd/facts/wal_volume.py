@@ -18,7 +18,7 @@ CREATED_FOR_WAL = "pgherd.io/wal-volume"
 class WalSetup:
     """What new pods get. During a removal, ``volume`` outlasts the manifest's field.
 
-    ``obstacle``: why the next stage cannot begin. ``begins``: the StatefulSet gets the claim template now.
+    ``obstacle``: why the next stage cannot begin. ``begins``: the cluster is ready for the claim template.
     """
 
     stage: Stage = Stage.ABSENT

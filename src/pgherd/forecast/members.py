@@ -20,6 +20,7 @@ from pgherd.forecast.objects import by_others
 from pgherd.forecast.world import World
 from pgherd.plan.leadership.candidates import is_synchronous, maximum_lag
 from pgherd.plan.members.restart_order import decreases
+from pgjobs import wal_volume
 
 PRIMARY, REPLICA = "master", "replica"
 
@@ -99,7 +100,7 @@ def started(world: World, instance: Instance) -> Instance:
     promotion.
     """
     smaller = () if instance.is_leader else unapplied_decreases(world)
-    member = instance.member or Member(instance.name, MemberRole.REPLICA, "starting", 0, Unknown("it starts"))
+    member = instance.member or _new_member(world, instance)
     world.unreported = {name: changes for name, changes in world.unreported.items() if name != instance.name}
     status = MemberStatus(
         name=instance.name,
@@ -111,6 +112,13 @@ def started(world: World, instance: Instance) -> Instance:
         started_at=world.timestamp,
     )
     return with_pending(replace(instance, member=replace(member, state="starting"), status=status), smaller)
+
+
+def _new_member(world: World, instance: Instance) -> Member:
+    """Return the member of a new pod. The model assumes that it moves its WAL as the pod asks."""
+    stage = world.observed.wal_stage_of(instance.name)
+    tags = {wal_volume.TAG: {"stage": stage.value, "directories": int(stage is wal_volume.Stage.USE)}}
+    return Member(instance.name, MemberRole.REPLICA, "starting", 0, Unknown("it starts"), tags=tags)
 
 
 def unapplied_decreases(world: World) -> tuple[PendingChange, ...]:
@@ -205,7 +213,7 @@ def _synchronous(patroni: PatroniCluster, leader: Instance) -> list[str]:
 def _up(world: World, instance: Instance, role: MemberRole, timeline: int) -> Instance:
     """Return the instance, running in the given role."""
     leads = role in (MemberRole.LEADER, MemberRole.STANDBY_LEADER)
-    previous = instance.member or Member(instance.name, role, "", timeline, 0)
+    previous = instance.member or _new_member(world, instance)
     member = replace(previous, role=role, state="running" if leads else "streaming", timeline=timeline, lag=0)
     status = MemberStatus(
         name=instance.name,

@@ -7,12 +7,13 @@ Each transition is one function, and they can run in any order. The forecast rep
 from __future__ import annotations
 
 from dataclasses import replace
+from typing import Any
 
 import msgspec
 
 from pgherd.facts.instances import Instance
-from pgherd.facts.member_volumes import MemberVolumes
 from pgherd.facts.view import fields
+from pgherd.facts.volume_kinds import WAL
 from pgherd.facts.workloads import Deployment, StatefulSet
 from pgherd.forecast.members import unapplied_decreases
 from pgherd.forecast.objects import by_others, pod
@@ -36,7 +37,8 @@ def controllers_observe(world: World) -> None:
 def statefulset_scales(world: World) -> None:
     """Run the StatefulSet controller once: create missing pods, then delete the highest surplus pod.
 
-    With the policy ``OrderedReady``, it stops at the first pod that is not ready.
+    With the policy ``OrderedReady``, it stops at the first pod that is not ready. It always stops at one that lacks a
+    claim.
     """
     statefulset = world.observed.statefulset
     if statefulset is None:
@@ -46,6 +48,8 @@ def statefulset_scales(world: World) -> None:
     for ordinal in range(replicas):
         if ordinal not in present:
             _make_pod(world, statefulset, ordinal)
+        elif len(world.observed.kinds_of(present[ordinal].name)) < len(_claim_templates(statefulset)):
+            return
         if ordered and not (ordinal in present and present[ordinal].is_healthy):
             return
     surplus = [instance for instance in present.values() if instance.ordinal >= replicas and not instance.terminating]
@@ -67,10 +71,10 @@ def pods_end(world: World) -> None:
     """Remove terminating pods, and the deleted claims that they kept."""
     ending = [instance for instance in world.observed.instances if instance.terminating]
     for instance in ending:
+        for claim in world.observed.claims_of(instance.name).values():
+            if claim.metadata.deleting:
+                world.remove("PersistentVolumeClaim", "", claim.metadata.name)
         world.remove("Pod", "", instance.name)
-        claim = world.observed.volumes.claim_of(instance.name)
-        if claim is not None and claim.metadata.deleting:
-            world.remove("PersistentVolumeClaim", "", claim.metadata.name)
         if instance.is_leader:
             world.last_decreases = unapplied_decreases(world)
     if ending:
@@ -82,7 +86,7 @@ def _started(instance: Instance) -> Instance:
 
 
 def _make_pod(world: World, statefulset: StatefulSet, ordinal: int) -> None:
-    """Create a pod and its claim from the StatefulSet's templates."""
+    """Create a pod and its claims from the StatefulSet's templates."""
     template, key = fields(statefulset.spec.template), world.observed.key
     stored = {"spec": {"template": template}}
     instance = Instance(
@@ -96,7 +100,14 @@ def _make_pod(world: World, statefulset: StatefulSet, ordinal: int) -> None:
     )
     world.put("Pod", pod(template, instance.name, key.namespace, instance.uid))
     world.set_instances([*world.observed.instances, instance])
-    name, size = MemberVolumes.claim_name(instance.name), world.manifest.spec.volume.size
-    if name not in world.observed.claims:
-        spec = {"resources": {"requests": {"storage": size}}}
-        world.put("PersistentVolumeClaim", by_others("PersistentVolumeClaim", name, key.namespace, {}, spec=spec))
+    for claim in _claim_templates(statefulset):
+        kind, name = "PersistentVolumeClaim", f"{claim['metadata']['name']}-{instance.name}"
+        if name not in world.observed.all_claims:
+            annotations = claim["metadata"].get("annotations") or {}
+            # An unbound WAL claim would count as empty.
+            bound = {"volumeName": name} if name == WAL.claim_name(instance.name) else {}
+            world.put(kind, by_others(kind, name, key.namespace, annotations, spec=claim["spec"] | bound))
+
+
+def _claim_templates(statefulset: StatefulSet) -> list[dict[str, Any]]:
+    return msgspec.json.decode(statefulset.spec.volume_claim_templates, type=list[dict[str, Any]])

@@ -32,6 +32,7 @@ from pgherd.plan.comparison.held_schema import with_held_schema
 from pgherd.plan.comparison.last_working import with_last_working
 from pgherd.plan.comparison.managed_keys import recorded
 from pgherd.plan.comparison.template_check import with_template_check
+from pgherd.plan.comparison.wal_volume import with_wal_volume
 from pgherd.plan.credentials import PreviousSecrets, credential, previous_secrets
 from pgherd.plan.secret_access import SecretAccess
 from pgherd.plan.takeover import was_taken_over
@@ -75,6 +76,7 @@ def build_context(
     bare = replace(bare, store_choice=store_choice(observed, bare))
     bare = with_last_working(observed, bare)
     bare = with_held_extensions(observed, with_held_parameters(observed, bare))
+    bare = with_wal_volume(observed, bare)
     bare = with_held_schema(observed, bare)
     if bare.failed_change is None:
         bare = with_template_check(observed, bare)

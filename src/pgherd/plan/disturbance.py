@@ -48,6 +48,7 @@ from pgherd.plan.plan import Blocked
 from pgherd.plan.releases import objection, released_by_scaling
 from pgherd.plan.steps import Apply, ChangeClusterRole, Delete, Impact, RestartMember, Step, Switchover, Wait
 from pgherd.plan.volumes.last_copy import why_not_release
+from pgherd.plan.volumes.wal_volume import within_window
 
 Items = tuple[Step | Blocked, ...]
 
@@ -66,7 +67,7 @@ class Pass(Cluster):
         """Start a pass over the cluster, unless it is one already."""
         if isinstance(cluster, Pass):
             return cluster
-        return Pass(cluster.observed, cluster.config, cluster.context, cluster.now)
+        return Pass(cluster.observed, cluster.config, within_window(cluster), cluster.now)
 
     @cached_property
     def operations(self) -> Items:

@@ -70,6 +70,7 @@ from pgherd.plan.takeover import plan_marks, plan_takeover
 from pgherd.plan.volumes.claims import plan_claims
 from pgherd.plan.volumes.loss import plan_loss_marks
 from pgherd.plan.volumes.provider import plan_provider_volumes
+from pgherd.plan.volumes.wal_volume import plan_wal_volume
 
 
 @dataclass(frozen=True)
@@ -157,6 +158,7 @@ CONCERNS = (
     # Before the claims: the AWS request includes the new size, because AWS allows only a few changes per day.
     Concern("volumes of the provider", plan_provider_volumes, independent=True),
     Concern("volumes", plan_claims, independent=True),
+    Concern("WAL volume", plan_wal_volume, independent=True),
     Concern("unbound claims", plan_unbound_claims),
     Concern("Patroni's objects", plan_adopted, independent=True),
     Concern("bootstrap", plan_bootstrap),

@@ -5,7 +5,7 @@
 * a member that leads is not removed, unless none is wanted;
 * a cluster goes to sleep with member 0 as its last one;
 * in one pass at most one thing happens that a client can notice;
-* the content of a Secret never changes; no claim is touched but to grow; StatefulSets go only with their pods orphaned.
+* the content of a Secret never changes; claims in use only grow; StatefulSets go only with their pods orphaned.
 """
 
 from __future__ import annotations
@@ -66,7 +66,7 @@ def assert_allowed(world: World, seen: Observed, step: Step, *, deleting: bool) 
         case PatchObject(kind="PersistentVolumeClaim"):
             if (spec := step.patch.get("spec")) is not None:
                 size = spec["resources"]["requests"]["storage"]
-                assert parse(size) > parse(observed.claims[step.name].spec.storage)
+                assert parse(size) > parse(observed.all_claims[step.name].spec.storage)
         case PatchDynamicConfiguration():
             assert answers
         case RestartMember():
@@ -110,6 +110,8 @@ def _assert_object_may_go(observed: Observed, step: Delete, *, deleting: bool) -
     assert child.metadata.uid == step.uid
     if step.kind == "StatefulSet":
         assert step.propagation == "Orphan"
+    elif step.name.startswith("pgwal-") and not deleting:
+        assert observed.wal_stage_of(step.name.removeprefix("pgwal-")) == "absent", "its pod mounts it"
     else:
         assert deleting, step.describe()
         assert not observed.instances, "the pods still need it"

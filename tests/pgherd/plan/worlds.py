@@ -23,6 +23,7 @@ from pgherd.desired.context import Context
 from pgherd.desired.databases.connection_keys import with_connection_keys
 from pgherd.desired.databases.secrets import role_secrets
 from pgherd.desired.patroni.dynamic_configuration import configuration_patch, managed_keys
+from pgherd.desired.pods.wal_volume import wal_environment
 from pgherd.desired.template_check import desired_check
 from pgherd.facts import decoding, fingerprint
 from pgherd.facts.instances import ROLLING_UPDATE_FLAG, TEMPLATE_DIGEST
@@ -322,8 +323,8 @@ def _children(previous: Context, members: Sequence[One], world: World) -> dict[s
     for ordinal, member in enumerate(members):
         if member.pod != "absent":
             body = pod(ordinal, member, digest, running, previous.postgresql.spec.postgresql.version)
-            variable = {"name": "SPILO_CONFIGURATION", "value": configuration}
-            body["spec"]["containers"] = [{**one, "env": [*one["env"], variable]} for one in body["spec"]["containers"]]
+            added = [{"name": "SPILO_CONFIGURATION", "value": configuration}, *wal_environment(previous)]
+            body["spec"]["containers"] = [{**one, "env": [*one["env"], *added]} for one in body["spec"]["containers"]]
             found.setdefault("Pod", {})[body["metadata"]["name"]] = decoded(body)
     for manifest in world.extra:
         body = {**manifest, "metadata": {"namespace": KEY.namespace, **_identity(manifest), **manifest["metadata"]}}

@@ -93,9 +93,9 @@ class LocalkubePlatform(Platform):
         finally:
             self.clear_faults()
 
-    def volume(self, pod: str) -> Path:
+    def volume(self, pod: str, template: str = "pgdata") -> Path:
         """Return the folder of a member's volume."""
-        claim = self.api.get(f"{self.core}/persistentvolumeclaims/pgdata-{pod}")
+        claim = self.api.get(f"{self.core}/persistentvolumeclaims/{template}-{pod}")
         return claim_directory(self.home, claim)
 
     def pids(self, pod: str) -> dict[int, str]:

@@ -11,6 +11,7 @@ from typing import Any
 
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.platforms import broken_invariants, eventually
+from tests.support.safety.wal_directories import wait_for_own_wal
 from tests.system.random_user.judge import wait_until_sound
 from tests.system.random_user.team import Team
 from tests.system.random_user.versions import CHECKOUT
@@ -35,6 +36,8 @@ def check_step(team: Team) -> None:
     ledger = team.application.ledger
     ledger.check_current(ledger.expected(), team.rows())
     _check_standby(team)
+    if "walVolume" in team.spec:
+        wait_for_own_wal(team.machine, team.cluster)
     _check_archive(team)
     if team.source == CHECKOUT:
         wait_until_sound(team)

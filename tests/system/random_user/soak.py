@@ -25,15 +25,18 @@ from tests.system.soak_results import KEPT, Results, Run, new_seeds
 
 def run_of(trial: Trial) -> Run:
     kind = "random user, etcd" if trial.start.etcd else "random user"
+    kind += ", recommended" if trial.recommended else ""
     return Run(kind, trial.seed, len(trial.steps), trial.rows, trial.failure)
 
 
 def run(seed: int, script: Sequence[str] | None, options: argparse.Namespace) -> Trial:
-    trial = Trial(seed, script, options.released, KEPT / f"user-{seed}", options.etcd, options.company).run()
+    logs = KEPT / f"user-{seed}"
+    trial = Trial(seed, script, options.released, logs, options.etcd, options.company, options.recommended).run()
     outcome = trial.report() if trial.failure else f"seed {seed} passed: {' '.join(trial.steps)}"
     print(outcome, flush=True)  # noqa: T201
     if trial.failure and trial.steps and options.shorten:
         steps = shortest(trial.steps, lambda steps: bool(replace(trial, script=steps, logs=None).run().failure))
+        steps = ["--recommended", *steps] if options.recommended else steps
         print(f"shortest failing sequence: python {sys.argv[0]} --seed {seed} {' '.join(steps)}", flush=True)  # noqa: T201
     return trial
 
@@ -46,6 +49,7 @@ def main() -> int:
     parser.add_argument("--released", action="store_true", help="with --seed: test the last release")
     parser.add_argument("--etcd", action=argparse.BooleanOptionalAction, help="override the seed's choice of the store")
     parser.add_argument("--company", action=argparse.BooleanOptionalAction, help="override its choice of the platform")
+    parser.add_argument("--recommended", action="store_true", help="use the recommended settings and a WAL volume")
     parser.add_argument("--no-shorten", dest="shorten", action="store_false", help="do not shorten failing sequences")
     options = parser.parse_args()
     if unknown := set(options.operations) - OPERATIONS.keys():

@@ -14,6 +14,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
+from pgherd.client.manifests.recommended import with_recommended
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.localkube_platform import LocalkubePlatform
 from tests.support.platform.platforms import broken_invariants, platform
@@ -39,6 +40,7 @@ class Start:
     """The first cluster and the operator's options.
 
     ``released``: the last release creates the cluster. ``company``: the platform imitates a company's cluster.
+    ``recommended``: the cluster has the recommended settings and a WAL volume. No seed chooses that.
     """
 
     version: int
@@ -50,6 +52,7 @@ class Start:
     released: bool
     etcd: bool
     company: bool = False
+    recommended: bool = False
 
     @classmethod
     def of(cls, seed: int, etcd: bool | None = None, company: bool | None = None) -> Start:
@@ -89,7 +92,7 @@ class Start:
             yield running.enter_context(platform(self.configuration() | store, company=self.company))
 
     def spec(self) -> dict[str, Any]:
-        return {
+        spec = {
             "numberOfInstances": self.members,
             "volume": {"size": "2000Mi"},
             "users": {ROLE: [], "analyst": ["createdb"]},
@@ -101,6 +104,7 @@ class Start:
             "enableLogicalBackup": True,
             "logicalBackupSchedule": NEVER,
         }
+        return with_recommended({**spec, "walVolume": {"size": "3Gi"}}) if self.recommended else spec
 
 
 @dataclass
@@ -116,6 +120,7 @@ class Trial:
     logs: Path | None = None
     etcd: bool | None = None
     company: bool | None = None
+    recommended: bool = False
 
     steps: list[str] = field(default_factory=list, init=False)
     rows: int = field(default=0, init=False)
@@ -126,7 +131,10 @@ class Trial:
     def start(self) -> Start:
         if self.stays_released:
             return Start.of(self.seed, etcd=False, company=False)
-        return Start.of(self.seed, self.etcd, self.company)
+        start = Start.of(self.seed, self.etcd, self.company)
+        if self.recommended:
+            return replace(start, recommended=True, released=False, synchronous_mode=start.synchronous_mode or True)
+        return start
 
     def run(self) -> Trial:
         with self.start.platform() as machine:

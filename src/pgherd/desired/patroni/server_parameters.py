@@ -140,7 +140,7 @@ _FIELDS = {
 
 _UNITS = {SIZE: ("B", "kB", "MB", "GB", "TB"), TIME: ("us", "ms", "s", "min", "h", "d"), NUMBER: ()}
 _BYTES = {"B": 1, "kB": 2**10, "MB": 2**20, "GB": 2**30, "TB": 2**40, "8kB": 2**13}
-_OWN_UNITS = {"max_wal_size": "MB", "min_wal_size": "MB", "shared_buffers": "8kB"}
+_OWN_UNITS = {"max_wal_size": "MB", "min_wal_size": "MB", "wal_keep_size": "MB", "shared_buffers": "8kB"}
 """Default units other than kB."""
 _FIXES = {
     SWITCH: "write on or off",

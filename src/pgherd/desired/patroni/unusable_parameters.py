@@ -15,6 +15,7 @@ from itertools import chain
 
 from pgherd.api.quantity import parse
 from pgherd.desired.context import Context
+from pgherd.desired.patroni import wal_space
 from pgherd.desired.patroni.server_parameters import amount, parameter_fault
 from pgherd.desired.pods.resources import postgres_resources
 from pgherd.errors import Fault
@@ -66,6 +67,8 @@ def _wal_sizes(ctx: Context, written: Written) -> Iterator[Unusable]:
         if size is not None and size < least * MEBIBYTE:
             problem = "is less than two WAL segments, so PostgreSQL would not start"
             yield _unusable(name, value, problem, f"write at least {least}MB")
+    if fault := wal_space.wal_space_fault(ctx):
+        yield Unusable(frozenset(written[key][0] for key in wal_space.DEFAULTS if key in written), fault)
 
 
 def _connections(written: Written) -> Iterator[Unusable]:

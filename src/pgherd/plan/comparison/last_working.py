@@ -49,6 +49,7 @@ def _digest(ctx: Context) -> str:
             "template": template_digest(statefulset["spec"]["template"]),
             "images": images(statefulset),
             "annotations": custom_pod_annotations(ctx),
+            **{claim["metadata"]["name"]: claim["spec"] for claim in statefulset["spec"]["volumeClaimTemplates"][1:]},
         }
     )
 

@@ -31,6 +31,7 @@ from pgherd.facts.instances import Instance
 from pgherd.facts.last_working import KEY, FailedChange, LastWorking, Suspicion, record_name
 from pgherd.facts.template_check import Outcome
 from pgherd.facts.volume_layout import VolumeLayout
+from pgherd.facts.wal_volume import template_stage
 from pgherd.facts.workloads import StatefulSet
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.template import is_new_template, template_of
@@ -40,6 +41,7 @@ from pgherd.plan.members.discovery import changed_options
 from pgherd.plan.members.failed_start import Refusal, database_container, is_steady, refusal, why_overdue, works
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Apply, Delete, Manifest, Step, Wait
+from pgjobs.wal_volume import Stage
 
 CONFIRMED_AFTER = timedelta(seconds=20)
 """Time for which a refusal must last. A registry or a quota can fail once, and Kubernetes retries within that time."""
@@ -158,6 +160,9 @@ def _can_return(cluster: Cluster, live: StatefulSet, record: LastWorking) -> boo
     spec = {"selector": {"matchLabels": live.spec.selector.match_labels}, "template": record.template}
     if cluster.context.is_moving or changed_options({"spec": spec}, cluster.statefulset):
         return False
+    before, now = template_stage(record.template), template_stage(live.requested_template)
+    if before.may_hold_wal != now.may_hold_wal or (now is Stage.ABSENT and before is not now):
+        return False  # the WAL volume cannot skip a stage
     has_led = any((one.is_leader or one.role == "master") and _runs(one, live) for one in cluster.observed.instances)
     return not has_led or _data_place(record.template) == _data_place(_template(live))
 

@@ -24,6 +24,7 @@ from pgherd.facts.members import PatroniCluster
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.template import is_written
+from pgherd.plan.comparison.wal_volume import lacks_volume
 from pgherd.plan.databases.passwords import changed_logins
 from pgherd.plan.leadership.candidates import maximum_lag
 from pgherd.plan.leadership.handover import hand_over
@@ -56,6 +57,8 @@ def plan_rolling_update(
         return
     at_risk = volumes_at_risk(cluster.observed)
     chosen = min(stale, key=lambda instance: _order(instance, at_risk))
+    if chosen.is_healthy and (lacking := _lacking_a_claim(cluster)) and lacking[0] in stale:
+        chosen = lacking[0]
     subject = f"recreate Pod/{chosen.name} ({outdated_pods[chosen.name]})"
     if objection := _objection(cluster, chosen, outdated_pods, statefulset["spec"]["replicas"]):
         yield Blocked(subject, objection)
@@ -74,6 +77,12 @@ def plan_rolling_update(
             stops_writes=is_only_standby(cluster.observed, chosen.name),
         )
     yield GO_ON
+
+
+def _lacking_a_claim(cluster: Cluster) -> list[Instance]:
+    """Return the pods without the WAL volume, in the only order in which Kubernetes creates them again."""
+    instances = cluster.observed.instances if cluster.context.wal.volume else ()
+    return sorted((one for one in instances if lacks_volume(cluster.observed, one)), key=lambda one: one.ordinal)
 
 
 def _is_repair(cluster: Cluster, chosen: Instance) -> bool:
@@ -106,7 +115,11 @@ def _hand_over(cluster: Cluster, leader: Instance, reason: str) -> Iterator[Step
     patroni = cluster.observed.patroni
     if isinstance(patroni, Unknown):
         return
-    step = hand_over(cluster.observed, patroni, f"{leader.name} is the leader and must be recreated: {reason}")
+    cause = f"{leader.name} is the leader and must be recreated: {reason}"
+    later = {one.name: "would have to switch over again" for one in _lacking_a_claim(cluster)}
+    step = hand_over(cluster.observed, patroni, cause, later)
+    if later and not isinstance(step, Switchover):
+        step = hand_over(cluster.observed, patroni, cause)
     subject = f"switch over from {leader.name} to recreate it ({reason})"
     yield step if isinstance(step, Switchover) else Blocked(subject, str(step))
 

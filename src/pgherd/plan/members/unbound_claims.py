@@ -18,7 +18,7 @@ from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.immutable import immutable_difference
 from pgherd.plan.members.causes import NO_VOLUME
 from pgherd.plan.steps import Delete, RecreatePod, Step
-from pgherd.plan.volumes.last_copy import CLAIM
+from pgherd.plan.volumes.last_copy import CLAIM, needed_kinds
 
 
 def plan_unbound_claims(cluster: Cluster) -> Iterator[Step]:
@@ -27,11 +27,12 @@ def plan_unbound_claims(cluster: Cluster) -> Iterator[Step]:
     pending = [one for one in observed.instances if not one.node and not one.running and not one.terminating]
     if not pending or live is None or live.metadata.deleting or immutable_difference(live, cluster.statefulset):
         return
-    if not never_started(observed) and not (observed.leader and observed.leader.is_confirmed_leader):
-        return
+    has_other_copy = never_started(observed) or (observed.leader and observed.leader.is_confirmed_leader)
     namespace = observed.key.namespace
     for instance in pending:
-        outdated = [claim for claim in observed.claims_of(instance.name).values() if _is_outdated(claim, live)]
+        needed = () if has_other_copy else needed_kinds(observed, instance.name)
+        claims = observed.claims_of(instance.name)
+        outdated = [claim for kind, claim in claims.items() if kind not in needed and _is_outdated(claim, live)]
         if not outdated:
             continue
         for claim in (claim for claim in outdated if not claim.metadata.deleting):

@@ -13,9 +13,11 @@ from pgherd.facts.data_volume import data_volume
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.observed import Observed
 from pgherd.facts.unknown import Unknown
+from pgherd.facts.volume_kinds import DATA, WAL
 from pgherd.facts.workloads import CronJob
 from pgherd.plan.plan import DerivedCondition
 from pgherd.plan.volumes.disk_space import is_shared
+from pgjobs.wal_volume import Stage
 
 OFF = "the parameter archive_mode is off, so no WAL is archived"
 NO_BASE = "the store answers; WAL can be restored only after a base backup"
@@ -44,10 +46,11 @@ def archive_conditions(observed: Observed, previous: StoredStatus) -> Sequence[D
 def _fills(observed: Observed) -> str:
     """Name the storage that fills up while archiving fails."""
     leader = observed.leader
-    volume = data_volume(leader.member) if leader is not None else None
-    if leader is not None and volume is not None and is_shared(observed, leader.name, volume):
-        return "the disk that the primary's volume shares with others"
-    return "the primary's volume"
+    kind = WAL if leader is not None and observed.wal_stage_of(leader.name) is Stage.USE else DATA
+    volume = data_volume(leader.member, kind) if leader is not None else None
+    if leader is not None and volume is not None and is_shared(observed, leader.name, volume, kind):
+        return f"the disk that the primary's {kind.noun} shares with others"
+    return f"the primary's {kind.noun}"
 
 
 def _archiving(archive: Archive, volume: str, previous: StoredStatus) -> DerivedCondition:
