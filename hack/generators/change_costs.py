@@ -39,6 +39,8 @@ LATER: Mapping[str, Cost] = {
     "spec.postgresql.version": Cost.UPGRADE,
     "spec.postgresql.parameters": Cost.PARAMETER,
     "spec.patroni.pg_hba": Cost.BY_IMAGE,
+    "spec.walVolume": Cost.ROLLING_UPDATE,
+    **{f"spec.walVolume.{field}": Cost.NOTHING for field in ("size", "maxSize", "storageClass")},
     "spec.streams": Cost.RELOAD_OR_RESTART,
     "major_version_upgrade": Cost.UPGRADE,
 }

@@ -50,6 +50,7 @@ groups:
     expr: |
       min without (instance, pod, node, member) (
         label_replace(1 - pgherd_cluster_volume_used_ratio, "persistentvolumeclaim", "pgdata-$1", "member", "(.+)")
+        or label_replace(1 - pgherd_cluster_wal_volume_used_ratio, "persistentvolumeclaim", "pgwal-$1", "member", "(.+)")
       )
 
   - record: pgherd:symptom
@@ -238,9 +239,9 @@ groups:
   - alert: PostgresVolumeFillsUp
     # The kubelet's figures also cover Spilo, and need no operator.
     expr: |
-      kubelet_volume_stats_available_bytes{persistentvolumeclaim=~"pgdata-.+"} / kubelet_volume_stats_capacity_bytes < 0.05
+      kubelet_volume_stats_available_bytes{persistentvolumeclaim=~"pg(data|wal)-.+"} / kubelet_volume_stats_capacity_bytes < 0.05
       or (
-        kubelet_volume_stats_available_bytes{persistentvolumeclaim=~"pgdata-.+"} / kubelet_volume_stats_capacity_bytes < 0.25
+        kubelet_volume_stats_available_bytes{persistentvolumeclaim=~"pg(data|wal)-.+"} / kubelet_volume_stats_capacity_bytes < 0.25
         and predict_linear(kubelet_volume_stats_available_bytes[3h], 6 * 3600) < 0
       )
       or on (cluster, namespace, persistentvolumeclaim) pgherd:problem{alertname="PostgresVolumeFillsUp"}

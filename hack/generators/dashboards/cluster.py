@@ -24,7 +24,7 @@ from dashboards.volumes import free_ratio
 THIS = 'namespace="$namespace", postgresql="$postgresql"'
 PODS = 'namespace="$namespace", pod=~"$postgresql-[0-9]+"'
 CONTAINER = f'{PODS}, container="postgres"'
-CLAIMS = 'namespace="$namespace", persistentvolumeclaim=~"pgdata-$postgresql-[0-9]+"'
+CLAIMS = 'namespace="$namespace", persistentvolumeclaim=~"pg(data|wal)-$postgresql-[0-9]+"'
 FREE = free_ratio(THIS, CLAIMS)
 POOLERS = 'namespace="$namespace", pod=~"$postgresql-(pooler-.+|[0-9]+)"'
 FROM_PODS = "Needs the chart value podMonitors.enabled (docs/monitoring.md)."

@@ -23,10 +23,10 @@ from dashboards.panels import (
 from dashboards.volumes import free_ratio
 
 ALL = 'namespace=~"$namespace"'
-CLAIMS = f'{ALL}, persistentvolumeclaim=~"pgdata-.+"'
+CLAIMS = f'{ALL}, persistentvolumeclaim=~"pg(data|wal)-.+"'
 FREE = free_ratio(ALL, CLAIMS)
 # pgdata-acid-shop-0 → acid-shop
-FREE_OF_CLUSTER = f'label_replace({FREE}, "postgresql", "$1", "persistentvolumeclaim", "pgdata-(.+)-[0-9]+")'
+FREE_OF_CLUSTER = f'label_replace({FREE}, "postgresql", "$1", "persistentvolumeclaim", "pg(?:data|wal)-(.+)-[0-9]+")'
 RUNBOOKS = "https://github.com/pgherd/pgherd/blob/main/docs/runbooks"
 """The chart replaces this with `prometheusRule.runbooks`, as it does in the alerts."""
 AWAKE = f"pgherd_cluster_members_wanted{{{ALL}}} > 0"

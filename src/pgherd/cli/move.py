@@ -12,7 +12,7 @@ from pgherd.client.views.members import read_members, readable
 from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
 
-BYTES = "SELECT sum(pg_database_size(oid)) + (SELECT sum(size) FROM pg_ls_waldir()) FROM pg_database"
+BYTES = "SELECT sum(pg_database_size(oid)) || ' ' || (SELECT sum(size) FROM pg_ls_waldir()) FROM pg_database"
 MIN_SIZE_FACTOR = 1.25
 """Minimum size of the new volume, relative to current use."""
 
@@ -25,11 +25,14 @@ async def move(invocation: Invocation, name: str, request: OperationRequest) -> 
 
 
 async def _require_disk_space(session: Session, name: str) -> None:
-    size: str = (await find(session, name))["spec"]["volume"]["size"]
+    spec = (await find(session, name))["spec"]
+    size: str = spec["volume"]["size"]
     members = await read_members(session, name)
-    (used,) = await rows(session, await primary(session, name, members), members.superuser, BYTES)
-    if int(used) * MIN_SIZE_FACTOR > parse(size):
+    (sizes,) = await rows(session, await primary(session, name, members), members.superuser, BYTES)
+    data, wal = map(int, sizes.split())
+    what, used = ("databases", data) if spec.get("walVolume") else ("databases and WAL", data + wal)
+    if used * MIN_SIZE_FACTOR > parse(size):
         raise PgherdError(
-            f"databases and WAL use {readable(int(used))}, but spec.volume.size is {size}. To fix: choose a size at"
+            f"{what} use {readable(used)}, but spec.volume.size is {size}. To fix: choose a size at"
             " least 25% above current use"
         )

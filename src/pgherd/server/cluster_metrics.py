@@ -14,6 +14,7 @@ from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamil
 from pgherd.controllers.surveys import SEQUENCES, SLOTS
 from pgherd.facts.key import Key
 from pgherd.facts.poolers import RunningPooler
+from pgherd.facts.volume_kinds import DATA, WAL
 from pgherd.server.cluster_readings import Reading, seconds
 
 CLUSTER = ("namespace", "postgresql")
@@ -44,7 +45,13 @@ def cluster_families(readings: Sequence[Reading]) -> Iterator[Metric]:
         "pgherd_cluster_volume_used_ratio",
         "Used fraction of a member's volume, from 0 to 1. Reported only by pgherd's image.",
         "member",
-        ((reading.key, reading.volumes.items()) for reading in readings),
+        ((reading.key, reading.volumes(DATA).items()) for reading in readings),
+    )
+    yield _labelled(
+        "pgherd_cluster_wal_volume_used_ratio",
+        "Used fraction of a member's WAL volume, from 0 to 1; no series without spec.walVolume.",
+        "member",
+        ((reading.key, reading.volumes(WAL).items()) for reading in readings),
     )
     yield _labelled(
         "pgherd_cluster_held_up_sessions",

@@ -33,6 +33,7 @@ from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.replication_reports import data_age, shown_lag
 from pgherd.facts.slowness import slowness
 from pgherd.facts.view import fields
+from pgherd.facts.volume_kinds import VolumeKind
 from pgherd.history.ledger import Origin
 from pgherd.kube.caches import Caches
 from pgherd.kube.resources import CRON_JOBS, DEPLOYMENTS, PODS, POSTGRESQLS, STATEFUL_SETS
@@ -133,10 +134,9 @@ class Reading:
         is_stale = age == 0 and dict(self.conditions).get("Ready") != 1
         return math.nan if age is None or is_stale else age
 
-    @property
-    def volumes(self) -> Mapping[str, float]:
+    def volumes(self, kind: VolumeKind) -> Mapping[str, float]:
         """Return each member's used share of its volume, from 0 to 1, if it reports one."""
-        said = {member.name: data_volume(member) for member in self.patroni.members}
+        said = {member.name: data_volume(member, kind) for member in self.patroni.members}
         return {name: volume.used / 100 for name, volume in said.items() if volume is not None}
 
     @property

@@ -69,10 +69,11 @@ def disk(trends: Trends, clock: Clock) -> SmallChart:
     observed = last.at - space[0].at
     scale = plot.Scale(space[0].at, last.at + AHEAD * observed * bool(ahead), max(one.size for one in space))
     layers = [Layer(FIGURE, "used", [one.used for one in space])]
+    wal = f"; WAL volume {units.percent(trends.wal_volume.used / 100)} full" if trends.wal_volume else ""
     chart = SmallChart(
         "Disk",
         units.size(last.used),
-        f"of {units.size(last.size)}; {_outlook(ahead, observed)}",
+        f"of {units.size(last.size)}; {_outlook(ahead, observed)}{wal}",
         list(plot.stacked(intervals, layers, scale)),
         units.size(scale.top),
         ends(scale, clock),

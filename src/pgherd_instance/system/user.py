@@ -64,7 +64,8 @@ def drop_root(paths: Paths, *arguments: str) -> None:
         os.chown(paths.run_dir, found.pw_uid, found.pw_gid)
         for tree in (paths.certificates, paths.real(paths.pgroot), paths.log, paths.data):
             chown_tree(tree, found.pw_uid, found.pw_gid)
-        if wal := WalVolume.of_pod():
+        # A pod that reads the archive has a member's variables, but not its volumes.
+        if (wal := WalVolume.of_pod()) and wal.root.parent.exists():
             wal.root.mkdir(mode=0o700, exist_ok=True)
             chown_tree(wal.root, found.pw_uid, found.pw_gid)
         command = setpriv_command(found, os.getgroups(), can_drop=_has_capability(_CAN_DROP))

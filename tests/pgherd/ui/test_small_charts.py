@@ -9,6 +9,7 @@ from pgdiagnosis.frames import Connections, State
 from pgdiagnosis.report import Report, trends
 from pgdiagnosis.series import Point, Space
 from pgherd.client.views.figures import Trends
+from pgherd.facts.data_volume import DataVolume
 from pgherd.ui.clock import Clock
 from pgherd.ui.disk_chart import DAY, HOUR, disk
 from pgherd.ui.overview_charts import drawn
@@ -36,6 +37,8 @@ def test_each_chart_has_the_latest_figure() -> None:
         ("Disk", "3 GB", "of 10 GB; no forecast yet", "10 GB"),
     ]
     assert charts[1].areas[0].edge == "M0.0 66.67L16.67 66.67L50.0 33.33L83.33 0.0L100.0 0.0"
+    with_wal = Trends("acid-a-0", trends(frames, []), wal_volume=DataVolume(3000, 40))
+    assert "WAL volume 40" in drawn(with_wal, CLOCK).charts[-1].note
 
 
 def test_an_older_image_has_only_the_load() -> None:

@@ -168,6 +168,6 @@ def test_a_link_of_the_user_stays_without_the_field(layout, tmp_path, monkeypatc
 def test_wal_that_does_not_fit_stays(layout, volume):
     with small_disk(volume.root.parent, 8) as is_mounted:
         if not is_mounted:
-            pytest.skip("a small disk cannot be mounted")
+            pytest.skip("mounting a small file system needs root")
         assert "spec.walVolume.size" in place_wal(layout.data)
     assert wal_of(layout.data) == FILES

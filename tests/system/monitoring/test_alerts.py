@@ -187,6 +187,13 @@ FIRING = {
         "Only 4% of the volume pgdata-acid-a-0 in shop is free; writes stop when it is full",
         OF_CLUSTER | OF_CLAIM,
     ),
+    "a full WAL volume": Firing(
+        "PostgresVolumeFillsUp",
+        {own("wal_volume_used_ratio", 'member="acid-a-0"'): "0.96x70"},
+        20,
+        "Only 4% of the volume pgwal-acid-a-0 in shop is free; writes stop when it is full",
+        OF_CLUSTER | {"persistentvolumeclaim": "pgwal-acid-a-0"},
+    ),
     "a volume that fills up without kubelets": Firing(
         "PostgresVolumeFillsUp",
         {FREE: "_x70", SIZE: "_x70", USED: "0.8+0.001x70"},

@@ -19,13 +19,14 @@ from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
 from pgherd.client.views.performance import TIMEOUT, Question
 from pgherd.errors import Forbidden, NotFound, PgherdError
-from pgherd.facts.data_volume import data_volume
+from pgherd.facts.data_volume import DataVolume, data_volume
 from pgherd.facts.instances import PATRONI_STATUS
 from pgherd.facts.member_volumes import MemberVolumes
 from pgherd.facts.members import Member
 from pgherd.facts.pods import Pod
 from pgherd.facts.slowness import slowness
 from pgherd.facts.usage import Usage, usage
+from pgherd.facts.volume_kinds import WAL
 from pgherd.kube.jobs import query
 from pgherd.kube.resources import CLAIMS, PODS
 from pgherd.patroni.answers import view_of_pods
@@ -47,6 +48,7 @@ class Trends:
     report: Report
     is_shared: bool = False
     full: datetime | None = None
+    wal_volume: DataVolume | None = None
 
 
 def described(pods: Iterable[Pod]) -> tuple[Member, ...]:
@@ -82,7 +84,7 @@ async def read_trends(session: Session, member: Member, volume_size: str) -> Tre
         is_shared = report.state.volume_size > LARGER * float(parse(volume_size))
     with suppress(ValueError):
         full = datetime.fromisoformat(volume.full) if volume else None
-    return Trends(member.name, report, is_shared, full)
+    return Trends(member.name, report, is_shared, full, data_volume(member, WAL))
 
 
 async def read_statement(session: Session, name: str, key: str, question: Question) -> tuple[str, Report]:
