@@ -11,6 +11,7 @@ have the only copy of the last commits.
 from __future__ import annotations
 
 import contextlib
+import errno
 import fcntl
 import logging
 import os
@@ -104,8 +105,14 @@ class WalVolume:
 
 def target_of(link: Path) -> Path | None:
     """Return the directory on a WAL volume that this is a link to. A user's own link does not count."""
-    target = link.readlink() if link.is_symlink() else None
-    return target if target is not None and _NAME.match(target.name) else None
+    try:
+        target = link.readlink()
+    except OSError as error:
+        # ``is_symlink`` can hide a read error, and WAL without a link is deleted.
+        if error.errno in (errno.ENOENT, errno.ENOTDIR, errno.EINVAL):
+            return None
+        raise
+    return target if _NAME.match(target.name) else None
 
 
 def is_lost(data: Path) -> bool:

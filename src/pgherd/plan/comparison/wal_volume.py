@@ -131,7 +131,8 @@ def _removing(observed: Observed, ctx: Context, present: Stage) -> WalSetup:
     if present is Stage.PREPARE:
         return WalSetup()
     is_used = present is Stage.USE or any(observed.wal_stage_of(one.name) is Stage.USE for one in observed.instances)
-    if is_used or not observed.instances:
+    # The members of a stopping cluster return, and may not have moved their WAL yet.
+    if is_used or not observed.instances or not replica_count(ctx):
         return WalSetup(Stage.VACATE)
     ordinals = sorted({*range(replica_count(ctx)), *(one.ordinal for one in observed.instances)})
     obstacle = next(filter(None, (_why_needed(observed, f"{ctx.name}-{ordinal}") for ordinal in ordinals)), "")
