@@ -27,7 +27,7 @@ from tests.support.servers.postgresql_server import binaries
 DEFECTS = Path(__file__).with_name("defects")
 FIXES = sorted(module.name for module in iter_modules(fixes.__path__))
 QUICK = ("configuration_files", "etcd_lock", "leader_race", "termination")
-"""The other fixes also have a test with whole pods, which CI runs."""
+"""The other fixes protect no data, or also have a test with whole pods, which CI runs."""
 
 
 @pytest.fixture(scope="module")
