@@ -16,7 +16,9 @@ from __future__ import annotations
 import asyncio
 import json
 import os
+from collections.abc import Collection
 from pathlib import Path
+from typing import Any
 
 from rattler import BuildString, Channel, GenericVirtualPackage, PackageName, RepoDataRecord, Version, solve
 from rattler.exceptions import SolverError
@@ -30,6 +32,8 @@ FILES = {
         "postgresql 12": "postgresql=12 tzdata",
         "postgresql 13": "postgresql=13",
         "postgresql 18": "postgresql=18",
+        "vector 18": "pgvector",
+        "postgis 18": "postgis",
         "patchelf": "patchelf",
         "etcd": "etcd",
     },
@@ -48,30 +52,49 @@ FILES = {
         "rclone": "rclone",
     },
 }
+EXTENDS = {"vector 18": "postgresql 18", "postgis 18": "postgresql 18"}
+"""Extension → its server. The extension must fit the server's packages, and its entry omits them."""
+OMITTED = {"sqlite"}
+"""PROJ depends on this command line tool, whose old builds would overwrite the library of libsqlite."""
 PUBLIC = "https://conda.anaconda.org"
 NEEDED_OF_MACHINES = {"__unix": "0", "__linux": "4.18", "__glibc": "2.28"}
 """The oldest supported system, RHEL 8."""
 
 
-async def entry(desired: str, platform: str) -> dict[str, object] | None:
-    """Return the program's version and file → SHA-256 of its packages, or None if the channel lacks it."""
+async def entry(desired: str, platform: str, present: Collection[str] = ()) -> dict[str, Any] | None:
+    """Return the program's version and file → SHA-256 of its packages, or None if the channel lacks it.
+
+    ``present`` are the files of packages that are installed already.
+    """
     channel = Channel(f"{os.environ.get('CONDA_CHANNEL_ALIAS', PUBLIC).rstrip('/')}/conda-forge")
     machine = [
         GenericVirtualPackage(PackageName(name), Version(version), BuildString("0"))
         for name, version in NEEDED_OF_MACHINES.items()
     ]
+    specs = [*desired.split(), *map(exactly, present)]
     try:
-        records = await solve([channel], desired.split(), platforms=[platform, "noarch"], virtual_packages=machine)
+        records = await solve([channel], specs, platforms=[platform, "noarch"], virtual_packages=machine)
     except SolverError as problem:
         print(f"{desired} for {platform}: {str(problem).splitlines()[0]}")
         return None
+    records = [one for one in records if file_of(one) not in present and one.name.normalized not in OMITTED]
     name = desired.partition("=")[0]
     version = next(str(record.version) for record in records if record.name.normalized == name)
     print(f"{desired} for {platform}: {version}, {sum(record.size or 0 for record in records) / 1e6:.0f} MB")
     return {
         "version": version,
-        "packages": {f"{one.subdir}/{one.file_name}": digest(one) for one in sorted_by_name(records)},
+        "packages": {file_of(one): digest(one) for one in sorted_by_name(records)},
     }
+
+
+def file_of(record: RepoDataRecord) -> str:
+    return f"{record.subdir}/{record.file_name}"
+
+
+def exactly(file: str) -> str:
+    """Return the specification that only this package file matches."""
+    name, version, build = Path(file).name.removesuffix(".conda").removesuffix(".tar.bz2").rsplit("-", 2)
+    return f"{name} =={version} {build}"
 
 
 def sorted_by_name(records: list[RepoDataRecord]) -> list[RepoDataRecord]:
@@ -89,8 +112,11 @@ async def main() -> None:
         previous = json.loads(path.read_text()) if path.exists() else {}
         locks = {}
         for program, desired in programs.items():
-            entries = {machine: await entry(desired, platform) for machine, platform in MACHINES.items()}
-            locks[program] = previous.get(program, {}) | {machine: one for machine, one in entries.items() if one}
+            locks[program] = previous.get(program, {})
+            for machine, platform in MACHINES.items():
+                server = locks[EXTENDS[program]].get(machine) if program in EXTENDS else {"packages": {}}
+                if server and (found := await entry(desired, platform, server["packages"])):
+                    locks[program][machine] = found
         path.write_text(json.dumps(locks, indent=1) + "\n")
 
 

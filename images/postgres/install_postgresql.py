@@ -18,7 +18,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
-from localkube.node import conda, wheels
+from localkube.node import conda, extensions, wheels
 from localkube.node.installation import PackageError, silent
 
 WHEELS = Path("/wheels")
@@ -35,7 +35,8 @@ def install(major: int) -> Iterator[dict[str, object]]:
     """Install a version with the headers for compiling extensions. Yield its entries for the bill of materials."""
     folder, place = WHEELS / str(major), POSTGRESQL / str(major)
     if program := conda.locked(LOCK, f"postgresql {major}"):
-        yield from ({"purl": url, "majors": [major]} for url in from_conda(program, folder, place))
+        files = [*from_conda(program, folder, place), *large_extensions(major, folder, place)]
+        yield from ({"purl": package_url(file), "majors": [major]} for file in files)
     elif major in wheels.PINS:
         shutil.move(wheels.install(major, Path("/build/cache"), "patchelf", silent), folder)
     else:
@@ -48,18 +49,35 @@ def install(major: int) -> Iterator[dict[str, object]]:
 
 
 def from_conda(program: conda.Program, folder: Path, place: Path) -> Iterator[str]:
-    """Unpack the server and the libraries of its dependencies. Yield the URLs of all packages."""
+    """Unpack the server and the libraries of its dependencies. Yield the file names of all packages."""
     folder.mkdir()
     omitted = [pattern for pattern in conda.NOT_NEEDED if pattern not in FOR_COMPILING]
     packages = {file: digest for file, digest in program.packages.items() if OF_DEBIAN not in file}
     for file, paths in conda.unpack(replace(program, packages=packages), folder, place, omitted=omitted).items():
-        name, version, _ = Path(file).name.rsplit("-", 2)
+        name, _, _ = Path(file).name.rsplit("-", 2)
         if name not in ("postgresql", "libpq"):
             for path in (path for path in paths if not OF_DEPENDENCIES.match(path)):
                 (folder / path).unlink(missing_ok=True)
-        yield f"pkg:conda/{name}@{version}?channel={conda.CHANNEL}"
+        yield file
     # The server's headers expect the old C library of conda-forge. Debian's has merged this file into locale.h.
     (folder / "include/server/xlocale.h").write_text("#include <locale.h>\n")
+
+
+def large_extensions(major: int, folder: Path, place: Path) -> Iterator[str]:
+    """Add PostGIS where it is pinned. Yield the file names of its packages. Later steps add the small extensions."""
+    for name, program in extensions.pinned(LOCK, major).items():
+        if name in extensions.LARGE:
+            extensions.add(name, program, folder, place)
+            yield from program.packages
+    # Programs in the image expect only versions in this directory.
+    for lock in folder.parent.glob(".*.lock"):
+        lock.unlink()
+
+
+def package_url(file: str) -> str:
+    """Return the identifier of a conda package in the bill of materials."""
+    name, version, _ = Path(file).name.rsplit("-", 2)
+    return f"pkg:conda/{name}@{version}?channel={conda.CHANNEL}"
 
 
 if __name__ == "__main__":

@@ -86,4 +86,4 @@ TOOLS = (
 )  # fmt: skip
 """Debian packages needed for compiling."""
 LEFT_OUT = ("postgis",)
-"""Not unpacked: its libraries are larger than everything else together, and differ in each release."""
+"""Not unpacked, because its many libraries differ in each release. Version 18 gets it from conda-forge."""

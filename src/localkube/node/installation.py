@@ -6,9 +6,11 @@ A directory is filled under a temporary name and renamed while holding a lock, s
 from __future__ import annotations
 
 import fcntl
+import shutil
 import subprocess
 import tempfile
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 Progress = Callable[[str, float], None]
@@ -26,18 +28,35 @@ def silent(_what: str, _done: float) -> None:
 def install_once(place: Path, fill: Callable[[Path], object]) -> Path:
     """Create ``place`` atomically if it is missing. ``fill`` populates an empty directory. Blocks."""
     if not place.is_dir():
-        place.parent.mkdir(parents=True, exist_ok=True)
-        with (place.parent / f".{place.name}.lock").open("w") as lock:
-            fcntl.flock(lock, fcntl.LOCK_EX)
+        with exclusive_scratch(place) as tree:
             if not place.is_dir():
-                with tempfile.TemporaryDirectory(dir=place.parent, prefix=f".{place.name}.") as scratch:
-                    tree = Path(scratch) / "tree"
-                    tree.mkdir(mode=0o755)
-                    fill(tree)
-                    # Pods run as another user, who may read all of it and change none.
-                    run("chmod", "-R", "a+rX,go-w", str(tree))
-                    tree.rename(place)
+                fill(tree)
+                make_readable(tree)
+                tree.rename(place)
     return place
+
+
+@contextmanager
+def exclusive_scratch(place: Path) -> Iterator[Path]:
+    """Wait for other installers of ``place``, and provide an empty directory on its file system."""
+    place.parent.mkdir(parents=True, exist_ok=True)
+    scratch = place.parent / f".{place.name}.unfinished"
+    with (place.parent / f".{place.name}.lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        # An installer that was killed leaves its files, and possibly a child that still writes there.
+        shutil.rmtree(scratch, ignore_errors=True)
+        scratch.mkdir(exist_ok=True)
+        tree = Path(tempfile.mkdtemp(dir=scratch)) / "tree"
+        tree.mkdir(mode=0o755)
+        try:
+            yield tree
+        finally:
+            shutil.rmtree(scratch, ignore_errors=True)
+
+
+def make_readable(tree: Path) -> None:
+    """Let the pods, which run as another user, read all files and change none."""
+    run("chmod", "-R", "a+rX,go-w", str(tree))
 
 
 def run(*command: str) -> str:

@@ -13,10 +13,11 @@ import shutil
 import sys
 import threading
 from collections.abc import Iterable
+from dataclasses import replace
 from pathlib import Path
 
-from localkube.node import conda, previews, wheels
-from localkube.node.installation import PackageError, Progress, silent
+from localkube.node import conda, extensions, previews, wheels
+from localkube.node.installation import PackageError, Progress, install_once, silent
 
 LOCK = Path(__file__).with_name("programs.json")
 MAJORS = tuple(sorted({*wheels.PINS, *conda.locked_majors(LOCK)}))
@@ -39,7 +40,11 @@ def place_of(major: int, cache: Path) -> Path:
     if major in PREVIEWS:
         return previews.place_of(major, cache)
     program = _of_conda(major)
-    return cache / "postgresql" / f"{program.edition}-relocatable" if program else wheels.place_of(major, cache)
+    if not program:
+        return wheels.place_of(major, cache)
+    for extension in extensions.pinned(LOCK, major).values():
+        program = replace(program, packages={**program.packages, **extension.packages})
+    return cache / "postgresql" / f"{program.edition}-relocatable"
 
 
 def fetch_later(majors: Iterable[int], cache: Path) -> None:
@@ -63,11 +68,33 @@ def ensure_postgresql(major: int, cache: Path, progress: Progress = silent) -> P
         if major in PREVIEWS:
             previews.install(major, cache, patchelf(cache), progress)
         elif program := _of_conda(major):
-            conda.install(program, place, progress)
+            _install_from_conda(program, major, place, progress)
         else:
             wheels.install(major, cache, patchelf(cache), progress)
     progress(f"PostgreSQL {major}", 1.0)
     return place
+
+
+def _install_from_conda(server: conda.Program, major: int, place: Path, progress: Progress) -> None:
+    def fill(tree: Path) -> None:
+        conda.unpack(server, tree, place, progress)
+        for name, program in extensions.pinned(LOCK, major).items():
+            if name in extensions.SMALL:
+                extensions.add(name, program, tree, place)
+
+    install_once(place, fill)
+
+
+def missing_extensions(major: int, cache: Path) -> list[str]:
+    """The extensions of this major that can be downloaded, and are not yet."""
+    place = place_of(major, cache)
+    return [name for name in extensions.pinned(LOCK, major) if not extensions.is_installed(name, place)]
+
+
+def ensure_extension(name: str, major: int, cache: Path, progress: Progress = silent) -> None:
+    """Download a pinned extension, and its server, if needed. Blocks."""
+    place = ensure_postgresql(major, cache)
+    extensions.add(name, extensions.pinned(LOCK, major)[name], place, place, progress)
 
 
 def patchelf(cache: Path) -> str:

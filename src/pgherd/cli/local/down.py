@@ -10,6 +10,7 @@ from pathlib import Path
 from localkube import supervisor
 from localkube.node.processes import end_pods
 from pgherd.cli.invocation import confirm
+from pgherd.cli.local import large_extensions
 from pgherd.cli.local.home import Home
 from pgherd.cli.local.progress import Steps
 from pgherd.cli.output import note
@@ -33,6 +34,7 @@ def _stop(home: Home) -> None:
         except supervisor.SupervisorError as error:
             raise LocalError(str(error)) from None
         asyncio.run(end_pods(home.data))
+        asyncio.run(large_extensions.stop(home))
 
 
 def reset(directory: Path, *, yes: bool) -> None:

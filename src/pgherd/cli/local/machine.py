@@ -11,7 +11,7 @@ import socket
 import subprocess
 import sys
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from importlib import metadata
 from pathlib import Path
 
@@ -31,14 +31,17 @@ OF_EXTENSIONS = {"libossp-uuid.so.16": "uuid-ossp", "libxslt.so.1": "xml2"}
 """Libraries that only an extension needs."""
 
 
-def checks(home: Home, settings: LocalSettings, *, running: bool) -> Iterator[Check]:
-    """Run the checks in order. If this home's cluster is ``running``, its port is expected to be in use."""
+def checks(
+    home: Home, settings: LocalSettings, majors: Collection[int] = packages.MAJORS, *, running: bool
+) -> Iterator[Check]:
+    """Run the checks for these versions. If this home's cluster is ``running``, its port may be in use."""
     yield _python()
     yield _platform()
     yield _python_packages()
     if _is_installed("patroni"):
         yield _patroni()
-    yield _libraries()
+    if set(majors) & set(packages.from_wheels()):
+        yield _libraries()
     yield _disk(home)
     yield _addresses(settings)
     yield (
@@ -47,10 +50,10 @@ def checks(home: Home, settings: LocalSettings, *, running: bool) -> Iterator[Ch
     yield _user(home)
 
 
-def require(home: Home, settings: LocalSettings, *, running: bool) -> list[str]:
+def require(home: Home, settings: LocalSettings, majors: Collection[int], *, running: bool) -> list[str]:
     """Return the warnings with their fixes. Raises LocalError that lists every missing requirement with its fix."""
     lines: dict[CheckState, list[str]] = defaultdict(list)
-    for check in checks(home, settings, running=running):
+    for check in checks(home, settings, majors, running=running):
         lines[check.state].append(f"{check.title}: {check.result}" + (f". To fix: {check.fix}" if check.fix else ""))
     if lines[CheckState.MISSING]:
         raise LocalError("\n        ".join(lines[CheckState.MISSING]))
@@ -112,17 +115,19 @@ def _libraries() -> Check:
     if not missing:
         return Check("libraries", CheckState.OK, "all libraries that PostgreSQL needs")
     fix = f"sudo apt-get install {' '.join(sorted({DEBIAN_PACKAGES[name] for name in missing}))}"
+    majors = packages.from_wheels()
+    versions = f"PostgreSQL {', '.join(map(str, majors))}"
     if set(missing) <= set(OF_EXTENSIONS):
         without = ", ".join(OF_EXTENSIONS[name] for name in missing)
         return Check(
-            "libraries", CheckState.WARNING, f"the extension {without} cannot be used: no {', '.join(missing)}", fix
+            "libraries",
+            CheckState.WARNING,
+            f"the extension {without} cannot be used in {versions}: no {', '.join(missing)}",
+            fix,
         )
     lacking = f"not installed: {', '.join(missing)}"
-    majors = packages.from_wheels()
     if majors != packages.MAJORS:
-        return Check(
-            "libraries", CheckState.WARNING, f"PostgreSQL {', '.join(map(str, majors))} cannot run: {lacking}", fix
-        )
+        return Check("libraries", CheckState.WARNING, f"{versions} cannot run: {lacking}", fix)
     return Check("libraries", CheckState.MISSING, lacking, fix)
 
 

@@ -22,6 +22,11 @@ def first_cluster() -> Path:
     raise LocalError(f"{NAME} is not installed. To fix: pgherd up --filename YOUR-MANIFEST, or pgherd up --empty")
 
 
+def mentions(manifest: Path, extension: str) -> bool:
+    """True if a valid manifest names the extension, in a field or in its SQL."""
+    return any(extension in str(one.content).lower() for one in objects(str(manifest)))
+
+
 def majors(manifest: Path) -> list[int]:
     """The PostgreSQL major versions in a manifest. Invalid content is left to the later validation."""
     try:

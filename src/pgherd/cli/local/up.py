@@ -13,14 +13,14 @@ from pathlib import Path
 from localkube import supervisor
 from localkube.node.etcd import ensure_etcd
 from localkube.node.installation import PackageError
-from localkube.node.packages import ensure_postgresql
+from localkube.node.packages import ensure_extension, ensure_postgresql, missing_extensions
 from pgherd.cli import invocation
-from pgherd.cli.local import machine
+from pgherd.cli.local import large_extensions, machine
 from pgherd.cli.local.home import Home, LocalSettings
-from pgherd.cli.local.manifest import first_cluster, majors
+from pgherd.cli.local.manifest import first_cluster, majors, mentions
 from pgherd.cli.local.processes import last_line, running, services
 from pgherd.cli.local.progress import ProgressStep, Steps
-from pgherd.cli.output import note
+from pgherd.cli.output import note, say
 from pgherd.errors import LocalError
 
 
@@ -42,7 +42,7 @@ def up(directory: Path, options: UpOptions) -> None:
     manifest = options.manifest or first_cluster()
     steps = Steps()
     with steps.step("Checking this machine"):
-        warnings = machine.require(home, settings, running=running(home))
+        warnings = machine.require(home, settings, majors(manifest), running=running(home))
     for warning in warnings:
         note(f"warning: {warning}", "yellow")
     try:
@@ -67,11 +67,16 @@ def up(directory: Path, options: UpOptions) -> None:
     invocation.run(unless_a_service_loops(home, install(home, settings, None if options.empty else manifest, steps)))
     ready = invocation.run(unless_a_service_loops(home, await_ready(home, steps)))
     show(home, ready, manifest, time.monotonic() - begun)
+    if names := large_extensions.start(home):
+        say(f"extensions   downloading {', '.join(names)} in the background; see {home.log(large_extensions.LOG)}")
 
 
 def _programs(home: Home, manifest: Path, step: ProgressStep) -> None:
     for major in majors(manifest):
         ensure_postgresql(major, home.cache, step.tell)
+        for name in missing_extensions(major, home.cache):
+            if mentions(manifest, name):
+                ensure_extension(name, major, home.cache, step.tell)
 
 
 def _start(home: Home, settings: LocalSettings) -> None:
