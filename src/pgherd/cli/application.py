@@ -12,6 +12,7 @@ from typing import Annotated
 
 import typer
 
+from pgherd import __version__
 from pgherd.cli.commands import (
     changes,
     clusters,
@@ -26,11 +27,11 @@ from pgherd.cli.commands import (
     transfers,
 )
 from pgherd.cli.invocation import Invocation
-from pgherd.cli.output import called_with
-from pgherd.cli.printed_commands import PrintedCommands
 from pgherd.zalando.go_flags import unix_flags
 
 GLOBAL_OPTIONS = {"--kubeconfig": "--kubeconfig", "--context": "--context", "--namespace": "--namespace", "-n": "-n"}
+
+SYNONYMS = {"list": "get", "ls": "get"}
 
 COMPLETES = "kubectl_complete-"
 """Prefix of the program that kubectl runs to complete a plugin's arguments."""
@@ -44,17 +45,25 @@ app = typer.Typer(
 )
 
 
+def _print_version(is_asked: bool) -> None:
+    if is_asked:
+        typer.echo(f"pgherd {__version__}")
+        raise typer.Exit
+
+
 @app.callback()
 def options(
     context: typer.Context,
     kubeconfig: Annotated[Path | None, typer.Option(help="Path of the kubeconfig file.")] = None,
     kube_context: Annotated[str | None, typer.Option("--context", help="Kubeconfig context to use.")] = None,
     namespace: Annotated[str | None, typer.Option("--namespace", "-n", help="Namespace of the clusters.")] = None,
+    _version: Annotated[
+        bool, typer.Option("--version", help="Print the version and exit.", callback=_print_version, is_eager=True)
+    ] = False,
 ) -> None:
     """Read the global options."""
     context.obj = Invocation(kubeconfig, kube_context, namespace)
-    places = {"-n": namespace, "--context": kube_context, "--kubeconfig": str(kubeconfig) if kubeconfig else None}
-    called_with(PrintedCommands(places, sys.argv[1:]))
+    context.obj.complete_printed_commands(sys.argv[1:])
 
 
 clusters.add_to(app)
@@ -87,6 +96,20 @@ def hoisted(words: Sequence[str]) -> list[str]:
     return first + others
 
 
+def without_synonyms(words: Sequence[str]) -> list[str]:
+    """Translate ``help`` and the :data:`SYNONYMS`, unless the program has a command of that name."""
+    match words:
+        case [option, value, *rest] if option in GLOBAL_OPTIONS:
+            return [option, value, *without_synonyms(rest)]
+        case [option, *rest] if option.partition("=")[0] in GLOBAL_OPTIONS:
+            return [option, *without_synonyms(rest)]
+        case ["help", *rest]:
+            return [*without_synonyms(rest), "--help"]
+        case [word, *rest] if all(command.name != word for command in app.registered_commands):
+            return [SYNONYMS.get(word, word), *rest]
+    return list(words)
+
+
 def application() -> None:
     """Run the command. The program's name determines which commands exist."""
     program = Path(sys.argv[0]).name
@@ -99,4 +122,5 @@ def application() -> None:
 
         answer_kubectl(app, sys.argv[1:])
         return
-    app(hoisted(unix_flags(sys.argv[1:])), prog_name=program.replace("-", " ") if "-" in program else "pgherd")
+    words = without_synonyms(hoisted(unix_flags(sys.argv[1:])))
+    app(words, prog_name=program.replace("-", " ") if "-" in program else "pgherd")

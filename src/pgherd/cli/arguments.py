@@ -7,9 +7,14 @@ from typing import Annotated
 
 import typer
 
-from pgherd.cli.completion import cluster_names
-from pgherd.cli.invocation import Invocation
-from pgherd.cli.output import Format
+from pgherd.cli.completion import cluster_names, clusters_in_namespace
+from pgherd.cli.failures import USAGE
+from pgherd.cli.invocation import Invocation, run
+from pgherd.cli.output import Format, note
+
+THE_ONLY_ONE = "the only one"
+"""Default of :data:`OptionalName`. It is not empty, so that a script's empty variable selects no cluster."""
+NAMES_LISTED = 10
 
 
 def _in_its_namespace(context: typer.Context, name: str) -> str:
@@ -23,6 +28,27 @@ def _in_its_namespace(context: typer.Context, name: str) -> str:
     return alone
 
 
+def only_cluster(context: typer.Context) -> str:
+    """Return the name of the namespace's only cluster. With none or several, exit with a usage error."""
+    invocation = invocation_of(context)
+    namespace, names = run(clusters_in_namespace(invocation))
+    if len(names) == 1:
+        invocation.complete_printed_commands(names)
+        return names[0]
+    if names:
+        listed = ", ".join(names[:NAMES_LISTED]) + (", …" if names[NAMES_LISTED:] else "")
+        note(f"pgherd: namespace {namespace} has {len(names)} clusters. Name one: {listed}")
+    else:
+        note(f"pgherd: namespace {namespace} has no cluster. To list all clusters: pgherd get -A")
+    raise typer.Exit(USAGE)
+
+
+def _or_the_only_one(context: typer.Context, name: str) -> str:
+    if name == THE_ONLY_ONE and not context.resilient_parsing:
+        return only_cluster(context)
+    return name if name.startswith("-") else _in_its_namespace(context, name)
+
+
 Name = Annotated[
     str,
     typer.Argument(
@@ -33,6 +59,17 @@ Name = Annotated[
         callback=_in_its_namespace,
     ),
 ]
+OptionalName = Annotated[
+    str,
+    typer.Argument(
+        help="Name of the cluster. Default: the only one in the namespace.",
+        metavar="[NAME]",
+        show_default=False,
+        autocompletion=cluster_names,
+        callback=_or_the_only_one,
+    ),
+]
+"""For commands that read or connect. A command that changes a cluster always needs its name."""
 Output = Annotated[Format, typer.Option("--output", "-o", help="Output format.")]
 Yes = Annotated[bool, typer.Option("--yes", "-y", help="Skip the confirmation.")]
 MemberOption = Annotated[str, typer.Option("--member", "-m", help="Alternative to the member argument.")]

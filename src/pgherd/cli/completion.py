@@ -16,6 +16,7 @@ from collections.abc import Sequence
 
 import typer
 
+from pgherd.cli.invocation import Invocation
 from pgherd.errors import PgherdError
 
 FILES, NO_FILES = ":0", ":4"
@@ -54,14 +55,19 @@ def cluster_names(incomplete: str) -> list[str]:
 async def _names(incomplete: str) -> list[str]:
     import asyncio
 
-    from pgherd.cli.invocation import Invocation
+    async with asyncio.timeout(LONGEST):
+        _, names = await clusters_in_namespace(Invocation.of_words(_line()))
+    return [name for name in names if name.startswith(incomplete)]
+
+
+async def clusters_in_namespace(invocation: Invocation) -> tuple[str, list[str]]:
+    """Return the selected namespace and the sorted names of its clusters."""
     from pgherd.kube.reader import Selection
     from pgherd.kube.resources import POSTGRESQLS
 
-    async with asyncio.timeout(LONGEST), Invocation.of_words(_line()).reading() as session:
+    async with invocation.reading() as session:
         clusters = await session.kube.list(POSTGRESQLS.whole(), Selection(session.namespace))
-    names = [str(cluster["metadata"]["name"]) for cluster in clusters]
-    return sorted(name for name in names if name.startswith(incomplete))
+    return session.namespace, sorted(str(cluster["metadata"]["name"]) for cluster in clusters)
 
 
 def _line() -> list[str]:

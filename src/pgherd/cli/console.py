@@ -11,7 +11,8 @@ import webbrowser
 from dataclasses import dataclass
 from importlib.util import find_spec
 
-from pgherd.cli.invocation import Invocation, default_home
+from pgherd.cli.extras import install_command
+from pgherd.cli.invocation import Invocation, default_home, way_to_a_cluster
 from pgherd.cli.output import say
 from pgherd.errors import LocalError, Unreachable
 
@@ -35,7 +36,7 @@ def start(invocation: Invocation, options: ConsoleOptions) -> None:
         return
     if not find_spec("authlib" if options.shared else "starlette"):
         extra = "shared-console" if options.shared else "console"
-        raise LocalError(f"the console's packages are missing. To fix: pip install 'pgherd[{extra}]'")
+        raise LocalError(f"the console's packages are missing. To fix: {install_command(extra)}")
     arguments = ["--browser" if options.browser else "--no-browser"]
     if options.port:
         arguments += ["--port", str(options.port)]
@@ -56,7 +57,7 @@ def _opened(options: ConsoleOptions) -> bool:
 
     home = Home(default_home())
     if not running(home):
-        raise Unreachable(f"the local cluster in {home.directory} is not running. To fix: pgherd up")
+        raise Unreachable(f"the local cluster is not running. To fix: {way_to_a_cluster()}")
     link = console_link(home)
     if not link or options.port or options.read_only:
         return False

@@ -5,6 +5,7 @@ from __future__ import annotations
 import typer
 
 from pgherd.cli import output
+from pgherd.cli.extras import install_command
 from pgherd.cli.invocation import Invocation, default_home
 from pgherd.cli.output import Format
 from pgherd.client.views.checks import Check, CheckState
@@ -42,7 +43,7 @@ def _machine() -> list[Check]:
         from pgherd.cli.local.home import Home
         from pgherd.cli.local.processes import running
     except ImportError as error:
-        return [Check("Python packages", CheckState.MISSING, str(error), "pip install 'pgherd[local]'")]
+        return [Check("Python packages", CheckState.MISSING, str(error), install_command("local"))]
     home = Home(default_home())
     return list(machine.checks(home, home.choose(None), running=running(home)))
 

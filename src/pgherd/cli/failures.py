@@ -21,7 +21,7 @@ from collections.abc import Callable, Iterator
 from pgherd.cli.output import shown
 from pgherd.errors import PgherdError, Unreachable
 
-FAILED, NO_ANSWER, INTERNAL, INTERRUPTED = 1, 3, 70, 130
+FAILED, USAGE, NO_ANSWER, INTERNAL, INTERRUPTED = 1, 2, 3, 70, 130
 
 
 def guarded(command: Callable[[], object]) -> int:

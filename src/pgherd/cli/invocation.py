@@ -17,7 +17,8 @@ from typing import Any, TypeVar
 import typer
 
 from pgherd.cli.failures import INTERRUPTED
-from pgherd.cli.output import not_seen
+from pgherd.cli.output import called_with, not_seen
+from pgherd.cli.printed_commands import PrintedCommands
 from pgherd.client.refusals import with_fix
 from pgherd.client.session import ReadingSession, Session, Unread
 from pgherd.errors import Forbidden, PgherdError, Unreachable
@@ -40,6 +41,14 @@ def default_home() -> Path:
         return Path(data).absolute() / "pgherd"
     own = Path.home().absolute() / ".local/share/pgherd"
     return own if os.getuid() or (own / "settings.json").exists() else SYSTEM_HOME
+
+
+def way_to_a_cluster() -> str:
+    """Return the fix for a stopped local cluster. It stays selected, or a command for it could reach production."""
+    fix = f"pgherd up (the local cluster in {default_home()} is selected)"
+    if os.path.isfile(os.path.expanduser("~/.kube/config")):
+        return f"{fix}. For kubectl's cluster, pass --context NAME, or export KUBECONFIG=~/.kube/config"
+    return fix
 
 
 @dataclass(frozen=True)
@@ -78,6 +87,11 @@ class Invocation:
     def is_local(self) -> bool:
         """True if the local cluster was selected by default."""
         return self.kubeconfig is None and self.chosen is not None
+
+    def complete_printed_commands(self, words: Sequence[str]) -> None:
+        """Add these options to each printed command whose cluster is one of the ``words``."""
+        options = {"-n": self.namespace, "--context": self.context, "--kubeconfig": str(self.kubeconfig or "")}
+        called_with(PrintedCommands(options, words))
 
     def namespace_of(self, manifest: Mapping[str, Any], usual: str = "") -> str:
         """The object's namespace: from the manifest, else from ``--namespace``, else ``usual``.
@@ -123,9 +137,7 @@ class Invocation:
             raise with_fix(refusal) from None
         except Unreachable as error:
             if self.is_local:
-                raise Unreachable(
-                    f"{error}. To fix: pgherd up (the local cluster in {default_home()} is selected)"
-                ) from error
+                raise Unreachable(f"{error}. To fix: {way_to_a_cluster()}") from error
             raise
 
 

@@ -96,9 +96,13 @@ def _manifests(files: Sequence[str], name: str) -> list[dict[str, Any]]:
     chosen = [one for one in manifests if name in ("", (one.content.get("metadata") or {}).get("name"))]
     if not chosen:
         raise PgherdError(f"{', '.join(files)}: contains no postgresql {name}. Check the name and the file")
-    faults = [
-        f"\n  {one.place(fault)}: {fault}" for one in chosen for fault in findings(one.document, created=True).faults
-    ]
+    faults = []
+    for one in chosen:
+        found = findings(one.document, created=True)
+        if found.faults:
+            faults += [f"\n  {one.place(fault)}: {fault}" for fault in found.faults]
+            # A misspelt field is only a warning, but it explains why another one is missing.
+            faults += [f"\n  {one.place(fault)}: warning: {fault}" for fault in found.remarks]
     if faults:
         raise PgherdError(f"cannot preview an invalid manifest:{''.join(faults)}")
     return [one.content for one in chosen]

@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+import textwrap
 from typing import Any
 
-from pgherd.cli import output
+from pgherd.cli import output, short_status
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
 from pgherd.client.views.members import Members, readable
 from pgherd.client.views.overview import overview
 from pgherd.facts.unknown import Unknown
+
+LONGEST_EVENT = 120
+"""Characters of a normal event without ``-o wide``. Warnings are never cut."""
 
 
 async def show(invocation: Invocation, name: str, form: Format) -> None:
@@ -20,6 +24,10 @@ async def show(invocation: Invocation, name: str, form: Format) -> None:
     if form.for_programs:
         output.data(facts, form)
         return
+    is_healthy = short_status.is_at_rest(facts) and all(row.healthy for row in seen.members.rows)
+    is_short = is_healthy and not seen.unprocessed and form is not Format.WIDE
+    if is_short:
+        facts = short_status.shortened(facts)
     output.heading(f"postgresql {session.namespace}/{name}", facts["cluster"])
     _conditions(facts["conditions"])
     if seen.unprocessed:
@@ -37,7 +45,19 @@ async def show(invocation: Invocation, name: str, form: Format) -> None:
     _section(
         "services", ["SERVICE", "TYPE", "ADDRESS", "PORTS"], [list(service.values()) for service in facts["services"]]
     )
-    rows = [[event["age"], event["type"], event["reason"], event["message"]] for event in facts["events"]]
+    if facts["events"] or not is_short:
+        _events(facts["events"], form)
+    if is_short:
+        output.say()
+        output.say("The other conditions are good. -o wide shows them, and the events.")
+
+
+def _events(events: list[dict[str, str]], form: Format) -> None:
+    rows = []
+    for event in events:
+        is_whole = form is Format.WIDE or event["type"] != "Normal"
+        message = event["message"] if is_whole else textwrap.shorten(event["message"], LONGEST_EVENT, placeholder=" …")
+        rows.append([event["age"], event["type"], event["reason"], message])
     _section("events", ["AGE", "TYPE", "REASON", "MESSAGE"], rows)
 
 

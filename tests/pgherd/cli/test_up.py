@@ -34,8 +34,11 @@ async def test_up_down_up_and_kills(machine: Machine) -> None:
     assert re.search(rf"^{NAME} +{NAME}-\d +replica +streaming", screen, re.M), screen
     await the_shown_line_works(machine, screen)
     await names_work(machine)
+    distance = "create extension vector; select '[0,0]'::vector <-> '[3,4]'"
+    assert await machine.must("psql", "-Atqc", distance) == "5\n"
     await a_killed_psql_leaves_no_statement(machine)
     await the_console_lets_one_browser_in(machine, screen)
+    await the_status_fits_one_screen(machine)
 
     await machine.sql("create table kept as select 42 as answer")
     pods = machine.pids() - set(machine.service_pids().values())
@@ -224,6 +227,14 @@ async def switched(machine: Machine) -> None:
     assert told.startswith(f"Switchover: {after} is the leader")
     assert f"{after} is already the leader" in await machine.must("switchover", NAME, "--to", after, "--yes")
     assert "request a Switchover first" in (await machine.pgherd("rebuild", NAME, after, "--yes")).err
+
+
+async def the_status_fits_one_screen(machine: Machine) -> None:
+    async with asyncio.timeout(120):
+        status = ""
+        while "The other conditions are good" not in status:
+            status = await machine.must("status")
+    assert len(status.splitlines()) <= 30, status
 
 
 async def scaled(machine: Machine) -> None:

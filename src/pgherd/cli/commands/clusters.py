@@ -6,7 +6,17 @@ from typing import Annotated
 
 import typer
 
-from pgherd.cli.arguments import MemberOption, Name, Output, Yes, invocation_of, one_member
+from pgherd.cli.arguments import (
+    THE_ONLY_ONE,
+    MemberOption,
+    Name,
+    OptionalName,
+    Output,
+    Yes,
+    invocation_of,
+    one_member,
+    only_cluster,
+)
 from pgherd.cli.invocation import run
 from pgherd.cli.output import Format
 
@@ -29,7 +39,7 @@ def get(
     run(get_.show(invocation_of(context), names or [], everywhere, output))
 
 
-def status(context: typer.Context, name: Name, output: Output = Format.TABLE) -> None:
+def status(context: typer.Context, name: OptionalName = THE_ONLY_ONE, output: Output = Format.TABLE) -> None:
     """Show a cluster's conditions, members, addresses and recent events."""
     from pgherd.cli import status as status_
 
@@ -83,7 +93,7 @@ def delete(
 
 def logs(  # noqa: PLR0913 - the parameters of a command are its options
     context: typer.Context,
-    name: Name,
+    name: OptionalName = THE_ONLY_ONE,
     member: Annotated[str, typer.Argument(help="Member number or name. Default: the primary.")] = "",
     as_option: MemberOption = "",
     everything: Annotated[
@@ -118,7 +128,7 @@ def logs(  # noqa: PLR0913 - the parameters of a command are its options
 
 def psql(
     context: typer.Context,
-    name: Name,
+    name: OptionalName = THE_ONLY_ONE,
     command: Annotated[
         list[str] | None, typer.Option("--command", "-c", help="Run this SQL and exit. Repeatable.")
     ] = None,
@@ -133,13 +143,15 @@ def psql(
     before += ["-d", database] if database else []
     before += ["-U", user] if user else []
     after = list(arguments or ())
+    if name.startswith("-"):  # Without a name, psql's first option takes its place.
+        name, after = only_cluster(context), [name, *after]
     call = psql_.psql_call([*before, *after])
     raise typer.Exit(run(psql_.run(invocation_of(context), name, call)))
 
 
 def connect(  # noqa: PLR0913 - the parameters of a command are its options
     context: typer.Context,
-    name: Name,
+    name: OptionalName = THE_ONLY_ONE,
     port: Annotated[
         int, typer.Option(help="Open a tunnel on this port of 127.0.0.1. With 0, only if needed.", min=0, max=65535)
     ] = 0,
@@ -157,7 +169,7 @@ def connect(  # noqa: PLR0913 - the parameters of a command are its options
 
 def report(
     context: typer.Context,
-    name: Name,
+    name: OptionalName = THE_ONLY_ONE,
     file: Annotated[str, typer.Option("--file", help="Output file. Default: NAME-TIME.tar.gz.")] = "",
 ) -> None:
     """Write a support bundle with objects, status and logs. Secrets are removed."""
@@ -168,7 +180,7 @@ def report(
 
 def password(
     context: typer.Context,
-    name: Name,
+    name: OptionalName = THE_ONLY_ONE,
     user: Annotated[str, typer.Option("--username", "-U", help="Role. Default: the superuser.")] = "",
 ) -> None:
     """Print the password of a role: PGPASSWORD=$(pgherd password NAME)."""
@@ -191,7 +203,8 @@ def login(
 def plan(  # noqa: PLR0913 - the parameters of a command are its options
     context: typer.Context,
     name: Annotated[
-        str, typer.Argument(help="Name of the cluster. Optional with -f or --config.", show_default=False)
+        str,
+        typer.Argument(help="Name of the cluster. Optional with -f, --config or only one cluster.", show_default=False),
     ] = "",
     reasons: Annotated[bool, typer.Option("--why", help="Show each step's reason and changed fields.")] = False,
     output: Output = Format.TABLE,
@@ -223,9 +236,7 @@ def plan(  # noqa: PLR0913 - the parameters of a command are its options
     options = plan_.PlanOptions(reasons, output, configuration, now)
     if files:
         raise typer.Exit(WOULD_ACT if run(plan_.preview(invocation_of(context), name, files, options)) else 0)
-    if not name:
-        raise typer.BadParameter("pass a cluster name, a manifest with -f, or a configuration with --config")
-    run(plan_.show(invocation_of(context), name, options))
+    run(plan_.show(invocation_of(context), name or only_cluster(context), options))
 
 
 def console(
@@ -246,7 +257,7 @@ def console(
 
 def history(
     context: typer.Context,
-    name: Name,
+    name: OptionalName = THE_ONLY_ONE,
     most: Annotated[int, typer.Option("--limit", help="Number of recent changes; 0 shows all.", min=0)] = 20,
     output: Output = Format.TABLE,
 ) -> None:
@@ -258,7 +269,7 @@ def history(
 
 def why(
     context: typer.Context,
-    name: Name,
+    name: OptionalName = THE_ONLY_ONE,
     at: Annotated[str, typer.Option(help="Explain the change at this time: 14:05 or 2026-12-31T14:05.")] = "",
     output: Output = Format.TABLE,
 ) -> None:

@@ -67,9 +67,7 @@ def reset(yes: Annotated[bool, typer.Option("--yes", "-y", help="Skip the confir
 def _require_localkube() -> None:
     """Raise LocalError if localkube is missing, as in the operator image and the kubectl plugin."""
     if not find_spec("localkube"):
-        raise LocalError(
-            "this program comes without a local cluster. To fix: pip install 'pgherd[local]', or run make up"
-        )
+        raise LocalError("this program comes without a local cluster. To fix: run make up in a checkout")
 
 
 def add_to(app: typer.Typer) -> None:

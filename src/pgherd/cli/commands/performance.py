@@ -6,7 +6,7 @@ from typing import Annotated
 
 import typer
 
-from pgherd.cli.arguments import Name, Output, Yes, invocation_of
+from pgherd.cli.arguments import THE_ONLY_ONE, Name, OptionalName, Output, Yes, invocation_of
 from pgherd.cli.invocation import run
 from pgherd.cli.output import Format
 
@@ -16,7 +16,7 @@ OnMember = Annotated[str, typer.Option("--member", "-m", help="Member number or 
 
 def slow(
     context: typer.Context,
-    name: Name,
+    name: OptionalName = THE_ONLY_ONE,
     at: Annotated[str, typer.Option(help="Explain this time instead of now: 14:05 or 2026-12-31T14:05.")] = "",
     member: Annotated[str, typer.Option("--member", "-m", help="Default: a slow member, or else the primary.")] = "",
     statements: Annotated[bool, typer.Option("--statements", help="Also list the heaviest statements.")] = False,
@@ -28,7 +28,7 @@ def slow(
     run(slow_.show(invocation_of(context), name, slow_.SlowOptions(at, member, statements, output)))
 
 
-def advise(context: typer.Context, name: Name, output: Output = Format.TABLE) -> None:
+def advise(context: typer.Context, name: OptionalName = THE_ONLY_ONE, output: Output = Format.TABLE) -> None:
     """Check vacuum, transaction IDs, slots, sequences, indexes and memory. Nothing is changed."""
     from pgherd.cli import advise as advise_
 

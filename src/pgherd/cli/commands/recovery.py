@@ -6,7 +6,7 @@ from typing import Annotated
 
 import typer
 
-from pgherd.cli.arguments import Name, Output, Yes, invocation_of
+from pgherd.cli.arguments import THE_ONLY_ONE, Name, OptionalName, Output, Yes, invocation_of
 from pgherd.cli.invocation import run
 from pgherd.cli.output import Format
 
@@ -134,7 +134,7 @@ def recover(  # noqa: PLR0913 - the parameters of a command are its options
 
 def backups(
     context: typer.Context,
-    name: Name,
+    name: OptionalName = THE_ONLY_ONE,
     deleted: Annotated[
         bool, typer.Option("--deleted", help="List the backups of deleted clusters with this name.")
     ] = False,

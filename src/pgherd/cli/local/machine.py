@@ -18,6 +18,7 @@ from pathlib import Path
 from localkube.node import packages
 from localkube.node.sandbox import SandboxError, probe
 from localkube.node.wheels import DEBIAN_PACKAGES
+from pgherd.cli.extras import install_command
 from pgherd.cli.local.home import Home, LocalSettings
 from pgherd.client.views.checks import Check, CheckState
 from pgherd.errors import LocalError
@@ -87,7 +88,7 @@ def _python_packages() -> Check:
     packages = [found[0] for text in named if (found := re.match(r"[\w.-]+", text))]
     missing = [name for name in packages if not _is_installed(name)]
     if missing:
-        fix = f"{sys.executable} -m pip install 'pgherd[local]'"
+        fix = install_command("local")
         return Check("Python packages", CheckState.MISSING, f"not installed: {', '.join(missing)}", fix)
     return Check("Python packages", CheckState.OK, ", ".join(packages))
 

@@ -1,0 +1,45 @@
+"""Selects what ``pgherd status`` shows of a healthy cluster, so that it fits one screen.
+
+Only what is known to be routine is left out. A condition with any other reason stays, also one of a newer operator.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+ROUTINE_REASONS = frozenset(
+    {
+        "Archived", "AsUsual", "AsWanted", "Automatic", "DumpComplete", "Enough", "Proved", "ReplicasServe", "Shipped",
+        "SingleMember", "SlotsExist", "Valid",
+    }
+)  # fmt: skip
+ROUTINE_DETAILS = ("team", "members", "Patroni")
+AT_REST = {"Ready": "True", "Progressing": "False", "Degraded": "False"}
+
+
+def is_at_rest(facts: Mapping[str, Any]) -> bool:
+    """True if the overview shows a primary cluster that serves with all members, and has nothing to do."""
+    states = {condition.get("type"): condition.get("status") for condition in facts["conditions"]}
+    cluster = facts["cluster"]
+    has_remarks = bool(cluster["now"] or cluster["data"])
+    return cluster["status"] == "Running" and AT_REST.items() <= states.items() and not has_remarks
+
+
+def shortened(facts: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the overview without its routine parts. Of the events, the last failover stays: no condition has it."""
+    pooled = {pooler["address"] for pooler in facts["poolers"]}
+    operations = facts["operations"]
+    return {
+        **facts,
+        "cluster": {name: value for name, value in facts["cluster"].items() if name not in ROUTINE_DETAILS},
+        "conditions": [condition for condition in facts["conditions"] if not _is_routine(condition)],
+        "operations": [*operations[:1], *(one for one in operations[1:] if one["phase"] != "Succeeded")],
+        "services": [service for service in facts["services"] if service["address"] not in {"None", *pooled}],
+        "events": [event for event in facts["events"] if event["reason"] == "Failover"][-1:],
+    }
+
+
+def _is_routine(condition: Mapping[str, Any]) -> bool:
+    """``Progressing`` stays, because users watch it for the end of a change."""
+    return condition.get("reason") in ROUTINE_REASONS and condition.get("type") != "Progressing"
