@@ -170,9 +170,9 @@ async def quiet(api: Api) -> bool:
     return await api.writes() == before
 
 
-def start_operator(home: Path) -> Process:
+def start_operator(home: Path, **variables: str) -> Process:
     """Start the operator with the configuration from :func:`measure`."""
-    environment = {**os.environ, "OPERATOR_NAMESPACE": NAMESPACE, "WATCHED_NAMESPACE": "*"}
+    environment = {**os.environ, "OPERATOR_NAMESPACE": NAMESPACE, "WATCHED_NAMESPACE": "*", **variables}
     environment["POSTGRES_OPERATOR_CONFIGURATION_OBJECT"] = CONFIGURATION
     command = [sys.executable, "-m", "pgherd.cli", "--kubeconfig", str(home / "kubeconfig"), "run", "--kubeqps", "1000"]
     command += ["--listen", "127.0.0.1:0"]

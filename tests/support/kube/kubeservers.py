@@ -264,6 +264,7 @@ def start_kubernetes(folder: Path, *flags: str) -> dict[str, Any]:
                 subprocess.Popen(command, stdout=log, stderr=log, env=os.environ | GO, start_new_session=True).pid
             )
     url = f"https://{address}:{port}"
+    urllib3.disable_warnings(urllib3.exceptions.InsecureRequestWarning)
     pool = urllib3.PoolManager(timeout=10, cert_reqs=ssl.CERT_NONE)
 
     def ready() -> bool:
@@ -287,7 +288,9 @@ def kube(request: pytest.FixtureRequest) -> KubeServer:
     return server
 
 
-def start_kube_controller_manager(server: KubeServer, folder: Path, *others: str) -> subprocess.Popen[bytes]:
+def start_kube_controller_manager(
+    server: KubeServer, folder: Path, *others: str, qps: int = 20
+) -> subprocess.Popen[bytes]:
     """Start the workload controllers of Kubernetes for a real API server, and the ``others``."""
     controllers = "deployment-controller,replicaset-controller,job-controller,cronjob-controller"
     controllers += ",ttl-after-finished-controller,garbage-collector-controller"
@@ -295,6 +298,7 @@ def start_kube_controller_manager(server: KubeServer, folder: Path, *others: str
         binary("kube-controller-manager"),
         f"--kubeconfig={server.kubeconfig}",
         "--leader-elect=false",
+        f"--kube-api-qps={qps}",
         f"--cert-dir={folder}",
     ]
     command += [f"--controllers={','.join((controllers, *others))}", "--secure-port=0"]
