@@ -36,7 +36,8 @@ class RunOptions:
 
 def operate(invocation: Invocation, patience: float, options: RunOptions) -> None:
     """Run until a signal comes or leadership is lost."""
-    gc.set_threshold(700)  # Python 3.11's default: for a long-running process, memory matters more than startup
+    gc.freeze()  # the imported modules stay, so no collection needs to visit them
+    gc.set_threshold(5000)  # most objects of a pass are freed before the next collection
     set_up(debug=options.debug, as_json=log_form(os.environ))
     kubeconfig = str(invocation.chosen) if invocation.chosen else None
     if "outofcluster" in options.flags and not (

@@ -73,8 +73,9 @@ def schedule(queue: Queue[Key], planned: PlannedPass, end: PassEnd) -> None:
         pause = LISTED
     if planned.context is not None and planned.context.postgresql.spec.max_replica_lag and planned.observed.instances:
         pause = LAG if pause is None else min(pause, LAG)
+    may_hear_late = end.heard and any(instance.address for instance in planned.observed.instances)
     # A failing pass may repeat the same steps every time, so they do not justify an early retry.
-    if end.heard or (end.changed and not end.errors):
+    if may_hear_late or (end.changed and not end.errors):
         pause = SOON if pause is None else min(pause, SOON)
     patience = max((getattr(error, "retry_after", None) or 0.0 for error in end.errors), default=0.0)
     if end.errors:

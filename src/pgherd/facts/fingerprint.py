@@ -26,7 +26,6 @@ from __future__ import annotations
 
 import base64
 from collections.abc import Container, Mapping
-from functools import lru_cache
 from hashlib import blake2b
 from typing import Any
 
@@ -53,6 +52,8 @@ Learned = tuple[str, bytes]
 _INTENT = f'"f:{APPLIED}"'.encode()
 _MARKS = tuple(f'"{manager}"'.encode() for manager in (MANAGER, *ZALANDO_MANAGERS))
 _DIGEST = 16
+_OWNERSHIPS: dict[str, bytes] = {}
+_MAX_OWNERSHIPS = 32_768
 _NAMING = frozenset({"name", "namespace", "uid", "resourceVersion", "generation", "creationTimestamp", "managedFields"})
 
 
@@ -113,12 +114,8 @@ def stamped(manifest: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def ownership(manifest: Mapping[str, Any]) -> bytes:
-    """Digest of the field set that an apply of exactly this manifest owns.
-
-    The digest of equal manifests is computed once: it is asked for at every resync of every child.
-    """
-    shape = msgspec.json.encode(_without_secrets(manifest), order="sorted")
-    return _ownership(shape)
+    """Digest of the field set that an apply of exactly this manifest owns."""
+    return _digest(field_set(msgspec.to_builtins(_without_secrets(manifest))))
 
 
 def field_set(manifest: Mapping[str, Any]) -> dict[str, Any]:
@@ -144,14 +141,15 @@ def is_current(
     digest = intent(manifest)
     if not owned or annotations.get(APPLIED) != digest:
         return False
-    return owned in (CREATED, ownership(stamped(manifest))) or (digest, owned) in learned
+    return owned == CREATED or (digest, owned) in learned or _stamped_ownership(digest, manifest) == owned
 
 
 def learn(learned: dict[Learned, None], owned: bytes, manifest: Mapping[str, Any]) -> None:
     """Remember what our apply of ``manifest`` came to own, if it is not what the types say. Keeps the last 5,000."""
-    if not owned or owned == ownership(stamped(manifest)):
+    digest = intent(manifest)
+    if not owned or owned == _stamped_ownership(digest, manifest):
         return
-    learned[intent(manifest), owned] = None
+    learned[digest, owned] = None
     if len(learned) > LEARNED_AT_MOST:
         del learned[next(iter(learned))]
 
@@ -166,9 +164,13 @@ def same_data(stored: Mapping[str, Secret], manifest: Mapping[str, Any]) -> bool
     return True
 
 
-@lru_cache(maxsize=4096)
-def _ownership(shape: bytes) -> bytes:
-    return _digest(field_set(msgspec.json.decode(shape)))
+def _stamped_ownership(digest: str, manifest: Mapping[str, Any]) -> bytes:
+    """Return the ownership after our apply. Each pass asks for that of each child, so it is cached by the intent."""
+    if (found := _OWNERSHIPS.get(digest)) is None:
+        if len(_OWNERSHIPS) >= _MAX_OWNERSHIPS:
+            _OWNERSHIPS.clear()
+        found = _OWNERSHIPS[digest] = ownership(stamped(manifest))
+    return found
 
 
 def _without_secrets(manifest: Mapping[str, Any]) -> Mapping[str, Any]:
@@ -192,11 +194,13 @@ def _fields_of(content: Mapping[str, Any], types: Mapping[str, Any]) -> dict[str
 
 def _owns(value: Any, kind: Any) -> bool:
     """An empty list with keys or an empty set owns nothing, not even itself."""
-    return not (isinstance(value, list | tuple) and not value and isinstance(kind, tuple))
+    return not (isinstance(kind, tuple) and isinstance(value, list | tuple) and not value)
 
 
 def _fields_below(value: Any, kind: Any) -> dict[str, Any]:
     """Field set below one value. ``kind`` is its type as in :mod:`pgherd.facts.list_types`."""
+    if isinstance(value, str):
+        return {}
     if isinstance(value, Mapping):
         if kind == "atomic":
             return {}

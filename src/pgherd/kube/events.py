@@ -38,6 +38,9 @@ BATCH_SECONDS = 1.0
 """Seconds to collect further events before writing."""
 LONGEST_MESSAGE = 1024
 
+Subject = tuple[ObjectReference, str, str]
+"""The object, type and reason that merged events share."""
+
 
 @dataclass(frozen=True, slots=True)
 class RecordedEvent:
@@ -47,6 +50,10 @@ class RecordedEvent:
     type: str
     reason: str
     message: str
+
+    @property
+    def subject(self) -> Subject:
+        return self.about, self.type, self.reason
 
     @property
     def name(self) -> str:
@@ -62,6 +69,7 @@ class Recorder:
         self._kube = kube
         self._instance = instance
         self._pending: OrderedDict[RecordedEvent, int] = OrderedDict()
+        self._by_subject: dict[Subject, list[RecordedEvent]] = {}
         self._wake = asyncio.Event()
         self._counts: OrderedDict[str, int] = OrderedDict()
         self._due: OrderedDict[str, float] = OrderedDict()
@@ -74,7 +82,8 @@ class Recorder:
                 logger.info("event about %s/%s dropped by the rate limit: %s", about.namespace, about.name, reason)
                 return
             if len(self._pending) >= MAX_PENDING:
-                self._pending.popitem(last=False)
+                self._take(next(iter(self._pending)))
+            self._by_subject.setdefault(event.subject, []).append(event)
         self._pending[event] = self._pending.get(event, 0) + 1
         self._wake.set()
 
@@ -89,7 +98,8 @@ class Recorder:
     async def flush(self) -> None:
         """Write all pending events now. Call this before closing the connection."""
         while self._pending:
-            event, times = self._joined(*self._pending.popitem(last=False))
+            earliest = next(iter(self._pending))
+            event, times = self._joined(earliest, self._take(earliest))
             try:
                 await self._write(event, times)
             except PgherdError as error:
@@ -97,16 +107,23 @@ class Recorder:
             except Exception:
                 logger.exception("event %r of %s not written", event.reason, event.about.name)
 
+    def _take(self, event: RecordedEvent) -> int:
+        """Remove a pending event, and return how often it was recorded."""
+        alike = self._by_subject[event.subject]
+        alike.remove(event)
+        if not alike:
+            del self._by_subject[event.subject]
+        return self._pending.pop(event)
+
     def _joined(self, earliest: RecordedEvent, times: int) -> tuple[RecordedEvent, int]:
         """Merge pending events with the same object and reason. Repeated events stay separate, to keep their count."""
         alike = [earliest] if self._is_first(earliest, times) else []
-        for event, count in self._pending.items():
+        for event in self._by_subject.get(earliest.subject, ()):
             fits = sum(len(part.message) + 2 for part in (*alike, event)) <= LONGEST_MESSAGE
-            same = (event.about, event.type, event.reason) == (earliest.about, earliest.type, earliest.reason)
-            if alike and same and fits and self._is_first(event, count):
+            if alike and fits and self._is_first(event, self._pending[event]):
                 alike.append(event)
         for event in alike[1:]:
-            del self._pending[event]
+            self._take(event)
         return (
             (replace(earliest, message="; ".join(event.message for event in alike)), 1) if alike else (earliest, times)
         )

@@ -17,6 +17,8 @@ from pgherd.kube.client import Kube
 from pgherd.kube.resources import SECRETS, SERVICE_ACCOUNTS, resource_of
 
 CACHE_TTL = 1800.0
+DOUBT_TTL = 1.0
+"""Seconds for which unhealthy clusters share an answer. They ask again until they are healthy."""
 
 
 class Surroundings:
@@ -32,12 +34,13 @@ class Surroundings:
         return await self.kube.find(SECRETS.at(namespace, name))
 
     async def known(self, kind: str, namespace: str, names: Iterable[str], *, doubt: bool = False) -> frozenset[str]:
-        """Return those of ``names`` that exist. ``doubt`` bypasses the cache."""
+        """Return those of ``names`` that exist. With ``doubt``, only a very recent answer counts."""
         now = asyncio.get_running_loop().time()
+        ttl = DOUBT_TTL if doubt else CACHE_TTL
         existing = []
         for name in names:
             key = (kind, namespace, name)
-            if doubt or self._seen.get(key, -CACHE_TTL) + CACHE_TTL <= now:
+            if self._seen.get(key, -ttl) + ttl <= now:
                 found = await self.kube.find(resource_of(kind).whole().at(namespace, name))
                 if found is None:
                     self._seen.pop(key, None)

@@ -15,7 +15,7 @@ No concern's step enters the plan if it endangers the last copy of the data (:mo
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 from pgherd.errors import ManifestError
 from pgherd.plan.apply import plan_adopted, plan_disruption, plan_endpoints, plan_services
@@ -217,7 +217,7 @@ def plan_cluster(cluster: Cluster) -> Plan:
     for concern in CONCERNS:
         needs = tuple(need.name for need in concern.needs)
         possible = left_out.isdisjoint(needs)
-        section = replace(_section(concern, this) if possible else Section(concern.name), needs=needs)
+        section = _section(concern, this, needs) if possible else Section(concern.name, needs=needs)
         sections.append(section)
         if not possible or section.fault is not None or (concern.gate and section.blocked):
             left_out.add(concern.name)
@@ -235,14 +235,15 @@ def _guarded(concern: Concern, this: Pass) -> Iterator[Step | Blocked]:
             yield item
 
 
-def _section(concern: Concern, this: Pass) -> Section:
+def _section(concern: Concern, this: Pass, needs: tuple[str, ...]) -> Section:
     try:
         items = tuple(_guarded(concern, this))
     except ManifestError as fault:
-        return Section(concern.name, fault=fault)
+        return Section(concern.name, fault=fault, needs=needs)
     return Section(
         concern.name,
         steps=tuple(naming_lost_slots(this.observed, item) for item in items if isinstance(item, Step)),
         blocked=tuple(item for item in items if isinstance(item, Blocked)),
         independent=concern.independent,
+        needs=needs,
     )

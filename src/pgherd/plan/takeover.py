@@ -36,6 +36,8 @@ from pgherd.plan.steps import Adopt, Adoption, Manifest, PatchObject, Step
 
 
 def plan_takeover(cluster: Cluster) -> Iterator[Step]:
+    if not any(is_foreign(child) for of_kind in cluster.observed.children.values() for child in of_kind.values()):
+        return
     adoptions = [
         Adoption(manifest=manifest, as_it_is=manifest["kind"] == "Deployment")
         for manifest in _desired(cluster)

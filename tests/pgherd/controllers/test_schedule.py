@@ -84,6 +84,7 @@ async def test_changes_that_patroni_sees_late_are_rechecked_despite_failures() -
     assert await pause(AT_REST, heard=True) == SOON
     assert await pause(AT_REST, REFUSED, heard=True) == SOON
     assert await pause(WAITS, REFUSED, heard=True) == SOON
+    assert await pause([], heard=True) != SOON, "no Patroni runs"
 
 
 @pytest.mark.looptime

@@ -37,6 +37,16 @@ POOLER = "pooler-"
 """Prefix of the keys that lead to the primary's pooler."""
 _PLAIN = ("uri", "jdbc-uri", "pgpass")
 _ENCODED = r"[\w.~%-]*"
+_PLACE = f"(?P<host>[^:]*):{PORT}"
+_FORMS = {
+    "host": re.compile("(?P<host>.*)"),
+    "uri": re.compile(rf"postgresql://{_ENCODED}:{_ENCODED}@{_PLACE}/(?P<database>{_ENCODED})\?sslmode=require"),
+    "jdbc-uri": re.compile(
+        rf"jdbc:postgresql://{_PLACE}/{_ENCODED}\?user={_ENCODED}&password={_ENCODED}&sslmode=require"
+    ),
+    "pgpass": re.compile(rf"(?s){_PLACE}:\*:.*\n"),
+}
+"""They fit every host. Patterns for each cluster would overflow the cache of ``re``, and be compiled in each pass."""
 
 
 def with_connection_keys(ctx: Context, secret: RoleSecret, manifest: Manifest) -> Manifest:
@@ -73,6 +83,8 @@ def _changes(ctx: Context, secret: RoleSecret, present: Mapping[str, str], usern
     can_verify = has_authority(ctx)
     changes: Changes = {} if present.get("dbname") else {"dbname": encoded(database)}
     for prefix, host, is_desired in (("", direct, True), (POOLER, pooler, ServiceRole.MASTER in poolers(ctx))):
+        if not is_desired and not any(key.startswith(prefix) for key in present):
+            continue
         written_for = _written_for(present, prefix) or host
         for key, value in _values(host, database, username, password.reveal()).items():
             verifies = key in VARIANTS and VARIANTS[key].verifies
@@ -135,18 +147,15 @@ def _is_ours(key: str, value: str, host: str) -> bool:
     if (variant := VARIANTS.get(key)) is not None:
         plain = variant.original(value)
         return variant.of(plain) == value and _is_ours(variant.plain, plain, host)
-    place = re.escape(f"{host}:{PORT}")
-    patterns = {
-        "host": re.escape(host),
-        "port": PORT,
-        "jdbc-uri": rf"jdbc:postgresql://{place}/{_ENCODED}\?user={_ENCODED}&password={_ENCODED}&sslmode=require",
-        "pgpass": rf"(?s){place}:\*:.*\n",
-    }
-    return bool(_database_in(value, host) if key == "uri" else re.fullmatch(patterns[key], value))
+    if key == "uri":
+        return bool(_database_in(value, host))
+    if key == "port":
+        return value == PORT
+    match = _FORMS[key].fullmatch(value)
+    return match is not None and match["host"] == host
 
 
 def _database_in(uri: str, host: str) -> str:
     """Return the database of a URI that has pgherd's form; otherwise an empty string."""
-    pattern = rf"postgresql://{_ENCODED}:{_ENCODED}@{re.escape(host)}:{PORT}/({_ENCODED})\?sslmode=require"
-    match = re.fullmatch(pattern, uri)
-    return unquote(match[1]) if match else ""
+    match = _FORMS["uri"].fullmatch(uri)
+    return unquote(match["database"]) if match and match["host"] == host else ""

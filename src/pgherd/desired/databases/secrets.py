@@ -18,6 +18,7 @@ from pgherd.desired.labels import Labels, full_labels, pooler_selector
 from pgherd.desired.manifest import Manifest, present
 from pgherd.desired.names import ServiceRole, secret_name
 from pgherd.desired.owners import secret_metadata
+from pgherd.desired.per_context import per_context
 from pgherd.desired.poolers.settings import STREAM_ROLE, pooler_user, poolers, reserved
 from pgherd.facts.key import Key
 from pgherd.facts.secret import Secret
@@ -102,6 +103,7 @@ def _labels(ctx: Context, role: str) -> Labels:
     return pooler_selector(ctx, ServiceRole.MASTER) if role == "pooler" else full_labels(ctx)
 
 
+@per_context
 def _assigned(ctx: Context) -> tuple[tuple[RoleSecret, ...], tuple[RoleSecret, ...]]:
     by_role: dict[str, RoleSecret] = {}
     for secret in _candidates(ctx):

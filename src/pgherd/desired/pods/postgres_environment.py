@@ -11,6 +11,7 @@ from pgherd.desired.context import Context
 from pgherd.desired.manifest import Manifest
 from pgherd.desired.names import secret_name
 from pgherd.desired.patroni.spilo_configuration import compact_json, key_prefix, spilo_configuration
+from pgherd.desired.per_context import per_context
 from pgherd.desired.pods.archive_environment import backup_environment, without_replaced
 from pgherd.desired.pods.bootstrap_environment import clone_environment, jobs_environment, standby_environment
 from pgherd.desired.pods.environment import (
@@ -31,6 +32,7 @@ from pgherd.facts.extensions import VARIABLE as EXTENSIONS
 from pgherd.facts.volume_layout import VolumeLayout
 
 
+@per_context
 def postgres_environment(ctx: Context) -> Environment:
     """Return the list.
 

@@ -13,6 +13,7 @@ from typing import TypeGuard
 from pgherd.api.quantity import canonical, is_unset, parse
 from pgherd.desired.context import Context
 from pgherd.desired.manifest import Manifest, present
+from pgherd.desired.per_context import per_context
 
 _DEFAULTED = ("cpu", "memory")
 _HUGE_PAGES = ("hugepages-2Mi", "hugepages-1Gi")
@@ -75,6 +76,7 @@ def container_resources(ctx: Context, requested: RequestedResources, defaults: R
     return present({"requests": requests, "limits": limits})
 
 
+@per_context
 def postgres_resources(ctx: Context) -> tuple[Manifest, tuple[Adjustment, ...]]:
     """Return ``resources`` of the database container, and the limits that had to be raised."""
     config = ctx.config.postgres_pod_resources

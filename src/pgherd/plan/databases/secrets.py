@@ -73,7 +73,7 @@ def plan_role_secrets(cluster: Cluster) -> Iterator[Step]:
 
 def _created(cluster: Cluster, origin: RoleOrigin) -> Iterator[Step]:
     for secret in cluster.role_secrets:
-        if secret.origin is origin:
+        if secret.origin is origin and cluster.observed.child("Secret", secret.name, secret.namespace) is None:
             yield from (step for step in _plan_secret(cluster, secret) if isinstance(step, CreateSecret))
 
 
