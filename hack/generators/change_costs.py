@@ -38,6 +38,7 @@ COSTS = {
 LATER: Mapping[str, Cost] = {
     "spec.postgresql.version": Cost.UPGRADE,
     "spec.postgresql.parameters": Cost.PARAMETER,
+    "spec.postgresql.tuning": Cost.RELOAD,
     "spec.patroni.pg_hba": Cost.BY_IMAGE,
     "spec.walVolume": Cost.ROLLING_UPDATE,
     **{f"spec.walVolume.{field}": Cost.NOTHING for field in ("size", "maxSize", "storageClass")},

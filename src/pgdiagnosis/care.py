@@ -96,11 +96,15 @@ def on_memory(parameters: Parameters, limit: int) -> Iterator[Advice]:
         ("autovacuum_work_mem", parameters.vacuum_memory, parameters.vacuum_workers, "autovacuum worker"),
     )
     for name, each, count, noun in users:
-        if each * count > limit:
-            sentence = (
-                f"{counted(count, noun)} may use {size(each)} each, which exceeds the memory limit of {size(limit)}."
-            )
+        if sentence := overcommitment(each, count, noun, limit):
             yield Advice("memory", sentence, _parameter(name, free // count, "or raise resources.limits.memory"))
+
+
+def overcommitment(each: int, count: int, noun: str, limit: int) -> str:
+    """Return a sentence if ``count`` processes with ``each`` bytes exceed the limit; otherwise an empty string."""
+    if not limit or each * count <= limit:
+        return ""
+    return f"{counted(count, noun)} may use {size(each)} each, which exceeds the memory limit of {size(limit)}."
 
 
 def for_the_source(advice: Advice) -> Advice:

@@ -78,6 +78,14 @@ spec:
                       requires one. A few are part of the pod template and cause a rolling update (shared_buffers, shared_preload_libraries,
                       archive_command, ssl*, log*). `password_encryption` also selects the hash of role passwords (default
                       scram-sha-256).
+                  tuning:
+                    type: string
+                    enum:
+                    - auto
+                    - none
+                    description: '`auto` derives memory, WAL, parallelism and autovacuum parameters from the members'' limits
+                      and volumes, and follows a resize with a reload. `parameters` win. `status.tuning` lists each value
+                      with its reason.'
                 required:
                 - version
                 description: Version and parameters of the server.
@@ -2929,6 +2937,21 @@ spec:
                 items:
                   type: string
                 description: PersistentVolumes that were last known to hold the data.
+              tuning:
+                type: array
+                description: The parameters that spec.postgresql.tuning derives.
+                items:
+                  type: object
+                  properties:
+                    name:
+                      type: string
+                      description: Name of the parameter.
+                    value:
+                      type: string
+                      description: Its derived value.
+                    reason:
+                      type: string
+                      description: The rule, and the size that it was applied to.
               lastChange:
                 type: object
                 description: The last change of the manifest. Problems that began with it name its fields.

@@ -19,6 +19,10 @@ spec:
     # shared_preload_libraries, archive_command, ssl*, log*). `password_encryption` also selects the
     # hash of role passwords (default scram-sha-256).
     parameters: {"example": "example"}
+    # `auto` derives memory, WAL, parallelism and autovacuum parameters from the members' limits and
+    # volumes, and follows a resize with a reload. `parameters` win. `status.tuning` lists each value
+    # with its reason.
+    tuning: "none"
   # Owning team: the `team` label, look-ups in the Teams API and in PostgresTeam objects, the upgrade
   # allow list, `{team}` in DNS names and, if enabled, the beginning of the name. Empty: no human
   # roles (an error with `enable_team_id_clustername_prefix`).

@@ -138,6 +138,18 @@ def postgresql_crd(categories: Sequence[str] = CATEGORIES) -> dict[str, Any]:
             "items": {"type": "string"},
             "description": "PersistentVolumes that were last known to hold the data.",
         },
+        tuning={
+            "type": "array",
+            "description": "The parameters that spec.postgresql.tuning derives.",
+            "items": {
+                "type": "object",
+                "properties": {
+                    "name": {"type": "string", "description": "Name of the parameter."},
+                    "value": {"type": "string", "description": "Its derived value."},
+                    "reason": {"type": "string", "description": "The rule, and the size that it was applied to."},
+                },
+            },
+        },
         lastChange={
             "type": "object",
             "description": "The last change of the manifest. Problems that began with it name its fields.",

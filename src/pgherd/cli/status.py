@@ -39,6 +39,9 @@ async def show(invocation: Invocation, name: str, form: Format) -> None:
     ]
     if operations:
         _section("operations", ["AGE", "OPERATION", "PHASE", "MESSAGE"], operations)
+    tuning = [[one["name"], one["value"], one["reason"]] for one in facts["tuning"]]
+    if tuning and form is Format.WIDE:
+        _section("tuning", ["TUNED PARAMETER", "VALUE", "REASON"], tuning)
     poolers = [[pooler["name"], pooler["pods"], pooler["address"], pooler["note"]] for pooler in facts["poolers"]]
     if poolers:
         _section("poolers", ["POOLER", "PODS READY", "ADDRESS", "NOTE"], poolers)

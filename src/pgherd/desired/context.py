@@ -17,6 +17,7 @@ from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.api.manifest.volume import Volume, WalVolume
 from pgherd.desired.store import StoreChoice, configured_store
 from pgherd.errors import Fault, ManifestError
+from pgherd.facts.capacities import Capacities
 from pgherd.facts.declared import NOTHING_DECLARED, Declared
 from pgherd.facts.last_working import FailedChange, LastWorking
 from pgherd.facts.named_objects import InfrastructureRole
@@ -110,6 +111,8 @@ class Context:
         the oldest version among the members; empty if unknown.
     ``held_parameters``
         errors of parameters and access rules that no server may get; ``postgresql`` has their current values.
+    ``capacities``, ``refused``
+        with automatic tuning: the members' present sizes, and the parameters that failed their trial.
     ``template_rules``, ``replaced_rules``
         the earlier access rules that the pod template keeps, if any, and the digests of all rules that a reload
         replaces (:mod:`pgherd.plan.comparison.access_rules`).
@@ -165,6 +168,8 @@ class Context:
     has_legacy_backup_job: bool = False
     patroni_version: str = ""
     held_parameters: tuple[Fault, ...] = ()
+    capacities: Capacities = field(default_factory=Capacities)
+    refused: frozenset[str] = frozenset()
     template_rules: Sequence[str] | None = field(default=None, repr=False)
     replaced_rules: Sequence[str] = ()
     held_extensions: Mapping[str, str] = field(default_factory=dict)

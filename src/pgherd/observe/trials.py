@@ -19,6 +19,7 @@ from pgherd.desired.patroni.current_parameters import current_parameters
 from pgherd.desired.patroni.current_rules import current_rules
 from pgherd.desired.patroni.needed_parameters import WAL_LEVEL, InUse, lowered, still_needed
 from pgherd.desired.patroni.server_parameters import CHOICES
+from pgherd.desired.patroni.tuned_parameters import tuned_for_trial
 from pgherd.desired.patroni.unusable_parameters import PARAMETERS
 from pgherd.desired.poolers.settings import pooler_user
 from pgherd.errors import DatabaseError, Fenced, PgherdError, Unreachable
@@ -59,7 +60,8 @@ class Change:
 
     @staticmethod
     def of(observed: Observed, ctx: Context) -> Change:
-        present, desired = _present(observed), _tried(ctx.postgresql.spec.postgresql.parameters or {})
+        written = ctx.postgresql.spec.postgresql.parameters or {}
+        present, desired = _present(observed), _tried(tuned_for_trial(observed, ctx) | written)
         parameters = {name: value for name, value in desired.items() if present.get(name) != value}
         is_new = bool(ctx.access_rules) and ctx.access_rules != current_rules(observed)
         return Change(parameters, ctx.access_rules if is_new else ())

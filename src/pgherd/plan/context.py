@@ -14,6 +14,7 @@ from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.desired.context import Context, Credential
 from pgherd.desired.databases.secrets import RoleOrigin, RoleSecret, role_secrets
 from pgherd.desired.names import backup_job_names
+from pgherd.desired.patroni.tuned_parameters import with_capacities
 from pgherd.desired.store_situation import store_choice
 from pgherd.desired.streams.replication import PREFIX
 from pgherd.errors import Fault
@@ -74,6 +75,7 @@ def build_context(
         stream_slots_left=any(name.startswith(PREFIX) for name in recorded(observed.statefulset).slots),
     )
     bare = replace(bare, store_choice=store_choice(observed, bare))
+    bare = with_capacities(observed, bare)
     bare = with_last_working(observed, bare)
     bare = with_held_extensions(observed, with_held_parameters(observed, bare))
     bare = with_wal_volume(observed, bare)

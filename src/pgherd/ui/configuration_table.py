@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Container, Iterator, Mapping
-from dataclasses import dataclass
+from collections.abc import Container, Iterable, Iterator, Mapping
+from dataclasses import dataclass, replace
 from typing import Any
 
 from pgherd.api.configuration.options import all_options
@@ -136,6 +136,19 @@ def of_server(written: Mapping[str, Any], running: Mapping[str, RunningValue]) -
         about = f"The manifest says {declared[name]}." if declared.get(name, value) != value else ""
         is_hidden = name not in declared and _MAY_HOLD_SECRETS.search(name)
         yield Setting(name, HIDDEN if is_hidden else value, origin, parameter_cost(name), name in declared, about)
+
+
+def with_tuning(parameters: Iterable[Setting], tuning: Iterable[Mapping[str, str]]) -> Iterator[Setting]:
+    """Give the entries of ``status.tuning`` their reason as the source, if they are in effect."""
+    derived = {entry["name"]: entry for entry in tuning}
+    for parameter in parameters:
+        entry = derived.get(parameter.path)
+        if entry is None or parameter.decided:
+            yield parameter
+        elif parameter.value != entry["value"] or parameter.origin.startswith("ALTER"):
+            yield replace(parameter, about=f"Tuning asks for {entry['value']}: {entry['reason']}.")
+        else:
+            yield replace(parameter, origin=f"tuning: {entry['reason']}", decided=True)
 
 
 def parameter_cost(name: str) -> str:

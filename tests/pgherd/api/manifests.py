@@ -46,6 +46,7 @@ spec:
   postgresql:
     version: "17"
     parameters: {shared_buffers: 32MB, max_connections: "10", log_statement: all}
+    tuning: none
   volume:
     size: 10Gi
     storageClass: fast

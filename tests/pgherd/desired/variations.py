@@ -71,6 +71,7 @@ POD = {
             "parameters": {"shared_buffers": "1GB", "max_connections": "100", "log_line_prefix": "<%m> & 'x'"},
         }
     ),
+    "tuning": _spec(postgresql={"version": "18", "tuning": "auto"}),
     "version": _spec(postgresql={"version": "12"}),
     "held_version": Variation(facts={"pod_version": "17"}),
     "major_version_upgrade_mode": Variation(

@@ -68,6 +68,34 @@ def begin_logical_upgrade(machine: LocalkubePlatform, cluster: Cluster) -> None:
     machine.operator.start()
 
 
+def test_an_update_changes_no_setting_until_the_manifest_asks(machine: LocalkubePlatform) -> None:
+    def state() -> tuple[Any, ...]:
+        stored = machine.api.get(f"{machine.core}/configmaps/{cluster.name}-config")["metadata"]["annotations"]
+        return (
+            cluster.uids(),
+            cluster.ask("SELECT pg_postmaster_start_time()"),
+            cluster.ask("SELECT json_object_agg(name, setting) FROM pg_settings"),
+            json.loads(stored["config"]),
+        )
+
+    def change(**spec: Any) -> None:
+        cluster.change(**spec)
+        cluster.wait_settled(members=2)
+
+    cluster, _ = mixed(machine, operator="601dad17", pods="601dad17")
+    before = state()
+    run_operator(machine, CHECKOUT)
+    change(users={"proves_a_pass": []})
+    assert state() == before
+
+    change(postgresql={"tuning": "auto"})
+    tuned = {one["name"]: one["value"] for one in cluster.resource["status"]["tuning"]}
+    assert tuned["wal_compression"] == "lz4"
+    eventually(lambda: {name: cluster.ask(f"SHOW {name}") for name in tuned} == tuned, "the server has the values")
+    change(postgresql={"tuning": None})
+    eventually(lambda: state() == before, "all settings are back, without a restart")
+
+
 MIXES = [*(("", commit) for commit in RELEASES), (SECOND, "")]
 mixes = pytest.mark.parametrize(("operator", "pods"), MIXES, ids=[f"{a or 'new'}-with-{b or 'new'}" for a, b in MIXES])
 

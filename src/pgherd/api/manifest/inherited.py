@@ -61,6 +61,7 @@ MEANINGS: Mapping[str, str] = {
     "spec.additionalVolumes.targetContainers": "the database container only",
     "spec.allowedSourceRanges": "127.0.0.1/32, so that a load balancer admits no clients",
     "spec.clone.s3_wal_path": "derived from wal_s3_bucket, wal_gs_bucket or wal_az_storage_account",
+    "spec.postgresql.tuning": "none",
     "spec.fastFailover": "false",
     "spec.enableConnectionPooler": "a pooler runs if connectionPooler is present",
     "spec.enableScheduledJobs": "jobs run, unless the cluster was created as a clone",

@@ -26,6 +26,10 @@ class Server(ApiModel):
     pod template and cause a rolling update (shared_buffers, shared_preload_libraries, archive_command, ssl*, log*).
     `password_encryption` also selects the hash of role passwords (default scram-sha-256).
     """
+    tuning: Literal["auto", "none"] | None = None
+    """`auto` derives memory, WAL, parallelism and autovacuum parameters from the members' limits and volumes, and
+    follows a resize with a reload. `parameters` win. `status.tuning` lists each value with its reason.
+    """
 
 
 class Patroni(ApiModel):

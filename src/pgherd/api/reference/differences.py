@@ -79,7 +79,7 @@ SCHEMA_DIFFERENCES: tuple[Difference, ...] = (
         {"required": None},
     ),
     Difference(
-        r"status\.(observedGeneration|rolledOutGeneration|readyMembers|members|selector|primary|runningVersion|dataVolumes.*|lastChange.*|conditions.*)",
+        r"status\.(observedGeneration|rolledOutGeneration|readyMembers|members|selector|primary|runningVersion|dataVolumes.*|tuning.*|lastChange.*|conditions.*)",
         "not available",
         "available",
         "see status",
@@ -139,6 +139,13 @@ SCHEMA_DIFFERENCES: tuple[Difference, ...] = (
         "not available: PgBouncer always has pods of its own",
         "available, off by default",
         "saves a network hop and pods if the pooler need not scale independently",
+        {},
+    ),
+    Difference(
+        r"spec\.postgresql\.tuning",
+        "not available",
+        "available, off by default",
+        "PostgreSQL's defaults ignore the pod's limits and the size of its volume",
         {},
     ),
     Difference(

@@ -20,6 +20,7 @@ from pgherd.desired.patroni.image_defaults import IMAGE_PARAMETERS, IMAGE_SETTIN
 from pgherd.desired.patroni.member_settings import member_settings_change
 from pgherd.desired.patroni.spilo_configuration import bootstrap_parameters, failsafe_mode
 from pgherd.desired.patroni.standby_section import SECTION, standby_change
+from pgherd.desired.patroni.tuned_parameters import tuned_values
 from pgherd.desired.streams.replication import stream_slots
 from pgherd.facts.members import patroni_major
 
@@ -189,7 +190,7 @@ def _slots(ctx: Context, effective: Configuration, dropped: Collection[str]) -> 
 
 
 def _desired_parameters(ctx: Context) -> dict[str, str]:
-    parameters = bootstrap_parameters(ctx)
+    parameters = bootstrap_parameters(ctx) | tuned_values(ctx)
     return {**parameters, "wal_level": "logical"} if ctx.postgresql.spec.streams else parameters
 
 

@@ -14,6 +14,7 @@ from typing import Any
 from pgherd.api.configuration.operator_configuration import Origin
 from pgherd.desired.context import Context
 from pgherd.desired.manifest import present
+from pgherd.desired.patroni.tuned_parameters import tuned_values
 from pgjobs.access_rules import Replacement, digest
 from pgjobs.member_settings import ACCESS_RULES, SECTION
 
@@ -120,6 +121,7 @@ def bootstrap_dcs(ctx: Context) -> dict[str, Any]:
         if (patroni.synchronous_node_count or 0) >= 1:
             dcs["synchronous_node_count"] = patroni.synchronous_node_count
     parameters = {name: value for name, value in bootstrap_parameters(ctx).items() if name not in _AFTER_BOOTSTRAP}
+    parameters |= tuned_values(ctx)
     dcs |= present({"postgresql": present({"parameters": parameters, SECTION: _member_settings(ctx)})})
     if patroni is not None:
         dcs |= present({"slots": sorted_slots(patroni.slots or {})})

@@ -57,10 +57,15 @@ def _unusable(name: str, value: str, problem: str, fix: str) -> Unusable:
     return Unusable(frozenset({name}), Fault(f"{PARAMETERS}.{name}", problem, fix, shown(value)))
 
 
-def _wal_sizes(ctx: Context, written: Written) -> Iterator[Unusable]:
+def segment_megabytes(ctx: Context) -> int:
+    """Return the size of a WAL segment."""
     patroni = ctx.postgresql.spec.patroni
     text = (patroni.initdb or {}).get("wal-segsize", "") if patroni is not None else ""
-    least = 2 * (int(text) if text.isascii() and text.isdigit() else 16)
+    return int(text) if text.isascii() and text.isdigit() else 16
+
+
+def _wal_sizes(ctx: Context, written: Written) -> Iterator[Unusable]:
+    least = 2 * segment_megabytes(ctx)
     for key in ("max_wal_size", "min_wal_size"):
         name, value = written.get(key, (key, ""))
         size = amount(key, value)

@@ -7,6 +7,7 @@ import math
 from pgherd.api.quantity import parse
 from pgherd.desired.context import Context
 from pgherd.desired.patroni.server_parameters import amount
+from pgherd.desired.patroni.tuning import WAL_VOLUME_SHARE
 from pgherd.errors import Fault
 
 MEBIBYTE = 2**20
@@ -21,6 +22,8 @@ def wal_space_fault(ctx: Context) -> Fault | None:
     if spec.wal_volume is None:
         return None
     sizes: dict[str, float] = dict(DEFAULTS)
+    if spec.postgresql.tuning == "auto":
+        sizes["max_wal_size"] = min(sizes["max_wal_size"], int(parse(spec.wal_volume.size)) // WAL_VOLUME_SHARE)
     for name, value in (spec.postgresql.parameters or {}).items():
         if name.lower() in sizes and (size := amount(name.lower(), value)) is not None:
             sizes[name.lower()] = size

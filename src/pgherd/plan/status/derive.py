@@ -46,6 +46,7 @@ from pgherd.plan.status.replica_service import replica_service_conditions
 from pgherd.plan.status.replication import replication_conditions
 from pgherd.plan.status.responsiveness import responsiveness_conditions
 from pgherd.plan.status.store import store_outage, why_no_address
+from pgherd.plan.status.tuning import TUNING, tuning_status
 from pgherd.plan.status.zones import zone_conditions
 from pgherd.plan.steps import Impact
 from pgherd.plan.volumes.disk_space import disk_space_conditions, why_read_only
@@ -56,7 +57,16 @@ __all__ = ["LISTED_STEPS", "Status", "StatusFacts", "derive_status", "same"]
 Status = dict[str, Any]
 
 _COLUMNS = ("readyMembers", "primary", "runningVersion")
-_MANAGED = ("PostgresClusterStatus", "observedGeneration", ROLLED_OUT, *_COLUMNS, "members", "selector", "conditions")
+_MANAGED = (
+    "PostgresClusterStatus",
+    "observedGeneration",
+    ROLLED_OUT,
+    *_COLUMNS,
+    "members",
+    "selector",
+    TUNING,
+    "conditions",
+)
 
 _IN_DATABASES = (SqlStep, InitializeDatabase)
 LISTED_STEPS = 30
@@ -103,6 +113,7 @@ def derive_status(facts: StatusFacts, now: str) -> Status:
         "members": len(facts.observed.instances),
         "selector": _selector(facts.observed),
         DATA_VOLUMES: data_volumes(facts),
+        **tuning_status(facts),
         LAST_CHANGE: msgspec.structs.asdict(change),
         "conditions": [with_edited_fields(condition, change) for condition in written],
     }

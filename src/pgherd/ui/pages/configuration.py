@@ -6,13 +6,13 @@ from collections.abc import Mapping
 from typing import Any
 
 from pgherd.api.reference.fields import option_defaults
-from pgherd.client.objects import conditions_of, controller_id
+from pgherd.client.objects import at_path, conditions_of, controller_id
 from pgherd.client.settings import of_cluster
 from pgherd.client.views.members import Members, dynamic_configuration, read_members
 from pgherd.client.views.overview import find
 from pgherd.client.views.parameters import running_parameters
 from pgherd.facts.unknown import Unknown
-from pgherd.ui.configuration_table import Setting, of_manifest, of_parameters, of_server
+from pgherd.ui.configuration_table import Setting, of_manifest, of_parameters, of_server, with_tuning
 from pgherd.ui.page_request import Page, PageRequest
 
 
@@ -25,6 +25,7 @@ async def configuration(request: PageRequest) -> Page:
     fields = list(of_manifest(spec, option_defaults(settings.config)))
     written = (spec.get("postgresql") or {}).get("parameters") or {}
     parameters, unread = await _parameters(request, members, written)
+    explained = with_tuning(parameters, at_path(resource, ".status.tuning") or ())
     text, everything = request.query("q"), bool(request.query("all") or request.query("q"))
     shown = [field for field in fields if (everything or field.decided) and field.fits(text)]
     in_sync = conditions_of(resource).get("InSync", {})
@@ -32,7 +33,8 @@ async def configuration(request: PageRequest) -> Page:
         "key": request.key,
         "fields": fields,
         "shown": shown,
-        "parameters": [parameter for parameter in parameters if parameter.fits(text)],
+        "parameters": sorted((one for one in explained if one.fits(text)), key=lambda one: not one.decided),
+        "offers_tuning": not at_path(resource, ".spec.postgresql.tuning"),
         "unread": unread,
         "leader": members.leader,
         "differences": in_sync.get("message") if in_sync.get("status") == "False" else "",

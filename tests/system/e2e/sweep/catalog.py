@@ -203,6 +203,7 @@ def _in_the_pods() -> Iterator[Mistake]:
             **dict.fromkeys(("enableScheduledJobs", "backup.recover"), False),
             "patroni.initdb[encodng]": "UTF8",
             "additionalVolumes[0].targetContainers": ["postgresql"],
+            "postgresql.tuning": "auto",
             "teamId": "other",
         },
         answer=APPLIED,
