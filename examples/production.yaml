@@ -5,10 +5,11 @@ metadata:
   name: acid-shop
 spec:
   teamId: acid
-  postgresql: {version: "18"}
+  postgresql: {version: "18", tuning: auto}
   numberOfInstances: 3
   spreadMembers: true
-  patroni: {synchronous_mode: true}
+  patroni: {synchronous_mode: true, failsafe_mode: true, ttl: 10}
+  synchronousTimeoutSeconds: 4
   volume: {size: 10Gi, maxSize: 100Gi}
   resources:
     requests: {cpu: 100m, memory: 1Gi}
@@ -21,6 +22,7 @@ spec:
   enableBackupProof: true
   enableServerCertificate: true
   enableConnectionPooler: true
+  connectionPooler: {startupOptions: refuse}
   preparedDatabases:
     shop: {defaultUsers: true}
   maintenanceWindows: ["Sun:02:00-04:00"]

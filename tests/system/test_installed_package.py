@@ -101,7 +101,7 @@ async def test_it_serves_a_replicated_database(install: Callable[[Path], None], 
 
 
 async def row_on_the_replica(machine: Machine) -> object:
-    (host,) = [str(one["address"]) for one in (await machine.members()).values() if one["role"] == "replica"]
+    (host,) = [str(one["address"]) for one in (await machine.members()).values() if one["role"] != "leader"]
     password = (await machine.must("password", NAME)).strip()
     with psycopg.connect(host=host, port=5432, user="postgres", password=password, autocommit=True) as replica:
         return await until(

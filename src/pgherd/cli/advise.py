@@ -20,13 +20,13 @@ async def show(invocation: Invocation, name: str, form: Format) -> None:
     if form.for_programs:
         output.data(msgspec.to_builtins(care), form)
         return
-    for advice in care.advice:
-        output.verbatim(f"{advice.topic}: {advice.sentence}", "bold")
-        print_fix(advice.fix)
-        output.say()
     if not care.advice:
         scope = "what could be read" if care.unseen else "slots, sequences, vacuum, transaction IDs, indexes or memory"
         output.say(f"No advice on {scope}.\n", "yellow" if care.unseen else "green")
+    for advice in (*care.advice, *care.recommended):
+        output.verbatim(f"{advice.topic}: {advice.sentence}", "bold")
+        print_fix(advice.fix)
+        output.say()
     if care.tables:
         output.table(
             ["DATABASE", "TABLE", "ROWS", "SIZE", "INDEXES", "UNUSED", "DEAD", "VACUUMED"], [*map(_row, care.tables)]

@@ -31,6 +31,7 @@ GROUPS: Mapping[str, Mapping[str, str]] = {
     },
     "PostgreSQL": {
         "spec.postgresql.version": "Version",
+        "spec.postgresql.tuning": "Tuning",
         "spec.postgresql.parameters.shared_buffers": "shared_buffers",
         "spec.postgresql.parameters.work_mem": "work_mem",
         "spec.postgresql.parameters.max_connections": "max_connections",
@@ -79,10 +80,11 @@ def _fields(
     for path, label in labels.items():
         explanation = explain(f"postgresql.{path}", defaults)
         choices = next((rule.removeprefix("one of ").split(", ") for rule in explanation.rules if "one of" in rule), ())
+        value = value_at(text, path.split("."))
         yield FormField(
             path=path,
             label=label,
-            value=value_at(text, path.split(".")),
+            value="" if (explanation.type, value) == ("boolean", "false") else value,
             kind=explanation.type,
             choices=tuple(choices),
             cost=parameter_cost(path.removeprefix(PARAMETERS)) if path.startswith(PARAMETERS) else short(cost_of(path)),
@@ -120,7 +122,8 @@ def _typed(path: str, value: str) -> object:
     """Convert to the field's type. An invalid value stays a string, so that validation reports it."""
     kind = "string" if path in NAMING else explain(f"postgresql.{path}").type
     if not value:
-        return None
+        # An unset enableConnectionPooler means yes if there is a section connectionPooler.
+        return False if kind == "boolean" else None
     if kind == "integer" and value.isdecimal():
         return int(value)
     return value == "true" if kind == "boolean" and value in ("true", "false") else value

@@ -32,6 +32,7 @@ COMMANDS += [
     "login",
     "connect",
     "report",
+    "create",
     "set",
     "scale",
     "hibernate",

@@ -229,7 +229,7 @@ def test_reading(here: Installation) -> None:
 
 
 @pytest.mark.system
-@covers("apply", "set", "scale", "hibernate", "wake", "delete")
+@covers("create", "apply", "set", "scale", "hibernate", "wake", "delete")
 def test_changing(here: Installation, tmp_path: Path) -> None:
     same, user, cluster = here.people.same, here.people.user, Cluster(here.cluster.api, "acid-changed")
     assert user.run("apply", "-f", written(tmp_path, manifest(cluster.name))).err == ""
@@ -243,6 +243,8 @@ def test_changing(here: Installation, tmp_path: Path) -> None:
     assert f"keep        Secret/{NAME}-postgres-login" in same("delete", NAME, "--dry-run").out
     user.run("delete", cluster.name, "--yes")
     assert cluster.api.find(cluster.path) is None
+    assert "created" in user.run("create", "acid-created", "--yes").err
+    user.run("delete", "acid-created", "--yes")
 
 
 @pytest.mark.system

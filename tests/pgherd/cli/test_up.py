@@ -31,7 +31,7 @@ __all__ = ["machine"]
 async def test_up_down_up_and_kills(machine: Machine) -> None:
     screen = await machine.must("up")
     assert re.search(rf"^{NAME} +{NAME}-\d +leader +running +0 B", screen, re.M), screen
-    assert re.search(rf"^{NAME} +{NAME}-\d +replica +streaming", screen, re.M), screen
+    assert re.search(rf"^{NAME} +{NAME}-\d +(replica|sync.standby) +streaming", screen, re.M), screen
     await the_shown_line_works(machine, screen)
     await names_work(machine)
     distance = "create extension vector; select '[0,0]'::vector <-> '[3,4]'"
@@ -108,8 +108,8 @@ async def test_an_existing_local_cluster_does_not_move_to_etcd(machine: Machine)
 @pytest.mark.long  # tests/system/e2e has each of these changes: test_operations.py, test_life.py and test_poolers.py
 async def test_a_cluster_created_by_up_can_be_changed(machine: Machine) -> None:
     await machine.must("up")
-    roles = {member["role"]: name for name, member in (await machine.members()).items()}
-    assert "copy" in (await machine.pgherd("rebuild", NAME, roles["replica"], "--yes")).err
+    (replica,) = (name for name, member in (await machine.members()).items() if member["role"] != "leader")
+    assert "copy" in (await machine.pgherd("rebuild", NAME, replica, "--yes")).err
     await scaled(machine)
 
 
@@ -193,6 +193,8 @@ async def names_work(machine: Machine) -> None:
     status = json.loads(await machine.must("status", NAME, "-o", "json"))
     conditions = {one["type"]: one for one in status["conditions"]}
     assert conditions["Ready"]["status"] == "True"
+    shown = ", ".join(f"current_setting('{one['name']}')" for one in status["tuning"])
+    assert await machine.sql(f"select concat_ws(' ', {shown})") == " ".join(one["value"] for one in status["tuning"])
     assert conditions["ConfigurationValid"]["status"] == "True"
     assert await machine.sql("select datdba::regrole from pg_database where datname = 'bar'") == "bar_owner"
     assert "database system is ready to accept" in await machine.must("logs", NAME) or await machine.must("logs", NAME)
@@ -238,12 +240,12 @@ async def the_status_fits_one_screen(machine: Machine) -> None:
 
 
 async def scaled(machine: Machine) -> None:
-    """Add a member and a pooler with ``apply``, and check that ``up`` waits for them."""
-    example = Path(__file__).parents[3] / "examples/minimal.yaml"
-    larger = example.read_text().replace("numberOfInstances: 2", "numberOfInstances: 3\n  enableConnectionPooler: true")
+    """Add a member with ``apply``, and check that ``up`` waits for it."""
+    example = Path(__file__).parents[3] / "examples/first.yaml"
+    larger = example.read_text().replace("numberOfInstances: 2", "numberOfInstances: 3")
     assert "configured" in await machine.must("apply", "-f", "-", stdin=larger)
     screen = await machine.must("up")
-    assert len(re.findall(r" replica +streaming ", screen)) == 2, screen
+    assert len(re.findall(r" (replica|sync.standby) +streaming ", screen)) == 2, screen
     shown = re.search(rf"^{NAME} +{NAME}-pooler +2/2 +(\S+)", screen, re.M)
     assert shown, screen
     (pooler,) = json.loads(await machine.must("status", NAME, "-o", "json"))["poolers"]

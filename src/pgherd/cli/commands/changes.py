@@ -1,4 +1,4 @@
-"""Commands that change single fields of a cluster's manifest."""
+"""Commands that create a cluster, or change single fields of its manifest."""
 
 from __future__ import annotations
 
@@ -8,6 +8,36 @@ import typer
 
 from pgherd.cli.arguments import DryRun, Name, Yes, invocation_of
 from pgherd.cli.invocation import run
+
+
+def create(  # noqa: PLR0913 - the parameters of a command are its options
+    context: typer.Context,
+    name: Name,
+    assignments: Annotated[
+        list[str] | None,
+        typer.Argument(metavar="[FIELD=VALUE]...", help="Any other field, for example postgresql.version=17."),
+    ] = None,
+    size: Annotated[str | None, typer.Option(help="Volume of each member. Default: 10Gi.")] = None,
+    memory: Annotated[str | None, typer.Option(help="Memory of each member. Default: 1Gi.")] = None,
+    bucket: Annotated[str | None, typer.Option(help="Bucket for backups, such as s3://backups.")] = None,
+    secret: Annotated[str | None, typer.Option(help="Secret with the bucket's keys.")] = None,
+    members: Annotated[int | None, typer.Option(min=1, help="Number of members. Default: 3.")] = None,
+    database: Annotated[str, typer.Option(help="The application's database. Default: shop for acid-shop.")] = "",
+    yes: Annotated[bool, typer.Option("--yes", "-y", help="Ask nothing, and use the defaults.")] = False,
+    dry_run: Annotated[bool, typer.Option("--dry-run", help="Only print the manifest. Works offline.")] = False,
+) -> None:
+    """Create a cluster with the recommended settings, or print its manifest."""
+    from pgherd.cli import create as create_
+    from pgherd.client.manifests.assignments import patch_of
+
+    invocation = invocation_of(context)
+    asked = {"size": size, "memory": memory, "bucket": bucket, "secret": secret}
+    others = {"members": members, "database": database, "fields": patch_of(assignments or ())["spec"]}
+    choices = create_.choose({**asked, **others}, may_ask=not yes)
+    if dry_run:
+        create_.show(name, invocation.namespace or "", choices)
+    else:
+        run(create_.create(invocation, name, choices, yes=yes))
 
 
 def set_fields(
@@ -61,6 +91,7 @@ def change(context: typer.Context, name: str, patch: dict[str, Any], *, yes: boo
 def add_to(app: typer.Typer) -> None:
     """Register the commands."""
     panel = "Changes"
+    app.command(rich_help_panel=panel)(create)
     app.command("set", rich_help_panel=panel)(set_fields)
     for command in (scale, hibernate, wake):
         app.command(rich_help_panel=panel)(command)

@@ -6,10 +6,12 @@ to false, is the user's decision and stays.
 
 from __future__ import annotations
 
-import copy
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Any
+
+from pgherd.client.objects import at_path
+from pgherd.facts.merge_patch import merged
 
 Spec = Mapping[str, Any]
 
@@ -33,7 +35,7 @@ def _has_replicas(spec: Spec) -> bool:
 
 def _may_fail_over_early(spec: Spec) -> bool:
     """A short lock loses commits without synchronous mode, and stops the primary too often without failsafe mode."""
-    is_declined = False in (_value(spec, "patroni.synchronous_mode"), _value(spec, "patroni.failsafe_mode"))
+    is_declined = False in (at_path(spec, "patroni.synchronous_mode"), at_path(spec, "patroni.failsafe_mode"))
     return _has_replicas(spec) and not is_declined and not spec.get("standby")
 
 
@@ -44,16 +46,20 @@ def _has_pooler(spec: Spec) -> bool:
 
 RECOMMENDATIONS = (
     Recommendation(
-        {"patroni.synchronous_mode": True, "patroni.failsafe_mode": True, "patroni.ttl": TTL},
+        {
+            "patroni.synchronous_mode": True,
+            "patroni.failsafe_mode": True,
+            "patroni.ttl": TTL,
+            "synchronousTimeoutSeconds": 4,
+        },
         "Failover is not set up to take only seconds and keep every commit.",
-        "each commit waits for a replica, and a stalled primary stops sooner; see docs/availability.md",
+        "each commit waits for a replica, and a stalled member loses its role sooner; see docs/availability.md",
         _may_fail_over_early,
     ),
     Recommendation(
-        {"synchronousTimeoutSeconds": 4},
-        "A silent synchronous replica holds up all commits for 20 seconds or longer.",
-        "while a stalled replica is asynchronous, it is not promoted",
-        _may_fail_over_early,
+        {"postgresql.tuning": "auto"},
+        "Most parameters do not follow the members' memory, CPU and volume.",
+        "takes a reload; plans may change, and the WAL may take a fifth of the volume; see docs/tuning.md",
     ),
     Recommendation(
         {"spreadMembers": True},
@@ -65,7 +71,7 @@ RECOMMENDATIONS = (
         {"enableServerCertificate": True},
         "The manifest asks for no certificate with which clients can verify the server.",
         "restarts the members and poolers",
-        lambda spec: not _value(spec, "tls.secretName"),
+        lambda spec: not at_path(spec, "tls.secretName"),
     ),
     Recommendation(
         {"connectionPooler.startupOptions": "refuse"},
@@ -79,23 +85,16 @@ RECOMMENDATIONS = (
 def missing(spec: Spec) -> Iterator[Recommendation]:
     """Yield the recommendations that suit the cluster, each with only the fields that it leaves unset."""
     for one in RECOMMENDATIONS:
-        unset = {path: value for path, value in one.fields.items() if _value(spec, path) is None}
+        unset = {path: value for path, value in one.fields.items() if at_path(spec, path) is None}
         if unset and one.suits(spec):
             yield replace(one, fields=unset)
 
 
 def with_recommended(spec: Spec) -> dict[str, Any]:
-    """Return a copy of the spec that lacks no recommended setting."""
-    result = copy.deepcopy(dict(spec))
+    """Return the spec with the recommended settings that it lacks."""
+    result = dict(spec)
     for one in missing(spec):
         for path, value in one.fields.items():
             section, _, name = path.rpartition(".")
-            parent = result.setdefault(section, {}) if section else result
-            parent[name] = value
+            result = merged(result, {section: {name: value}} if section else {name: value})
     return result
-
-
-def _value(spec: Spec, path: str) -> Any:
-    section, _, name = path.rpartition(".")
-    parent = (spec.get(section) or {}) if section else spec
-    return parent.get(name)

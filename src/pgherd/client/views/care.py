@@ -3,18 +3,21 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Iterable, Sequence
+from collections.abc import AsyncIterator, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import TypeVar
+from typing import Any, TypeVar
 
 import msgspec
 
 from pgdiagnosis import care, catalog
 from pgdiagnosis.care import Advice
+from pgdiagnosis.causes import set_field
 from pgherd.api.quantity import parse
-from pgherd.client.objects import at_path
+from pgherd.client.manifests.recommended import missing
+from pgherd.client.objects import Object, at_path, controller_id
 from pgherd.client.queries import json_values
 from pgherd.client.session import Session
+from pgherd.client.settings import of_cluster
 from pgherd.client.views.dangers import read_database_dangers, read_slot_dangers
 from pgherd.client.views.members import CONTAINER, Members, read_members
 from pgherd.client.views.overview import find
@@ -30,11 +33,12 @@ TOPICS = ("transaction IDs", "sequences", "slots", "memory", "vacuum", "indexes"
 
 @dataclass
 class Care:
-    """Advice, the largest tables, and what could not be read."""
+    """Advice, the largest tables, and what could not be read. ``recommended`` offers settings, and is no finding."""
 
     advice: list[Advice] = field(default_factory=list)
     tables: list[catalog.TableSize] = field(default_factory=list)
     unseen: list[str] = field(default_factory=list)
+    recommended: list[Advice] = field(default_factory=list)
 
 
 async def read_care(session: Session, name: str) -> Care:
@@ -62,7 +66,25 @@ async def read_care(session: Session, name: str) -> Care:
         found.advice = [*map(care.for_the_source, found.advice)]
     found.advice.sort(key=lambda advice: TOPICS.index(advice.topic))
     found.tables = sorted((table for table in found.tables if table.size), key=lambda one: -one.size)[:TABLES_SHOWN]
+    inherited = await _inherited(session, resource)
+    found.recommended = list(on_settings(name, {**inherited, **resource["spec"]}))
     return found
+
+
+def on_settings(name: str, spec: Mapping[str, Any]) -> Iterator[Advice]:
+    """Offer the recommended settings that a cluster lacks, each with its cost."""
+    for one in missing(spec):
+        assignments = " ".join(f"{path}={str(value).lower()}" for path, value in one.fields.items())
+        yield Advice("recommended", one.finding, named(set_field(assignments, one.cost), name))
+
+
+async def _inherited(session: Session, resource: Object) -> dict[str, bool]:
+    """Return the recommended fields that the operator's options turn on; none if these cannot be read."""
+    try:
+        settings = await of_cluster(session, "", controller_id(resource), resource["metadata"]["name"])
+    except PgherdError:
+        return {}
+    return {"enableServerCertificate": True} if settings.config.enable_server_certificates else {}
 
 
 async def _add(found: Care, subject: str, findings: AsyncIterator[Advice | str]) -> None:

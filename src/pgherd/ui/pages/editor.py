@@ -8,6 +8,7 @@ from typing import Any
 
 from pgherd.api.reference.fields import option_defaults
 from pgherd.client.manifests.field_owners import CONSOLE
+from pgherd.client.manifests.new_manifest import Choices, new_manifest
 from pgherd.client.manifests.yaml_text import dump
 from pgherd.client.objects import Object
 from pgherd.client.operations.windows import open_window_annotation
@@ -185,17 +186,5 @@ async def _defaults(request: PageRequest, namespace: str) -> Mapping[str, tuple[
 
 
 def example(namespace: str) -> str:
-    """A small cluster that survives a failure."""
-    manifest = {
-        "apiVersion": POSTGRESQLS.api_version,
-        "kind": POSTGRESQLS.kind,
-        "metadata": {"name": "acid-new", "namespace": namespace},
-        "spec": {
-            "teamId": "acid",
-            "numberOfInstances": 2,
-            "volume": {"size": "1Gi"},
-            "postgresql": {"version": "18"},
-            "preparedDatabases": {"app": {"defaultUsers": True}},
-        },
-    }
-    return dump(manifest)
+    """The manifest of ``pgherd create``, at the smallest size that survives a failure."""
+    return dump(new_manifest("acid-new", namespace, Choices(size="1Gi", memory="512Mi", members=2, database="app")))

@@ -1,0 +1,77 @@
+"""``pgherd create``: prints a manifest with the recommended settings, and applies it.
+
+Only the manifest goes to standard output, so that it can be saved. An existing cluster is never changed.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Mapping
+from contextlib import redirect_stdout
+from typing import Any
+
+import typer
+
+from pgherd.api.configuration.operator_configuration import OperatorConfiguration
+from pgherd.cli import output
+from pgherd.cli.invocation import Invocation, confirm
+from pgherd.client.manifests.apply import send
+from pgherd.client.manifests.findings import findings
+from pgherd.client.manifests.line_numbers import Document
+from pgherd.client.manifests.new_manifest import Choices, new_manifest
+from pgherd.client.settings import readable
+from pgherd.errors import ManifestError, PgherdError
+from pgherd.kube.client import NO_VERSION
+from pgherd.kube.resources import POSTGRESQLS
+
+QUESTIONS = {
+    "size": "Volume of each member",
+    "memory": "Memory of each member",
+    "bucket": "Bucket for backups, such as s3://backups (empty: the operator's, if it has one)",
+    "secret": "Secret with the bucket's keys (empty: the pods' identity)",
+}
+
+
+def choose(options: Mapping[str, Any], *, may_ask: bool) -> Choices:
+    """Complete the options that are None: from the user on a terminal, and otherwise with defaults."""
+    chosen = {name: value for name, value in options.items() if value is not None}
+    for name, question in QUESTIONS.items() if may_ask and sys.stdin.isatty() else ():
+        if name not in chosen and (name != "secret" or chosen["bucket"]):
+            chosen[name] = _ask(question, getattr(Choices, name))
+    if chosen.get("secret") and not chosen.get("bucket"):
+        raise typer.BadParameter("needs --bucket", param_hint="--secret")
+    return Choices(**chosen)
+
+
+def _ask(question: str, default: str) -> str:
+    # The prompt writes a blank to standard output even with err=True, which would break a saved manifest.
+    with redirect_stdout(sys.stderr):
+        return str(typer.prompt(question, default, show_default=bool(default))).strip()
+
+
+def show(name: str, namespace: str, choices: Choices, config: OperatorConfiguration | None = None) -> dict[str, Any]:
+    """Print and return the manifest. Raises ManifestError if it is invalid."""
+    manifest = new_manifest(name, namespace, choices)
+    found = findings(Document(manifest, {}), config)
+    if faults := [*found.faults, *found.skipped]:
+        raise ManifestError(f"postgresql {name}", faults)
+    output.data(manifest, output.Format.YAML)
+    for remark in found.remarks:
+        output.note(f"warning: {remark}", style="yellow")
+    if not manifest["spec"].get("backup", {}).get("destination"):
+        output.note("Without --bucket, there are backups only if the operator has a bucket.", style="yellow")
+    return manifest
+
+
+async def create(invocation: Invocation, name: str, choices: Choices, *, yes: bool) -> None:
+    """Apply the manifest as ``pgherd apply`` would, so that an edited copy can be applied later."""
+    async with invocation.session() as session:
+        place = f"{session.namespace}/{name}"
+        if await session.kube.find(POSTGRESQLS.at(session.namespace, name)) is not None:
+            raise PgherdError(f"postgresql {place} exists already. To fix: choose another name, or use pgherd set")
+        manifest = show(name, session.namespace, choices, await readable(session))
+        with redirect_stdout(sys.stderr):
+            confirm(f"Create {place} on {session.server}?", yes=yes)
+        manifest["metadata"]["resourceVersion"] = NO_VERSION
+        await send(session.kube, manifest)
+    output.note(f"postgresql {place} created. Next: pgherd status {name}")
