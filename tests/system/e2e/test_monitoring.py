@@ -35,6 +35,7 @@ ELSEWHERE: Mapping[str, set[str]] = {
     "pgherd_cluster_problem_timestamp_seconds": {"condition", "status", "reason"},
     "pgherd_cluster_standby_data_age_seconds": set(),
     "pgherd_cluster_unobserved": set(),
+    "pgherd_cluster_wal_volume_used_ratio": {"member"},
 }
 """Series from Prometheus itself, kubelets and cAdvisor, and those that a healthy primary cluster lacks."""
 NOT_HERE = {
