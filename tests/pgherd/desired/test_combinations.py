@@ -49,7 +49,8 @@ def test_every_mount_has_a_volume(ctx: Context) -> None:
     for child in desired_children(ctx):
         if child["kind"] in ("StatefulSet", "Deployment"):
             pod = child["spec"]["template"]["spec"]
-            names = {volume["name"] for volume in pod.get("volumes", ())} | {"pgdata"}
+            claims = {claim["metadata"]["name"] for claim in child["spec"].get("volumeClaimTemplates", ())}
+            names = {volume["name"] for volume in pod.get("volumes", ())} | claims
             for container in pod["containers"]:
                 assert {mount["name"] for mount in container.get("volumeMounts", ())} <= names
 
