@@ -89,6 +89,7 @@ class Pod:
             "PGHERD_POD_ROOT": str(self.root),
             "PGHERD_LISTEN_ADDRESS": self.address,
             "PGHERD_SAMPLER": os.environ.get("PGHERD_SAMPLER", "false"),
+            "PGHERD_WAL_VOLUME": os.environ.get("PGHERD_TEST_WAL_VOLUME", ""),
             **self.variables,
         }
 
@@ -260,6 +261,7 @@ class Pods:
         programs.mkdir(parents=True)
         (programs / str(major)).symlink_to(binaries(major))
         (pod.root / "home/postgres/pgdata").mkdir(parents=True)
+        (pod.root / "home/postgres/pgwal").mkdir()
         for folder in (pod.root, *pod.root.rglob("*")):
             if not folder.is_symlink():
                 self.sandbox.own(folder)

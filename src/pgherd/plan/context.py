@@ -33,10 +33,10 @@ from pgherd.plan.comparison.held_schema import with_held_schema
 from pgherd.plan.comparison.last_working import with_last_working
 from pgherd.plan.comparison.managed_keys import recorded
 from pgherd.plan.comparison.template_check import with_template_check
-from pgherd.plan.comparison.wal_volume import with_wal_volume
 from pgherd.plan.credentials import PreviousSecrets, credential, previous_secrets
 from pgherd.plan.secret_access import SecretAccess
 from pgherd.plan.takeover import was_taken_over
+from pgherd.plan.volumes.wal_stages import with_wal_volume
 
 
 def build_context(

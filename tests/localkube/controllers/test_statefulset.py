@@ -150,3 +150,18 @@ async def test_a_recreated_statefulset_adopts_its_pods() -> None:
         assert {name: machine.pod(name)["metadata"]["uid"] for name in names(machine)} == before
         owners = machine.pod("db-0")["metadata"]["ownerReferences"]
         assert [owner["uid"] for owner in owners] == [again["metadata"]["uid"]]
+
+
+async def test_a_pod_that_lacks_a_claim_holds_up_higher_ones() -> None:
+    async with local_machine() as machine:
+        make_set(machine, 1)
+        await ready(machine, 1)
+        machine.api.delete(SETS, "default", "db", propagation="Orphan")
+        await machine.until("the set is gone", lambda: not machine.api.list(SETS))
+        make_set(machine, 2, volumeClaimTemplates=[CLAIM], updateStrategy={"type": "OnDelete"})
+        await machine.until(
+            "a failure", lambda: "FailedUpdate" in {one["reason"] for one in machine.api.list("events")}
+        )
+        assert names(machine) == ["db-0"]
+        machine.api.delete("pods", "default", "db-0")
+        await ready(machine, 2)

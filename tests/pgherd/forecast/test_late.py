@@ -26,6 +26,8 @@ from tests.pgherd.forecast.changes import POSSIBLE, changed, running
 
 GENERATED = 1000 if os.environ.get("PGHERD_FORECAST") == "all" else 30
 PASSES = 400
+IN_ONE_ORDER = [name for name in POSSIBLE if name != "walVolume"]
+"""A WAL volume is added once all members are healthy, which can be before or after the restart for another change."""
 BETWEEN = st.lists(st.lists(st.sampled_from(TRANSITIONS), max_size=8), max_size=12)
 """The transitions between the first passes, in this order."""
 
@@ -52,7 +54,7 @@ def late(world: World, between: list[list[Callable[[World], None]]]) -> list[Ste
 
 
 @settings(deadline=None, max_examples=GENERATED)
-@given(st.lists(st.sampled_from(POSSIBLE), min_size=2, max_size=4), st.integers(1, 4), BETWEEN)
+@given(st.lists(st.sampled_from(IN_ONE_ORDER), min_size=2, max_size=4), st.integers(1, 4), BETWEEN)
 def test_client_impact_does_not_depend_on_observation_delays(
     names: list[str], members: int, between: list[list[Callable[[World], None]]]
 ) -> None:

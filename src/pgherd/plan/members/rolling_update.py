@@ -24,7 +24,6 @@ from pgherd.facts.members import PatroniCluster
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.template import is_written
-from pgherd.plan.comparison.wal_volume import lacks_volume
 from pgherd.plan.databases.passwords import changed_logins
 from pgherd.plan.leadership.candidates import maximum_lag
 from pgherd.plan.leadership.handover import hand_over
@@ -35,6 +34,7 @@ from pgherd.plan.plan import Blocked
 from pgherd.plan.rollout_slots import held_back
 from pgherd.plan.steps import RecreatePod, Step, Switchover, Wait
 from pgherd.plan.volumes.last_copy import volumes_at_risk
+from pgherd.plan.volumes.wal_stages import lacks_volume
 
 RECHECK = 10.0
 GO_ON = Wait(reason="the rolling update continues when all members are healthy", seconds=RECHECK)

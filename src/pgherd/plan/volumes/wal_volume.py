@@ -1,6 +1,6 @@
 """Reports on the addition or removal of WAL volumes, and deletes their claims at the end.
 
-:mod:`pgherd.plan.comparison.wal_volume` decides the stages.
+:mod:`pgherd.plan.volumes.wal_stages` decides the stages.
 
 Invariant: a claim is deleted only while its member is healthy without it. The claim of a member that was scaled away
 stays with its data claim.
@@ -14,11 +14,11 @@ from dataclasses import replace
 from pgherd.desired.context import Context
 from pgherd.facts.wal_volume import WalSetup, wal_report
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.comparison.wal_volume import NOT_IN_IMAGE, lacks_volume, own_claims, present_stage
 from pgherd.plan.plan import Blocked
 from pgherd.plan.rollout_slots import held_back
 from pgherd.plan.steps import Delete, Step, Wait
 from pgherd.plan.volumes.last_copy import CLAIM
+from pgherd.plan.volumes.wal_stages import NOT_IN_IMAGE, lacks_volume, own_claims, present_stage
 from pgjobs.wal_volume import Stage
 
 ADD, REMOVE = "add the WAL volume", "remove the WAL volume"
@@ -37,7 +37,7 @@ def plan_wal_volume(cluster: Cluster) -> Iterator[Step | Blocked]:
     if held := _held(cluster):
         yield held
     elif setup.obstacle:
-        yield Blocked(ADD if cluster.postgresql.spec.wal_volume else REMOVE, setup.obstacle, seconds=RECHECK)
+        yield Blocked(ADD if cluster.postgresql.spec.wal_volume else REMOVE, setup.obstacle)
     elif setup.stage in (Stage.PREPARE, Stage.VACATE) and cluster.observed.instances:
         yield Wait(reason="the WAL volume needs two rounds of new pods", seconds=RECHECK)
     if setup.stage.may_hold_wal:
