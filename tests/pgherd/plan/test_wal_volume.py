@@ -90,7 +90,7 @@ def test_the_volume_stays_until_each_member_reports_it_empty() -> None:
     while life.everything_happens():
         pass
     life.world.observed.instances[0].member.tags["walVolume"]["directories"] = 1
-    assert "acid-demo-0 still has WAL" in lines(life.plan(), "WAL volume")[0]
+    assert "acid-demo-0 still has WAL" in lines(life.plan(), "WAL volume")[-1]
     assert effects(life.plan(), "pods", "WAL volume") == []
     life.answers = False
     assert effects(life.plan(), "pods", "WAL volume") == []
@@ -115,7 +115,7 @@ def test_a_cluster_on_kept_claims_gets_their_wal_back() -> None:
 )
 def test_the_claim_template_waits_until_the_rollout_can_finish(members, spec, reason) -> None:
     made = plan(members, spec=WITH | spec, was={}, options={"maintenance_window_operations": ["rolling_update"]})
-    assert reason in lines(made, "WAL volume")[0]
+    assert reason in lines(made, "WAL volume")[-1]
     assert effects(made, "pods", "rolling update") == []
 
 

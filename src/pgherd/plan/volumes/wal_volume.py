@@ -22,7 +22,7 @@ from pgherd.plan.volumes.wal_stages import NOT_IN_IMAGE, lacks_volume, own_claim
 from pgjobs.wal_volume import Stage
 
 ADD, REMOVE = "add the WAL volume", "remove the WAL volume"
-RECHECK = 5.0
+RECHECK = 10.0
 
 
 def within_window(cluster: Cluster) -> Context:
@@ -38,7 +38,7 @@ def plan_wal_volume(cluster: Cluster) -> Iterator[Step | Blocked]:
         yield held
     elif setup.obstacle:
         yield Blocked(ADD if cluster.postgresql.spec.wal_volume else REMOVE, setup.obstacle)
-    elif setup.stage in (Stage.PREPARE, Stage.VACATE) and cluster.observed.instances:
+    if (setup.obstacle or setup.stage in (Stage.PREPARE, Stage.VACATE)) and cluster.observed.instances:
         yield Wait(reason="the WAL volume needs two rounds of new pods", seconds=RECHECK)
     if setup.stage.may_hold_wal:
         yield from _misplaced(cluster)
