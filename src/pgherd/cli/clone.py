@@ -5,6 +5,7 @@ The operator creates the clone and deletes it when it expires, so the command ca
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from functools import partial
@@ -13,9 +14,10 @@ from pgherd.api.conditions import ConditionType
 from pgherd.api.duration import parse_duration
 from pgherd.api.manifest.clone import LATEST
 from pgherd.cli import output
+from pgherd.cli.clone_refresh import remove_for_refresh
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
-from pgherd.cli.polling import is_ready, report_until
+from pgherd.cli.polling import is_ready, on_interrupt, report_until
 from pgherd.cli.psql import primary
 from pgherd.cli.restore import report_copy
 from pgherd.client.manifests.apply import as_new, change, send
@@ -33,7 +35,9 @@ from pgherd.client.recovery.temporary_clone import (
     default_clone_name,
     expiry_annotations,
     is_writable,
+    require_refreshable,
     restore_cost,
+    with_logins,
     writable,
 )
 from pgherd.client.recovery.timestamps import RecoveryTime, read_recovery_time
@@ -41,7 +45,7 @@ from pgherd.client.session import Session
 from pgherd.client.views.members import read_members, readable
 from pgherd.client.views.overview import find
 from pgherd.errors import Forbidden, PgherdError
-from pgherd.facts.temporary_clone import LIFETIME
+from pgherd.facts.temporary_clone import LIFETIME, expiry_of
 from pgherd.kube.resources import POSTGRESQLS
 
 
@@ -50,7 +54,7 @@ class CloneOptions:
     """Options of ``clone``.
 
     An empty ``at`` extends the existing clone, unless a writable one is requested. ``ttl`` is a Go duration. ``name``
-    defaults to NAME-look.
+    defaults to NAME-look. ``refresh`` replaces a writable clone of that name.
     """
 
     at: str
@@ -60,6 +64,7 @@ class CloneOptions:
     dry_run: bool = False
     is_writable: bool = False
     backup: str = ""
+    refresh: bool = False
 
 
 @dataclass(frozen=True)
@@ -71,10 +76,11 @@ class NewClone:
     timestamp: RecoveryTime | None = None
     is_writable: bool = False
     backup: str = ""
+    has_logins: bool = False
 
 
 async def clone(invocation: Invocation, name: str, options: CloneOptions) -> None:
-    """Create the clone, or set its expiry. Raises PgherdError if the archive does not cover the time."""
+    """Create or refresh the clone, or set its expiry. Raises PgherdError if the archive does not cover the time."""
     if options.backup and not options.at:
         raise PgherdError("--backup needs --at")
     until = datetime.now(UTC) + _parse_ttl(options.ttl)
@@ -85,13 +91,19 @@ async def clone(invocation: Invocation, name: str, options: CloneOptions) -> Non
             await _extend(session, name, new, present, until)
             return
         timestamp = read_recovery_time(options.at) if options.at else None
-        manifest = await plan_clone(session, name, NewClone(new, until, timestamp, options.is_writable, options.backup))
+        if present is not None and options.refresh:
+            require_refreshable(present, name)
+            until = max(until, expiry_of(present["metadata"]["annotations"]) or until)
+        elif present is not None and not options.dry_run:
+            raise _name_is_taken(session, name, present)
+        planned = NewClone(new, until, timestamp, options.is_writable, options.backup, has_logins=options.is_writable)
+        manifest = await plan_clone(session, name, planned)
         if options.dry_run:
             output.data(manifest, Format.YAML)
             return
         if present is not None:
-            fix = f"choose another name with --as, or pgherd delete {new}"
-            raise PgherdError(f"postgresql {session.namespace}/{new} exists. To fix: {fix}")
+            with on_interrupt(f"the refresh of {new} is incomplete. To finish it, run this command again"):
+                await remove_for_refresh(session, present)
         if options.wait:
             output.note(f"the restore continues if you interrupt this command; details: pgherd logs {new} --follow")
         await create_clone(session, manifest, wait=options.wait)
@@ -118,6 +130,7 @@ async def plan_clone(session: Session, name: str, new: NewClone) -> Object:
         cost = restore_cost(content, timestamp) if isinstance(timestamp, datetime) and not new.backup else None
     manifest = await inherit(session, manifest, source)
     manifest = writable(manifest) if new.is_writable else manifest
+    manifest = with_logins(manifest, source) if new.has_logins else manifest
     _preview(manifest, cost)
     return manifest
 
@@ -128,6 +141,15 @@ async def create_clone(session: Session, manifest: Object, *, wait: bool = True)
     await send(session.kube, as_new(manifest))
     if wait:
         await report_until(session, new, partial(_is_open, session, new, is_writable(manifest)))
+
+
+def _name_is_taken(session: Session, source: str, present: Object) -> PgherdError:
+    new = present["metadata"]["name"]
+    fix = f"choose another name with --as, or pgherd delete {new}"
+    with suppress(PgherdError):
+        require_refreshable(present, source)
+        fix = f"replace its data with --refresh, {fix}"
+    return PgherdError(f"postgresql {session.namespace}/{new} exists. To fix: {fix}")
 
 
 def _parse_ttl(text: str) -> timedelta:
@@ -195,5 +217,8 @@ def _guide(name: str, manifest: Object) -> None:
     new = manifest["metadata"]["name"]
     output.say(f"{new} {describe_clone(manifest)}")
     output.say(f"connect  pgherd psql {new}")
+    if is_writable(manifest):
+        output.say(f"logins   pgherd connect {new} -U ROLE")
+        output.say(f"refresh  pgherd clone {name} --as {new} --refresh")
     output.say(f"extend   pgherd clone {name}{'' if new == default_clone_name(name) else f' --as {new}'} --ttl 4h")
     output.say(f"delete   pgherd delete {new}")

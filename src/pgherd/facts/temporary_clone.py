@@ -17,6 +17,8 @@ UNTIL = "pgherd.io/look-until"
 """Annotation of a temporary clone: the RFC 3339 time at which it is deleted, with its volume."""
 LIFETIME = "pgherd.io/look-for"
 """Annotation of a temporary clone that is not ready yet: the seconds that it lives once it is."""
+REFRESH = "pgherd.io/refresh"
+"""Annotation of a temporary clone, with its UID: delete it now, and keep its Secrets for the next clone of its name."""
 CREATED_FOR = "pgherd.io/look"
 """Annotation of a claim: the UID of the temporary clone that it was created for."""
 
@@ -34,6 +36,13 @@ def lifetime_of(annotations: Mapping[str, str]) -> timedelta | None:
     """Return the lifetime that has yet to begin; None if there is none, or if it is invalid."""
     text = annotations.get(LIFETIME, "")
     return timedelta(seconds=int(text)) if re.fullmatch("[0-9]{1,10}", text) else None
+
+
+def awaits_refresh(resource: View | None) -> bool:
+    """True if a refresh was requested for this very resource, and not for one whose manifest it copies."""
+    if resource is None or UNTIL not in resource.metadata.annotations:
+        return False
+    return resource.metadata.annotations.get(REFRESH) == resource.metadata.uid
 
 
 def is_temporary_clone(resource: View | None, claims: Collection[View]) -> bool:

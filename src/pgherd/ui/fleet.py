@@ -9,6 +9,7 @@ import operator
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from datetime import datetime
 from enum import IntEnum
 from typing import Any
 
@@ -19,6 +20,7 @@ from pgherd.client.objects import age, at_path
 from pgherd.facts.instances import START_FAILURE
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.refusals import REFUSES
+from pgherd.facts.temporary_clone import expiry_of
 from pgherd.facts.view import fields
 
 
@@ -47,6 +49,8 @@ FIX_MARKERS = ("To fix: ", "Cure: ")
 """Prefixes of advice in a message, which means that the user must act. Older pod images write the second one."""
 _FAILS_AGAIN = (START_FAILURE, REFUSES, "CrashLoopBackOff", "ImagePullBackOff")
 """Failures that are retried forever and do not go away by themselves."""
+_NO_PRIMARY_YET = "no member accepts writes"
+"""The message of Ready if the operator sees no cause."""
 _NEEDS_ATTENTION = NEEDS_ACTION | {
     Reason.FILLING,
     Reason.SLOW,
@@ -89,6 +93,9 @@ class Row:
     """True if it has an archive, even an empty one."""
     waits: bool = False
     """True if a change waits for a maintenance window, a rollout slot or approval."""
+    clone_of: str = ""
+    expires: datetime | None = None
+    """The time at which a temporary clone is deleted."""
 
     @property
     def path(self) -> str:
@@ -121,6 +128,8 @@ def row(resource: PostgresqlResource) -> Row:
         volume=str(at_path(spec, "volume.size") or ""),
         age=age(resource.metadata.creation_timestamp or ""),
         recovery=_recovery(conditions),
+        clone_of=str(at_path(spec, "clone.cluster") or ""),
+        expires=expiry_of(resource.metadata.annotations),
         archived="Archiving" in conditions,
         waits=conditions.get("Progressing", {}).get("reason") in (Reason.BLOCKED, Reason.OTHERS_FIRST),
     )
@@ -172,6 +181,8 @@ def _health(conditions: Mapping[str, Mapping[str, Any]], *, deleting: bool) -> t
         fails = any(words in message for words in _FAILS_AGAIN)
         if fails or (reason == Reason.BLOCKED and any(marker in message for marker in FIX_MARKERS)):
             return min(health, Health.DEGRADED), message, True
+        if creating and message == _NO_PRIMARY_YET:
+            message = "is being created"
         return health, message, reason in _NEEDS_ATTENTION and health is not Health.CHANGING
     return (
         (Health.HIBERNATED, str(conditions["Ready"].get("message")), False) if without_members else (HEALTHY, "", False)

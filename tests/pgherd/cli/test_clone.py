@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
 from datetime import UTC, datetime, timedelta
 
@@ -10,8 +11,10 @@ import yaml
 from typer.testing import CliRunner
 
 from pgherd.cli.application import app
+from pgherd.cli.clone_refresh import remove_for_refresh
+from pgherd.cli.polling import until
 from pgherd.client.recovery.temporary_clone import clone_manifest
-from pgherd.facts.temporary_clone import LIFETIME, UNTIL
+from pgherd.facts.temporary_clone import LIFETIME, REFRESH, UNTIL
 from pgherd.kube.resources import POSTGRESQLS
 from tests.pgherd.cli.servers import ROOT, Server
 
@@ -51,3 +54,19 @@ async def test_recover_copies_only_from_a_temporary_clone(server: Server, comman
     ended = await server.pgherd(command, NAME, "-t", "orders", "-d", "shop", "--from", NAME, "--dry-run", "-y")
     assert ended.code == 1
     assert f"{NAME} is not a temporary clone" in ended.err
+
+
+@pytest.mark.system
+async def test_an_interrupted_refresh_leaves_no_request_for_a_later_operator(server: Server) -> None:
+    await create_cluster(server)
+    ref = POSTGRESQLS.whole().at("default", f"{NAME}-look")
+
+    async def request() -> str | None:
+        return (await server.kube.get(ref))["metadata"]["annotations"].get(REFRESH)
+
+    async with server.invocation.session() as session:
+        removal = asyncio.create_task(remove_for_refresh(session, await server.kube.get(ref)))
+        await until(request, 100, "the refresh was not requested")
+        removal.cancel()
+        await asyncio.wait([removal])
+    assert await request() is None

@@ -4,9 +4,18 @@ from __future__ import annotations
 
 from datetime import UTC, datetime
 
+import pytest
+
 from pgherd.api.manifest.spec import PostgresqlSpec
 from pgherd.client.recovery.restore import restore_manifest
-from pgherd.client.recovery.temporary_clone import OMITTED_FIELDS, clone_manifest
+from pgherd.client.recovery.temporary_clone import (
+    OMITTED_FIELDS,
+    clone_manifest,
+    require_refreshable,
+    with_logins,
+    writable,
+)
+from pgherd.errors import PgherdError
 from tests.pgherd.desired.contexts import manifest
 
 NOW = datetime(2026, 3, 2, 12, tzinfo=UTC)
@@ -42,3 +51,23 @@ def test_no_copy_inherits_slots_or_the_permission_to_run_jobs() -> None:
         assert "debezium" not in str(spec)
         assert "enableScheduledJobs" not in spec
     assert "slots" in source["spec"]["patroni"]
+
+
+def test_a_clone_for_applications_declares_the_roles_and_databases_of_its_source() -> None:
+    source = manifest(users={"app": []}, preparedDatabases={}, usersWithSecretRotation=["app"])
+    spec = with_logins(clone_manifest(source, NOW, "pr-1", NOW), source)["spec"]
+    assert (spec["users"], spec["preparedDatabases"]) == ({"app": []}, {"acid_demo": {}})
+    assert "usersWithSecretRotation" not in spec
+
+
+def test_only_a_writable_temporary_clone_of_the_same_source_is_refreshed() -> None:
+    clone = clone_manifest(manifest(), NOW, "pr-1", NOW)
+    require_refreshable(writable(clone), "acid-demo")
+    for cluster, source, reason in (
+        (manifest(), "acid-demo", "is not a temporary clone"),
+        (restore_manifest(manifest(), NOW, "restored"), "acid-demo", "is not a temporary clone"),
+        (writable(clone), "pr-1", "is a clone of acid-demo, not of pr-1"),
+        (clone, "acid-demo", "is a read-only clone"),
+    ):
+        with pytest.raises(PgherdError, match=reason):
+            require_refreshable(cluster, source)

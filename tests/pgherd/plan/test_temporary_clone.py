@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from pgherd.facts.temporary_clone import CREATED_FOR, LIFETIME, UNTIL
+from pgherd.facts.temporary_clone import CREATED_FOR, LIFETIME, REFRESH, UNTIL
 from pgherd.plan.plan import Plan
 from pgherd.plan.steps import Apply, Delete, PatchObject
 from pgherd.planning.passes import plan_tear_down
@@ -127,3 +127,24 @@ def test_a_clone_that_the_user_keeps_is_a_cluster_like_any_other() -> None:
     confirmed = deleted(**{"delete-date": "2026-03-02", "delete-name": KEY.name})
     seen = observed([], without=["StatefulSet/acid-demo"], extra=[claim(made_for=UID)], metadata=confirmed)
     assert "PersistentVolumeClaim" not in "".join(lines(plan_tear_down(seen, configuration(**kept), NOW).plan))
+
+
+@pytest.mark.parametrize(
+    ("annotations", "made_for", "is_deleted"),
+    [
+        pytest.param({UNTIL: AHEAD, REFRESH: UID}, UID, True, id="a temporary clone"),
+        pytest.param({UNTIL: AHEAD, REFRESH: UID}, "", False, id="a cluster with a clone's annotations"),
+        pytest.param({UNTIL: AHEAD, REFRESH: "of-another"}, UID, False, id="a copied request"),
+        pytest.param({REFRESH: UID}, UID, False, id="a clone that the user keeps"),
+    ],
+)
+def test_a_refresh_deletes_only_a_temporary_clone(annotations: dict[str, str], made_for: str, is_deleted: bool) -> None:
+    made = plan([LEADER], extra=[claim(made_for=made_for)], metadata={"annotations": annotations})
+    assert any(isinstance(step, Delete) and step.kind == "postgresql" for step in made.steps) is is_deleted
+
+
+@pytest.mark.parametrize("refreshed", [UID, "of-another"])
+def test_only_a_refresh_keeps_the_secrets(refreshed: str) -> None:
+    seen = observed([], without=["StatefulSet/acid-demo"], metadata=deleted(**{UNTIL: AHEAD, REFRESH: refreshed}))
+    steps = plan_tear_down(seen, configuration(), NOW).plan.steps
+    assert any(isinstance(step, Delete) and step.kind == "Secret" for step in steps) is (refreshed != UID)

@@ -9,6 +9,7 @@ import pytest
 
 from pgherd.facts.metadata import Metadata
 from pgherd.facts.postgresql import PostgresqlResource
+from pgherd.facts.temporary_clone import UNTIL
 from pgherd.ui.fleet import Row, by_team, matters, row, search
 
 
@@ -50,6 +51,13 @@ def summaries(rows: list[Row], *, needing: bool) -> list[str]:
     return [f"{len(it.rows)} {it.health.label}: {it.sentence}" for it in matters(rows, needing_attention=needing)]
 
 
+def test_a_temporary_clone_has_its_source_and_expiry() -> None:
+    metadata = Metadata(name="pr-1", namespace="prod", annotations={UNTIL: "2026-03-02T13:00:00+01:00"})
+    spec = msgspec.Raw(b'{"clone": {"cluster": "shop"}}')
+    found = row(msgspec.structs.replace(cluster("pr-1", **HEALTHY), metadata=metadata, spec=spec))
+    assert (found.clone_of, str(found.expires)) == ("shop", "2026-03-02 12:00:00+00:00")
+
+
 def test_one_cause_is_one_line_and_automatic_work_is_listed_separately() -> None:
     assert summaries(ROWS, needing=True) == [
         "1 failed: no member accepts writes",
@@ -57,7 +65,7 @@ def test_one_cause_is_one_line_and_automatic_work_is_listed_separately() -> None
     ]
     assert summaries(ROWS, needing=False) == [
         "1 degraded: limps-1 does not follow",
-        "1 changing: no member accepts writes",
+        "1 changing: is being created",
         "1 changing: not yet reconciled by an operator",
     ]
 

@@ -29,7 +29,7 @@ ROOT = Path(__file__).resolve().parents[3]
 EXAMPLES = ROOT / "examples"
 CLUSTERS = ("minimal.yaml", "first.yaml", "pooler.yaml", "complete.yaml")
 OTHERS = ("application.yaml", "network-policies.yaml", "exporter.yaml", "s3.yaml", "values/s3.yaml", "production.yaml")
-JOBS = ("migration.yaml",)
+JOBS = ("migration.yaml", "staging.yaml")
 NOT_FOR_KUBERNETES = ("k9s/plugins.yaml",)
 POD_MONITORS = {
     "apiVersion": "apiextensions.k8s.io/v1",
@@ -110,6 +110,15 @@ def test_the_application_writes_and_is_migrated(kubectl):
     assert "Warning" not in kubectl("apply", "-f", str(EXAMPLES / "migration.yaml"))
     kubectl("wait", "job/shop-migration", "--for=condition=Complete", "--timeout=4m")
     assert "migrated in 1 attempt" in kubectl("logs", "job/shop-migration", "-c", "migration")
+
+
+def test_the_cron_job_creates_and_refreshes_a_staging_copy(kubectl):
+    apply(kubectl, "application.yaml").wait_settled(members=2)
+    assert "Warning" not in kubectl("apply", "-f", str(EXAMPLES / "staging.yaml"))
+    for night in ("first", "second"):
+        kubectl("create", "job", night, "--from=cronjob/shop-staging")
+        kubectl("wait", f"job/{night}", "--for=condition=Complete", "--timeout=4m")
+    assert "its Secrets stay" in kubectl("logs", "job/second")
 
 
 def test_the_exporter_gets_its_sidecar_and_login(kubectl):

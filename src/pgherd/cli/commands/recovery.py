@@ -84,7 +84,10 @@ def clone(  # noqa: PLR0913 - the parameters of a command are its options
     ttl_alias: Annotated[str | None, typer.Option("--for", hidden=True)] = None,
     new: Annotated[str, typer.Option("--as", help="Name of the clone. Default: NAME-look.")] = "",
     writable: Annotated[
-        bool, typer.Option("--writable", help="Let sessions write. Without --at, clone the latest data.")
+        bool, typer.Option("--writable", help="Allow writes, with new passwords. Without --at, clone the latest data.")
+    ] = False,
+    refresh: Annotated[
+        bool, typer.Option("--refresh", help="Like --writable, but replace such a clone's data. Its Secrets stay.")
     ] = False,
     wait: Annotated[bool, typer.Option(help="Wait until the clone accepts connections.")] = True,
     dry_run: Annotated[
@@ -94,19 +97,16 @@ def clone(  # noqa: PLR0913 - the parameters of a command are its options
 ) -> None:
     """Create a temporary clone of a cluster at a point in time. It is read-only by default.
 
-    The clone is deleted when it expires. Without --at and --writable, set a new --ttl for the existing clone.
+    The clone is deleted when it expires. Without --at, --writable and --refresh, set a new --ttl for the clone.
     """
     from pgherd.cli import clone as clone_
 
+    writable = writable or refresh
     if dry_run and not at and not writable:
         raise typer.BadParameter("--dry-run needs --at; extending a clone has no preview")
-    run(
-        clone_.clone(
-            invocation_of(context),
-            name,
-            clone_.CloneOptions(at, ttl if ttl_alias is None else ttl_alias, new, wait, dry_run, writable, backup),
-        )
-    )
+    ttl = ttl if ttl_alias is None else ttl_alias
+    options = clone_.CloneOptions(at, ttl, new, wait, dry_run, writable, backup, refresh)
+    run(clone_.clone(invocation_of(context), name, options))
 
 
 def recover(  # noqa: PLR0913 - the parameters of a command are its options

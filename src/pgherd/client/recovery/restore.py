@@ -55,6 +55,9 @@ def beside(source: Object, name: str, location: Location | None = None) -> dict[
     if kept.get("patroni"):
         # No consumer would read the copy's slots, so they would fill its volume.
         kept["patroni"] = {key: value for key, value in kept["patroni"].items() if key != "slots"}
+    if kept.get("preparedDatabases") == {}:
+        # An empty section means a database with the cluster's name, and the copy has another name.
+        kept["preparedDatabases"] = {source["metadata"]["name"].replace("-", "_"): {}}
     if kept.get("preparedDatabases"):
         # Keep a copy's Secrets out of the namespace of its source's applications.
         prepared = kept["preparedDatabases"].items()

@@ -17,6 +17,7 @@ from pgherd.client.recovery.archive import ArchiveContent
 from pgherd.client.recovery.location import Location
 from pgherd.client.recovery.restore import beside, restore_manifest
 from pgherd.client.recovery.timestamps import RecoveryTime
+from pgherd.errors import PgherdError
 from pgherd.facts.temporary_clone import LIFETIME, UNTIL
 
 DEFAULT_TTL = timedelta(hours=2)
@@ -40,6 +41,10 @@ OMITTED_FIELDS = frozenset(
     }
 )  # fmt: skip
 """Fields that neither the data nor the pod needs. All others are copied, including fields added in the future."""
+LOGIN_FIELDS = (
+    "users", "databases", "databaseOptions", "preparedDatabases", "enableServerCertificate", "clientCertificates",
+)  # fmt: skip
+"""The omitted fields that give applications their Secrets."""
 READ_ONLY = "default_transaction_read_only"
 NOT_ARCHIVED = {"name": "PGHERD_ARCHIVE", "value": "false"}
 SWITCHED_OFF = ("enableBackupProof", "enableMasterLoadBalancer", "enableReplicaLoadBalancer")
@@ -89,6 +94,28 @@ def writable(manifest: Object) -> dict[str, Any]:
     spec, server = manifest["spec"], manifest["spec"]["postgresql"]
     parameters = {**server["parameters"], READ_ONLY: "off"}
     return {**manifest, "spec": {**spec, "postgresql": {**server, "parameters": parameters}}}
+
+
+def with_logins(manifest: Object, source: Object) -> dict[str, Any]:
+    """Declare the source's roles in a writable clone. The operator gives each a Secret, and a new password."""
+    copied = beside(source, manifest["metadata"]["name"])["spec"]
+    logins = {field: copied[field] for field in LOGIN_FIELDS if field in copied}
+    return {**manifest, "spec": {**manifest["spec"], **logins}}
+
+
+def require_refreshable(clone: Object, source: str) -> None:
+    """Raise PgherdError unless this is a writable temporary clone of the source. The operator checks its volumes."""
+    origin = at_path(clone, ".spec.clone.cluster")
+    if UNTIL not in (clone["metadata"].get("annotations") or {}) or not origin:
+        problem = "is not a temporary clone"
+    elif origin != source:
+        problem = f"is a clone of {origin}, not of {source}"
+    elif not is_writable(clone):
+        problem = "is a read-only clone"
+    else:
+        return
+    name = clone["metadata"]["name"]
+    raise PgherdError(f"{name} {problem}, so --refresh does not replace it. To fix: choose another name with --as")
 
 
 def is_writable(clone: Object) -> bool:

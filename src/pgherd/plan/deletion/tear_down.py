@@ -41,6 +41,7 @@ from pgherd.facts.member_volumes import MemberVolumes
 from pgherd.facts.observed import Observed
 from pgherd.facts.pods import Pod
 from pgherd.facts.secret_owner import CLUSTER, claimed_by
+from pgherd.facts.temporary_clone import awaits_refresh
 from pgherd.facts.view import View
 from pgherd.plan.operations import transfer
 from pgherd.plan.plan import Blocked, Plan, Section
@@ -68,15 +69,17 @@ class Group:
 
 
 def groups(observed: Observed, config: OperatorConfiguration) -> Iterator[Group]:
-    """Yield the groups in deletion order. A temporary clone is always deleted completely."""
+    """Yield the groups in deletion order. A temporary clone is deleted completely, but a refresh keeps its Secrets."""
     kubernetes, everything = config.kubernetes, observed.is_temporary_clone
+    resource = observed.resource
+    is_refreshed = resource is not None and resource.metadata.deleting and awaits_refresh(resource)
     yield Group(("FabricEventStream", "PostgresOperation"))
     yield Group(("CronJob",))
     yield Group(("StatefulSet",), orphan=True)
     yield Group(("Pod",))
     if kubernetes.enable_persistent_volume_claim_deletion or everything:
         yield Group(("PersistentVolumeClaim",), destroys_data=True)
-    if kubernetes.enable_secrets_deletion or everything:
+    if (kubernetes.enable_secrets_deletion or everything) and not is_refreshed:
         yield Group(("Secret",))
     yield Group(("PodDisruptionBudget", "NetworkPolicy"))
     yield Group(("Service", "Endpoints", "ConfigMap"))

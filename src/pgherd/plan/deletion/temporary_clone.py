@@ -1,4 +1,4 @@
-"""Deletes a temporary clone when it expires. Its lifetime begins when it is ready, however long its restore takes.
+"""Deletes a temporary clone when it expires or is refreshed. Its lifetime begins when it is ready.
 
 Invariant: only a cluster that was created as a temporary clone is deleted, and only at the observed resource version,
 so a concurrent extension wins. Its volume is deleted regardless of the configuration, because the source's archive has
@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from datetime import datetime, timedelta
 
-from pgherd.facts.temporary_clone import LIFETIME, UNTIL, expiry_of, lifetime_of
+from pgherd.facts.temporary_clone import LIFETIME, UNTIL, awaits_refresh, expiry_of, lifetime_of
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.deletion.tear_down import confirmation, unconfirmed
 from pgherd.plan.plan import Blocked
@@ -31,6 +31,8 @@ def plan_clone_expiry(cluster: Cluster) -> Iterator[Step | Blocked]:
     if not observed.is_temporary_clone or (observed.instances and not observed.claims):
         doubt = "its volumes were not created for a temporary clone, or cannot be read"
         yield Blocked(subject, f"{doubt}. To fix: remove the annotation {UNTIL}")
+    elif awaits_refresh(resource):
+        yield _end(cluster, "pgherd clone --refresh replaces the temporary clone")
     elif until is None:
         yield Blocked(
             subject,
