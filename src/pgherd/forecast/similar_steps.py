@@ -20,5 +20,5 @@ def similar_steps(steps: Sequence[ForecastStep]) -> list[list[int]]:
             groups[index] = [index]
             last_alone = index
         else:
-            groups.setdefault((last_alone, item.begins, item.concern, type(item.step)), []).append(index)
+            groups.setdefault((last_alone, item.number, item.concern, type(item.step)), []).append(index)
     return list(groups.values())

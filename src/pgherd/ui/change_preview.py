@@ -83,7 +83,7 @@ def read(text: str, namespace: str, name: str) -> Draft:
 
 def changes(before: Object | None, manifest: Mapping[str, Any]) -> tuple[Difference, ...]:
     """Compare the two specs field by field."""
-    previous = {"spec": before["spec"]} if before else {}
+    previous = {"spec": before["spec"] if before else {}}
     return compare("postgresql", previous, {"spec": manifest.get("spec") or {}})
 
 
