@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import suppress
+from datetime import UTC, datetime
 
 from pgherd.fields.operation_kinds import KINDS, UNKNOWN
 from pgherd.history.ledger import Edit, Request
@@ -16,7 +17,7 @@ def of_edit(edit: Edit) -> str:
     names = listed(edit.names, edit.more)
     match edit.verb, edit.noun:
         case "create", "clone":
-            return f"clone from {names}" + ("" if edit.value in ("", "latest") else f" as of {edit.value}")
+            return f"clone from {names}{_as_of(edit.value)}"
         case "create", "standby":
             return "create the standby cluster"
         case "scale", _:
@@ -26,6 +27,14 @@ def of_edit(edit: Edit) -> str:
         case verb, "":
             return f"{verb} {names or 'the cluster'}"
     return f"{edit.verb} the {edit.noun}{'s' if len(edit.names) > 1 else ''} {names}"
+
+
+def _as_of(target: str) -> str:
+    """Name a clone's point in time, unless it is the latest."""
+    try:
+        return f" as of {datetime.fromisoformat(target).astimezone(UTC):%Y-%m-%dT%H:%M:%SZ}"
+    except (ValueError, OverflowError):
+        return ""
 
 
 def of_request(request: Request) -> str:

@@ -48,6 +48,11 @@ def parameters(**values):
     [
         (None, {}, "created the cluster"),
         (None, {"clone": {"cluster": "shop"}}, "cloned from shop"),
+        (
+            None,
+            {"clone": {"cluster": "a", "timestamp": "2026-03-02T13:00:00.5+01:00"}},
+            "cloned from a as of 2026-03-02T12:00:00Z",
+        ),
         (None, {"standby": {"standby_host": "a"}}, "created the standby cluster"),
         ({}, {"users": {"app": [], "analyst": None}}, "added the users app and analyst"),
         ({"users": {"a.b": [], "c": []}}, {"users": {"c": ["login"]}}, "removed the user a.b; changed the user c"),
