@@ -13,6 +13,7 @@ import asyncio
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
+import msgspec
 import psycopg
 from psycopg import sql
 
@@ -28,6 +29,9 @@ from pgherd.lanes import computed
 from pgherd.plan.databases.initialization import InitializeDatabase, InstallHelpers
 from pgherd.postgres.connection import Address, Connection, as_pgherd_error, connect, fetch
 from pgherd.postgres.statements import open_database
+from pgjobs.dumps import cures
+from pgjobs.dumps.adaptation import TARGET, TOLERATED, Run, Target
+from pgjobs.dumps.scripts import ScriptError, Statement
 
 TIMEOUT = 100
 """Seconds for the scripts of one database. The cluster's other changes wait meanwhile."""
@@ -42,7 +46,7 @@ SELECT substr(setting, length(%s) + 2) FROM pg_db_role_setting s, unnest(s.setco
 @dataclass(frozen=True)
 class _Script:
     name: str
-    statements: Sequence[scripts.Statement]
+    statements: Sequence[Statement]
     is_secret: bool
 
 
@@ -58,7 +62,7 @@ async def run(kube: Kube, address: Address | None, step: InstallHelpers | Initia
         async with asyncio.timeout(TIMEOUT), connect(replace(address, database=step.database), writable=True) as conn:
             await _initialize(conn, step, loaded)
     except TimeoutError:
-        raise DatabaseError(f"initSql takes more than {TIMEOUT} seconds; load large data with a Job") from None
+        raise DatabaseError(f"initSql takes more than {TIMEOUT} seconds; load large data with pgherd load") from None
 
 
 async def _install_helpers(kube: Kube, step: InstallHelpers) -> None:
@@ -85,13 +89,12 @@ async def _load(kube: Kube, namespace: str, index: int, script: InitSql) -> _Scr
         raise PgherdError(f"{name} does not exist; create it, or change the field")
     try:
         return _Script(name, await computed(scripts.init_statements, text), script.secret_key_ref is not None)
-    except scripts.ScriptError as error:
+    except ScriptError as error:
         raise PgherdError(f"{name}: {error}") from None
 
 
 async def _initialize(conn: Connection, step: InitializeDatabase, loaded: Sequence[_Script]) -> None:
     is_secret = any(script.is_secret for script in loaded)
-    place = "initSql" if loaded else step.subject
     try:
         async with conn.transaction():
             # The server may still run an earlier attempt that the operator has given up.
@@ -102,17 +105,35 @@ async def _initialize(conn: Connection, step: InitializeDatabase, loaded: Sequen
             await _become_owner(conn, step, is_secret=is_secret)
             for script in loaded:
                 await conn.execute("SELECT pg_catalog.set_config('search_path', %s, false)", (search_path,))
-                for statement in script.statements:
-                    place = f"{script.name}: line {statement.line}"
-                    await _execute(conn, statement)
-                    if conn.info.parameter_status("session_authorization") != step.owner:
-                        raise DatabaseError(f"{place}: the scripts must run as {step.owner}; remove the statement")
-                place = "initSql"
+                await _run_script(conn, script, step.owner, is_secret=is_secret)
     except psycopg.Error as error:
-        # A message can quote the statement, or data that an earlier script has written.
-        if is_secret and error.sqlstate:
-            raise DatabaseError(f"{place}: {type(error).__name__} (SQLSTATE {error.sqlstate})") from None
-        raise as_pgherd_error(error, place) from None
+        raise _failure(error, "initSql" if loaded else step.subject, is_secret=is_secret) from None
+
+
+async def _run_script(conn: Connection, script: _Script, owner: str, *, is_secret: bool) -> None:
+    [(target,)] = await fetch(conn, TARGET)
+    try:
+        runs = await computed(scripts.runs, script.statements, msgspec.json.decode(target, type=Target))
+    except ScriptError as error:
+        raise PgherdError(f"{script.name}: {error}") from None
+    for one in runs:
+        place = f"{script.name}: line {one.statement.line}"
+        try:
+            await _run_statement(conn, one, owner)
+        except psycopg.Error as error:
+            failure = _failure(error, place, is_secret=is_secret)
+            if fix := cures.in_manifest(one.statement, error.sqlstate or "", error.diag.message_primary or ""):
+                failure = DatabaseError(f"{failure}. To fix: {fix}", sqlstate=error.sqlstate or "")
+            raise failure from None
+        if conn.info.parameter_status("session_authorization") != owner:
+            raise DatabaseError(f"{place}: the scripts must run as {owner}; remove the statement")
+
+
+def _failure(error: psycopg.Error, place: str, *, is_secret: bool) -> PgherdError:
+    # A message can quote the statement, or data that an earlier script has written.
+    if is_secret and error.sqlstate:
+        return DatabaseError(f"{place}: {type(error).__name__} (SQLSTATE {error.sqlstate})")
+    return as_pgherd_error(error, place)
 
 
 async def _setting(conn: Connection, name: str, role: str) -> str:
@@ -129,13 +150,33 @@ async def _become_owner(conn: Connection, step: InitializeDatabase, *, is_secret
         await conn.execute("SET LOCAL log_min_messages = fatal")
     # The operator's sessions fire no triggers, and so check no foreign keys.
     await conn.execute("SET LOCAL session_replication_role = origin")
-    await conn.execute(sql.SQL("SET LOCAL SESSION AUTHORIZATION {}").format(sql.Identifier(step.owner)))
+    await _act_as(conn, step.owner)
 
 
-async def _execute(conn: Connection, statement: scripts.Statement) -> None:
-    if statement.rows is None:
-        async with conn.pipeline():
-            await conn.execute(statement.text.encode())
+async def _act_as(conn: Connection, role: str) -> None:
+    await conn.execute(sql.SQL("SET LOCAL SESSION AUTHORIZATION {}").format(sql.Identifier(role)))
+
+
+async def _run_statement(conn: Connection, one: Run, owner: str) -> None:
+    if one.as_superuser:
+        await _act_as(conn, conn.info.user)
+        await _execute(conn, one)
+        await _act_as(conn, owner)
+    elif one.optional:
+        try:
+            async with conn.transaction():
+                await _execute(conn, one)
+        except psycopg.Error as error:
+            if error.sqlstate not in TOLERATED:
+                raise
     else:
-        async with conn.cursor().copy(statement.text.encode()) as copy:
-            await copy.write(statement.rows.encode())
+        await _execute(conn, one)
+
+
+async def _execute(conn: Connection, one: Run) -> None:
+    if one.statement.rows is None:
+        async with conn.pipeline():
+            await conn.execute(one.encoded)
+    else:
+        async with conn.cursor().copy(one.encoded) as copy:
+            await copy.write(b"".join(one.statement.rows))

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from pgherd.desired.databases.scripts import ScriptError, statements
+from pgherd.desired.databases.scripts import init_statements as statements
+from pgjobs.dumps.scripts import Script, ScriptError
 
 WHOLE = [
     "SELECT ';', 'it''s;', \"a;\"\"b\"",
@@ -15,6 +16,8 @@ WHOLE = [
     "CREATE OR REPLACE FUNCTION f() RETURNS int BEGIN ATOMIC SELECT CASE WHEN true THEN 1 END; SELECT 2; END",
     "CREATE FUNCTION begin() RETURNS int RETURN CASE WHEN true THEN 1 END",
     "SELECT 'größe' AS größe",
+    "INSERT INTO \"a;\" VALUES (-1, 'it''s;')",
+    "INSERT INTO t VALUES (E'\\';', $$;$$) -- ;\nRETURNING 1",
 ]
 
 
@@ -23,10 +26,23 @@ def test_a_semicolon_inside_a_statement_does_not_end_it(text):
     assert [one.text for one in statements(f"{text};;\n{text}")] == [text, text]
 
 
+def test_the_pieces_of_a_stream_may_end_anywhere():
+    rows = [b"", b"\n", b"a\\\\.\n" * 9]
+    text = ";\n".join([*WHOLE, ""]).encode() + b"\n".join(b"COPY t FROM stdin;\n%s\\." % one for one in rows)
+    expected = [(one, b"") for one in WHOLE] + [("COPY t FROM stdin", one) for one in rows]
+    lines = [one.line for one in Script([text])]
+    for size in range(1, 60):
+        pieces = [text[start : start + size] for start in range(0, len(text), size)]
+        script = Script(pieces)
+        assert [(one.text, b"".join(one.rows or ())) for one in script] == expected
+        assert not script.missing_line
+        assert [one.line for one in Script(pieces)] == lines
+
+
 def test_each_kind_of_line_end_gives_the_same_statements():
     clean = "-- first\nSELECT 'a\nb';\n\nCOPY t FROM stdin;\n1\t'\n\\.\nSELECT 2;\n"
     found = statements(clean)
-    assert [(one.line, one.rows) for one in found] == [(2, None), (5, "1\t'\n"), (8, None)]
+    assert [(one.line, one.rows) for one in found] == [(2, None), (5, (b"1\t'\n",)), (8, None)]
     assert statements("\ufeff" + clean.replace("\n", "\r\n")) == found
     assert statements(clean.replace("\n", "\r")) == found
 

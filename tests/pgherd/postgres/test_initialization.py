@@ -18,6 +18,7 @@ from pgherd.plan.databases.sql_steps import CreateDatabase
 from pgherd.postgres.catalogs import read_catalogs
 from pgherd.postgres.connection import connect, fetch
 from tests.pgherd.postgres.databases import drop_database
+from tests.support.servers.dumps import FOREIGN, NAMES
 from tests.support.servers.postgresql_server import binaries
 
 pytestmark = pytest.mark.system
@@ -88,7 +89,9 @@ async def test_a_failure_names_its_place_leaves_nothing_and_can_be_corrected(con
         # The splitting is wrong for these strings, and the server notices. PostgreSQL 19 refuses the setting.
         "SET standard_conforming_strings = off; SELECT 'a\\''; COMMIT; --'": "multiple commands|non-standard string",
         "RESET SESSION AUTHORIZATION; CREATE ROLE intruder": "line 1: the scripts must run as shop_owner",
-        "CREATE ROLE intruder": "permission denied",
+        "CREATE ROLE intruder": "permission denied.* To fix: declare the role in spec.users",
+        "CREATE EXTENSION file_fdw": "To fix: .* spec.preparedDatabases.NAME.extensions",
+        "GRANT ALL ON notes TO misspelled": "To fix: add the role to spec.users",
         "CREATE INDEX CONCURRENTLY ON notes (parent)": "cannot run inside a transaction block",
         "COPY notes FROM stdin;\nx\t1\n\\.\n": "line 1: invalid input syntax",
     }.items():
@@ -111,6 +114,14 @@ async def test_the_output_of_pg_dump_runs_as_it_is(conn, server):
     await initialize(server, dump, "INSERT INTO notes VALUES (2)", database="copy")
     query = "SELECT word, public.one(), (SELECT count(*) FROM public.notes) FROM public.words"
     assert await ask(server, query, "copy") == [("größe\n\\.\t'", ";", 2)]
+
+
+async def test_the_dump_of_another_server_runs_without_its_owners_and_helpers(conn, server):
+    await create(conn)
+    await initialize(server, FOREIGN)
+    with as_owner(server) as session:
+        assert session.execute("SELECT name FROM items ORDER BY id").fetchall() == NAMES
+        assert session.execute("SELECT earth() > 0, to_regnamespace('pooler')").fetchone() == (True, None)
 
 
 async def test_a_database_gets_its_encoding_and_locale(conn, server):

@@ -149,7 +149,8 @@ def _postgresql(obj: Mapping[str, Any], config: OperatorConfiguration, *, create
 
 def _script_faults(context: Context) -> Iterator[Fault]:
     """Yield an error for each inline ``initSql`` that would keep its new database closed."""
-    from pgherd.desired.databases.scripts import ScriptError, init_statements
+    from pgherd.desired.databases.scripts import init_statements
+    from pgjobs.dumps.scripts import ScriptError
 
     for database, options in (context.postgresql.spec.database_options or {}).items():
         for index, script in enumerate(options.init_sql or ()):

@@ -1,0 +1,42 @@
+"""The objects that pgherd, Spilo and Heroku put into the databases of their users.
+
+They are known by name and not by schema, because an application may have its own ``user_management``.
+"""
+
+from __future__ import annotations
+
+import re
+
+SCHEMAS = ("metric_helpers", "user_management", "pooler")
+EXTENSIONS = ("pg_stat_statements", "pg_stat_kcache", "set_user", "pg_mon", "pg_auth_mon")
+WORK_SCHEMAS = r"pgherd_(upgrade|rehearsal|transfer_[a-z0-9_]+|load_[0-9a-f]+)"
+"""Pattern of the schemas that exist during an operation. Python, PostgreSQL and pg_dump read it alike."""
+LOG_TABLES = r"(postgres_log|postgres_log_[0-7][0-9_]{0,3}|failed_authentication_[0-7][0-9_]{0,3})"
+"""Pattern of the relations over the server's log, in the schema ``public`` of the database ``postgres``."""
+HELPERS = (
+    r"metric_helpers\.(get_(table|btree)_bloat_approx|(get_)?nearly_exhausted_sequences|(table|index)_bloat"
+    r"|pg_stat_statements)"
+    r"|user_management\.(random_password|refuse_privileged|create_application_user(_or_change_password)?"
+    r"|(create|drop)_(user|role)|revoke_admin|terminate_backend)"
+    r"|\w+\.user_lookup"
+)
+"""Pattern of the qualified names of the functions and views in each database."""
+
+_ARGUMENTS = (
+    r"\((OUT |showtext |threshold |i_username text, OUT uname|(length|pid) integer\)|\w+name text(\)|, password))"
+)
+_ABOUT = r"(CREATE( OR REPLACE)?|ALTER|COMMENT ON|(GRANT|REVOKE) [A-Z, ]+ ON)"
+_STATEMENT = re.compile(
+    rf"{_ABOUT} (FUNCTION ({HELPERS}){_ARGUMENTS}"
+    rf"|(VIEW|TABLE) (?=metric_helpers\.)({HELPERS})\s"
+    rf"|(SCHEMA|FUNCTION|TABLE( ONLY)?|SEQUENCE) (_heroku|{WORK_SCHEMAS})\b"
+    r"|SERVER pglog\b)"
+    rf"|COPY {WORK_SCHEMAS}\."
+    rf"|CREATE (EVENT )?TRIGGER .* EXECUTE \w+ (_heroku|{WORK_SCHEMAS})\.",
+    re.DOTALL,
+)
+
+
+def is_about_one(statement: str) -> bool:
+    """True if this statement of pg_dump creates or changes one of the objects."""
+    return bool(_STATEMENT.match(statement[:1000].replace('"', "")))
