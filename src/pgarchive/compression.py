@@ -230,10 +230,10 @@ def decompress(extension: str, content: Iterable[bytes]) -> Iterator[bytes]:
         return lzo.decompress(content)
     if extension not in _DECOMPRESSORS:
         return iter(content)
-    return _frames(_DECOMPRESSORS[extension], content)
+    return decompress_frames(_DECOMPRESSORS[extension], content)
 
 
-def _frames(new: Callable[[], Decompressor], content: Iterable[bytes]) -> Iterator[bytes]:
+def decompress_frames(new: Callable[[], Decompressor], content: Iterable[bytes]) -> Iterator[bytes]:
     """Decompresses one frame after the other, as WAL-G does."""
     decompressor, complete = new(), False
     for piece in content:

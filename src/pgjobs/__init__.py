@@ -3,7 +3,7 @@
 The caller runs ``/scripts/job.sh`` in the pod, writes a :class:`Request` as one line of JSON, and reads an
 :class:`Answer`. A *query* does its work before it answers. A *job* answers at once and continues in the background. It
 publishes each :class:`Report` in an annotation of the pod. A *conversation* answers further requests, one line each,
-and ends with its input.
+and ends with its input. A *stream* carries a file between its first and its last answer.
 
 Submitting is idempotent. Requests can hold passwords, so the pod never stores them: if a job falls silent, the caller
 submits it again.
@@ -32,6 +32,8 @@ END_MIGRATION = "end-migration"
 """Kinds of queries."""
 MIGRATE, REHEARSE = "migrate", "rehearse"
 """Kinds of conversations (:mod:`pgjobs.migration`)."""
+DUMP, LOAD = "dump", "load"
+"""Kinds of streams (:mod:`pgjobs.dumps.protocol`)."""
 HEARTBEAT = 15.0
 """Seconds after which a working job repeats its report."""
 Fields = TypeVar("Fields", bound=msgspec.Struct)

@@ -16,6 +16,7 @@ from pgherd import __version__
 from pgherd.cli.commands import (
     changes,
     clusters,
+    dumps,
     local,
     manifests,
     migrations,
@@ -72,6 +73,7 @@ performance.add_to(app)
 changes.add_to(app)
 operations.add_to(app)
 migrations.add_to(app)
+dumps.add_to(app)
 recovery.add_to(app)
 transfers.add_to(app)
 manifests.add_to(app)

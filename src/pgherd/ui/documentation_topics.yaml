@@ -54,6 +54,8 @@ console#for-a-team: sso oidc single sign-on login, ui authentication, keycloak o
 databases: create add new second database, new user role owner
 databases#locale-and-encoding: collation utf8 charset icu sort order language
 databases#sql-at-creation: init script initdb bootstrap seed data, run sql on startup, load schema
+dumps#save-a-database: download local copy to laptop
+dumps#load-a-dump: upload .sql file, pg_restore sample data
 debezium: cdc kafka logical replication decoding slot publication, wal_level, stream changes
 drivers: django rails spring hibernate sqlalchemy prisma node go java python orm, self-signed certificate in chain
 drivers#verify-the-server: enable tls ssl, encryption in transit, sslmode verify-full, ca, cert-manager, own custom certificate, x509 signed by unknown authority

@@ -13,7 +13,7 @@ import msgspec
 
 import pgjobs
 from pgherd_instance.dcs import reports
-from pgherd_instance.jobs import runner
+from pgherd_instance.jobs import caller, runner
 from pgherd_instance.postgres import connection
 from pgherd_instance.system import imports
 from pgherd_instance.system.errors import InstanceError
@@ -47,8 +47,11 @@ CONVERSATIONS = {
     pgjobs.REHEARSE: "jobs.migration.conversations:rehearsal",
 }
 """Kind → function that takes the request, and returns a context with the ``Conversation``."""
-SILENCE = 60.0
-"""Seconds without a request after which the caller of a conversation counts as gone."""
+STREAMS = {
+    pgjobs.DUMP: "jobs.one_database.streams:send_dump",
+    pgjobs.LOAD: "jobs.one_database.streams:receive_dump",
+}
+"""Kind → function like those of the queries, which also exchanges a file with the caller."""
 
 
 def main(_: Sequence[str]) -> int:
@@ -57,13 +60,13 @@ def main(_: Sequence[str]) -> int:
         request = _decoded(sys.stdin.readline())
         if request.kind in CONVERSATIONS:
             _converse(request)
-        elif request.kind in QUERIES | JOBS:
-            _send(Answer(result=handle(request)))
+        elif request.kind in QUERIES | STREAMS | JOBS:
+            caller.send(Answer(result=handle(request)))
         else:
-            _send(Answer(error=f"the image does not know the request {request.kind}", is_unknown=True))
+            caller.send(Answer(error=f"the image does not know the request {request.kind}", is_unknown=True))
             return 1
     except (InstanceError, InvalidArguments) as error:
-        _send(Answer(error=str(error)))
+        caller.send(Answer(error=str(error)))
         return 1
     return 0
 
@@ -76,25 +79,20 @@ def _decoded(line: str) -> Request:
         raise InstanceError(f"standard input must be one line of JSON with the keys {keys}") from None
 
 
-def _send(answer: Answer) -> None:
-    sys.stdout.write(f"{msgspec.json.encode(answer).decode()}\n")
-    sys.stdout.flush()
-
-
 def _converse(request: Request) -> None:
     """The caller sends a request only after the last answer, so no line waits in the buffer."""
     become_owner()
     with load(CONVERSATIONS[request.kind])(request) as conversation:
-        _send(Answer(result=conversation.first))
-        while select.select([sys.stdin], [], [], SILENCE)[0] and (line := sys.stdin.readline()):
-            _send(Answer(result=conversation.answer(_decoded(line))))
+        caller.send(Answer(result=conversation.first))
+        while select.select([sys.stdin], [], [], caller.SILENCE)[0] and (line := sys.stdin.readline()):
+            caller.send(Answer(result=conversation.answer(_decoded(line))))
 
 
 def handle(request: Request) -> object:
     """Return the result of a request. Raises InstanceError or InvalidArguments."""
     become_owner()
-    if request.kind in QUERIES:
-        return load(QUERIES[request.kind])(request)
+    if function := (QUERIES | STREAMS).get(request.kind):
+        return load(function)(request)
     job = runner.Job(request)
     return runner.submit(job, load(JOBS[request.kind])) if request.arguments else runner.change_goal(job)
 

@@ -26,6 +26,8 @@ COMMANDS += [
     "restore",
     "clone",
     "recover",
+    "dump",
+    "load",
     "look",
     "bring-back",
     "console",

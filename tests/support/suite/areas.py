@@ -28,7 +28,7 @@ AREAS = {
     "etcd": ["pgherd_instance/dcs/*", *_end_to_end("etcd*")],
     "backups": [
         "pgarchive/*",
-        *(f"pgherd_instance/jobs/{job}/*" for job in ("backup", "copy", "dumps", "restore")),
+        *(f"pgherd_instance/jobs/{job}/*" for job in ("backup", "copy", "dumps", "one_database", "restore")),
         *_end_to_end("copies", "*standby*", "logical_backup", "lost_kubernetes", "recovery", "s3", "two_teams"),
     ],
     "disasters": _end_to_end("disaster"),

@@ -96,6 +96,17 @@ def test_a_migration_is_rehearsed_and_run(team: Team, tmp_path: Path) -> None:
     assert "migrated in 1 attempt" in team.people.user.spawn("migrate", *words).err
 
 
+@covers("dump", "load")
+def test_a_file_is_loaded_and_dumped(team: Team, tmp_path: Path) -> None:
+    rows = "".join(f"{number}\n" for number in range(100_000))
+    file = tmp_path / "numbers.sql"
+    file.write_text(f"CREATE TABLE numbers (n int);\nCOPY numbers FROM stdin;\n{rows}\\.\n")
+    assert "1 table with 100,000 rows" in team.people.user.spawn("load", NAME, "-d", "foo", "-f", str(file)).out
+    dumped = team.people.user.spawn("dump", NAME, "-d", "foo").out
+    assert (rows in dumped, "metric_helpers" in dumped) == (True, False)
+    team.people.user.spawn("psql", NAME, "foo", "-c", "DROP OWNED BY pgherd_owner_foo; DROP ROLE pgherd_owner_foo")
+
+
 @covers("logs", "psql", "connect", "pg logs", "pg connect", "slow", "advise", "cancel", "terminate")
 def test_sessions_and_logs(team: Team) -> None:
     user = team.people.user

@@ -1,0 +1,60 @@
+"""``pgherd dump``: saves one database in a local file."""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+from contextlib import nullcontext
+from pathlib import Path
+from typing import IO
+
+from pgarchive.progress import readable
+from pgherd.cli import output
+from pgherd.cli.dumps import files
+from pgherd.cli.dumps.meter import Meter
+from pgherd.cli.invocation import Invocation, confirm
+from pgherd.cli.psql import primary
+from pgherd.client import dumps
+from pgherd.client.views.members import read_members
+from pgherd.errors import PgherdError
+from pgherd.kube.conversation import conversation
+from pgherd.kube.resources import PODS
+from pgjobs.dumps.protocol import DumpArguments, DumpFormat
+
+_BY_SUFFIX = {".gz": DumpFormat.GZIP, **dict.fromkeys((".dump", ".backup", ".pgdump"), DumpFormat.CUSTOM)}
+_NOT_WRITTEN = (".zst", ".xz", ".bz2", ".lz4", ".zip", ".tar")
+
+
+def format_of(file: str) -> DumpFormat:
+    """Return the format that the name promises. Raises PgherdError if it is not available."""
+    suffix = Path(file).suffix.lower()
+    if suffix in _NOT_WRITTEN:
+        raise PgherdError(f"{file}: pgherd writes no {suffix} files. To fix: use .sql, .sql.gz or .dump, or a pipe")
+    return _BY_SUFFIX.get(suffix, DumpFormat.PLAIN)
+
+
+async def dump(invocation: Invocation, name: str, file: str, arguments: DumpArguments, *, yes: bool) -> None:
+    is_piped = file == files.STANDARD
+    if is_piped and sys.stdout.isatty():
+        raise PgherdError("the dump would go to the terminal. To fix: pass -f FILE, or use a pipe")
+    if not is_piped and Path(file).is_file():
+        confirm(f"Overwrite {file}?", yes=yes)
+    meter = Meter(f"dumping {arguments.database}")
+    # The next command of a pipe may use the terminal too.
+    with files.written(file) as opened, nullcontext() if is_piped else meter.shown():
+        async with invocation.session() as session:
+            pod = PODS.at(session.namespace, await primary(session, name, await read_members(session, name)))
+            async with conversation(session.kube, pod) as stream:
+                async for piece in dumps.dump(stream, arguments):
+                    await asyncio.to_thread(_write, opened, piece)
+                    meter.update(len(piece))
+    place = "" if is_piped else f" to {file}"
+    output.note(f"dumped {arguments.database}{place}: {readable(meter.size)} in {meter.elapsed}")
+
+
+def _write(opened: IO[bytes], piece: bytes) -> None:
+    """An OSError would pass for a broken connection to the pod."""
+    try:
+        opened.write(piece)
+    except OSError as error:
+        raise PgherdError(f"cannot write the dump: {error.strerror}") from None

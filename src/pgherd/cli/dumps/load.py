@@ -1,0 +1,71 @@
+"""``pgherd load``: loads a local dump into one database."""
+
+from __future__ import annotations
+
+import json
+import shlex
+import sys
+from collections.abc import AsyncIterator
+
+from pgherd.cli import output
+from pgherd.cli.dumps import files
+from pgherd.cli.dumps.meter import Meter
+from pgherd.cli.invocation import Invocation, confirm
+from pgherd.cli.psql import primary
+from pgherd.client import dumps
+from pgherd.client.objects import Object
+from pgherd.client.views.members import read_members
+from pgherd.client.views.overview import find
+from pgherd.errors import PgherdError
+from pgherd.kube.conversation import conversation
+from pgherd.kube.resources import PODS
+from pgjobs.dumps.names import unquoted
+from pgjobs.dumps.protocol import LoadArguments, LoadState
+
+
+async def load(invocation: Invocation, name: str, file: str, arguments: LoadArguments, *, yes: bool) -> None:
+    if file == files.STANDARD and sys.stdin.isatty():
+        raise PgherdError("there is no dump to load. To fix: pass -f FILE, or use a pipe")
+    content, size = files.read(file)
+    database = arguments.database
+    async with invocation.session() as session:
+        cluster = await find(session, name)
+        if arguments.replace:
+            place = f"the database {database} of {session.namespace}/{name} at {session.kube.connection.server}"
+            confirm(f"Drop all tables, views, functions and types in {place}, and load the dump instead?", yes=yes)
+        pod = PODS.at(session.namespace, await primary(session, name, await read_members(session, name)))
+        meter = Meter(f"loading {database}", size)
+        with meter.shown():
+            async with conversation(session.kube, pod) as stream:
+                result = await dumps.load(
+                    stream, arguments, _metered(content, meter), lambda state: meter.update(activity=state.activity)
+                )
+    loaded = f"{_counted(result.tables, 'table')} with {_counted(result.rows, 'row')}"
+    output.say(f"loaded {loaded} into {database} in {meter.elapsed}, as {result.owner}")
+    _show_notes(cluster, database, result)
+
+
+async def _metered(content: AsyncIterator[bytes], meter: Meter) -> AsyncIterator[bytes]:
+    async for piece in content:
+        meter.update(len(piece))
+        yield piece
+
+
+def _show_notes(cluster: Object, database: str, result: LoadState) -> None:
+    if role := result.stands_in_for:
+        output.note(f"{role} could run programs in the pod, so it uses the new objects as a member of {result.owner}")
+    for reason, count in result.skipped.items():
+        output.note(f"skipped {_counted(count, 'statement')}: {reason}")
+    if result.unsearched:
+        schemas = ", ".join(result.unsearched)
+        output.note(f"the search_path lacks {schemas}, so queries must name the schema", style="yellow")
+        if (prepared := (cluster["spec"].get("preparedDatabases") or {}).get(database)) is not None:
+            # Without a list of schemas, the database has the schema data. A list must name it.
+            added: dict[str, object] = {} if prepared.get("schemas") else {"data": {}}
+            added |= {unquoted(schema): {"defaultRoles": False} for schema in result.unsearched}
+            fields = [f"preparedDatabases.{database}.schemas.{key}={json.dumps(value)}" for key, value in added.items()]
+            output.note(f"To fix: pgherd set {cluster['metadata']['name']} {shlex.join(fields)}")
+
+
+def _counted(count: int, noun: str) -> str:
+    return f"{count:,} {noun}{'' if count == 1 else 's'}"

@@ -1,0 +1,88 @@
+"""Streams a dump from or to a primary's pod (:mod:`pgjobs.dumps.protocol`)."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import AsyncIterable, AsyncIterator, Callable
+from typing import Any
+
+import msgspec
+
+import pgjobs
+from pgherd.errors import JobError, PgherdError, UnknownJob, Unreachable
+from pgherd.kube.conversation import Conversation
+from pgjobs.dumps.protocol import END, HEARTBEAT, LENGTH, DumpArguments, LoadArguments, LoadState, frame
+
+SILENCE = 120.0
+"""Seconds without a report after which a loading pod counts as gone."""
+
+
+async def dump(pod: Conversation, arguments: DumpArguments) -> AsyncIterator[bytes]:
+    """Yield the dump in pieces. Raises PgherdError unless it is complete."""
+    await _begin(pod, pgjobs.Request.of(pgjobs.DUMP, arguments))
+    while (header := await pod.read(LENGTH.size)) != END:
+        yield await pod.read(*LENGTH.unpack(header))
+    await pod.answer()
+
+
+async def load(
+    pod: Conversation, arguments: LoadArguments, content: AsyncIterable[bytes], show: Callable[[LoadState], None]
+) -> LoadState:
+    """Load the file, and return the result. Raises PgherdError, which says whether the database may have changed."""
+    try:
+        await _begin(pod, pgjobs.Request.of(pgjobs.LOAD, arguments))
+        await _until_ready(pod, content, show)
+    except (JobError, Unreachable) as error:
+        raise type(error)(f"nothing was loaded: {error}") from None
+    try:
+        await pod.send(END)
+        return msgspec.convert(await pod.answer(), LoadState)
+    except (PgherdError, ConnectionError) as error:
+        problem = f"the commit was not confirmed, so either all or nothing is loaded: {error}"
+        raise PgherdError(f"{problem}. To fix: check the tables before you load again") from None
+
+
+async def _begin(pod: Conversation, request: pgjobs.Request) -> Any:
+    try:
+        return await pod.ask(request, timeout=SILENCE)
+    except UnknownJob as error:
+        raise UnknownJob(f"{error}. To fix: use pgherd's image of this release") from None
+
+
+async def _until_ready(pod: Conversation, content: AsyncIterable[bytes], show: Callable[[LoadState], None]) -> None:
+    try:
+        async with asyncio.TaskGroup() as tasks:
+            tasks.create_task(_send(pod, content))
+            state = LoadState()
+            while not state.is_ready:
+                state = await _next_state(pod)
+                show(state)
+    except ExceptionGroup as failures:
+        raise failures.exceptions[0] from None
+
+
+async def _next_state(pod: Conversation) -> LoadState:
+    try:
+        async with asyncio.timeout(SILENCE):
+            return msgspec.convert(await pod.answer(), LoadState)
+    except TimeoutError:
+        raise Unreachable("the pod no longer answers") from None
+
+
+async def _send(pod: Conversation, content: AsyncIterable[bytes]) -> None:
+    heartbeats = asyncio.create_task(_send_heartbeats(pod))
+    try:
+        with contextlib.suppress(ConnectionError):  # the pod's last answer has the reason
+            async for piece in content:
+                await pod.send(frame(piece))
+            await pod.send(END)
+    finally:
+        heartbeats.cancel()
+
+
+async def _send_heartbeats(pod: Conversation) -> None:
+    with contextlib.suppress(ConnectionError):
+        while True:
+            await asyncio.sleep(HEARTBEAT)
+            await pod.send(frame(b""))

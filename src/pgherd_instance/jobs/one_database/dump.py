@@ -1,0 +1,77 @@
+"""Dumps one database without pgherd's objects, so that any PostgreSQL can load it."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+
+from psycopg.conninfo import make_conninfo
+
+from pgarchive.compression import METHODS, compress
+from pgherd_instance.jobs.one_database.server import Server, output
+from pgjobs.dumps import own_objects
+from pgjobs.dumps.names import identifier
+from pgjobs.dumps.protocol import DumpArguments, DumpFormat
+
+_OMITTED = ("--no-owner", "--no-publications", "--no-subscriptions", "--no-tablespaces")
+_EXCLUDES_EXTENSIONS_SINCE = 170000
+# A schema with any object of the application is dumped.
+_HELPER_SCHEMAS = """
+SELECT nspname FROM pg_namespace n JOIN pg_roles r ON r.oid = nspowner
+  JOIN pg_depend d ON refclassid = n.tableoid AND refobjid = n.oid, pg_identify_object(classid, objid, 0) o
+WHERE rolsuper AND nspname <> 'public'
+GROUP BY nspname HAVING bool_and(o.type IN ('function', 'view') AND o.identity ~ ('^(' || %s || ')([(]|$)'))"""
+_UNUSED_EXTENSIONS = """
+SELECT extname FROM pg_extension e WHERE extname = ANY (%s) AND NOT EXISTS (
+  SELECT FROM pg_depend part
+    JOIN pg_depend use ON (use.refclassid, use.refobjid, use.deptype) = (part.classid, part.objid, 'n')
+    LEFT JOIN pg_rewrite rule ON (rule.tableoid, rule.oid) = (use.classid, use.objid)
+  WHERE (part.refclassid, part.refobjid, part.deptype) = (e.tableoid, e.oid, 'e')
+    AND (pg_identify_object(use.classid, use.objid, 0)).identity !~ 'metric_helpers[.]'
+    AND coalesce(ev_class, use.objid) NOT IN (SELECT objid FROM pg_depend WHERE deptype = 'e'))"""
+_FIRST_CONTENT = re.compile(rb"^(?:COPY|CREATE (?!SCHEMA|EXTENSION))|\Z", re.MULTILINE)
+
+
+def content(server: Server, arguments: DumpArguments) -> Iterator[bytes]:
+    """Return the dump in pieces. Both this call and the iteration raise InstanceError."""
+    with server.session(arguments.database, "dump") as session:
+        schemas = [identifier(name) for (name,) in session.execute(_HELPER_SCHEMAS, [own_objects.HELPERS])]
+        extensions = [name for (name,) in session.execute(_UNUSED_EXTENSIONS, [list(own_objects.EXTENSIONS)])]
+        version = session.info.server_version
+    options = [f"--exclude-schema={pattern}" for pattern in (*schemas, own_objects.WORK_SCHEMAS)]
+    if version >= _EXCLUDES_EXTENSIONS_SINCE:
+        options += [f"--exclude-extension={name}" for name in extensions]
+    keywords = {**server.superuser, "dbname": arguments.database, "options": "-c role=none"}
+    password = keywords.pop("password")
+    options += [*_options(arguments), f"--dbname={make_conninfo('', **keywords)}"]
+    pieces = output([server.programs / "pg_dump", *options], password=password)
+    if arguments.format is DumpFormat.CUSTOM:
+        return pieces
+    pieces = _portable(pieces, extensions)
+    return compress(METHODS["gzip"], None, pieces) if arguments.format is DumpFormat.GZIP else pieces
+
+
+def _options(arguments: DumpArguments) -> Iterator[str]:
+    yield from (*_OMITTED, "--no-password", "--strict-names", "--lock-wait-timeout=60s")
+    yield from (f"--table={pattern}" for pattern in arguments.tables)
+    if arguments.database == "postgres":
+        yield f"--exclude-table=public.{own_objects.LOG_TABLES}"
+    if arguments.format is DumpFormat.CUSTOM:
+        yield "--format=custom"
+    if arguments.schema_only:
+        yield "--schema-only"
+    if not arguments.grants:
+        yield "--no-privileges"
+
+
+def _portable(pieces: Iterator[bytes], extensions: Sequence[str]) -> Iterator[bytes]:
+    """Remove a setting that servers before 17 reject, and the extensions that their pg_dump cannot exclude."""
+    names = "|".join(extensions)
+    unwanted = (
+        r"^SET transaction_timeout = 0;\n"
+        rf"|^--\n-- Name: .*\n--\n\n(CREATE EXTENSION IF NOT EXISTS|COMMENT ON EXTENSION) ({names}) .*;\n+"
+    )
+    head = next(pieces, b"")
+    end = next(_FIRST_CONTENT.finditer(head)).start()
+    yield re.sub(unwanted.encode(), b"", head[:end], flags=re.MULTILINE) + head[end:]
+    yield from pieces

@@ -1,0 +1,60 @@
+"""Words the error of a statement in a loaded file, with its fix."""
+
+from __future__ import annotations
+
+import re
+import shlex
+
+import psycopg
+
+from pgherd_instance.postgres import sessions
+from pgjobs.dumps import cures
+from pgjobs.dumps.scripts import Statement
+
+REPLACE = "use an empty database, or pass --replace to drop all that this one holds"
+_EXISTS = ("42P07", "42710", "42723")
+
+
+def beginning(statement: Statement) -> str:
+    """Return the start of the statement, up to its first value."""
+    return re.split(r"[\n('$\udc80-\udcff]", statement.text[:70])[0].strip()
+
+
+def explained(statement: Statement, error: psycopg.Error, *, was_empty: bool) -> str:
+    message = error.diag.message_primary or sessions.message(error)
+    sqlstate = error.sqlstate or ""
+    row = re.match(r"COPY .*?, line (\d+)", error.diag.context or "")
+    line = statement.line + (int(row[1]) if row else 0)
+    fix = cures.in_manifest(statement, sqlstate, message) or _fix(statement, sqlstate, was_empty=was_empty)
+    return f"line {line}: {message}. To fix: {fix}"
+
+
+def _fix(statement: Statement, sqlstate: str, *, was_empty: bool) -> str:
+    skip = f"omit the statement with --skip {shlex.quote(beginning(statement))}"
+    adds_rows = statement.words[:1] in (("copy",), ("insert",))
+    match sqlstate:
+        case "22021":
+            return "name the file's encoding, such as --encoding windows-1252"
+        case _ if sqlstate in _EXISTS and not was_empty:
+            return REPLACE
+        case "23505" if adds_rows and not was_empty:
+            return "empty the table first, or remove the row from the file"
+        case "42501" if statement.words[:1] == ("copy",) and statement.rows is None:
+            return "a file cannot use the pod's files or programs; put the rows after COPY … FROM stdin"
+        case "42501":
+            return f"pass a --role that may do this, or {skip} and run it later with pgherd psql"
+        case "42P01" | "3F000" if adds_rows:
+            return "load the file with the schema first, and this one without --replace"
+        case "42883" | "42704" | "42P01" | "3F000":
+            return f"first create the object or its extension with pgherd psql, or {skip}"
+        case "42601" if "\N{NO-BREAK SPACE}" in statement.text:
+            return "replace the no-break spaces, which come from a web page, with spaces"
+        case "42601":
+            return "correct the file; if it is for another kind of database, convert it with pgloader"
+        case "55P03" | "40P01":
+            return "stop the clients that use the table, and load again"
+        case "25001" | "55P04" | "2D000":
+            return "a load is one transaction; run this file with pgherd migrate"
+        case "57P01" | "":
+            return "check the statement and pgherd status, and load again"
+    return "correct the file" if adds_rows else f"correct the file, or {skip}"
