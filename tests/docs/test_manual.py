@@ -71,7 +71,7 @@ def test_make_targets_exist() -> None:
 def test_commands_and_their_options_exist() -> None:
     root: Any = get_command(app)
     for page, line in code(r"(?:^|\$ |\$\(|\| )pgherd ([a-z][^|)\n]*)"):
-        command, words = root, line.split()
+        command, words = root, line.partition(" -- ")[0].split()
         while hasattr(command, "commands"):
             command = command.commands.get(words.pop(0))
             assert command, f"{page}: pgherd {line}"
