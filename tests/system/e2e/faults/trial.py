@@ -55,7 +55,7 @@ def carry_out(machine: LocalkubePlatform, schedule: Schedule, ttl: int = QUICK["
 def _spec(schedule: Schedule, ttl: int) -> dict[str, Any]:
     spec = {"numberOfInstances": MEMBERS, "volume": VOLUME, "users": {}, "databases": {}}
     if schedule.recommended:
-        return recommended(**spec, walVolume=VOLUME, patroni={"ttl": ttl})
+        return recommended(**spec, walVolume={"size": "1Gi"}, patroni={"ttl": ttl})
     patroni = {**MODES[schedule.mode], "failsafe_mode": schedule.failsafe, "ttl": ttl}
     return {**spec, "patroni": patroni, "postgresql": {"version": "18", "parameters": SMALL}}
 
