@@ -26,7 +26,9 @@ def of_edit(edit: Edit) -> str:
             return f"set {names} to {edit.value}"
         case verb, "":
             return f"{verb} {names or 'the cluster'}"
-    return f"{edit.verb} the {edit.noun}{'s' if len(edit.names) > 1 else ''} {names}"
+    # A role or database usually outlives its entry. Only the steps say whether it is dropped.
+    place = " from the manifest" if edit.verb == "remove" else ""
+    return f"{edit.verb} the {edit.noun}{'s' if len(edit.names) > 1 else ''} {names}{place}"
 
 
 def _as_of(target: str) -> str:

@@ -44,7 +44,13 @@ class Clock:
 
     def localize(self, sentence: str) -> str:
         """Convert the UTC timestamps in an operator message to the user's time zone."""
-        return _TIME.sub(lambda hit: self.minute(datetime.fromisoformat(hit[0])), sentence)
+        return _TIME.sub(self._localized, sentence)
+
+    def _localized(self, hit: re.Match[str]) -> str:
+        try:
+            return self.minute(datetime.fromisoformat(hit[0]))
+        except (ValueError, OverflowError):
+            return hit[0]  # a user's text that only looks like a time
 
     def utc(self, timestamp: datetime) -> str:
         """Format in UTC, for comparison with logs."""

@@ -55,7 +55,11 @@ def parameters(**values):
         ),
         (None, {"standby": {"standby_host": "a"}}, "created the standby cluster"),
         ({}, {"users": {"app": [], "analyst": None}}, "added the users app and analyst"),
-        ({"users": {"a.b": [], "c": []}}, {"users": {"c": ["login"]}}, "removed the user a.b; changed the user c"),
+        (
+            {"users": {"a.b": [], "c": []}},
+            {"users": {"c": ["login"]}},
+            "removed the user a.b from the manifest; changed the user c",
+        ),
         ({}, {"databases": {"a": "x"}, "preparedDatabases": {"b": {}}}, "added the databases a and b"),
         (
             {"preparedDatabases": {"shop": {}}},

@@ -38,6 +38,7 @@ def test_faults_are_shown_at_their_lines() -> None:
     text = editable(RESOURCE)
     typo = read(text.replace("numberOfInstances", "numberOfInstance"), "default", "acid-demo")
     assert not typo.usable
+    assert "numberOfInstances" in {remark.instead for remark in typo.remarks}
     line = text.splitlines().index("  numberOfInstances: 2") + 1
     assert f"{line} did you mean numberOfInstances?" in {
         f"{it.line} {it.text.rpartition('; ')[2]}" for it in typo.remarks

@@ -35,3 +35,7 @@ def test_zones_have_the_names_that_browsers_send() -> None:
     assert clock_of("../../etc/passwd").name == "UTC"
     with pytest.raises(PgherdError):
         BERLIN.read("soon")
+
+
+def test_an_impossible_time_in_a_users_text_stays_as_it_is() -> None:
+    assert clock_of("").localize("set note to 2026-13-45T00:00:00Z") == "set note to 2026-13-45T00:00:00Z"
