@@ -98,7 +98,7 @@ class ServerFacts:
 def run(transfer: Transfer, *, foresees: bool = True) -> CheckResult:
     """Check both servers and each database. With ``foresees``, also try the definitions and list the differences."""
     try:
-        found = list(of_remote(transfer.request, transfer.remote))
+        found: list[Finding] = list(of_remote(transfer.request, transfer.remote))
     except psycopg.OperationalError as error:
         fix = "correct the URL, and allow this cluster's pods in the server's firewall and pg_hba.conf"
         return result_of([Obstacle(f"cannot connect to {transfer.remote}: {first_line(error)}", fix)])
