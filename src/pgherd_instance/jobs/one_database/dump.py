@@ -15,10 +15,10 @@ from pgjobs.dumps.protocol import DumpArguments, DumpFormat
 
 _OMITTED = ("--no-owner", "--no-publications", "--no-subscriptions", "--no-tablespaces")
 _EXCLUDES_EXTENSIONS_SINCE = 170000
-# A schema with any object of the application is dumped.
+# A schema with any object of the application is dumped. Before 15, pg_depend has rows without a class.
 _HELPER_SCHEMAS = """
 SELECT nspname FROM pg_namespace n JOIN pg_roles r ON r.oid = nspowner
-  JOIN pg_depend d ON refclassid = n.tableoid AND refobjid = n.oid, pg_identify_object(classid, objid, 0) o
+  JOIN pg_depend d ON refclassid = n.tableoid AND refobjid = n.oid, pg_identify_object(nullif(classid, 0), objid, 0) o
 WHERE rolsuper AND nspname <> 'public'
 GROUP BY nspname HAVING bool_and(o.type IN ('function', 'view') AND o.identity ~ ('^(' || %s || ')([(]|$)'))"""
 _UNUSED_EXTENSIONS = """
@@ -27,7 +27,7 @@ SELECT extname FROM pg_extension e WHERE extname = ANY (%s) AND NOT EXISTS (
     JOIN pg_depend use ON (use.refclassid, use.refobjid, use.deptype) = (part.classid, part.objid, 'n')
     LEFT JOIN pg_rewrite rule ON (rule.tableoid, rule.oid) = (use.classid, use.objid)
   WHERE (part.refclassid, part.refobjid, part.deptype) = (e.tableoid, e.oid, 'e')
-    AND (pg_identify_object(use.classid, use.objid, 0)).identity !~ 'metric_helpers[.]'
+    AND (pg_identify_object(nullif(use.classid, 0), use.objid, 0)).identity !~ 'metric_helpers[.]'
     AND coalesce(ev_class, use.objid) NOT IN (SELECT objid FROM pg_depend WHERE deptype = 'e'))"""
 _FIRST_CONTENT = re.compile(rb"^(?:COPY|CREATE (?!SCHEMA|EXTENSION))|\Z", re.MULTILINE)
 

@@ -12,6 +12,7 @@ from pgjobs.dumps import cures
 from pgjobs.dumps.scripts import Statement
 
 REPLACE = "use an empty database, or pass --replace to drop all that this one holds"
+_MISSING = ("42883", "42704", "42P01", "3F000")
 _EXISTS = ("42P07", "42710", "42723")
 
 
@@ -26,6 +27,10 @@ def explained(statement: Statement, error: psycopg.Error, *, was_empty: bool) ->
     row = re.match(r"COPY .*?, line (\d+)", error.diag.context or "")
     line = statement.line + (int(row[1]) if row else 0)
     fix = cures.in_manifest(statement, sqlstate, message) or _fix(statement, sqlstate, was_empty=was_empty)
+    function = re.search(r'(?:SQL|PL/pgSQL) function "?(?!inline_code_block)([\w.]+)', error.diag.context or "")
+    if function and sqlstate in _MISSING:
+        # Dumps and index builds run with an empty search_path.
+        fix = f"name the schema inside the function {function[1]}, or give that function a SET search_path"
     return f"line {line}: {message}. To fix: {fix}"
 
 
@@ -45,7 +50,7 @@ def _fix(statement: Statement, sqlstate: str, *, was_empty: bool) -> str:
             return f"pass a --role that may do this, or {skip} and run it later with pgherd psql"
         case "42P01" | "3F000" if adds_rows:
             return "load the file with the schema first, and this one without --replace"
-        case "42883" | "42704" | "42P01" | "3F000":
+        case _ if sqlstate in _MISSING:
             return f"first create the object or its extension with pgherd psql, or {skip}"
         case "42601" if "\N{NO-BREAK SPACE}" in statement.text:
             return "replace the no-break spaces, which come from a web page, with spaces"

@@ -152,6 +152,11 @@ def test_a_failure_names_its_cure_and_changes_nothing(shop):
         (FOREIGN.encode("cp1252"), True, "line 39: .* --encoding windows-1252"),
         (whole + b"\\connect other\nCREATE TABLE more ()", True, "a second database"),
         ("PGDMP\x01".encode("utf-16"), True, "PowerShell"),
+        (
+            b"SET check_function_bodies = 0; CREATE FUNCTION f() RETURNS void LANGUAGE sql AS 'TABLE x'; SELECT f()",
+            True,
+            "inside the function f",
+        ),
         (b"", True, "nothing to load"),
         (b"SELECT 1", True, "would leave no table"),
     ):
@@ -209,3 +214,17 @@ def test_a_dump_omits_the_helpers_but_nothing_of_the_application(shop):
         dumped(tables=("items", "misspelled"))
     with pytest.raises(InstanceError, match="choose one of elsewhere, postgres, shop"):
         dumped("host=shop")
+
+
+@pytest.mark.long
+def test_postgis_arrives_with_its_added_reference_systems(shop):
+    if not shop.ask("SELECT 1 FROM pg_available_extensions WHERE name = 'postgis'"):
+        pytest.skip("this build lacks PostGIS")
+    shop.ask("CREATE EXTENSION postgis; INSERT INTO spatial_ref_sys VALUES (990001)")
+    shop.ask("CREATE TABLE places AS SELECT 'SRID=990001;POINT(1 2)'::geometry AS place")
+    content = b"".join(dump.content(shop.server, DumpArguments(database="shop", format=DumpFormat.CUSTOM)))
+    shop.ask("DROP TABLE places; DROP EXTENSION postgis")
+    shop.load(content)
+    assert shop.ask("SELECT st_y(place) FROM places JOIN spatial_ref_sys ON srid = st_srid(place)", user="app") == [
+        (2,)
+    ]
