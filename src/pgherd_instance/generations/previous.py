@@ -40,6 +40,13 @@ def record_no_unique_rows(directory: Path) -> None:
     replace(Record.read(directory), has_unique_rows=False).write(directory)
 
 
+def record_unique_rows(directory: Path) -> None:
+    """Undo :func:`record_no_unique_rows` before this data serves again."""
+    record = Record.read(directory)
+    if not record.has_unique_rows:
+        replace(record, has_unique_rows=True).write(directory)
+
+
 def require_none(layout: VolumeLayout) -> None:
     """Raise InstanceError if this member keeps previous data. A rollback may need it."""
     if layout.all_previous():

@@ -90,7 +90,7 @@ def resume(layout: InstanceLayout, dcs: Dcs, entry: Journal, steps: Steps) -> No
         reason = entry.message
     logger.error("keeping the data of PostgreSQL %s: %s", entry.source, reason)
     steps.abort(layout, entry)
-    if entry.phase is Phase.RETURN and entry.kind is Kind.IN_PLACE:
+    if entry.phase is Phase.RETURN and entry.kind in (Kind.IN_PLACE, Kind.LOGICAL):
         dcs.revoke_identifier(*entry.identifiers)
     dcs.pause(paused=False)
     journal.write(layout, entry.at(Phase.FAILED, reason))

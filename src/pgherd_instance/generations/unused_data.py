@@ -1,10 +1,10 @@
-"""Tells whether the data of an upgrade in place is still unused, so that the old data can return.
+"""Tells whether the data of an upgrade is still unused, so that the old data can return.
 
-Both directories share their files, so the old one is valid only until the new server changes a page. PostgreSQL updates
-its control file before it replays WAL or accepts a connection. So an unchanged control file proves that nothing was
-written. No other member has the new data either, because replicas get it from a running leader.
+PostgreSQL updates its control file before it replays WAL or accepts a connection. So an unchanged control file proves
+that this member wrote nothing, not even to the files that both directories share after an upgrade in place.
 
-A logical upgrade is different: its replicas have their own copies, and one of them may accept writes.
+No other member may have the new data. After an upgrade in place, replicas get it only from a running leader. In a
+logical upgrade they have their own copies, and one of them may accept writes. So only a single member returns from it.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ import hashlib
 from pathlib import Path
 
 from pgherd_instance.generations import journal
-from pgherd_instance.generations.journal import Kind, Phase
+from pgherd_instance.generations.journal import Journal, Kind, Phase
 from pgherd_instance.postgres.data_directory import CONTROL
 from pgherd_instance.system.volume import VolumeLayout
 from pgherd_instance.system.whole_files import write_durably
@@ -28,9 +28,9 @@ def record(layout: VolumeLayout) -> None:
 
 
 def is_unused(layout: VolumeLayout) -> bool:
-    """True if an upgrade in place is committed, and no server has started on its data."""
+    """True if an upgrade is committed, and no server has started on its data."""
     entry = journal.read(layout)
-    if entry is None or (entry.kind, entry.phase) != (Kind.IN_PLACE, Phase.FINISH) or not layout.old.is_dir():
+    if entry is None or entry.phase is not Phase.FINISH or not _has_old_data_and_no_copy(layout, entry):
         return False
     try:
         return (layout.directory / _DIGEST).read_text() == _digest(layout.data)
@@ -47,6 +47,12 @@ def failure(layout: VolumeLayout) -> str:
     """Return why the new server does not start, if the old data can return; otherwise empty. No server may run."""
     note = layout.directory / _FAILURE
     return note.read_text() if note.exists() and is_unused(layout) else ""
+
+
+def _has_old_data_and_no_copy(layout: VolumeLayout, entry: Journal) -> bool:
+    if entry.kind is Kind.LOGICAL:
+        return entry.members == 1 and layout.previous(entry.identifiers[0]).is_dir()
+    return entry.kind is Kind.IN_PLACE and layout.old.is_dir()
 
 
 def _digest(data: Path) -> str:

@@ -63,22 +63,26 @@ def test_an_upgraded_primary_serves_though_there_is_no_space_for_its_snapshot(la
 
 
 @pytest.mark.parametrize(
-    ("kind", "phase", "control", "returns"),
+    ("kind", "members", "phase", "control", "returns"),
     [
-        (Kind.IN_PLACE, Phase.FINISH, "shut down", True),
-        (Kind.IN_PLACE, Phase.FINISH, "in recovery", False),
-        (Kind.IN_PLACE, Phase.DONE, "shut down", False),
-        (Kind.LOGICAL, Phase.FINISH, "shut down", False),
+        (Kind.IN_PLACE, 2, Phase.FINISH, "shut down", True),
+        (Kind.IN_PLACE, 2, Phase.FINISH, "in recovery", False),
+        (Kind.IN_PLACE, 2, Phase.DONE, "shut down", False),
+        (Kind.LOGICAL, 1, Phase.FINISH, "shut down", True),
+        (Kind.LOGICAL, 1, Phase.FINISH, "in recovery", False),
+        (Kind.RESTORE, 1, Phase.FINISH, "shut down", False),
+        (Kind.LOGICAL, 2, Phase.FINISH, "shut down", False),
     ],
 )
 def test_the_old_data_returns_only_if_the_new_is_unused(
-    layout: InstanceLayout, kind: Kind, phase: Phase, control: str, returns: bool
+    layout: InstanceLayout, kind: Kind, members: int, phase: Phase, control: str, returns: bool
 ) -> None:
     fill(layout.data)
     (fill(layout.new) / "global").mkdir()
     (layout.new / "global/pg_control").write_text("shut down")
-    linked = Journal(Phase.LINKED, "17", "18", kind, identifiers=("7", "8"))
-    entry = journal.write(layout, linked.exchange(layout.new, layout.old).at(phase))
+    linked = Journal(Phase.LINKED, "17", "18", kind, identifiers=("7", "8"), members=members)
+    aside = layout.old if kind is Kind.IN_PLACE else layout.previous("7")
+    entry = journal.write(layout, linked.exchange(layout.new, aside).at(phase))
     unused_data.note_failure(layout, "the error of an earlier upgrade")
     unused_data.record(layout)
     journal.exchange(layout, entry)

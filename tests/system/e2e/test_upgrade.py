@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import json
+import subprocess
+import sys
 from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
+from pgherd_instance.system.volume import HISTORY
 from tests.support.kube.kubectl import Kubectl, kubectl_path
 from tests.support.platform.clusters import Cluster, Writer
 from tests.support.platform.platforms import Platform, eventually
@@ -95,3 +99,26 @@ def test_the_old_version_returns_if_the_new_one_cannot_start(new_cluster: Callab
         )
         writer.progress()
         assert writer.lost() == set()
+
+
+@pytest.mark.long
+def test_the_only_member_returns_from_a_logical_upgrade(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
+    server = {"version": "17", "parameters": {"wal_level": "logical"}}
+    cluster = new_cluster().create(numberOfInstances=1, users={}, databases={}, postgresql=server)
+    cluster.wait_settled(members=1)
+    with cluster.connect() as session:
+        session.execute("COPY (SELECT WHERE false) TO PROGRAM 'mkdir own'")
+    cluster.change(postgresql={"parameters": {"log_directory": "own/log"}})
+    cluster.wait_settled(members=1)
+    pgherd = [sys.executable, "-m", "pgherd.cli", "--kubeconfig", str(shared.kubeconfig), "-n", shared.api.namespace]
+    upgrade = [*pgherd, "upgrade", cluster.name, "--to", "18", "--strategy", "logical", "--yes"]
+    with Writer(cluster) as writer:
+        writer.progress()
+        failure = subprocess.run(upgrade, capture_output=True, text=True, check=False)
+        assert "so the cluster returns to 17: could not open log file" in " ".join(failure.stderr.split())
+        writer.progress()
+        assert cluster.ask("SHOW server_version").startswith("17")
+        assert writer.lost() == set()
+        assert json.loads(cluster.ask(f"SELECT pg_read_file('{HISTORY}')"))["has_unique_rows"]
+        leftovers = "SELECT (SELECT count(*) FROM pg_replication_slots) + (SELECT count(*) FROM pg_publication)"
+        eventually(lambda: cluster.ask(leftovers) == 0, "the upgrade's slots and publications are gone")

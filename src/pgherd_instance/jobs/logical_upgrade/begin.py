@@ -42,6 +42,10 @@ def upgrade(job: Job, request: Journal) -> None:
         return
 
     def may_end() -> bool:
+        nonlocal request
+        if request.members == 1:
+            # A member that was added meanwhile gets a copy, which rules out a return to the old data.
+            request = replace(request, members=max(1, len(dcs.read().members)))
         job.say(Phase.READY, f"PostgreSQL {request.target} has caught up and can take over")
         return job.may_reach(Goal.PAUSE)
 

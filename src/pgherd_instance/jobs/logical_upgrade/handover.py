@@ -11,6 +11,7 @@ from pathlib import Path
 
 import psycopg
 
+from pgherd_instance.generations import previous, unused_data
 from pgherd_instance.generations.journal import Journal, Kind
 from pgherd_instance.generations.switch import Steps
 from pgherd_instance.jobs.logical_upgrade import differences, publisher, rollback, subscriber
@@ -37,10 +38,10 @@ PUBLISHER_SETTINGS = {
 
 def complete(layout: InstanceLayout, entry: Journal) -> None:
     """Run the handover, for an upgrade or its rollback. Raises InstanceError."""
-    previous = layout.bin_dir(entry.source)
+    programs = layout.bin_dir(entry.source)
     try:
         with private_server(
-            layout.data, previous, {**PUBLISHER_SETTINGS, **recorded_limits(layout)}, layout.environment()
+            layout.data, programs, {**PUBLISHER_SETTINGS, **recorded_limits(layout)}, layout.environment()
         ) as socket:
             source = private_conninfo(layout, socket)
             databases = publisher.databases(source)
@@ -66,11 +67,13 @@ def complete(layout: InstanceLayout, entry: Journal) -> None:
 
 def _before_upgrade(layout: InstanceLayout, entry: Journal) -> Path:
     """Move the old data to where the replication to it expects it."""
+    unused_data.record(layout)
     note = rollback.read(layout)
     return layout.beside(note.folder) if note else layout.previous(entry.identifiers[0])
 
 
 def _abort_upgrade(layout: InstanceLayout, _: Journal) -> None:
+    previous.record_unique_rows(layout.data)
     delete_data(layout.new)
     rollback.delete_note(layout)
 
