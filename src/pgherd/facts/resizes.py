@@ -18,6 +18,8 @@ class ResizeRequest(msgspec.Struct, frozen=True, omit_defaults=True):
     template: str
     since: Annotated[datetime, msgspec.Meta(tz=True)]
     refused: str = ""
+    original: str = ""
+    """The pod's amounts before its first unfinished request, including those that admission has added."""
 
     @property
     def annotation(self) -> dict[str, str]:

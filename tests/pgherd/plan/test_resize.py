@@ -239,3 +239,14 @@ def test_an_infeasible_request_is_replaced_in_place(memory: str) -> None:
     cluster.answer(ONE, "Infeasible")
     cluster.want(sized(memory=memory))
     assert f"limits.memory 1000Gi → {memory}" in cluster.lines(after=600)[2]
+
+
+def test_a_refused_resize_that_is_taken_back_keeps_pods_with_the_defaults_of_a_limit_range() -> None:
+    cluster = Resizing({})
+    for name, body in cluster.bodies.items():
+        body["spec"]["containers"][0]["resources"] = {"requests": {"memory": "100Mi"}}
+        cluster.report(name)
+    for memory in ("512Ti", "511Ti"):
+        cluster.want({"resources": {"requests": {"memory": memory}}}).request(refused="exceeded quota")
+    recorded = [f"record the resize on Pod/{name} (its node has applied the resize)" for name in (ZERO, ONE)]
+    assert cluster.want({}).lines() == recorded

@@ -131,9 +131,29 @@ def _is_applied(cluster: Cluster, pod: Pod) -> bool:
     desired = desired_amounts(cluster.statefulset)
     specified = [(one.name, amounts_of(one.resources)) for one in pod.spec.containers]
     running = [(one.name, amounts_of(one.resources)) for one in pod.status.container_statuses if one.state.running]
-    if any(amounts.keys() - desired[name].keys() for name, amounts in specified if name in desired):
+    has_more = any(amounts.keys() - desired[name].keys() for name, amounts in specified if name in desired)
+    if has_more and not _is_as_admitted(cluster, pod):
         return False
     return not any(differing(amounts, desired.get(name, {})) for name, amounts in (*specified, *running))
+
+
+def _is_as_admitted(cluster: Cluster, pod: Pod) -> bool:
+    """True if the pod has the desired template, and no request has changed its amounts."""
+    is_current = pod.metadata.annotations.get(TEMPLATE_DIGEST) == template_of(cluster.statefulset)
+    return is_current and _original_amounts(pod) == _present_amounts(pod)
+
+
+def _original_amounts(pod: Pod) -> str:
+    request = resize_request(pod.metadata.annotations)
+    return request.original if request is not None else _present_amounts(pod)
+
+
+def _present_amounts(pod: Pod) -> str:
+    return ", ".join(
+        f"{container.name} {'.'.join(key)} {amount}"
+        for container in pod.spec.containers
+        for key, amount in amounts_of(container.resources).items()
+    )
 
 
 def _resize(cluster: Cluster, pod: Pod) -> ResizePod:
@@ -151,12 +171,13 @@ def _resize(cluster: Cluster, pod: Pod) -> ResizePod:
         is_derived = "shared_buffers" not in (cluster.postgresql.spec.postgresql.parameters or {})
         if container.name == DATABASE_CONTAINER and ("limits", "memory") in changed and is_derived:
             notes.append(KEPT_BUFFERS)
+    new_request = ResizeRequest(template_of(cluster.statefulset), cluster.now, original=_original_amounts(pod))
     return ResizePod(
         reason=f"the resources changed: {', '.join(changes)}" if changes else "the resources changed",
         namespace=pod.metadata.namespace,
         name=pod.metadata.name,
         uid=pod.metadata.uid,
-        request=_request(cluster, pod) or ResizeRequest(template_of(cluster.statefulset), cluster.now),
+        request=_request(cluster, pod) or new_request,
         patch=tuple(patch),
         notes=tuple(notes),
     )
