@@ -14,6 +14,9 @@ WORD = 0.66
 """Least similarity of two words with a typing error: ``tll`` and ``ttl`` have 0.67, ``role`` and ``label`` 0.44."""
 WHOLE = 0.9
 """The same for names whose words are separated differently: ``max_conections`` and ``maxconnections``."""
+WRONG_LETTERS = 2
+"""Most letters that typing errors change in a word. Unrelated long words can share more, such as ``tion``."""
+_SYNONYMS = {"retention": "retain"}
 _WORDS = re.compile(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+|[0-9]+")
 
 
@@ -34,7 +37,7 @@ def _similarity(name: str, candidate: str) -> float:
     if "".join(words) == "".join(others):
         return 1
     if len(words) == len(others):
-        ratios = [_ratio(one, other) for one, other in zip(words, others, strict=True)]
+        ratios = [_word_ratio(one, other) for one, other in zip(words, others, strict=True)]
         return sum(ratios) / len(ratios) if min(ratios, default=0) >= WORD else 0
     whole = _ratio("".join(words), "".join(others))
     if whole >= WHOLE:
@@ -50,6 +53,16 @@ def _is_part(words: Sequence[str], others: Sequence[str]) -> bool:
 
 def _words(name: str) -> list[str]:
     return [word.lower() for word in _WORDS.findall(name)]
+
+
+def _word_ratio(word: str, candidate: str) -> float:
+    """0 unless the word is the candidate's synonym, abbreviation, extension or misspelling."""
+    if candidate in (word, _SYNONYMS.get(word)):
+        return 1
+    matcher = SequenceMatcher(None, word, candidate)
+    shared = sum(block.size for block in matcher.get_matching_blocks())
+    shorter, longer = sorted((len(word), len(candidate)))
+    return matcher.ratio() if shared == shorter or longer - shared <= WRONG_LETTERS else 0
 
 
 def _ratio(one: str, other: str) -> float:

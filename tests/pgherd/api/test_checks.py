@@ -156,3 +156,16 @@ def test_unknown_keys_get_the_nearest_known_key_as_a_suggestion() -> None:
     assert unknown_keys(full()) == []
     assert unknown_keys({"spec": 3}) == []
     assert unknown_keys({"spec": {}}, "Deployment") == []
+
+
+@pytest.mark.parametrize(
+    ("key", "fix"),
+    [
+        ("retention", "did you mean retain?"),
+        ("detsinaton", "did you mean destination?"),
+        ("sched", "did you mean schedule?"),
+        ("description", "remove it"),
+    ],
+)
+def test_a_shared_ending_is_no_typing_error(key: str, fix: str) -> None:
+    assert [fault.fix for fault in unknown_keys(minimal(backup={key: "7d"}))] == [fix]
