@@ -60,6 +60,7 @@ from pgherd.plan.planner import plan_cluster
 from pgherd.plan.status.derive import StatusFacts
 from pgherd.plan.status.recovery_reports import namesake_notices
 from pgherd.plan.steps import Wait
+from pgherd.plan.volumes.class_notices import storage_class_notices
 from pgherd.postgres.connection import Address
 from pgherd.postgres.passwords import draw_password
 
@@ -100,6 +101,7 @@ class PlannedPass:
         complaints += namesake_notices(self.observed)
         complaints += account_role_notices(self.observed, self.context)
         complaints += load_balancer_notices(self.observed)
+        complaints += storage_class_notices(self.observed)
         complaints += creation_notices(self.observed, self.context)
         complaints += ignored_settings(self.observed, self.context)
         return (*advice(self.context), *complaints)
