@@ -48,6 +48,7 @@ flag in the template would recreate pods forever.
 
 _VERSION = re.compile(r'"version": ?"(\d+)\.(\d+)\.(\d+)')
 """Matches the Patroni version in a pod's status annotation."""
+_STOPPED = re.compile(r'"state": ?"stopped"')
 
 
 @dataclass(frozen=True)
@@ -103,6 +104,11 @@ class Instance:
     def waits_for_store(self) -> bool:
         """True if its Patroni has never reached etcd, and has therefore not started PostgreSQL."""
         return STORE_ERROR in self.annotations and self.status is None and not self.role
+
+    @property
+    def has_reported_stop(self) -> bool:
+        """True if Patroni's last state on the pod is ``stopped``. It stays there after Patroni has exited."""
+        return bool(_STOPPED.search(self.annotations.get(PATRONI_STATUS, "")))
 
     @property
     def is_leader(self) -> bool:

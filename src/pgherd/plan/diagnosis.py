@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from datetime import datetime, timedelta
 
 from pgherd.api.manifest.checks import DATABASE_CONTAINER
 from pgherd.api.manifest.postgresql import Postgresql
@@ -10,6 +11,8 @@ from pgherd.facts.instances import Instance
 from pgherd.facts.observed import Observed
 from pgherd.facts.pods import Pod
 
+PROMOTED_WITHIN = timedelta(seconds=30)
+"""Time for which a restarted server may run as a replica before Patroni promotes it."""
 _NO_LIBRARY = re.compile(r'could not access file "([^"]+)"')
 _NO_LOCALE = re.compile(r'invalid locale name "([^"]+)"')
 
@@ -61,6 +64,22 @@ def why_missing(observed: Observed) -> str:
     return refusal or (unread and f"{unread}; kubectl get events -n {observed.key.namespace} may show the cause")
 
 
+def why_no_leader(observed: Observed, desired: int | None, now: datetime) -> str:
+    """Explain a missing leader when no member has reported an error."""
+    if desired == len(observed.instances) == 1 and _is_restarting(observed.instances[0], now):
+        return "the only member is restarting"
+    return (
+        "Patroni has found no member that it can promote. If this persists, pgherd failover "
+        f"{observed.key.name} --to MEMBER shows what would be lost and then promotes that member"
+    )
+
+
+def _is_restarting(instance: Instance, now: datetime) -> bool:
+    if not instance.is_healthy or not instance.started_at:
+        return True
+    return now - datetime.fromisoformat(instance.started_at) < PROMOTED_WITHIN
+
+
 def _missing_volume(observed: Observed, instance: Instance) -> str:
     """Report an unbound claim, which the pod's own status does not show."""
     claim = next((one for one in observed.claims_of(instance.name).values() if not one.spec.volume_name), None)
@@ -87,16 +106,21 @@ def _with_fix(observed: Observed, error: str) -> str:
 
 
 def _lingering_sidecars(observed: Observed, instance: Instance) -> str:
-    """Name the containers that keep a deleted pod after PostgreSQL has stopped."""
+    """Name the containers that keep a deleted pod after PostgreSQL has stopped.
+
+    A kubelet may report no container's end until all have ended, so Patroni's last state counts too. Deleting the pod
+    again with a shorter grace period would not help: the kubelet keeps to the first one.
+    """
     pod = observed.child("Pod", instance.name)
     if not isinstance(pod, Pod) or not instance.terminating or instance.lost:
         return ""
     database = pod.container(DATABASE_CONTAINER)
     containers = (*pod.status.init_container_statuses, *pod.status.container_statuses)
-    running = [one.name for one in containers if one.state.running is not None]
-    if database is None or database.state.terminated is None or not running:
+    running = [one.name for one in containers if one.state.running is not None and one.name != DATABASE_CONTAINER]
+    has_ended = database is not None and database.state.terminated is not None
+    if not running or not (has_ended or instance.has_reported_stop):
         return ""
     return (
-        f"PostgreSQL has stopped, but pod {instance.name} waits for container {', '.join(running)} to end, for up to "
-        "pod_terminate_grace_period. To avoid this wait, make each sidecar exit on SIGTERM"
+        f"PostgreSQL has stopped, but pod {instance.name} waits for container {' or '.join(running)} to end, for up "
+        "to pod_terminate_grace_period. To avoid this wait, make each sidecar exit on SIGTERM"
     )

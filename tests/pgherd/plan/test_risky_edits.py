@@ -93,3 +93,9 @@ def test_members_get_no_unusable_pooler_schema() -> None:
     cluster = make_cluster([LEADER], spec={"connectionPooler": {"sidecar": True, "schema": "a-b"}}, was=was)
     assert [fault.path for fault in cluster.context.held_parameters] == ["spec.connectionPooler.schema"]
     assert effects(plan_cluster(cluster), "pods") == []
+
+
+@pytest.mark.parametrize(("state", "is_named"), [("stopped", True), ("stopping", False)])
+def test_a_lingering_sidecar_is_named_although_the_kubelet_reports_nothing(state: str, is_named: bool) -> None:
+    deleted = LEADER.but(pod="terminating", sidecars=("exporter",), annotations={"status": f'{{"state":"{state}"}}'})
+    assert ("waits for container exporter to end" in conditions(deleted, patroni="refused")["Ready"]) is is_named

@@ -80,6 +80,7 @@ class One:
     * ``position``: the WAL position.
     * ``answers``: its Patroni is reachable.
     * ``in_recovery``: the server refuses writes.
+    * ``sidecars``: other containers that the kubelet reports as running.
     """
 
     role: str = "replica"
@@ -105,6 +106,7 @@ class One:
     position: int = 1000
     answers: bool = True
     in_recovery: bool = False
+    sidecars: tuple[str, ...] = ()
 
     def but(self, **changes: Any) -> One:
         return replace(self, **changes)
@@ -363,7 +365,8 @@ def pod(ordinal: int, member: One, digest: str, running: Mapping[str, str], vers
         status["lastState"] = {"terminated": {"exitCode": 1, "message": member.ended}}
     if member.killed:
         status["lastState"] = {"terminated": {"exitCode": 137, "reason": "OOMKilled", "finishedAt": member.killed}}
-    statuses = [] if member.pod == "starting" else [status]
+    sidecars = [{"name": one, "ready": True, "state": {"running": {}}} for one in member.sidecars]
+    statuses = [] if member.pod == "starting" else [status, *sidecars]
     ready = "True" if member.pod in ("running", "terminating") and member.role else "False"
     return {
         "apiVersion": "v1",

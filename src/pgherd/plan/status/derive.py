@@ -26,7 +26,7 @@ from pgherd.facts.postgresql import ROLLED_OUT
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.databases.initialization import InitializeDatabase
 from pgherd.plan.databases.sql_steps import SqlStep
-from pgherd.plan.diagnosis import cause, causes_of_all, state, why_missing
+from pgherd.plan.diagnosis import cause, causes_of_all, state, why_missing, why_no_leader
 from pgherd.plan.leadership.only_standby import commits_need_standby
 from pgherd.plan.leadership.replay_stop import replay_state
 from pgherd.plan.leadership.stale_primaries import stale_primaries
@@ -77,7 +77,7 @@ def derive_status(facts: StatusFacts, now: str) -> Status:
     """The whole status; ``now`` is the RFC 3339 time for conditions that change."""
     validity, progressing = _validity(facts), _progressing(facts)
     verdicts = (
-        _ready(facts),
+        _ready(facts, datetime.fromisoformat(now)),
         progressing,
         _degraded(facts),
         validity,
@@ -179,13 +179,13 @@ def _primary(observed: Observed) -> Instance | None:
         (
             instance
             for instance in observed.instances
-            if instance.role == "master" and instance.ready and instance.running
+            if instance.role == "master" and instance.ready and instance.running and not instance.has_reported_stop
         ),
         None,
     )
 
 
-def _ready(facts: StatusFacts) -> DerivedCondition:
+def _ready(facts: StatusFacts, now: datetime) -> DerivedCondition:
     kind, observed = ConditionType.READY, facts.observed
     if facts.desired == 0:
         if isinstance(observed.manifest, Postgresql) and observed.manifest.spec.hibernated:
@@ -207,10 +207,7 @@ def _ready(facts: StatusFacts) -> DerivedCondition:
         elif causes := store_outage(observed) or causes_of_all(observed):
             lacking += f"; {causes}"
         elif facts.created and observed.leader is None and isinstance(observed.patroni, PatroniCluster):
-            lacking += (
-                "; Patroni has found no member that it can promote. If this persists, pgherd failover "
-                f"{observed.key.name} --to MEMBER shows what would be lost and then promotes that member"
-            )
+            lacking += f"; {why_no_leader(observed, facts.desired, now)}"
         if observed.leader is not None and observed.leader.refuses_writes:
             lacking = f"{observed.leader.name} was promoted, but its server is still in recovery and refuses writes"
             symptom = lacking

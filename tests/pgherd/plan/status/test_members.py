@@ -38,6 +38,13 @@ def test_no_primary() -> None:
     assert conditions(LEADER.but(state="starting"), REPLICA)["Ready"] == "False NoPrimary: no member accepts writes"
 
 
+def test_no_failover_is_suggested_while_the_only_member_restarts() -> None:
+    restarted = REPLICA.but(state="running", postmaster="2026-03-02 11:59:55+00:00")
+    for member in (restarted.but(state="stopped"), restarted.but(state="starting"), restarted):
+        assert conditions(member)["Ready"] == "False NoPrimary: no member accepts writes; the only member is restarting"
+    assert "pgherd failover" in conditions(REPLICA.but(state="running"))["Ready"]
+
+
 NO_LIBRARY = 'could not access file "no_such_library": No such file or directory'
 
 
