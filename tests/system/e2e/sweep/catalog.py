@@ -260,7 +260,8 @@ def _for_kubernetes() -> Iterator[Mistake]:
     yield Mistake("volume-selector", {"volume.selector": {"matchLabels": {"disk": "fsat"}}}, answer=APPLIED)
     yield Mistake("cpu-without-unit", {"resources.requests.cpu": "500"}, "Insufficient cpu")
     yield Mistake("memory-beyond-the-quota", {"resources.requests.memory": "512Ti"}, "exceeded quota")
-    yield Mistake("huge-pages", {"resources.limits.hugepages-2Mi": "512Gi"}, "Insufficient hugepages")
+    memory = {"resources.requests.memory": "100Mi"}  # Kubernetes refuses huge pages alone
+    yield Mistake("huge-pages", {"resources.limits.hugepages-2Mi": "512Gi"}, "Insufficient hugepages", beside=memory)
     tiny = _below("sidecars[0].resources", **{"limits.memory": "128", "requests.memory": "128"})
     yield Mistake("sidecar-memory-without-unit", tiny, "exporter: ", beside=SIDECAR)
     yield Mistake("affinity", {"nodeAffinity": NO_NODE}, "node affinity")

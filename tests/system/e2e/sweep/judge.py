@@ -34,7 +34,9 @@ INTERRUPTING = ("switchover", "restart of the primary", "connections through the
 OUTAGE = re.compile(r"the database is away|stops all writes")
 _EDITED = re.compile(r"the last change edited .*")
 _SERVER = """
-SELECT name, setting FROM pg_settings WHERE vartype <> 'string' OR name LIKE '%libraries'
+SELECT name, setting FROM pg_settings
+WHERE (vartype <> 'string' OR name LIKE '%libraries')
+  AND name <> 'pg_stat_kcache.linux_hz'  -- measured at each start
 UNION ALL
 SELECT 'rule ' || rule_number, (type, database, user_name, address, auth_method, error)::text FROM pg_hba_file_rules
 """
