@@ -38,6 +38,24 @@ def test_it_is_replaced_in_a_new_cluster_and_next_to_a_leader() -> None:
     assert steps(is_new=True) == steps(LEADER) == REPLACED
 
 
+@pytest.mark.parametrize(
+    ("created", "spec", "is_empty"),
+    [
+        (CORRECTED, {}, True),
+        (CORRECTED, {"volumeName": "pv"}, False),
+        (CORRECTED, {"dataSource": {"kind": "VolumeSnapshot", "name": "nightly"}}, False),
+        ("2026-03-02T10:00:00Z", {}, False),
+    ],
+)
+def test_the_next_statefulset_knows_that_there_is_no_data(created: str, spec: dict[str, Any], is_empty: bool) -> None:
+    pending = claim("pgdata-acid-demo-0", "5Gi")
+    pending["metadata"]["creationTimestamp"] = created
+    pending["spec"] |= spec
+    cluster = make_cluster([STARTING], extra=[pending], metadata={"creationTimestamp": BEFORE})
+    orphaned = replace(cluster.observed, children={**cluster.observed.children, "StatefulSet": {}})
+    assert (NO_DATA in replace(cluster, observed=orphaned).statefulset["metadata"].get("annotations", {})) is is_empty
+
+
 def test_it_stays_if_it_may_be_waiting_for_the_only_copy() -> None:
     assert steps() == []
 
