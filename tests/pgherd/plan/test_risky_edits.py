@@ -12,6 +12,7 @@ from pgherd.desired.databases.databases import desired_databases
 from pgherd.desired.databases.roles import desired_roles
 from pgherd.desired.patroni.needed_parameters import InUse, lowered, still_needed
 from pgherd.facts.trials import TrialResults
+from pgherd.facts.unknown import Unknown
 from pgherd.plan.diagnosis import causes_of_all
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import Impact
@@ -99,3 +100,10 @@ def test_members_get_no_unusable_pooler_schema() -> None:
 def test_a_lingering_sidecar_is_named_although_the_kubelet_reports_nothing(state: str, is_named: bool) -> None:
     deleted = LEADER.but(pod="terminating", sidecars=("exporter",), annotations={"status": f'{{"state":"{state}"}}'})
     assert ("waits for container exporter to end" in conditions(deleted, patroni="refused")["Ready"]) is is_named
+
+
+def test_first_access_rules_that_lock_out_the_operator_are_named() -> None:
+    refused = {"catalogs": Unknown('no pg_hba.conf entry for host "127.0.0.1"'), "previous": "Creating"}
+    rules = {"patroni": {"pg_hba": ["host all all 10.0.0.0/8 md5"]}}
+    assert "add a line to spec.patroni.pg_hba" in conditions(LEADER, spec=rules, **refused)["Progressing"]
+    assert "spec.patroni.pg_hba" not in conditions(LEADER, **refused)["Progressing"]

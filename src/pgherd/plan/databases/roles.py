@@ -72,7 +72,10 @@ def _awaited(cluster: Cluster, catalogs: Unknown) -> str:
         return "waiting for a primary"
     if not leader.is_healthy:
         return f"waiting for {leader.name} to start"
-    return f"roles and databases cannot be read: {catalogs.reason}"
+    problem, patroni = f"roles and databases cannot be read: {catalogs.reason}", cluster.postgresql.spec.patroni
+    if "pg_hba.conf" in catalogs.reason and patroni is not None and patroni.pg_hba:
+        return f"{problem}. To fix: add a line to spec.patroni.pg_hba that admits the operator from that host"
+    return problem
 
 
 def _is_pod_login(roles: DesiredRoles, item: Step | Blocked) -> bool:
