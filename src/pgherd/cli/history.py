@@ -18,7 +18,6 @@ from pgherd.client.session import ReadingSession
 from pgherd.client.views.overview import find
 from pgherd.errors import ManifestError
 from pgherd.facts.key import Key
-from pgherd.facts.refusals import REFUSES
 from pgherd.history import sentences
 from pgherd.history.ledger import Entry
 from pgherd.history.timeline import in_order
@@ -150,7 +149,7 @@ async def _held_back(invocation: Invocation, name: str) -> list[str]:
     faults = dict.fromkeys(str(fault) for error in plan.faults for fault in error.faults)
     return [
         *observed.refusals.quotes.values(),
-        *(pooler.problem for pooler in observed.poolers if REFUSES in pooler.problem and not pooler.rolling),
+        *(pooler.problem for pooler in observed.poolers if pooler.is_refused and pooler.problem and not pooler.rolling),
         *(f"not applied: {fault}" for fault in faults),
         *(f"{blocked.what} is held back: {blocked.because}" for blocked in plan.blocked),
         *dict.fromkeys(f"waiting: {step.reason}" for step in plan.steps if isinstance(step, Wait)),

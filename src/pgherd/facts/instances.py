@@ -88,6 +88,8 @@ class Instance:
     """True if its node is unreachable. Its state is then unknown, except that a leader's lock expires."""
     trouble: str = ""
     """Reason why a container does not run, in Kubernetes' words (``ImagePullBackOff: …``); empty when all run."""
+    has_container_error: bool = False
+    """True if ``trouble`` is the error of a container, instead of a missing or lost node."""
 
     exit_message: str = ""
     """Termination message of the previous PostgreSQL container; empty if there is none."""

@@ -182,6 +182,11 @@ def troubles(pod: Pod) -> Iterator[str]:
                 yield f"not scheduled: {condition.message or condition.reason}"
 
 
+def has_container_error(pod: Pod) -> bool:
+    """True if one of the pod's :func:`troubles` is an error, and not a wait for a node."""
+    return any(map(_trouble, (*pod.status.init_container_statuses, *pod.status.container_statuses)))
+
+
 def _exit_message(status: ContainerStatus) -> str:
     """Return the termination message of a container in CrashLoopBackOff."""
     ended, waiting = status.last_state.terminated, status.state.waiting

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
-from pgherd.facts.pods import Pod, troubles
+from pgherd.facts.pods import Pod, has_container_error, troubles
 from pgherd.facts.refusals import quote
 from pgherd.facts.workloads import Deployment
 
@@ -40,6 +40,9 @@ class RunningPooler:
     trouble: str = ""
     rolling: bool = False
     late: bool = False
+    has_container_error: bool = False
+    is_refused: bool = False
+    """True if ``trouble`` is the reason why Kubernetes creates no pod."""
 
     @property
     def problem(self) -> str:
@@ -104,7 +107,8 @@ def running_poolers(deployments: Iterable[Deployment], pods: Iterable[Pod]) -> t
         if LABEL not in deployment.spec.selector.match_labels:
             continue
         own = [pod for pod in everything if pod.metadata.labels.get(LABEL) == name and not pod.metadata.deleting]
-        sentences = dict.fromkeys(text for pod in own for text in troubles(pod)) or _refusals(deployment)
+        of_pods = dict.fromkeys(text for pod in own for text in troubles(pod))
+        refusals = [] if of_pods else list(_refusals(deployment))
         progress = _progress(deployment)
         poolers.append(
             RunningPooler(
@@ -112,9 +116,11 @@ def running_poolers(deployments: Iterable[Deployment], pods: Iterable[Pod]) -> t
                 desired=deployment.spec.replicas,
                 ready=deployment.status.ready_replicas,
                 starting=progress not in (COMPLETE, LATE),
-                trouble="; ".join(sentences),
+                trouble="; ".join(of_pods or refusals),
                 rolling=_is_rolling(deployment, progress),
                 late=progress == LATE,
+                has_container_error=any(map(has_container_error, own)),
+                is_refused=bool(refusals),
             )
         )
     return tuple(poolers)

@@ -229,7 +229,16 @@ def _up(world: World, instance: Instance, role: MemberRole, timeline: int) -> In
         streams=not leads,
     )
     label = PRIMARY if leads else REPLICA
-    return replace(instance, role=label, running=True, ready=True, trouble="", member=member, status=status)
+    return replace(
+        instance,
+        role=label,
+        running=True,
+        ready=True,
+        trouble="",
+        has_container_error=False,
+        member=member,
+        status=status,
+    )
 
 
 def _version(world: World) -> int:

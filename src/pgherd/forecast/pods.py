@@ -82,7 +82,7 @@ def pods_end(world: World) -> None:
 
 
 def _started(instance: Instance) -> Instance:
-    return replace(instance, running=True, trouble="")
+    return replace(instance, running=True, trouble="", has_container_error=False)
 
 
 def _make_pod(world: World, statefulset: StatefulSet, ordinal: int) -> None:

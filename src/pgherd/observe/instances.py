@@ -8,7 +8,7 @@ from types import MappingProxyType
 
 from pgherd.facts.instances import ROLLING_UPDATE_FLAG, TEMPLATE_DIGEST, Instance
 from pgherd.facts.members import PatroniCluster
-from pgherd.facts.pods import Pod, troubles
+from pgherd.facts.pods import Pod, has_container_error, troubles
 from pgherd.facts.reads import READS
 from pgherd.facts.unknown import Unknown
 
@@ -62,6 +62,7 @@ def _instance(pod: Pod, ordinal: int, patroni: PatroniCluster | Unknown, role_la
         annotations=metadata.annotations,
         member=patroni.member(metadata.name) if isinstance(patroni, PatroniCluster) else None,
         trouble="; ".join(troubles(pod)),
+        has_container_error=has_container_error(pod),
         exit_message=_exit_message(pod),
     )
 

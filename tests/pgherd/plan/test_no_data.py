@@ -35,7 +35,7 @@ def crashing(*, kept: bool = False, options: dict[str, Any] | None = None, **spe
         life.reconcile()
         controllers_observe(life.world)
         statefulset_scales(life.world)
-    life.world.change_instances(lambda instance: replace(instance, trouble=CRASH, node="a"))
+    life.world.change_instances(lambda instance: replace(instance, trouble=CRASH, has_container_error=True, node="a"))
     assert len(life.world.observed.instances) == 2
     return life
 

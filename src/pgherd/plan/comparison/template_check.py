@@ -186,7 +186,7 @@ def _is_broken(observed: Observed) -> bool:
 
 
 def _fails(instance: Instance) -> bool:
-    crashes = not instance.running and instance.trouble.startswith("container ")
+    crashes = not instance.running and instance.has_container_error
     return not instance.terminating and not instance.lost and (crashes or bool(instance.start_failure))
 
 

@@ -14,7 +14,6 @@ from datetime import datetime, timedelta
 from pgherd.api.conditions import ConditionType, Reason
 from pgherd.desired.advice.parameters import HELD_BACK
 from pgherd.facts.instances import Instance
-from pgherd.facts.refusals import REFUSES
 from pgherd.plan.plan import Blocked, DerivedCondition, describe_blocked
 from pgherd.plan.status.facts import StatusFacts
 
@@ -30,7 +29,6 @@ _NOT_AWAITED = ("grants", "publications", "removal", "departed users", "expired 
 application creates only after the cluster is reported healthy."""
 _LOADING = ("creating replica", "running custom bootstrap script")
 """States of a member that copies data, which may take hours."""
-_UNSCHEDULED = "not scheduled: "
 
 
 @dataclass(frozen=True)
@@ -135,20 +133,16 @@ def _errors(facts: StatusFacts, conditions: Conditions) -> Iterator[str]:
         if not is_away and not instance.is_healthy and (error := _error_of(instance)):
             yield f"{instance.name}: {error}"
     for pooler in facts.observed.poolers:
-        if pooler.problem and (_is_error(pooler.trouble) or (pooler.rolling and pooler.late)):
+        if pooler.problem and (pooler.has_container_error or (pooler.rolling and pooler.late)):
             yield pooler.problem
 
 
 def _error_of(instance: Instance) -> str:
-    if _is_error(instance.trouble):
+    if instance.has_container_error:
         return instance.trouble
     # If the operator cannot reach Patroni, the message of an earlier container says nothing about a pod that serves.
     serves = instance.member is None and instance.ready and bool(instance.role)
     return "" if serves or _loads(instance) else instance.start_failure
-
-
-def _is_error(trouble: str) -> bool:
-    return bool(trouble) and not trouble.startswith((_UNSCHEDULED, REFUSES))
 
 
 def _loads(instance: Instance) -> bool:
