@@ -29,7 +29,7 @@ spec:
     ttl: 30
     loop_wait: 2
   synchronousTimeoutSeconds: 20
-  spreadMembers: true
+  spreadMembers: false  # one machine has no zones
   enableServerCertificate: true
   connectionPooler:
     startupOptions: refuse

@@ -11,16 +11,20 @@ from pgherd.cli.local.crash_loops import MemberWatch
 from pgherd.cli.local.home import Home
 from pgherd.cli.local.progress import ProgressStep, Steps
 from pgherd.cli.local.session import local_session
+from pgherd.client.objects import at_path
 from pgherd.client.session import Session
 from pgherd.client.views.members import NO_MEMBERS, MemberRow, Members, read_members
 from pgherd.client.views.poolers import PoolerRow, read_poolers
 from pgherd.errors import LocalError, Overloaded, PatroniError, Unreachable
+from pgherd.facts.members import MemberRole
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.patroni.reader import read_member
 
 READY_WITHIN = 300.0
 POOLERS_WITHIN = 20.0
 """Extra seconds to wait for poolers. PgBouncer may need a download, and the database works without it."""
+STANDBY_WITHIN = 60.0
+"""Extra seconds to wait for a synchronous standby. Without one, no replica replaces a dead primary."""
 PAUSE = 0.25
 FAILED = ("CreateFailed", "UpdateFailed", "SyncFailed", "Invalid")
 
@@ -72,13 +76,23 @@ class LocalCluster:
         return self.summary == "Running" and ready.get("status") == "True" and current and all_follow
 
     @property
+    def lacks_standby(self) -> bool:
+        """True while the commits of a ready synchronous cluster wait for none of its replicas."""
+        leader = self.members.leader
+        if not self.ready or self.desired < 2 or leader is None or leader.role == MemberRole.STANDBY_LEADER:
+            return False
+        is_chosen = any(row.role in (MemberRole.SYNC_STANDBY, MemberRole.QUORUM_STANDBY) for row in self.members.rows)
+        return bool(at_path(self.resource, ".spec.patroni.synchronous_mode") and (leader.trouble or not is_chosen))
+
+    @property
     def settled(self) -> bool:
         """True if waiting is pointless. Only poolers that are starting for the first time are awaited."""
-        return self.serving and not (self.ready and any(pooler.starting for pooler in self.poolers))
+        lacks_pooler = self.ready and any(pooler.starting for pooler in self.poolers)
+        return self.serving and not lacks_pooler and not self.lacks_standby
 
     @property
     def serving(self) -> bool:
-        """Like :attr:`settled`, but ignores poolers."""
+        """Like :attr:`settled`, but ignores poolers and the synchronous standby."""
         return self.ready or self.desired == 0 or bool(self.refused)
 
     def describe(self) -> str:
@@ -137,8 +151,9 @@ async def await_ready(home: Home, steps: Steps) -> list[LocalCluster]:
                         await crashes.check(late.name, late.members)
                     serving = all(cluster.serving for cluster in clusters)
                     served = (served or loop.time()) if serving else None
+                    extra = STANDBY_WITHIN if any(cluster.lacks_standby for cluster in clusters) else POOLERS_WITHIN
                     if all(cluster.settled for cluster in clusters) or (
-                        served is not None and loop.time() > served + POOLERS_WITHIN
+                        served is not None and loop.time() > served + extra
                     ):
                         return clusters
                 await asyncio.sleep(PAUSE)

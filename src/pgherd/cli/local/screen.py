@@ -25,7 +25,7 @@ def show(home: Home, clusters: list[LocalCluster], manifest: Path, seconds: floa
     program = _program()
     say()
     if not clusters:
-        say(f"Ready after {seconds:.0f} s, without a cluster. Create one: {program} apply -f MANIFEST")
+        say(f"Ready after {seconds:.0f} s, without a cluster. Create one: {program} create NAME")
         say(f"or in a browser: {console_link(home) or f'{program} console'}")
         say(f"kubeconfig: {home.kubeconfig}")
         return
