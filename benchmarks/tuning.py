@@ -154,7 +154,7 @@ def limited_server(member: MemberSize) -> Iterator[Server]:
 
 def fill(server: Server, rows: int) -> None:
     server.sql(TABLE.format(rows), "ALTER TABLE orders ADD PRIMARY KEY (id)", "VACUUM (ANALYZE, FREEZE) orders")
-    print("table:", server.sql("SELECT pg_size_pretty(pg_total_relation_size('orders'))"))
+    print("table:", server.sql("SELECT pg_total_relation_size('orders')") // MB, "MiB")
 
 
 def updates(rows: int, transactions: int) -> list[list[str]]:
