@@ -35,7 +35,7 @@ def capacities(observed: Observed, members: int) -> Capacities:
     limits = (found.limits for name, found in (*specified, *applied) if name == DATABASE_CONTAINER and found)
     count = max(members, len(observed.instances))
     return Capacities(
-        limits=tuple(limits),
+        limits=tuple({name: str(amount) for name, amount in one.items()} for one in limits),
         volumes=_sizes(observed.volumes, count),
         wal_volumes=_sizes(observed.volumes_of(WAL), count),
         has_wal_with_data=any(_has_wal_with_data(observed, one) for one in observed.instances),
