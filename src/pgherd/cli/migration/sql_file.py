@@ -21,6 +21,10 @@ from pgherd.cli.migration.tunnel import Tunnel
 from pgherd.errors import PgherdError
 
 MAX_FILE_SIZE = 16 * 2**20
+_DECLARE_EXTENSION = (
+    "To fix: let the operator create it, in spec.preparedDatabases.DATABASE.extensions (docs/extensions.md), "
+    "and write CREATE EXTENSION IF NOT EXISTS"
+)
 _SETS = re.compile(r"(set|reset)\b(?! (local|constraints|transaction))|select (pg_catalog )?set_config")
 _SESSION_STATE = re.compile(r"create (\w+ ){0,2}temp|prepare|declare|select .*advisory_lock")
 """Commands with an effect on the session that a new session would lack."""
@@ -167,6 +171,8 @@ class SqlFile:
 
     def _fail(self, statement: Statement, error: psycopg.Error, danger: str) -> None:
         output.note(f"{self._file}:{statement.line}: {str(error).strip()}", style="red")
+        if isinstance(error, psycopg.errors.InsufficientPrivilege) and statement.command.startswith("create extension"):
+            output.note(_DECLARE_EXTENSION)
         self._danger = danger or self._danger_of_new_session()
         self._failed = statement
 

@@ -225,6 +225,11 @@ async def test_a_corrected_file_continues_where_its_failure_says(direct, tmp_pat
     assert ask(direct, "TABLE s.t") == [("a", None)]
 
 
+async def test_an_extension_that_needs_a_superuser_leads_to_the_manifest(direct, tmp_path, capsys):
+    assert await script(tmp_path, "SET ROLE pg_monitor; CREATE EXTENSION pageinspect;").run(direct) == 1
+    assert "spec.preparedDatabases.DATABASE.extensions" in capsys.readouterr().err
+
+
 async def test_a_file_in_a_single_transaction_commits_all_or_nothing(direct, tmp_path):
     file = script(tmp_path, MISSPELT, is_atomic=True)
     assert (await file.run(direct), ask(direct, "TABLE s.t")) == (1, [])
