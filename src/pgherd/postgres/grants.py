@@ -39,7 +39,8 @@ SELECT w.number, o.objects, o.held, coalesce(c.creators, '{}'), coalesce(d.share
        SELECT array_agg(DISTINCT p.rolname::text) AS creators
          FROM pg_roles p
         WHERE w.name = '*'
-          AND (p.oid = n.nspowner OR p.oid IN (SELECT t.relowner FROM pg_class t WHERE t.relnamespace = n.oid))
+          AND (p.oid = n.nspowner OR p.oid IN (SELECT t.relowner FROM pg_class t WHERE t.relnamespace = n.oid)
+               OR n.nspname = 'public' AND p.oid = (SELECT datdba FROM pg_database WHERE datname = current_database()))
        ) c ON true
   LEFT JOIN LATERAL (
        SELECT array_agg(DISTINCT p.rolname::text) AS shared

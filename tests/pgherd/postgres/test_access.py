@@ -128,6 +128,12 @@ async def test_all_tables_includes_future_tables(cluster: Cluster) -> None:
     assert not await cluster.may("analyst", "DELETE", "data.later")
 
 
+async def test_all_tables_includes_the_first_table_of_the_owner_in_public(cluster: Cluster) -> None:
+    await cluster.want(grants=[{**grant, "schema": "public"} for grant in on_tables("*")])
+    await cluster.run("CREATE TABLE public.first (id int)", role="owner")
+    assert await cluster.may("analyst", "SELECT", "public.first")
+
+
 async def test_a_revoked_privilege_is_granted_again(cluster: Cluster) -> None:
     await cluster.want(grants=on_tables("*"))
     await cluster.run("REVOKE SELECT ON data.orders FROM analyst")
