@@ -22,6 +22,7 @@ from pgherd.forecast.durations import in_words
 from pgherd.forecast.forecast import Forecast, ForecastStep
 from pgherd.forecast.similar_steps import similar_steps
 from pgherd.kube.resources import resource_of
+from pgherd.plan.databases.access_steps import RevokePrivileges
 from pgherd.plan.plan import Plan
 from pgherd.plan.steps import Apply, Impact, PatchDynamicConfiguration, Step, Wait, leaves
 
@@ -135,6 +136,7 @@ async def facts_of(session: Session, result: ClusterPreview, options: PlanOption
                 "subject": forecast.step.subject,
                 "impact": str(forecast.step.impact),
                 "reason": forecast.step.reason,
+                "revocations": sum(isinstance(item.step, RevokePrivileges) for item in forecast.steps),
                 "seconds": forecast.seconds,
                 "begins": forecast.begins.strftime("%Y-%m-%dT%H:%M:%SZ") if forecast.begins else None,
                 "waitsFor": list(forecast.waits_for),
@@ -179,7 +181,8 @@ def _impacts(steps: Sequence[Step]) -> dict[str, int]:
 
 def _noticed(facts: Mapping[str, Any]) -> str:
     """Summarize client impact and duration in one sentence."""
-    noticed = ", ".join(f"{impact} ({count})" for impact, count in facts["impacts"].items())
+    counts = {**facts["impacts"], "revoked privileges": facts["revocations"]}
+    noticed = ", ".join(f"{impact} ({count})" for impact, count in counts.items() if count)
     ends = facts["writePause"] and {Impact.AWAY, Impact.NO_STANDBY}.isdisjoint(facts["impacts"])
     pause = f"; writes pause for about {in_words(facts['writePause'])}" if ends else ""
     length = f"all steps together take about {in_words(facts['seconds'])}"

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import signal
+import textwrap
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager, suppress
 from typing import TypeVar
@@ -58,8 +59,11 @@ async def _report_until(session: Session, cluster: str, reached: Callable[[], Aw
             if await reached():
                 _warn_of_missing_files(await find(session, cluster))
                 return
-            message = conditions_of(await find(session, cluster)).get("Progressing", {}).get("message")
+            progressing = conditions_of(await find(session, cluster)).get("Progressing", {})
             members = (await read_members(session, cluster, ask_patroni=False)).rows
+            message = progressing.get("message")
+            if progressing.get("reason") == "Creating":
+                message = textwrap.shorten(message or "", 200, placeholder=" …")  # it lists each new object
             present = {str(message or ""), *(f"{row.name}: {row.copying}" for row in members if row.copying)} - {""}
         for line in sorted(present - said):
             note(f"  {line}")
