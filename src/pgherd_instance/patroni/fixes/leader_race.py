@@ -5,6 +5,9 @@ or frozen during the race does not notice that another one has led in between. I
 commits. Before 4.1.6, Patroni even overwrote a lock that was held, if a request to ``GET /cluster`` had just read it.
 
 So each thread keeps the lock as it has read it, and takes it only if it is still the same.
+
+After a pause of the API server that outlasts ``ttl``, the primary takes its own lock again, and can lose the race to
+one of its own delayed requests. In failsafe mode, that counts as no answer, as in :mod:`.late_conflict`.
 """
 
 from __future__ import annotations
@@ -14,6 +17,9 @@ import logging
 import threading
 from collections.abc import Mapping
 from typing import Any
+
+from patroni import global_config
+from patroni.dcs.kubernetes import KubernetesError
 
 from pgherd_instance.system.patching import Original, wrap
 
@@ -43,6 +49,13 @@ def _read_and_keep(read: Original, dcs: Any, group: str, nodes: Mapping[str, Any
 
 def _acquire_as_read(acquire: Original, dcs: Any) -> bool:
     judged = getattr(_this_thread, "record", {})
+    is_acquired = _acquire_if_unchanged(acquire, dcs, judged)
+    if not is_acquired and judged.get("leader") == dcs._name and global_config.check_mode("failsafe_mode"):
+        raise KubernetesError("this member's expired leader lock has changed; the next cycle reads it again")
+    return is_acquired
+
+
+def _acquire_if_unchanged(acquire: Original, dcs: Any, judged: Mapping[str, str]) -> bool:
     cluster = dcs.get_cluster()
     if _this_thread.record != judged:
         logger.info("not taking the leader lock, because it has changed during the race")
