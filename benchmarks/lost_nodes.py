@@ -21,6 +21,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
+from pgherd.client.manifests.recommended import TTL
 from tests.support.clients.driver_clients import PROGRAMS, Client, writing
 from tests.support.platform.kubernetes_platform import hack
 from tests.support.platform.platforms import eventually
@@ -105,8 +106,9 @@ def main() -> None:
     parser.add_argument("--times", type=int, default=3)
     parser.add_argument("--events", nargs="+", choices=EVENTS, default=list(EVENTS))
     parser.add_argument("--with-operator", action="store_true")
+    parser.add_argument("--ttl", type=int, default=TTL)
     options = parser.parse_args()
-    with two_nodes(**recommended(enableConnectionPooler=True)) as site:
+    with two_nodes(**recommended(enableConnectionPooler=True, patroni={"ttl": options.ttl})) as site:
         events = options.events * options.times
         lost = sum(measure(site, event, with_operator=options.with_operator) for event in events)
     sys.exit(lost > 0)

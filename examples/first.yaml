@@ -28,6 +28,7 @@ spec:
     # Production uses shorter timeouts, for lost nodes. On one busy machine, they would only cause needless failovers.
     ttl: 30
     loop_wait: 2
+    retry_timeout: 10
   synchronousTimeoutSeconds: 20
   spreadMembers: false  # one machine has no zones
   enableServerCertificate: true

@@ -8,7 +8,7 @@ spec:
   postgresql: {version: "18", tuning: auto}
   numberOfInstances: 3
   spreadMembers: true
-  patroni: {synchronous_mode: true, failsafe_mode: true, ttl: 10}
+  patroni: {synchronous_mode: true, failsafe_mode: true, ttl: 20, loop_wait: 1, retry_timeout: 3}
   synchronousTimeoutSeconds: 4
   volume: {size: 10Gi, maxSize: 100Gi}
   resources:

@@ -59,7 +59,7 @@ def test_the_lock_is_short_only_where_that_is_safe(assignment: str) -> None:
 
 
 def test_a_short_lock_without_synchronous_mode_still_warns(capsys: pytest.CaptureFixture[str]) -> None:
-    show("acid-shop", "", Choices(fields={"patroni": {"synchronous_mode": None}}))
+    show("acid-shop", "", Choices(fields={"patroni": {"synchronous_mode": None, "ttl": 10}}))
     assert "spec.patroni.ttl: is short" in capsys.readouterr().err
 
 

@@ -15,8 +15,8 @@ from pgherd.facts.merge_patch import merged
 
 Spec = Mapping[str, Any]
 
-TTL = 10
-"""Lifetime of the leader lock in seconds."""
+TTL = 20
+"""Lifetime of the leader lock in seconds. It outlasts three requests that use up ``retry_timeout``."""
 
 
 @dataclass(frozen=True)
@@ -50,6 +50,8 @@ RECOMMENDATIONS = (
             "patroni.synchronous_mode": True,
             "patroni.failsafe_mode": True,
             "patroni.ttl": TTL,
+            "patroni.loop_wait": 1,
+            "patroni.retry_timeout": 3,
             "synchronousTimeoutSeconds": 4,
         },
         "Failover is not set up to take only seconds and keep every commit.",

@@ -15,7 +15,7 @@ JDBC = "connectTimeout=5&socketTimeout=10&tcpKeepAlive=true"
 The error comes after twice that time, because closing TLS waits as long again.
 """
 RECOMMENDED_LIBPQ = "keepalives_idle=3&keepalives_interval=1&keepalives_count=4&tcp_user_timeout=7000"
-"""The same as :data:`LIBPQ` with 7 s. With ``ttl: 10``, the third attempt then reaches the new primary within 15 s."""
+"""The same as :data:`LIBPQ` with 7 s. An attempt then begins just after a lock of 20 s has expired."""
 NODE_PG = "query_timeout=10000"
 """This limits statements. The timeout for connecting cannot be part of a URI."""
 ASYNCPG = "command_timeout=10"

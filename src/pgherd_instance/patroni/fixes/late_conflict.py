@@ -2,7 +2,7 @@
 
 After a pause, the server may apply a renewal that Patroni has given up. The next renewal then conflicts with it. If
 less than a second of ``retry_timeout`` is left, ``Kubernetes._update_leader_with_retry`` reports a lost lock without
-reading it. No setting avoids that second, and with ``ttl: 10`` it is a third of the time.
+reading it. No setting avoids that second, and it can be a third of the time.
 
 So such a late refusal counts as no answer. This is as safe as the timeout that would have come a second later: the
 primary continues only if all members confirm it.
