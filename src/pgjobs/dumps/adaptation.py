@@ -25,7 +25,7 @@ SELECT json_build_object(
   'installed', ARRAY(SELECT extname FROM pg_extension),
   'permitted', ARRAY(
     SELECT name FROM pg_available_extension_versions v
-    WHERE NOT superuser OR to_jsonb(v) ->> 'trusted' = 'true' OR current_setting('is_superuser')::bool
+    WHERE to_jsonb(v) ->> 'trusted' = 'true' OR current_setting('is_superuser')::bool
       OR name::text IN (
         SELECT regexp_split_to_table(setting, '[ ,"]+') FROM pg_settings s WHERE s.name = 'extwlist.extensions')))::text
 """
@@ -49,6 +49,10 @@ _SETUP = re.compile(r"(?i)SET\s|SELECT pg_catalog\.set_config\(")
 _CLEANING = re.compile(
     r"DROP |ALTER [^\n]* DROP |SELECT pg_catalog\.lo_unlink|CREATE OR REPLACE VIEW \S+ AS\nSELECT\n +NULL"
 )
+_EMPTY_PATH = "SELECT pg_catalog.set_config('search_path', '', false)"
+_USUAL_PATH = """SELECT pg_catalog.set_config('search_path',
+  concat_ws(', ', nullif(current_setting('search_path'), ''), 'public, heroku_ext'), false)"""
+"""pg_dump empties the path to protect a superuser. That breaks functions and triggers with unqualified names."""
 _OWNERS = "owners of the previous server"
 _HELPERS = "helper objects of the previous server"
 
@@ -94,6 +98,7 @@ class Adaptation:
         self._target = target
         self._is_recoded = is_recoded
         self._connected = ""
+        self._has_log_tables = False
         self._source: str | None = None
         """The database of the file that has content."""
         self._postponed: dict[str, Statement] = {}
@@ -117,7 +122,10 @@ class Adaptation:
             return self._command(statement)
         if statement.in_dump and self._source is None and _CLEANING.match(statement.text):
             return Skip()
-        if own_objects.is_about_one(statement.text):
+        if statement.text == _EMPTY_PATH:
+            return Run(statement, instead=_USUAL_PATH)
+        self._has_log_tables |= statement.words[:3] == ("create", "server", "pglog")
+        if own_objects.is_about_one(statement.text, with_log_tables=self._has_log_tables):
             return Skip(_HELPERS)
         match statement.words:
             case ("set" | "reset", "session", "authorization", *_):
@@ -128,7 +136,7 @@ class Adaptation:
                 return Skip()
             case ("set", "default_tablespace", *_):
                 return Run(statement, "tablespaces")
-            case ("create" | "drop", "database", *_) | ("vacuum", *_):
+            case ("create" | "drop", "database", *_) | ("update", "pg_catalog", "pg_database", *_) | ("vacuum", *_):
                 return Skip()
             case ("create", *_, "language", "plpgsql") if statement.words[-3] in ("create", "replace", "procedural"):
                 return Skip()

@@ -8,7 +8,8 @@ from pgjobs.dumps.names import identifier, literal
 HARMLESS = frozenset({
     "address_standardizer", "bloom", "btree_gin", "btree_gist", "citext", "cube", "dict_int", "earthdistance",
     "fuzzystrmatch", "hstore", "intarray", "isn", "lo", "ltree", "moddatetime", "pg_trgm", "pgcrypto", "postgis",
-    "postgis_raster", "postgis_topology", "seg", "tablefunc", "unaccent", "uuid-ossp", "vector",
+    "postgis_raster", "postgis_tiger_geocoder", "postgis_topology", "seg", "tablefunc", "unaccent", "uuid-ossp",
+    "vector",
 })  # fmt: skip
 """They add types and functions, and give their users no access to files, programs or other servers."""
 OF_THE_SERVER = frozenset({

@@ -35,8 +35,13 @@ _STATEMENT = re.compile(
     rf"|CREATE (EVENT )?TRIGGER .* EXECUTE \w+ (_heroku|{WORK_SCHEMAS})\.",
     re.DOTALL,
 )
+_OF_LOG_TABLE = re.compile(rf"({_ABOUT} (VIEW|(FOREIGN )?TABLE( ONLY)?)|COPY) public\.{LOG_TABLES}\s")
 
 
-def is_about_one(statement: str) -> bool:
-    """True if this statement of pg_dump creates or changes one of the objects."""
-    return bool(_STATEMENT.match(statement[:1000].replace('"', "")))
+def is_about_one(statement: str, *, with_log_tables: bool) -> bool:
+    """True if this statement of pg_dump creates or changes one of the objects.
+
+    An application may have its own ``postgres_log``, so those names count only in a dump with the server ``pglog``.
+    """
+    start = statement[:1000].replace('"', "")
+    return bool(_STATEMENT.match(start) or (with_log_tables and _OF_LOG_TABLE.match(start)))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import shlex
 import sys
@@ -17,7 +18,7 @@ from pgherd.client.objects import Object
 from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
-from pgherd.kube.conversation import conversation
+from pgherd.kube.conversation import Conversation, conversation
 from pgherd.kube.resources import PODS
 from pgjobs.dumps.names import unquoted
 from pgjobs.dumps.protocol import LoadArguments, LoadState
@@ -35,14 +36,29 @@ async def load(invocation: Invocation, name: str, file: str, arguments: LoadArgu
             confirm(f"Drop all tables, views, functions and types in {place}, and load the dump instead?", yes=yes)
         pod = PODS.at(session.namespace, await primary(session, name, await read_members(session, name)))
         meter = Meter(f"loading {database}", size)
-        with meter.shown():
-            async with conversation(session.kube, pod) as stream:
-                result = await dumps.load(
-                    stream, arguments, _metered(content, meter), lambda state: meter.update(activity=state.activity)
-                )
+        async with conversation(session.kube, pod) as stream:
+            result = await _load_with_progress(stream, arguments, content, meter)
     loaded = f"{_counted(result.tables, 'table')} with {_counted(result.rows, 'row')}"
     output.say(f"loaded {loaded} into {database} in {meter.elapsed}, as {result.owner}")
     _show_notes(cluster, database, result)
+
+
+async def _load_with_progress(
+    pod: Conversation, arguments: LoadArguments, content: AsyncIterator[bytes], meter: Meter
+) -> LoadState:
+    is_committing = False
+
+    def show(state: LoadState) -> None:
+        nonlocal is_committing
+        is_committing = state.is_ready
+        meter.update(activity=state.activity)
+
+    try:
+        with meter.shown():
+            return await dumps.load(pod, arguments, _metered(content, meter), show)
+    except asyncio.CancelledError:
+        output.note(f"interrupted: {'either all or nothing' if is_committing else 'nothing'} was loaded")
+        raise
 
 
 async def _metered(content: AsyncIterator[bytes], meter: Meter) -> AsyncIterator[bytes]:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from pgherd_instance.jobs.migration.login import Connection
-from pgjobs.dumps import own_objects
+from pgjobs.dumps import extensions, own_objects
 from pgjobs.dumps.names import literal
 
 _OF_APPLICATION = f"""
@@ -31,10 +31,20 @@ BEGIN
       EXECUTE format('DROP %s %s CASCADE', replace(item.type, ' object', ''), item.identity);
     END IF;
   END LOOP;
+  FOR item IN
+    SELECT c.oid::regclass AS name, x.added FROM pg_extension, unnest(extconfig, extcondition) x (oid, added)
+      JOIN pg_class c ON c.oid = x.oid JOIN pg_roles r ON r.oid = relowner
+    WHERE relkind = 'r' AND rolsuper AND extname IN ({", ".join(map(literal, sorted(extensions.HARMLESS)))})
+  LOOP
+    EXECUTE format('DELETE FROM ONLY %s %s', item.name, item.added);
+  END LOOP;
   PERFORM lo_unlink(oid) FROM pg_largeobject_metadata;
 END"""  # noqa: S608
 EMPTYING = f"DO {literal(_DROP)}"
-"""Drops the application's objects. Schemas and extensions stay, because the manifest may have asked for them."""
+"""Drops the application's objects, and its rows in tables such as ``spatial_ref_sys``.
+
+Schemas and extensions stay, because the manifest may have asked for them.
+"""
 _SHARE = """
 DECLARE
   original oid = (SELECT oid FROM pg_roles WHERE rolname = {owner});
@@ -73,7 +83,8 @@ SELECT relation FROM pg_locks WHERE pid = pg_backend_pid() AND mode = 'AccessExc
 SELECT oid FROM pg_class WHERE pg_stat_get_xact_tuples_updated(oid) + pg_stat_get_xact_tuples_deleted(oid) > 0"""
 _WRITTEN = """
 SELECT DISTINCT relation FROM pg_locks
-WHERE pid = pg_backend_pid() AND mode IN ('AccessExclusiveLock', 'RowExclusiveLock')"""
+WHERE pid = pg_backend_pid() AND mode IN ('AccessExclusiveLock', 'RowExclusiveLock')
+EXCEPT SELECT objid FROM pg_depend WHERE classid = 'pg_class'::regclass AND deptype = 'e'"""
 
 
 class Object(NamedTuple):
@@ -109,6 +120,6 @@ def overwritten(connection: Connection, before: set[Object], after: set[Object])
 
 
 def written_tables(connection: Connection, after: set[Object]) -> list[Object]:
-    """Return the tables that this transaction has created or filled."""
+    """Return the tables that this transaction has created or filled, except those of extensions."""
     written = {oid for (oid,) in connection.execute(_WRITTEN)}
     return sorted(one for one in after if one.kind in ("r", "p") and one.oid in written)

@@ -29,6 +29,13 @@ SELECT extname FROM pg_extension e WHERE extname = ANY (%s) AND NOT EXISTS (
   WHERE (part.refclassid, part.refobjid, part.deptype) = (e.tableoid, e.oid, 'e')
     AND (pg_identify_object(nullif(use.classid, 0), use.objid, 0)).identity !~ 'metric_helpers[.]'
     AND coalesce(ev_class, use.objid) NOT IN (SELECT objid FROM pg_depend WHERE deptype = 'e'))"""
+_DUMPED_TABLE = re.compile(rb"^-- TOC entry \d+ \(class 1259 OID (\d+)\)", re.MULTILINE)
+_DESCENDANTS = """
+WITH RECURSIVE found (oid) AS (
+  SELECT inhrelid FROM pg_inherits WHERE inhparent = ANY (%s::oid[])
+  UNION SELECT inhrelid FROM pg_inherits JOIN found ON inhparent = found.oid)
+SELECT nspname, relname FROM found JOIN pg_class c USING (oid) JOIN pg_namespace n ON n.oid = relnamespace
+WHERE relkind IN ('r', 'p', 'f')"""
 _FIRST_CONTENT = re.compile(rb"^(?:COPY|CREATE (?!SCHEMA|EXTENSION))|\Z", re.MULTILINE)
 
 
@@ -44,11 +51,22 @@ def content(server: Server, arguments: DumpArguments) -> Iterator[bytes]:
     keywords = {**server.superuser, "dbname": arguments.database, "options": "-c role=none"}
     password = keywords.pop("password")
     options += [*_options(arguments), f"--dbname={make_conninfo('', **keywords)}"]
-    pieces = output([server.programs / "pg_dump", *options], password=password)
+    command = [str(server.programs / "pg_dump"), *options]
+    if arguments.tables:
+        definitions = b"".join(output([*command, "--schema-only", "--format=plain", "--verbose"], password=password))
+        command += [f"--table={name}" for name in _descendants(server, arguments.database, definitions)]
+    pieces = output(command, password=password)
     if arguments.format is DumpFormat.CUSTOM:
         return pieces
     pieces = _portable(pieces, extensions)
     return compress(METHODS["gzip"], None, pieces) if arguments.format is DumpFormat.GZIP else pieces
+
+
+def _descendants(server: Server, database: str, definitions: bytes) -> list[str]:
+    """Return the partitions and children of the dumped tables. pg_dump has an option for them only since 16."""
+    parents = [int(oid) for oid in _DUMPED_TABLE.findall(definitions)]
+    with server.session(database, "dump") as session:
+        return [".".join(map(identifier, names)) for names in session.execute(_DESCENDANTS, [parents])]
 
 
 def _options(arguments: DumpArguments) -> Iterator[str]:

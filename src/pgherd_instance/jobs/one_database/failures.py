@@ -26,7 +26,7 @@ def explained(statement: Statement, error: psycopg.Error, *, was_empty: bool) ->
     sqlstate = error.sqlstate or ""
     row = re.match(r"COPY .*?, line (\d+)", error.diag.context or "")
     line = statement.line + (int(row[1]) if row else 0)
-    fix = cures.in_manifest(statement, sqlstate, message) or _fix(statement, sqlstate, was_empty=was_empty)
+    fix = cures.in_manifest(statement, sqlstate, message) or _fix(statement, sqlstate, message, was_empty=was_empty)
     function = re.search(r'(?:SQL|PL/pgSQL) function "?(?!inline_code_block)([\w.]+)', error.diag.context or "")
     if function and sqlstate in _MISSING:
         # Dumps and index builds run with an empty search_path.
@@ -34,7 +34,7 @@ def explained(statement: Statement, error: psycopg.Error, *, was_empty: bool) ->
     return f"line {line}: {message}. To fix: {fix}"
 
 
-def _fix(statement: Statement, sqlstate: str, *, was_empty: bool) -> str:
+def _fix(statement: Statement, sqlstate: str, message: str, *, was_empty: bool) -> str:
     skip = f"omit the statement with --skip {shlex.quote(beginning(statement))}"
     adds_rows = statement.words[:1] in (("copy",), ("insert",))
     match sqlstate:
@@ -46,12 +46,18 @@ def _fix(statement: Statement, sqlstate: str, *, was_empty: bool) -> str:
             return "empty the table first, or remove the row from the file"
         case "42501" if statement.words[:1] == ("copy",) and statement.rows is None:
             return "a file cannot use the pod's files or programs; put the rows after COPY … FROM stdin"
+        case "23503" if adds_rows:
+            return "dump with the schema or with --disable-triggers, so that the order of the tables does not matter"
+        case "42501" | "0A000" if "row-level security" in message:
+            return "dump with the schema, or set the table to NO FORCE ROW LEVEL SECURITY during the load"
+        case "42501" if adds_rows:
+            return "pass the table's owner as --role"
         case "42501":
             return f"pass a --role that may do this, or {skip} and run it later with pgherd psql"
         case "42P01" | "3F000" if adds_rows:
             return "load the file with the schema first, and this one without --replace"
         case _ if sqlstate in _MISSING:
-            return f"first create the object or its extension with pgherd psql, or {skip}"
+            return "name the object's schema in the file, or first create the object or its extension with pgherd psql"
         case "42601" if "\N{NO-BREAK SPACE}" in statement.text:
             return "replace the no-break spaces, which come from a web page, with spaces"
         case "42601":

@@ -51,7 +51,8 @@ def plain(server: Server, content: Iterable[bytes], folder: Path) -> Iterator[by
         if "support" in str(error):
             fix = "convert it with the programs that wrote it: pg_restore -f dump.sql FILE"
             raise InstanceError(f"this image cannot read the file: {error}. To fix: {fix}") from None
-        raise InstanceError(f"the file is damaged or cut off: {error}. To fix: copy or dump it again") from None
+        fix = "copy or dump it again, without the -t of docker exec or kubectl exec, which changes bytes"
+        raise InstanceError(f"the file is damaged or cut off: {error}. To fix: {fix}") from None
 
 
 def peek(content: Iterator[bytes]) -> tuple[bytes, Iterator[bytes]]:
@@ -80,7 +81,7 @@ def _unwrapped(server: Server, content: Iterator[bytes], folder: Path) -> Iterat
                 _require_own_files(folder)
                 return output([*restore, "--format=directory", folder])
             if len(files) != 1:
-                raise InstanceError(f"it holds {len(files)} files and no toc.dat. To fix: load one file at a time")
+                raise InstanceError(f"it holds {len(files)} files and no toc.dat. To fix: unpack it, and load the dump")
             content = _read(files[0].open("rb"))
         else:
             return content

@@ -17,6 +17,7 @@ import msgspec
 import psycopg
 
 from pgherd_instance.jobs.one_database import contents, failures, formats, text
+from pgherd_instance.jobs.one_database.sequences import Sequences
 from pgherd_instance.jobs.one_database.server import Server
 from pgherd_instance.jobs.one_database.session import LoadSession, begin
 from pgherd_instance.postgres import sessions
@@ -32,10 +33,6 @@ _OF_THE_SERVER = re.compile(
     r"(?:create|alter|drop|comment on) (role|user(?! mapping)|tablespace|event trigger|publication|subscription)\b"
     r"|(security label)|(?:grant|revoke) (?!.*\bon\b)"
 )
-_SETVAL = re.compile(r"SELECT pg_catalog\.setval\('((?:[^']|'')+)', (-?\d+), (true|false)\)")
-_ADVANCE = """
-SELECT setval(seqrelid, %(value)s, %(is_called)s) FROM pg_sequence WHERE seqrelid = %(oid)s::oid AND sign(seqincrement)
-  * (%(value)s::numeric - coalesce(pg_sequence_last_value(seqrelid), seqstart - seqincrement)) > 0"""
 
 
 def load(server: Server, arguments: LoadArguments, content: Iterable[bytes], report: Report) -> LoadState:
@@ -52,7 +49,7 @@ def load(server: Server, arguments: LoadArguments, content: Iterable[bytes], rep
             loader.finish()
         state.is_ready = True
         report(state)
-        loader.commit()
+        session.run(b"COMMIT")
         return state
 
 
@@ -70,8 +67,7 @@ class _Loader:
         self._arguments = arguments
         self._state = state
         self._before = contents.objects(session.connection)
-        self._sequences = {one.oid for one in self._before if one.kind == "S"}
-        self._positions: list[dict[str, int]] = []
+        self._sequences = Sequences(session)
 
     def run(self, script: Script, *, is_recoded: bool) -> None:
         target = msgspec.json.decode(sessions.value(self._connection, TARGET), type=Target)
@@ -93,9 +89,11 @@ class _Loader:
         self._session.run(b"RESET client_encoding")
         self._connection.execute("SET CONSTRAINTS ALL IMMEDIATE; RESET search_path; RESET statement_timeout")
         after = contents.objects(self._connection)
-        if names := contents.overwritten(self._connection, self._before, after):
+        if not self._arguments.replace and (names := contents.overwritten(self._connection, self._before, after)):
             listed = ", ".join(names[:5]) + (", …" if names[5:] else "")
             raise InstanceError(f"the file would overwrite {listed}. To fix: {failures.REPLACE}")
+        for name in self._sequences.undo_rewinds():
+            self._count_skipped(f"moving the existing sequence {name} back")
         tables = contents.written_tables(self._connection, after)
         created = set(tables) - self._before
         if self._arguments.replace and not created:
@@ -106,11 +104,6 @@ class _Loader:
         searched = self._connection.execute("SELECT quote_ident(unnest(current_schemas(false)))").fetchall()
         self._state.unsearched = tuple(sorted({table.schema for table in created} - {name for (name,) in searched}))
         self._state.tables = len(tables)
-
-    def commit(self) -> None:
-        for position in self._positions:
-            self._connection.execute(_ADVANCE, position)
-        self._session.run(b"COMMIT")
 
     def _selected(self, statements: Iterable[Statement]) -> Iterator[Statement]:
         for statement in statements:
@@ -133,13 +126,14 @@ class _Loader:
             raise ScriptError(f"line {statement.line}: it has a zero byte; copy or dump the file again")
         self._state.activity = f"line {statement.line}: {failures.beginning(statement)}"
         try:
+            self._sequences.protect_from(statement)
             if run.as_superuser:
                 self._session.run_as_superuser(run.instead)
             elif run.optional:
                 self._try(run)
             elif statement.words[:1] in (("copy",), ("insert",)):
                 self._state.rows += self._session.run(run.encoded, text.rows_of(statement))
-            elif not self._postpone(statement):
+            else:
                 self._session.run(run.encoded)
         except psycopg.Error as error:
             _require_complete(script)
@@ -156,16 +150,6 @@ class _Loader:
             self._session.run(b"ROLLBACK TO pgherd")
             self._count_skipped(run.optional)
         self._session.run(b"RELEASE pgherd")
-
-    def _postpone(self, statement: Statement) -> bool:
-        """Keep the position of an existing sequence for the commit, because no rollback undoes ``setval``."""
-        if not self._sequences or not (found := _SETVAL.fullmatch(statement.text)):
-            return False
-        query = f"SELECT '{found[1]}'::pg_catalog.regclass::pg_catalog.oid".encode(errors="surrogateescape")
-        [(oid,)] = self._connection.execute(query)
-        if oid in self._sequences:
-            self._positions.append({"oid": oid, "value": int(found[2]), "is_called": found[3] == "true"})
-        return oid in self._sequences
 
 
 def _require_complete(script: Script) -> None:

@@ -157,6 +157,7 @@ def test_a_failure_names_its_cure_and_changes_nothing(shop):
             True,
             "inside the function f",
         ),
+        (b"DO $$ BEGIN PERFORM setval('items_id_seq', 1); END $$; SELECT 1 / 0", False, "division by zero"),
         (b"", True, "nothing to load"),
         (b"SELECT 1", True, "would leave no table"),
     ):
@@ -181,6 +182,21 @@ def test_added_rows_never_move_a_sequence_back(shop):
     for position, following in ((9, 10), (4, 11)):
         shop.load(b"SELECT pg_catalog.setval('public.items_id_seq', %d, true);" % position)
         assert shop.ask("SELECT nextval('items_id_seq')") == [(following,)]
+    result = shop.load(b"select setval('items_id_seq', 1); ALTER SEQUENCE items_id_seq RESTART")
+    assert result.skipped == {"moving the existing sequence public.items_id_seq back": 1}
+    assert shop.ask("SELECT nextval('items_id_seq')") == [(12,)]
+
+
+@pytest.mark.long
+def test_a_server_with_one_database_loads_although_a_function_needs_its_search_path(shop):
+    shop.ask("""
+        CREATE EXTENSION unaccent;
+        CREATE FUNCTION slug(text) RETURNS text IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN unaccent($1); END';
+        CREATE TABLE words (word text, slug text GENERATED ALWAYS AS (slug(word)) STORED);
+        INSERT INTO words VALUES ('é')""")
+    command = [shop.server.programs / "pg_dumpall", "--clean", "--exclude-database=elsewhere", "-d", shop.conninfo()]
+    assert shop.load(subprocess.check_output(command), replace=True).tables == 1
+    assert shop.ask("SELECT slug FROM words") == [("e",)]
 
 
 @pytest.mark.parametrize("last", [b"SELECT pg_sleep(600)", b""])
@@ -210,6 +226,8 @@ def test_a_dump_omits_the_helpers_but_nothing_of_the_application(shop):
 
     shop.ask("CREATE TABLE user_management.people (); CREATE VIEW slow AS SELECT query FROM pg_stat_statements")
     assert re.search(rb"(?s)CREATE EXTENSION IF NOT EXISTS pg_stat_statements.*TABLE user_management.people", dumped())
+    shop.ask("CREATE TABLE events (n int) PARTITION BY LIST (n); CREATE TABLE rest PARTITION OF events DEFAULT")
+    assert b"COPY public.rest " in dumped(tables=("even*",))
     with pytest.raises(InstanceError, match="no matching tables"):
         dumped(tables=("items", "misspelled"))
     with pytest.raises(InstanceError, match="choose one of elsewhere, postgres, shop"):
@@ -225,6 +243,8 @@ def test_postgis_arrives_with_its_added_reference_systems(shop):
     content = b"".join(dump.content(shop.server, DumpArguments(database="shop", format=DumpFormat.CUSTOM)))
     shop.ask("DROP TABLE places; DROP EXTENSION postgis")
     shop.load(content)
+    shop.load(content, replace=True)
+    shop.load(b"CREATE SCHEMA tiger; CREATE EXTENSION postgis_tiger_geocoder SCHEMA tiger; CREATE EXTENSION vector")
     assert shop.ask("SELECT st_y(place) FROM places JOIN spatial_ref_sys ON srid = st_srid(place)", user="app") == [
         (2,)
     ]
