@@ -126,6 +126,8 @@ for name in "$@"; do
     [ -z "$foreign" ] || set -- --arch "$architecture" --from "$base" --pull-never "$@"
     set -- --build-arg "QEMU_CPU=${QEMU_CPU:-max}" "$@"
     [ "$tool" = docker ] || set -- --timestamp "$epoch" "$@"
+    # GitHub assigns an image to the repository in this label.
+    [ -z "${RELEASE_REPOSITORY:-}" ] || set -- --label "org.opencontainers.image.source=$RELEASE_REPOSITORY" "$@"
     [ -z "${NO_CACHE:-}" ] || set -- --no-cache "$@"
     [ "$name" != postgres ] || [ -z "${PREVIEWS:-}" ] || set -- --build-arg "PREVIEWS=$PREVIEWS" "$@"
     [ -z "${mounted:-}" ] || set -- "$mounted" --build-arg PIP_CONFIG_FILE=/access/pip.conf "$@"

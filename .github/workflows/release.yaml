@@ -13,9 +13,6 @@ permissions:
 concurrency:
   group: release-${{ github.ref }}
 
-env:
-  RELEASE_REGISTRY: ghcr.io
-
 jobs:
   test:
     uses: ./.github/workflows/test.yaml
@@ -35,6 +32,11 @@ jobs:
         with: {persist-credentials: false}
       - run: sudo apt-get update && sudo apt-get install --yes buildah libossp-uuid16 zstd
       - run: hack/environment.sh development
+      - name: Derive the names from the repository
+        run: .venv/bin/python hack/release github-variables >> "$GITHUB_ENV"
+        env:
+          GH_TOKEN: ${{ github.token }}
+          EARLIER_IMAGE: ${{ vars.EARLIER_IMAGE }}
       - name: Check the version
         run: .venv/bin/python hack/release check "$TAG"
         env:
@@ -46,10 +48,9 @@ jobs:
           .venv/bin/python hack/release build-bundle
       - run: sudo buildah pull docker.io/library/debian:trixie-slim
       - name: Build the images
-        env:
-          EARLIER_IMAGE: ${{ vars.EARLIER_IMAGE }}
         run: >-
-          sudo --preserve-env=GITHUB_WORKFLOW_REF,GITHUB_SERVER_URL,GITHUB_REPOSITORY,GITHUB_RUN_ID,EARLIER_IMAGE
+          sudo --preserve-env=GITHUB_WORKFLOW_REF,GITHUB_SERVER_URL,GITHUB_REPOSITORY,GITHUB_RUN_ID
+          --preserve-env=RELEASE_REPOSITORY,EARLIER_IMAGE
           .venv/bin/python hack/release build-images
       - name: Start each image and major version, and create every extension
         run: sudo .venv/bin/python hack/release test-images
@@ -76,17 +77,23 @@ jobs:
         with: {pattern: release-*, merge-multiple: true, path: build/release}
       - run: sudo apt-get update && sudo apt-get install --yes buildah skopeo
       - run: hack/environment.sh development
+      - name: Derive the names from the repository
+        run: .venv/bin/python hack/release github-variables >> "$GITHUB_ENV"
+        env:
+          GH_TOKEN: ${{ github.token }}
       # buildah, skopeo, Helm and cosign all read Docker's credentials.
       - name: Log in to the registry
-        run: docker login "$RELEASE_REGISTRY" --username "$GITHUB_ACTOR" --password-stdin <<< "$TOKEN"
+        run: docker login "${RELEASE_REGISTRY%%/*}" --username "$GITHUB_ACTOR" --password-stdin <<< "$TOKEN"
         env:
           TOKEN: ${{ github.token }}
       - run: .venv/bin/python hack/release push-images
       - run: .venv/bin/python hack/release push-chart
       - run: .venv/bin/python hack/release collect
-      - run: .venv/bin/python hack/release push-package
+      # A name on PyPI has one owner, so this step is optional. The release has the package too.
+      - if: vars.RELEASE_INDEX != ''
+        run: .venv/bin/python hack/release push-package
         env:
-          RELEASE_INDEX: https://upload.pypi.org/legacy/
+          RELEASE_INDEX: ${{ vars.RELEASE_INDEX }}
       - name: Create the release
         run: gh release create "$GITHUB_REF_NAME" --verify-tag --notes-file build/release/notes.md build/release/assets/*
         env:

@@ -34,12 +34,14 @@ logs, psql, and a web console with your own rights. Clusters are those of pgherd
 
 def main() -> None:
     options = argparse.ArgumentParser(description=__doc__)
-    options.add_argument("--release", default="https://github.com/pgherd/pgherd/releases/download/v{version}")
+    options.add_argument("--repository", default="https://github.com/pgherd/pgherd")
+    options.add_argument("--release", default="{repository}/releases/download/v{version}")
     options.add_argument("--into", type=Path, default=ROOT / "build/krew")
     options.add_argument("--only-manifest", action="store_true", help="build no program")
     version = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["version"]
     given = options.parse_args()
-    release, build = given.release.format(version=version), given.into.absolute()
+    release = given.release.format(repository=given.repository, version=version)
+    build = given.into.absolute()
     if not given.only_manifest:
         archive = build / f"pgherd-{version}-{platform.system().lower()}-{ARCHITECTURES[platform.machine()]}.tar.gz"
         _pack(_program(build), archive)
@@ -48,7 +50,7 @@ def main() -> None:
     if not entries:
         sys.exit(f"krew: {build} has no program of version {version}. Run this without --only-manifest.")
     manifest = build / "pgherd.yaml"
-    manifest.write_text(yaml.safe_dump(_manifest(manifest, version, entries), sort_keys=False))
+    manifest.write_text(yaml.safe_dump(_manifest(manifest, given.repository, version, entries), sort_keys=False))
     print(manifest)
 
 
@@ -96,7 +98,7 @@ def _pack(folder: Path, archive: Path) -> None:
         pack.add(ROOT / "LICENSE", "LICENSE")
 
 
-def _manifest(previous: Path, version: str, entries: list[dict[str, Any]]) -> dict[str, Any]:
+def _manifest(previous: Path, repository: str, version: str, entries: list[dict[str, Any]]) -> dict[str, Any]:
     """Return the manifest, including platforms already built for this version."""
     spec = yaml.safe_load(previous.read_text())["spec"] if previous.is_file() else {}
     known = spec.get("platforms", []) if spec.get("version") == f"v{version}" else []
@@ -107,7 +109,7 @@ def _manifest(previous: Path, version: str, entries: list[dict[str, Any]]) -> di
         "metadata": {"name": "pgherd"},
         "spec": {
             "version": f"v{version}",
-            "homepage": "https://github.com/pgherd/pgherd",
+            "homepage": repository,
             "shortDescription": "Manage PostgreSQL clusters and preview changes",
             "description": DESCRIPTION,
             "platforms": [*(one for one in known if one["selector"] not in built), *entries],

@@ -17,12 +17,14 @@ import programs
 import artifacts
 import bundle
 import containers
+import github
 import versions
 from project import ReleaseError
 
 STEPS = {
     "prepare": (versions.prepare, 1),
     "check": (versions.check, "?"),
+    "github-variables": (github.print_variables, None),
     "build-images": (containers.build, "*"),
     "test-images": (containers.test, "*"),
     "push-images": (containers.push, "*"),

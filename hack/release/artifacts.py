@@ -24,9 +24,11 @@ from project import (
     if_plain_http,
     read,
     registry,
+    repository,
     run,
     signer,
     target,
+    upstream,
     version,
 )
 
@@ -35,9 +37,11 @@ SUMS = "SHA256SUMS"
 
 
 def package_chart(images: str, folder: Path) -> Path:
-    """Return the chart's archive. Its defaults name the images in the registry ``images``."""
+    """Return the chart's archive. It names the images in the registry ``images``, and the publishing repository."""
     with tempfile.TemporaryDirectory() as scratch:
         copy = Path(shutil.copytree(CHART, Path(scratch) / CHART.name))
+        for file in filter(Path.is_file, copy.rglob("*")):
+            file.write_bytes(file.read_bytes().replace(upstream().encode(), repository().encode()))
         values = copy / "values.yaml"
         values.write_text(re.sub(r"(?m)^  registry: .*", f"  registry: {images}", values.read_text(), count=1))
         read(programs.find("helm"), "package", copy, "--destination", folder)
@@ -82,12 +86,14 @@ def build_plugin() -> None:
 
 
 def collect() -> None:
-    """Write the release notes, and complete the attached files: krew manifest, bills of materials, signed checksums."""
+    """Write the release notes, and attach the krew manifest, the wheel, bills of materials and signed checksums."""
     (OUTPUT / "notes.md").write_text(versions.notes((ROOT / "CHANGELOG.md").read_text(), version()))
-    run(sys.executable, "hack/krew", "--only-manifest", "--into", ASSETS)
-    for file in (*OUTPUT.glob("images/*.cdx.json"), ROOT / "manifests/database-pods.yaml"):
+    run(sys.executable, "hack/krew", "--only-manifest", "--repository", repository(), "--into", ASSETS)
+    wheels = PACKAGE.glob(f"pgherd-{version()}-*.whl")
+    for file in (*wheels, *OUTPUT.glob("images/*.cdx.json"), ROOT / "manifests/database-pods.yaml"):
         shutil.copy(file, ASSETS)
-    if stale := [one.name for one in ASSETS.glob("*gz") if not re.search(rf"-{re.escape(version())}[-.]", one.name)]:
+    archives = (*ASSETS.glob("*gz"), *ASSETS.glob("*.whl"))
+    if stale := [one.name for one in archives if not re.search(rf"-{re.escape(version())}[-.]", one.name)]:
         raise ReleaseError(f"{ASSETS} has files of another version: {', '.join(sorted(stale))}. Delete them.")
     files = sorted(file for file in ASSETS.iterdir() if not file.name.startswith(SUMS))
     (ASSETS / SUMS).write_text(

@@ -32,8 +32,14 @@ def version(root: Path = ROOT) -> str:
     return metadata(root)["version"]
 
 
-def repository() -> str:
+def upstream() -> str:
+    """Return the URL of the repository that the sources name."""
     return metadata()["urls"]["Repository"]
+
+
+def repository() -> str:
+    """Return the URL of the repository that publishes, which may be a fork."""
+    return os.environ.get("RELEASE_REPOSITORY") or upstream()
 
 
 def target(variable: str, example: str) -> str:

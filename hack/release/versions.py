@@ -16,12 +16,22 @@ COPIES = {
     "src/pgherd/__init__.py": rf'^__version__ = "({NUMBER})"',
     "charts/pgherd/Chart.yaml": rf'^(?:version: |appVersion: ")({NUMBER})',
     "manifests/operator.yaml": IMAGE,
-    "examples/application.yaml": IMAGE,
-    "docs/images.md": IMAGE,
-    "docs/install.md": IMAGE,
 }
 """File → pattern whose group is the version."""
+EXAMPLES = ("README.md", "docs/*.md", "examples/**/*.yaml")
+"""Files in which each image of pgherd has the current version."""
 UNRELEASED = "Unreleased"
+
+
+def numbers(text: str) -> tuple[int, ...]:
+    """Return a version in a form that can be compared."""
+    return tuple(map(int, text.split(".")))
+
+
+def copies(root: Path) -> dict[str, str]:
+    """Return :data:`COPIES`, and the examples that name an image."""
+    files = sorted(file for pattern in EXAMPLES for file in root.glob(pattern))
+    return COPIES | {str(file.relative_to(root)): IMAGE for file in files if re.search(IMAGE, file.read_text())}
 
 
 def check(tag: str = "", root: Path = ROOT) -> None:
@@ -30,7 +40,7 @@ def check(tag: str = "", root: Path = ROOT) -> None:
     fix = "Run: hack/release prepare VERSION"
     if tag and tag != f"v{current}":
         raise ReleaseError(f"The tag is {tag}, but pyproject.toml has version {current}. {fix}")
-    for name, pattern in COPIES.items():
+    for name, pattern in copies(root).items():
         if (found := set(re.findall(pattern, (root / name).read_text(), re.MULTILINE))) != {current}:
             raise ReleaseError(f"{name} has version {', '.join(sorted(found)) or 'none'} instead of {current}. {fix}")
     if not sections((root / "CHANGELOG.md").read_text()).get(current):
@@ -46,7 +56,7 @@ def prepare(new: str) -> None:
 def write(new: str, root: Path) -> None:
     if not re.fullmatch(NUMBER, new):
         raise ReleaseError(f'"{new}" is not a version. Use three numbers, such as 1.2.0.')
-    if [*map(int, new.split("."))] < [*map(int, version(root).split("."))]:
+    if numbers(new) < numbers(version(root)):
         raise ReleaseError(f"{new} is lower than the current version. Use {version(root)} or a higher one.")
     changelog = root / "CHANGELOG.md"
     text = changelog.read_text()
@@ -54,7 +64,7 @@ def write(new: str, root: Path) -> None:
     parts = {UNRELEASED: "", new: entries(text, new), **older}
     body = "\n\n".join(f"## {title}\n\n{content}".strip() for title, content in parts.items())
     changelog.write_text(text[: text.index("\n## ")] + f"\n{body}\n")
-    for name, pattern in COPIES.items():
+    for name, pattern in copies(root).items():
         file = root / name
         file.write_text(re.sub(pattern, lambda at: at[0].replace(at[1], new), file.read_text(), flags=re.MULTILINE))
 

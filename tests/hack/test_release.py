@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gzip
 import importlib
 import json
 import os
@@ -29,7 +30,7 @@ def step(monkeypatch: pytest.MonkeyPatch) -> Iterator[Step]:
     """Import a module of hack/release. They import each other by bare names."""
     monkeypatch.syspath_prepend(ROOT / "hack/installers")
     monkeypatch.syspath_prepend(ROOT / "hack/release")
-    for name in ("POSTGRESQL_SOURCE", "MAJORS", "PREVIEWS", "ARCHITECTURE"):
+    for name in ("POSTGRESQL_SOURCE", "MAJORS", "PREVIEWS", "ARCHITECTURE", "RELEASE_REPOSITORY"):
         monkeypatch.delenv(name, raising=False)
     yield importlib.import_module
     for file in (ROOT / "hack/release").glob("[a-z]*.py"):
@@ -39,7 +40,7 @@ def step(monkeypatch: pytest.MonkeyPatch) -> Iterator[Step]:
 @pytest.fixture
 def checkout(step: Step, tmp_path: Path) -> Path:
     """A copy of the files that contain the version."""
-    for name in step("versions").COPIES:
+    for name in step("versions").copies(ROOT):
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(ROOT / name, tmp_path / name)
     (tmp_path / "CHANGELOG.md").write_text(f"{CHANGELOG}## {__version__}\n\n* Old.\n")
@@ -54,6 +55,7 @@ def test_a_new_version_reaches_every_copy_and_takes_the_unreleased_entries(step:
     versions = step("versions")
     versions.write("98.7.6", checkout)
     versions.check("v98.7.6", checkout)
+    assert "pgherd/operator:98.7.6" in (checkout / "examples/migration.yaml").read_text()
     changelog = (checkout / "CHANGELOG.md").read_text()
     expected = CHANGELOG.replace("## Unreleased\n", "## Unreleased\n\n## 98.7.6\n") + f"## {__version__}\n\n* Old.\n"
     assert changelog == expected
@@ -97,6 +99,29 @@ def test_the_packaged_chart_names_only_images_of_its_registry(step: Step, tmp_pa
     assert images == {f"registry.example/pgherd/{name}:{__version__}" for name in ("operator", "postgres", "pooler")}
 
 
+@pytest.mark.parametrize(("name", "registry"), [("pgherd/pgherd", "ghcr.io"), ("Example/db", "ghcr.io/example")])
+def test_a_repository_continues_from_its_own_previous_image(step: Step, name: str, registry: str) -> None:
+    variables = step("github").variables
+    assert variables(name, "1.10.1", ["v2.0.0", "v1.10.1", "v1.9.0", "v1.10.0", "nightly"]) == {
+        "RELEASE_REPOSITORY": f"https://github.com/{name}",
+        "RELEASE_REGISTRY": registry,
+        "EARLIER_IMAGE": f"{registry}/pgherd/postgres:1.10.0",
+    }
+    assert variables(name, "1.0.0", [])["EARLIER_IMAGE"] == ""
+
+
+def test_the_chart_of_a_fork_names_the_fork(step: Step, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    helm = program("helm")
+    monkeypatch.setenv("RELEASE_REPOSITORY", "https://github.com/example/db")
+    archive = step("artifacts").package_chart("ghcr.io/example", tmp_path)
+    rendered = subprocess.run([helm, "template", archive], capture_output=True, text=True, check=True).stdout
+    assert f"ghcr.io/example/pgherd/postgres:{__version__}" in rendered
+    assert "ghcr.io/pgherd" not in rendered
+    content = gzip.decompress(archive.read_bytes())
+    assert b"https://github.com/example/db/blob/main/docs/runbooks/" in content
+    assert b"github.com/pgherd" not in content
+
+
 def test_the_bundle_has_the_operator_but_not_the_role_of_database_pods(step: Step) -> None:
     program("helm")
     files = step("bundle").files("registry.example")
@@ -114,7 +139,8 @@ def test_the_bundle_has_the_operator_but_not_the_role_of_database_pods(step: Ste
 def test_the_rehearsal_runs_every_publishing_step_of_the_workflow() -> None:
     workflow = yaml.safe_load((ROOT / ".github/workflows/release.yaml").read_text())
     commands = [one.get("run", "") for one in workflow["jobs"]["publish"]["steps"]]
-    steps = [command.split()[-1] for command in commands if "hack/release" in command]
+    steps = [command.split()[2] for command in commands if "hack/release" in command]
+    steps.remove("github-variables")  # The rehearsal has its own targets.
     assert steps
     assert [one for one in steps if f"\nrelease {one}" not in (ROOT / "hack/release/rehearse.sh").read_text()] == []
 
