@@ -14,6 +14,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).parent))
 
 from change_costs import change_costs
+from command_reference import commands_page
 from condition_reference import conditions_page
 from restart_causes import restarts_page
 
@@ -32,6 +33,7 @@ def documents() -> dict[str, str]:
         COSTS: json.dumps(change_costs(), indent=1) + "\n",
         FIELDS: json.dumps(fields(), indent=1, ensure_ascii=False) + "\n",
         "docs/zalando/compatibility.md": compatibility_page(),
+        "docs/reference/commands.md": commands_page(),
         "docs/reference/start.md": start_page(),
         "docs/reference/restarts.md": restarts_page(),
         "docs/reference/conditions.md": conditions_page(),
