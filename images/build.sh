@@ -156,7 +156,7 @@ for name in "$@"; do
         *) "$tool" save -o "$unfinished" "$tag" ;;
     esac
     mv "$unfinished" "$archive"
-    sizes="$(($(stat -c %s "$archive") / 1000000)) MB unpacked"
+    sizes="$(($(wc -c < "$archive") / 1000000)) MB unpacked"
     if command -v zstd >/dev/null; then
         sizes="$sizes, $(($(zstd -q -3 -c "$archive" | wc -c) / 1000000)) MB compressed"
     fi
