@@ -11,6 +11,8 @@ from markdown_it.token import Token
 
 ROOT = Path(__file__).parents[2]
 GENERATED = ("docs/reference/", "docs/zalando/compatibility.md", "docs/index.md")
+DETAILS = "-details.md"
+"""Ending of the reference pages that are not generated."""
 SPECIFICATION = "docs/specification/"
 
 
@@ -24,7 +26,9 @@ def pages(*excluded: str) -> dict[str, str]:
 @cache
 def _parsed_pages() -> dict[str, list[Token]]:
     parser = MarkdownIt("commonmark").enable("table")
-    return {name: parser.parse(text) for name, text in pages(*GENERATED, SPECIFICATION).items()}
+    details = {name: text for name, text in pages().items() if name.endswith(DETAILS)}
+    written = pages(*GENERATED, SPECIFICATION) | details
+    return {name: parser.parse(text) for name, text in written.items()}
 
 
 def tokens(*kinds: str) -> Iterator[tuple[str, Token]]:
