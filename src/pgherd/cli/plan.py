@@ -136,7 +136,6 @@ async def facts_of(session: Session, result: ClusterPreview, options: PlanOption
                 "subject": forecast.step.subject,
                 "impact": str(forecast.step.impact),
                 "reason": forecast.step.reason,
-                "revocations": sum(isinstance(item.step, RevokePrivileges) for item in forecast.steps),
                 "seconds": forecast.seconds,
                 "begins": forecast.begins.strftime("%Y-%m-%dT%H:%M:%SZ") if forecast.begins else None,
                 "waitsFor": list(forecast.waits_for),
@@ -171,6 +170,7 @@ def _totals(forecast: Forecast) -> dict[str, Any]:
         "impacts": _impacts([item.step for item in forecast.steps]),
         "seconds": forecast.seconds,
         "writePause": forecast.write_pause,
+        "revocations": sum(isinstance(item.step, RevokePrivileges) for item in forecast.steps),
     }
 
 
