@@ -3,7 +3,8 @@
     python3 hack/kubernetes enter .venv/bin/python benchmarks/lost_nodes.py [--times 3] [--events pod primary replica]
 
 Each of two nodes has a member, a pooler and an operator. Clients on the surviving node use the Secret's recommended
-keys for libpq. Each session commits or reconnects every 0.1 s. Its pause is its longest time between two commits.
+keys for libpq. Each session commits or reconnects every 0.1 s. Its pause is its longest time between two commits,
+until all sessions write again.
 The operator on the surviving node leads, except with --with-operator.
 """
 
