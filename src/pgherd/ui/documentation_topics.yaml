@@ -72,9 +72,9 @@ install#on-one-machine: try locally quickstart, how to get started, laptop minik
 install#helm: install deploy operator helm chart, air-gapped offline private registry mirror, pull secret
 install#namespaces-and-permissions: rbac rights, install without cluster-admin, watch single multiple namespaces, cluster-wide, multi-tenant
 install#network-policies: firewall networkpolicy
-install#updating: upgrade update the operator itself, new chart version
+updating: upgrade update the operator itself, new chart version
 install#uninstalling: remove delete the operator
-limits#general: limitations not supported, known issues, maximum size, separate wal volume, tablespaces, sharding
+limits#general: limitations not supported, known issues, maximum size, tablespaces, sharding
 minor-updates: apply patch, minor version upgrade, security update cve, new image
 monitoring: prometheus grafana datadog exporter, observability, servicemonitor podmonitor
 monitoring#alerts: alerting alertmanager notifications rules
