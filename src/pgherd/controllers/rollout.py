@@ -65,6 +65,7 @@ class Rollout:
             self._begun.add(observed.key)
             try:
                 await self._annotate(observed.key, datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ"))
+                self._marked.add(observed.key)
             finally:
                 self._begun.discard(observed.key)
         return True
