@@ -218,7 +218,11 @@ class Life:
     def _keep_from_starting(self) -> None:
         def kept(instance: Instance) -> Instance:
             unhealthy = instance.images["postgres"] == MISSING_IMAGE and instance.member is None
-            return replace(_stopped(instance), trouble="ErrImagePull") if unhealthy and instance.running else instance
+            return (
+                replace(_stopped(instance), trouble="ErrImagePull", has_container_error=True)
+                if unhealthy and instance.running
+                else instance
+            )
 
         self.world.change_instances(kept)
 

@@ -20,9 +20,9 @@ from pgherd.plan.status.derive import derive_status, same
 from pgherd.ui.configuration_table import Setting, with_tuning
 from pgherd_instance.config import defaults
 from tests.pgherd.plan.claims import claim
+from tests.pgherd.plan.resizing import ONE, ZERO, Resizing, sized
 from tests.pgherd.plan.statuses import NOW, account
-from tests.pgherd.plan.test_resize import ONE, ZERO, Resizing, sized
-from tests.pgherd.plan.test_wal_volume import run_until, running
+from tests.pgherd.plan.wal_volumes import run_until, running
 from tests.pgherd.plan.worlds import LEADER, REPLICA, context, lines, make_cluster, plan
 
 PAIR = (LEADER, REPLICA)

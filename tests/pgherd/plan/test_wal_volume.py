@@ -8,12 +8,12 @@ import pytest
 
 from pgherd.desired.patroni.wal_space import wal_space_fault
 from pgherd.plan.deletion.tear_down import is_ours
-from pgherd.plan.steps import RecreatePod
 from pgherd.plan.volumes.disk_space import disk_space_conditions
 from pgjobs.wal_volume import Stage
 from tests.pgherd.desired.contexts import configuration
 from tests.pgherd.plan.claims import bound_claim, claim
 from tests.pgherd.plan.life import Life
+from tests.pgherd.plan.wal_volumes import run_until, running, stages
 from tests.pgherd.plan.worlds import LEADER, PREVIOUS, REPLICA, effects, lines, make_cluster, observed, plan
 
 WITH = {"walVolume": {"size": "3Gi"}}
@@ -21,30 +21,8 @@ ABLE = {"walVolume": {"stage": "absent"}}
 PAIR = [LEADER.but(tags=ABLE), REPLICA.but(tags=ABLE)]
 
 
-def running(members: int, **spec: Any) -> Life:
-    life = Life.begin(numberOfInstances=members, **spec)
-    life.settle()
-    return life
-
-
-def stages(life: Life) -> list[str]:
-    return [life.world.observed.wal_stage_of(one.name) for one in life.world.observed.instances]
-
-
 def wal_claims(life: Life) -> int:
     return sum(name.startswith("pgwal") for name in life.world.observed.all_claims)
-
-
-def run_until(life: Life, *wanted: str) -> list[int]:
-    """Return the ordinals of the pods that were replaced."""
-    replaced = []
-    for _ in range(100):
-        replaced += [int(step.name[-1]) for step in life.reconcile().effects if isinstance(step, RecreatePod)]
-        life.everything_happens()
-        assert not {"absent", "use"} <= set(stages(life))
-        if stages(life) == list(wanted):
-            return replaced
-    raise AssertionError(f"{stages(life)}: {lines(life.plan())}")
 
 
 @pytest.mark.parametrize("members", [1, 3])
