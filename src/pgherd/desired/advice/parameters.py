@@ -13,7 +13,6 @@ from pgherd.desired.context import Context
 from pgherd.desired.patroni.dynamic_configuration import QUORUM, QUORUM_SINCE
 from pgherd.desired.patroni.image_defaults import IMAGE_SETTINGS
 from pgherd.desired.patroni.server_parameters import CHOICES, amount, parameter_fault
-from pgherd.desired.patroni.spilo_configuration import failsafe_mode
 from pgherd.desired.patroni.unusable_parameters import LEAST_CONNECTIONS, costly_logins
 from pgherd.desired.patroni.unusable_rules import lockouts, malformed
 from pgherd.errors import Fault
@@ -102,8 +101,7 @@ def patroni(ctx: Context) -> Iterator[Notice]:
     section = ctx.postgresql.spec.patroni
     if section is None:
         return
-    if not _suits_short_lock(ctx, section):
-        yield from _timing(section)
+    yield from _timing(section)
     major, has = patroni_major(ctx.patroni_version), f"the image has Patroni {ctx.patroni_version}"
     if section.synchronous_mode == QUORUM and 0 < major < QUORUM_SINCE:
         problem = f"needs Patroni {QUORUM_SINCE}, and {has}: the cluster uses synchronous_mode: true"
@@ -111,16 +109,6 @@ def patroni(ctx: Context) -> Iterator[Notice]:
     if section.failsafe_mode and 0 < major < FAILSAFE_SINCE:
         problem = f"has no effect: it needs Patroni {FAILSAFE_SINCE}, and {has}"
         yield Notice("PatroniSetting", Fault("spec.patroni.failsafe_mode", problem, "use a newer image"))
-
-
-def _suits_short_lock(ctx: Context, section: Patroni) -> bool:
-    """True if a short ``ttl`` applies as written, and a replica with all commits can use it."""
-    spec = ctx.postgresql.spec
-    is_spilo = (spec.docker_image or ctx.config.docker_image).rpartition("/")[2].startswith("spilo")
-    is_as_written = SHORT_TTL <= (section.ttl or 0) < LEAST_TTL and not section.loop_wait and not section.retry_timeout
-    is_safe = bool(section.synchronous_mode and failsafe_mode(ctx)) and spec.number_of_instances > 1
-    # Offline validation assumes Spilo, which is the default image.
-    return is_as_written and is_safe and not (is_spilo and ctx.statefulset_exists)
 
 
 def _timing(section: Patroni) -> Iterator[Notice]:
