@@ -35,7 +35,6 @@ ELSEWHERE: Mapping[str, set[str]] = {
     "pgherd_cluster_problem_timestamp_seconds": {"condition", "status", "reason"},
     "pgherd_cluster_standby_data_age_seconds": set(),
     "pgherd_cluster_unobserved": set(),
-    "pgherd_cluster_wal_volume_used_ratio": {"member"},
 }
 """Series from Prometheus itself, kubelets and cAdvisor, and those that a healthy primary cluster lacks."""
 NOT_HERE = {
@@ -60,6 +59,7 @@ def test_every_series_of_alerts_and_dashboards_exists(shared: Platform, new_clus
     try:
         cluster.create(
             enableConnectionPooler=True,
+            walVolume={"size": "3Gi"},
             tls={"secretName": f"{cluster.name}-tls"},
             env=[{"name": "WALG_FILE_PREFIX", "value": str(archive)}],
         )
