@@ -3,8 +3,8 @@
 Each cluster has two members, two users and a database. The API server and the StatefulSet controller are real. There is
 no node, so the first pod of each cluster stays pending. The audit log counts the writes.
 
-The creation is measured from the first manifest until all those pods exist and the operator has written nothing for
-three seconds. A start is measured until the operator first rests. The versions alternate, and medians are printed.
+The creation is measured from the first manifest until the operator has written nothing for three seconds.
+A start is measured until the operator first rests. The versions alternate, and medians are printed.
 
     .venv/bin/python benchmarks/creation.py [--clusters 100] [--rounds 3]
 """
