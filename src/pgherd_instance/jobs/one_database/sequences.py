@@ -42,8 +42,9 @@ class Sequences:
         if found := _OF_PG_DUMP.fullmatch(statement.text):
             [(oid,)] = self._connection.execute(f"SELECT {found[1]}::regclass::oid".encode(errors="surrogateescape"))
             self._protect({oid})
-        elif _MAY_SET.search(statement.text) or (self._has_setters and not statement.in_dump):
+        elif _MAY_SET.search(statement.text) or self._has_setters:
             self._protect({oid for (oid,) in self._connection.execute("SELECT seqrelid FROM pg_catalog.pg_sequence")})
+            self._unprotected.clear()  # the others were dropped
 
     def undo_rewinds(self) -> list[str]:
         """Restore the sequences that the file has moved back, and return their names."""

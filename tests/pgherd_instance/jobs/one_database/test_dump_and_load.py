@@ -187,6 +187,16 @@ def test_added_rows_never_move_a_sequence_back(shop):
     assert shop.ask("SELECT nextval('items_id_seq')") == [(12,)]
 
 
+def test_a_trigger_never_moves_a_sequence_back(shop):
+    shop.load(b"""
+        CREATE SEQUENCE numbers START 50; CREATE TABLE notes (id int); INSERT INTO notes VALUES (1);
+        CREATE FUNCTION follow() RETURNS trigger LANGUAGE plpgsql
+          AS $$BEGIN PERFORM setval('public.numbers', NEW.id); RETURN NEW; END$$;
+        CREATE TRIGGER follow BEFORE INSERT ON notes FOR EACH ROW EXECUTE FUNCTION follow()""")
+    shop.load(shop.pg_dump("--data-only", "--table=notes"))
+    assert shop.ask("SELECT count(*), nextval('numbers') FROM notes") == [(2, 50)]
+
+
 @pytest.mark.long
 def test_a_server_with_one_database_loads_although_a_function_needs_its_search_path(shop):
     shop.ask("""
