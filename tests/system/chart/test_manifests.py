@@ -14,6 +14,7 @@ import yaml
 from tests.pgherd.api.scripts import ROOT, script
 from tests.support.permissions.rights import Right, granted
 from tests.system.chart.conftest import CHART, Helm
+from tests.system.chart.values import version
 
 
 def test_generated_files_are_up_to_date(helm_path: Path) -> None:
@@ -53,7 +54,7 @@ def test_the_overlay_of_the_documentation(kubectl_path: Path, tmp_path: Path) ->
     built = {one["kind"]: one for one in yaml.load_all(done.stdout, yaml.CSafeLoader)}
     (container,) = built["Deployment"]["spec"]["template"]["spec"]["containers"]
     assert container["image"].startswith("registry.example/pgherd/operator:")
-    assert built["ConfigMap"]["data"]["docker_image"] == "registry.example/pgherd/postgres:0.1.0"
+    assert built["ConfigMap"]["data"]["docker_image"] == f"registry.example/pgherd/postgres:{version()}"
     assert built["ConfigMap"]["data"]["workers"] == "4"
     assert built["ConfigMap"]["data"]["watched_namespace"] == "*"
 
