@@ -73,9 +73,8 @@ def schedule(queue: Queue[Key], planned: PlannedPass, end: PassEnd) -> None:
         pause = LISTED
     if planned.context is not None and planned.context.postgresql.spec.max_replica_lag and planned.observed.instances:
         pause = LAG if pause is None else min(pause, LAG)
-    may_hear_late = end.heard and any(instance.address for instance in planned.observed.instances)
     # A failing pass may repeat the same steps every time, so they do not justify an early retry.
-    if may_hear_late or (end.changed and not end.errors):
+    if may_hear_late(planned, end) or (end.changed and not end.errors):
         pause = SOON if pause is None else min(pause, SOON)
     patience = max((getattr(error, "retry_after", None) or 0.0 for error in end.errors), default=0.0)
     if end.errors:
@@ -88,6 +87,11 @@ def schedule(queue: Queue[Key], planned: PlannedPass, end: PassEnd) -> None:
         queue.add_after(key, seconds)
     for error in end.errors:
         logger.log(logging.INFO if is_transient(error) else logging.WARNING, "%s: %s", key, error)
+
+
+def may_hear_late(planned: PlannedPass, end: PassEnd) -> bool:
+    """True if a running Patroni may have answered before it saw the event that caused this pass."""
+    return end.heard and any(instance.address for instance in planned.observed.instances)
 
 
 def _may_stall(resource: PostgresqlResource | None) -> bool:

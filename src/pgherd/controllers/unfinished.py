@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from pgherd.controllers.report import is_transient
-from pgherd.controllers.schedule import PassEnd
+from pgherd.controllers.schedule import PassEnd, may_hear_late
 from pgherd.errors import PgherdError
 from pgherd.facts.key import Key
 from pgherd.plan.steps import Wait
@@ -39,7 +39,7 @@ def is_unfinished(planned: PlannedPass, end: PassEnd) -> bool:
     """True if the cluster needs another pass before it counts as done."""
     if end.errors:
         return all_transient(end.errors)
-    return end.changed or end.heard or any(planned.plan.steps) or planned.unsettled
+    return end.changed or may_hear_late(planned, end) or any(planned.plan.steps) or planned.unsettled
 
 
 def all_transient(errors: Iterable[PgherdError]) -> bool:

@@ -5,11 +5,13 @@ from __future__ import annotations
 import asyncio
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
+from itertools import product
 from typing import Any
 
 import pytest
 
 from pgherd.controllers.schedule import LISTED, OPERATION, SOON, UNHEALTHY_INTERVAL, PassEnd, schedule
+from pgherd.controllers.unfinished import is_unfinished
 from pgherd.errors import Invalid, Overloaded, PgherdError
 from pgherd.facts.key import Key
 from pgherd.facts.secret_owner import Recipient
@@ -99,3 +101,14 @@ async def test_the_report_of_a_killed_container_ends_without_an_event() -> None:
     killed = (datetime.now(UTC) - timedelta(seconds=30)).isoformat()
     assert 0 < await pause([LEADER, REPLICA.but(killed=killed)]) <= 150 + SOON
     assert await pause([LEADER, REPLICA.but(killed="2020-01-01T00:00:00Z")]) is None
+
+
+@pytest.mark.looptime
+async def test_unfinished_work_always_gets_another_pass() -> None:
+    """Only a pass ends the work. Without one, clients that wait for idle workers would wait for minutes."""
+    flags = (False, True)
+    for members, changed, heard in product(([], AT_REST, WAITS, UNHEALTHY), flags, flags):
+        seen = make_cluster(members)
+        planned = PlannedPass(seen.observed, plan_cluster(seen), seen.context)
+        if is_unfinished(planned, PassEnd(changed=changed, heard=heard)):
+            assert await pause(members, changed=changed, heard=heard) is not None, (members, changed, heard)

@@ -134,12 +134,16 @@ class Platform(ABC):
     def wait_idle(self) -> None:
         """Poll the operator until all workers are idle, as clients of the Zalando operator do."""
 
-        def idle() -> bool:
+        def work() -> list[Any]:
             address = self.api.get(self.lease)["metadata"]["annotations"][ADDRESS]
             statuses = self.api.pool.request("GET", f"{address}/workers/all/status/", timeout=60.0).json()
-            return all(status == "idle" for status in statuses.values())
+            return [status for status in statuses.values() if status != "idle"]
 
-        eventually(idle, "every worker is idle")
+        try:
+            eventually(lambda: not work(), "every worker is idle")
+        except AssertionError as failure:
+            failure.add_note(f"the workers do: {work()}")
+            raise
 
     def free_lease(self) -> None:
         """Release the Lease of a dead operator instead of waiting 15 s."""
