@@ -19,6 +19,8 @@ PAUSE = 2.0
 GOOD_IF_FALSE = ("Progressing", "Degraded", "Paused", "Reconciling", "Stalled")
 NOT_JUDGED = ("Responsive", "DiskSpace", "BackupProved", "Dumped")
 """The first two depend on the machine. The trial does not schedule the jobs of the others."""
+NO_ZONES = re.compile(r"SurvivesZoneLoss=Unknown \w+: the node of \S+ has no known label")
+"""The right answer on this platform, whose nodes have no zones."""
 
 
 def complaints(status: Mapping[str, Any]) -> Iterator[str]:
@@ -26,8 +28,10 @@ def complaints(status: Mapping[str, Any]) -> Iterator[str]:
     for condition in status.get("conditions", []):
         kind, reason = condition["type"], condition["reason"]
         is_good = condition["status"] == str(kind not in GOOD_IF_FALSE)
-        if not is_good and kind not in NOT_JUDGED and reason != "SingleMember":
-            yield f"{kind}={condition['status']} {reason}: {condition['message']}"
+        line = f"{kind}={condition['status']} {reason}: {condition['message']}"
+        is_expected = reason == "SingleMember" or NO_ZONES.match(line)
+        if not is_good and kind not in NOT_JUDGED and not is_expected:
+            yield line
 
 
 def _complaints_of(team: Team) -> list[str]:
