@@ -16,10 +16,9 @@ from typing import Any
 import msgspec
 
 from pgherd.api.conditions import NEEDS_ACTION, Reason
+from pgherd.client import released_conditions
 from pgherd.client.objects import age, at_path
-from pgherd.facts.instances import START_FAILURE
 from pgherd.facts.postgresql import PostgresqlResource
-from pgherd.facts.refusals import REFUSES
 from pgherd.facts.temporary_clone import expiry_of
 from pgherd.facts.view import fields
 
@@ -45,12 +44,6 @@ class Health(IntEnum):
 
 HEALTHY = Health.HEALTHY
 NOT_SAVED, UNKNOWN, SAFE = 0, 1, 2
-FIX_MARKERS = ("To fix: ", "Cure: ")
-"""Prefixes of advice in a message, which means that the user must act. Older pod images write the second one."""
-_FAILS_AGAIN = (START_FAILURE, REFUSES, "CrashLoopBackOff", "ImagePullBackOff")
-"""Failures that are retried forever and do not go away by themselves."""
-_NO_PRIMARY_YET = "no member accepts writes"
-"""The message of Ready if the operator sees no cause."""
 _NEEDS_ATTENTION = NEEDS_ACTION | {
     Reason.FILLING,
     Reason.SLOW,
@@ -178,10 +171,9 @@ def _health(conditions: Mapping[str, Mapping[str, Any]], *, deleting: bool) -> t
         is_expected = reason in (Reason.NO_DUMP, Reason.SINGLE_MEMBER)
         if condition.get("status") != bad or is_expected or (kind == "Ready" and without_members):
             continue
-        fails = any(words in message for words in _FAILS_AGAIN)
-        if fails or (reason == Reason.BLOCKED and any(marker in message for marker in FIX_MARKERS)):
+        if released_conditions.is_stuck(condition):
             return min(health, Health.DEGRADED), message, True
-        if creating and message == _NO_PRIMARY_YET:
+        if creating and released_conditions.lacks_primary_without_cause(condition):
             message = "is being created"
         return health, message, reason in _NEEDS_ATTENTION and health is not Health.CHANGING
     return (
