@@ -28,7 +28,7 @@ async def show(invocation: Invocation, name: str, form: Format) -> None:
     is_short = is_healthy and not seen.unprocessed and form is not Format.WIDE
     if is_short:
         facts = short_status.shortened(facts)
-    output.heading(f"postgresql {session.namespace}/{name}", facts["cluster"])
+    output.heading(f"postgresql {session.namespace}/{name}", _details(facts["cluster"]))
     _conditions(facts["conditions"])
     if seen.unprocessed:
         output.note(seen.unprocessed, style="yellow")
@@ -53,6 +53,13 @@ async def show(invocation: Invocation, name: str, form: Format) -> None:
     if is_short:
         output.say()
         output.say("The other conditions are good. -o wide shows them, and the events.")
+
+
+def _details(cluster: dict[str, Any]) -> dict[str, Any]:
+    """Put the use of the disks on the line of the volume, so that the status fits one screen."""
+    details = dict(cluster)
+    disks = [f"{name}: {use}" for name in ("disk", "WAL disk") if (use := details.pop(name))]
+    return details | {"volume": "; ".join([str(cluster["volume"]), *disks])}
 
 
 def _events(events: list[dict[str, str]], form: Format) -> None:

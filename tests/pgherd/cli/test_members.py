@@ -10,8 +10,10 @@ import pytest
 from pgherd.cli.logs import choose
 from pgherd.client.session import Session
 from pgherd.client.views.members import NO_MEMBERS, read_members, readable
+from pgherd.client.views.overview import fullest
 from pgherd.errors import PgherdError
 from pgherd.facts.unknown import Unknown
+from pgherd.facts.volume_kinds import DATA
 from pgherd.kube.resources import PODS, SERVICES, STATEFUL_SETS
 from tests.pgherd.cli.servers import Server
 
@@ -87,6 +89,26 @@ async def test_members_are_found_while_their_statefulset_is_replaced(server: Ser
     members = await read_members(session, "acid-a")
     assert [(row.name, row.leads) for row in members.rows] == [("acid-a-0", False), ("acid-a-1", True)]
     assert (members.labels, members.superuser) == ({"cluster-name": "acid-a"}, "admin")
+
+
+async def test_the_fullest_disk_is_shown(server: Server) -> None:
+    await server.kube.create(STATEFUL_SETS, statefulset("acid-a"))
+    await make_pod(server, "acid-a-0", {"state": "running", "tags": {DATA.tag: {"size": 10240, "used": 12}}})
+    await make_pod(server, "acid-a-1", {"state": "running", "tags": {DATA.tag: {"size": 5120, "used": 31}}})
+    await make_pod(server, "acid-a-2", {"state": "running"})
+    members = await read_members(Session(server.kube, "default"), "acid-a")
+    assert fullest({row.name: row.disk for row in members.rows}) == "31 % of 5.0 GiB used on acid-a-1"
+    assert fullest({row.name: row.wal_disk for row in members.rows}) == ""
+
+
+async def test_a_failed_start_counts_only_while_the_member_tries_to_start(server: Server) -> None:
+    await server.kube.create(STATEFUL_SETS, statefulset("acid-a"))
+    tags = {"start_failed": "no library"}
+    await make_pod(server, "acid-a-0", {"state": "start failed", "tags": tags})
+    await make_pod(server, "acid-a-1", {"state": "stopped", "tags": tags})
+    await make_pod(server, "acid-a-2", {"state": "starting"})
+    members = await read_members(Session(server.kube, "default"), "acid-a")
+    assert [row.fails_to_start for row in members.rows] == [True, False, False]
 
 
 async def test_unreported_values_stay_unknown(server: Server) -> None:

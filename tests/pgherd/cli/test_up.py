@@ -237,6 +237,7 @@ async def the_status_fits_one_screen(machine: Machine) -> None:
         while "The other conditions are good" not in status:
             status = await machine.must("status")
     assert len(status.splitlines()) <= 30, status
+    assert re.search(r"volume: .*; disk: \d+ % of ", status), status
 
 
 async def scaled(machine: Machine) -> None:

@@ -19,7 +19,6 @@ from pgherd.cli.local.home import Home
 from pgherd.cli.local.processes import CONSOLE
 from pgherd.client.views.members import Members
 from pgherd.errors import LocalError, PgherdError
-from pgherd.facts.instances import START_FAILURE
 from pgherd.facts.pods import ContainerStatus, Pod, Terminated
 from pgherd.kube.client import Kube, LogOptions
 from pgherd.kube.resources import PODS
@@ -100,10 +99,8 @@ class MemberWatch:
                 if error := await self._error_of_loop(pod, status):
                     raise _loop(f"container {status.name} of {name}", error, logs)
             row = members.find(name)
-            # A stopped member may only wait for its leader, and still show the reason of a single crash.
-            is_failing = row.trouble.startswith(START_FAILURE) and row.state in ("starting", "start failed")
             starts = self._starts.setdefault(pod.metadata.uid, _Failure())
-            if starts.duration(is_failing=is_failing) > FAILING_STARTS:
+            if starts.duration(is_failing=row.fails_to_start) > FAILING_STARTS:
                 raise _loop(name, row.trouble, logs)
 
     async def _error_of_loop(self, pod: Pod, status: ContainerStatus) -> str:

@@ -19,6 +19,7 @@ from pgherd.client.objects import Object
 from pgherd.client.session import ReadingSession
 from pgherd.client.views.standby_data import describe_data
 from pgherd.errors import Forbidden, NotFound, PgherdError
+from pgherd.facts.data_volume import DataVolume, data_volume
 from pgherd.facts.instances import PATRONI_STATUS, Instance
 from pgherd.facts.members import HEALTHY_STATES, Member, MemberRole, PatroniCluster
 from pgherd.facts.patroni_state import StateKey
@@ -26,6 +27,7 @@ from pgherd.facts.pods import Pod
 from pgherd.facts.replication_reports import replication_fault, shown_lag
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import View
+from pgherd.facts.volume_kinds import WAL
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import PODS, SERVICES, STATEFUL_SETS
 from pgherd.observe.instances import instances
@@ -63,6 +65,10 @@ class MemberRow:
     """Source and progress of a running data copy."""
     data: str = ""
     """The age of a standby leader's data, in words."""
+    disk: DataVolume | None = None
+    wal_disk: DataVolume | None = None
+    fails_to_start: bool = False
+    """True if Patroni tries to start PostgreSQL, and its last attempt has failed."""
 
     @property
     def leads(self) -> bool:
@@ -229,6 +235,10 @@ def _row(instance: Instance, on_pod: Member | None) -> MemberRow:
         trouble=row.trouble or (symptom(fault) if fault else ""),
         data=describe_data(member, time.time()) if member.role is MemberRole.STANDBY_LEADER else "",
         pending_restart=member.pending_restart,
+        disk=data_volume(member),
+        wal_disk=data_volume(member, WAL),
+        # A stopped member may only wait for its leader, and still show the reason of a single crash.
+        fails_to_start=bool(member.start_failure) and member.state in ("starting", "start failed"),
     )
 
 

@@ -11,10 +11,11 @@ from pgherd.client.operations.requests import of_cluster
 from pgherd.client.recovery.expiry import describe_clone
 from pgherd.client.session import ReadingSession
 from pgherd.client.views.creation import Stage, creation_stages
-from pgherd.client.views.members import Members, read_members, server_version
+from pgherd.client.views.members import Members, read_members, readable, server_version
 from pgherd.client.views.poolers import read_poolers
 from pgherd.columns import UNPROCESSED
 from pgherd.errors import Forbidden, NotFound, PgherdError
+from pgherd.facts.data_volume import DataVolume
 from pgherd.facts.members import HEALTHY_STATES, PatroniCluster
 from pgherd.facts.unknown import Unknown
 from pgherd.kube.reader import Selection
@@ -110,6 +111,8 @@ def _facts(resource: Mapping[str, Any], members: Members, runs: str) -> dict[str
             "PostgreSQL": desired if runs in ("", desired) else f"{runs} (the manifest says {desired})",
             "Patroni": ", ".join(patroni),
             "volume": at_path(resource, ".spec.volume.size") or "",
+            "disk": fullest({row.name: row.disk for row in members.rows}),
+            "WAL disk": fullest({row.name: row.wal_disk for row in members.rows}),
             "look": describe_clone(resource),
             "age": age(resource["metadata"].get("creationTimestamp", "")),
             "held back": conditions.get("Progressing", {}).get("message", "")
@@ -121,6 +124,18 @@ def _facts(resource: Mapping[str, Any], members: Members, runs: str) -> dict[str
         "members": [asdict(row) for row in members.rows],
         "membersFrom": str(members.view) if isinstance(members.view, Unknown) else "Patroni",
     }
+
+
+def fullest(disks: Mapping[str, DataVolume | None]) -> str:
+    """Describe the fullest of the members' disks; empty if none is reported.
+
+    The size is that of the file system. It exceeds the manifest's if the volume is a directory on a shared disk.
+    """
+    reported = {member: disk for member, disk in disks.items() if disk is not None}
+    if not reported:
+        return ""
+    member, disk = max(reported.items(), key=lambda entry: entry[1].used)
+    return f"{disk.used} % of {readable(disk.size * 2**20)} used on {member}"
 
 
 def _creation(resource: Mapping[str, Any], members: Members) -> str:
