@@ -68,12 +68,13 @@ images#extensions: which extensions are included supported, postgis timescaledb 
 images#user-ids: run as non-root, security context, read-only root filesystem, uid
 import: migrate move existing external database into kubernetes, rds aurora cloud sql azure heroku supabase vm, minimal downtime
 import#export: leave pgherd, move out
-install#on-one-machine: try locally quickstart, how to get started, laptop minikube kind
+install#on-one-machine: try locally, make up, pip wheel
 install#helm: install deploy operator helm chart, air-gapped offline private registry mirror, pull secret
 install#namespaces-and-permissions: rbac rights, install without cluster-admin, watch single multiple namespaces, cluster-wide, multi-tenant
 install#network-policies: firewall networkpolicy
 updating: upgrade update the operator itself, new chart version
 install#uninstalling: remove delete the operator
+laptop: minikube kind macos docker desktop
 limits#general: limitations not supported, known issues, maximum size, tablespaces, sharding
 minor-updates: apply patch, minor version upgrade, security update cve, new image
 monitoring: prometheus grafana datadog exporter, observability, servicemonitor podmonitor
@@ -111,6 +112,7 @@ slow-database#prevent-incidents: bloat vacuum autovacuum, missing unused index, 
 slow-database#memory: oomkilled out of memory oom
 support: which postgres kubernetes versions are supported, eol
 transaction-pooling: prepared statement already exists does not exist, listen notify, advisory locks, set search_path, unsupported startup parameter
+tutorial: quickstart, how to get started, first steps, walkthrough demo
 troubleshooting: debug, not working, error, check status health, support bundle
 troubleshooting#an-application-cannot-log-in: password authentication failed, cannot connect, connection refused
 troubleshooting#a-new-installation-or-cluster-does-not-start: pod stuck pending creating, crashloopbackoff imagepullbackoff, not starting ready
