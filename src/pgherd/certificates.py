@@ -1,7 +1,7 @@
 """Creates keys and certificates with ``openssl``.
 
 Invariant: a key never reaches a disk or a log. It is read from a pipe, held as :class:`~pgherd.facts.secret.Secret`,
-and passed to libraries through in-memory files.
+and passed to libraries through in-memory files. Only Linux has those, so other systems use a pipe.
 """
 
 from __future__ import annotations
@@ -9,8 +9,10 @@ from __future__ import annotations
 import asyncio
 import os
 import re
+import tempfile
+import threading
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field
 from datetime import timedelta
 from ipaddress import ip_address
@@ -80,13 +82,34 @@ async def _run(command: Sequence[str], descriptors: Sequence[int]) -> Pair:
 
 @contextmanager
 def file_in_memory(text: str) -> Iterator[str]:
-    """Yield the path of an in-memory file with this text."""
+    """Yield the path of an in-memory file with this text. It may be readable only once."""
     with _in_memory(text) as descriptor:
         yield _path(descriptor)
 
 
 @contextmanager
-def _in_memory(text: str) -> Iterator[int]:
+def public_file(text: str) -> Iterator[str]:
+    """Yield the path of a file that can be read repeatedly. It may be on a disk, so the text must hold no key."""
+    if _has_memory_files():  # a pod may have no writable disk
+        with file_in_memory(text) as path:
+            yield path
+    else:
+        with tempfile.NamedTemporaryFile() as file:
+            file.write(text.encode())
+            file.flush()
+            yield file.name
+
+
+def _has_memory_files() -> bool:
+    return hasattr(os, "memfd_create")
+
+
+def _in_memory(text: str) -> AbstractContextManager[int]:
+    return _memory_file(text) if _has_memory_files() else _pipe(text)
+
+
+@contextmanager
+def _memory_file(text: str) -> Iterator[int]:
     descriptor = os.memfd_create("pgherd")
     try:
         os.write(descriptor, text.encode())
@@ -95,8 +118,24 @@ def _in_memory(text: str) -> Iterator[int]:
         os.close(descriptor)
 
 
+@contextmanager
+def _pipe(text: str) -> Iterator[int]:
+    """Yield the reading end of a pipe. A thread writes the text, which may exceed the pipe's buffer."""
+    reading, writing = os.pipe()
+
+    def write() -> None:
+        with suppress(BrokenPipeError), open(writing, "wb") as pipe:
+            pipe.write(text.encode())
+
+    try:
+        threading.Thread(target=write, daemon=True).start()
+        yield reading
+    finally:
+        os.close(reading)
+
+
 def _path(descriptor: int) -> str:
-    return f"/proc/self/fd/{descriptor}"
+    return f"/proc/self/fd/{descriptor}" if _has_memory_files() else f"/dev/fd/{descriptor}"
 
 
 def _is_address(host: str) -> bool:

@@ -29,7 +29,7 @@ from psycopg import sql
 from psycopg.conninfo import make_conninfo
 from psycopg.rows import TupleRow
 
-from pgherd.certificates import file_in_memory
+from pgherd.certificates import public_file
 from pgherd.errors import DatabaseError, PgherdError, Unreachable
 from pgherd.facts.certificates import ServerIdentity
 from pgherd.facts.secret import Secret
@@ -178,7 +178,7 @@ def _server(address: Address, files: ExitStack) -> str:
     if address.identity is None:
         # A root certificate in the user's home directory would turn "require" into verification.
         return make_conninfo(host=address.host, sslmode=address.sslmode, sslrootcert=NO_ROOT_CERTIFICATE)
-    authorities = files.enter_context(file_in_memory(address.identity.authorities))
+    authorities = files.enter_context(public_file(address.identity.authorities))
     return make_conninfo(
         host=address.identity.name, hostaddr=address.host, sslmode="verify-full", sslrootcert=authorities
     )

@@ -37,7 +37,9 @@ def checks(
 ) -> Iterator[Check]:
     """Run the checks for these versions. If this home's cluster is ``running``, its port may be in use."""
     yield _python()
-    yield _platform()
+    yield (system := _platform())
+    if system.state is CheckState.MISSING:
+        return  # the other checks and their fixes assume Linux
     yield _python_packages()
     if _is_installed("patroni"):
         yield _patroni()
