@@ -98,6 +98,8 @@ class TransferResult(msgspec.Struct, frozen=True, kw_only=True):
     """The first differences, without their objects."""
     unaccepted: int = 0
     """The number of all differences that prevent the switch."""
+    stray_writes: tuple[Difference, ...] = ()
+    """The writes to the source since the switch that the user has not accepted, for the first databases."""
 
 
 class CheckResult(msgspec.Struct, frozen=True):

@@ -7,9 +7,10 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
+import msgspec
 import pytest
 
-from pgherd.client.transfers import applications, manifest
+from pgherd.client.transfers import applications, decisions, manifest
 from pgherd.client.transfers.decisions import QUESTIONS, opposite_outcome, refusal
 from pgherd.client.transfers.section import Edit
 from pgherd.client.transfers.state import State
@@ -22,6 +23,7 @@ from pgherd.facts.operations import OperationSpec, OperationStatus, OperationSte
 from pgherd.facts.secret import Secret
 from pgherd.plan.operations.transfer import current_request, request_of
 from pgjobs import Phase, Report
+from pgjobs.differences import Difference
 
 MOVED = {"moved": {"shop": "shop"}}
 REPORTS = (
@@ -96,6 +98,15 @@ def test_an_option_without_an_effect_after_the_switch_is_refused(change: dict[st
     assert manifest.edited(state_of("follow", "copy"), Edit(change)).items() >= change.items()
     with pytest.raises(PgherdError, match="cannot change, because the writes have moved"):
         manifest.edited(state_of("switch", "switched"), Edit(change))
+
+
+def test_a_confirmation_is_refused_until_the_stray_writes_are_accepted() -> None:
+    stray = Difference.of("shop", ["large object 7"], "changed", "It is lost", "repeat it", needs_acceptance=True)
+    report = Report(id="", phase=Phase.SWITCHED, result={**MOVED, "stray_writes": [msgspec.to_builtins(stray)]})
+    state = state_of("switch", "switched", report)
+    with pytest.raises(PgherdError, match=r"large object 7 in database shop: .* To fix: repeat it"):
+        decisions.require_no_stray_writes(state, Edit(added={"accepted": ["other"]}))
+    decisions.require_no_stray_writes(state, Edit(added={"accepted": [stray.id]}))
 
 
 def reviewed(moved: dict[str, str], staying: list[str], stated: str = "", **data: str) -> applications.Review:

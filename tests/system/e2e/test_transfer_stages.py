@@ -105,7 +105,10 @@ def test_databases_leave_a_server_one_by_one(user: User) -> None:
             assert re.search(rf"deployment/{app} restarted and is available, about [\d.]+ s after", said)
             client.progress()
         assert user.stored(app, "DB_HOSTNAME").startswith(f"{cluster.name}.")
-        user("--confirm")
+        run(service, wiki, "SET TRANSACTION READ WRITE; SELECT lo_from_bytea(7, 'stray')", "app")
+        eventually(lambda: "large object 7" in user(), "the status names the write that has passed the fence")
+        (stray,) = re.findall(r"--accept (\w+)", user.refused("--confirm"))
+        assert "large object 7" in user("--confirm", "--accept", stray)
         client.assert_complete(here)
         assert traces(service, photos) == retired != traces(service, wiki)
 

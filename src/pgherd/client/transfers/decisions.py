@@ -19,6 +19,7 @@ from pgherd.facts.operations import PostgresOperation
 from pgherd.kube.resources import POSTGRESQLS, SECRETS
 from pgherd.plan.operations.transfer import ABANDONED, has_returned, has_switched
 from pgjobs import Phase
+from pgjobs.differences import unaccepted
 from pgjobs.transfer import Stage
 
 QUESTIONS = {
@@ -98,12 +99,21 @@ def _detour(state: State) -> str:
     return f"{state.command} --confirm, then move the databases back with pgherd {move} --database NAME=NEW_NAME"
 
 
+def require_no_stray_writes(state: State, changes: Edit) -> None:
+    """Raise PgherdError if the source has taken writes since the switch, unless ``changes`` accept them."""
+    found = unaccepted(state.reported.stray_writes, changes.added.get("accepted", ()))
+    if found and not state.is_ending:
+        raise PgherdError("\n  ".join([f"{state.command} --confirm would leave writes behind:", *map(str, found)]))
+
+
 async def prepare(session: Session, name: str, direction: str, mode: str, changes: Edit | None = None) -> Decision:
     """Change nothing. ``changes`` go into the section with a switch or a return. Raises PgherdError for a refusal."""
     state = await read_state(session, name, direction)
     if reason := refusal(state, mode):
         raise PgherdError(reason)
     changes = changes or Edit()
+    if mode == "confirm":
+        require_no_stray_writes(state, changes)
     section = manifest.edited(state, changes) if mode in ("switch", "back") else {}
     effect = "Writes stop for the whole copy." if section.get("method") == "dump" else "Writes pause for a few seconds."
     if not section.get("wayBack"):

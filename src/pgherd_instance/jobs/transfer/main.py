@@ -121,7 +121,11 @@ def _work(job: Job) -> None:
 
     def say(report: Report) -> None:
         result = msgspec.structs.replace(
-            store.reported(transfer), moved=report.moved, stopped_for=report.stopped_for, no_way_back=report.no_way_back
+            store.reported(transfer),
+            moved=report.moved,
+            stopped_for=report.stopped_for,
+            no_way_back=report.no_way_back,
+            stray_writes=report.stray_writes[: store.REPORTED],
         )
         job.say(report.phase, report.message[:MAX_MESSAGE], result)
 

@@ -21,6 +21,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from pgjobs import Phase
+from pgjobs.differences import Difference
 
 
 class Report(NamedTuple):
@@ -31,6 +32,7 @@ class Report(NamedTuple):
     moved: dict[str, str] | None = None
     stopped_for: float | None = None
     no_way_back: str = ""
+    stray_writes: tuple[Difference, ...] = ()
 
 
 Say = Callable[[Report], None]

@@ -48,6 +48,11 @@ CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS
   $$BEGIN INSERT INTO public.audit VALUES (NEW.number, '{}'); RETURN NULL; END$$;
 CREATE TRIGGER note AFTER INSERT ON orders FOR EACH ROW EXECUTE PROCEDURE note();
 """
+# Like spatial_ref_sys of PostGIS: the extension owns the table, and the rows are the user's.
+EXTENSION_TABLE = """
+CREATE EXTENSION IF NOT EXISTS citext; CREATE TABLE grids (id int PRIMARY KEY); ALTER EXTENSION citext ADD TABLE grids;
+UPDATE pg_extension SET extconfig = ARRAY['grids'::regclass::oid], extcondition = ARRAY[''] WHERE extname = 'citext'
+"""
 
 
 def connect(server: Server, database: str = "postgres", user: str = "postgres") -> psycopg.Connection[Any]:

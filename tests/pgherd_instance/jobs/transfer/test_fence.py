@@ -10,14 +10,9 @@ import pytest
 from pgherd_instance.jobs.transfer.servers import fence
 from pgherd_instance.jobs.transfer.servers.sides import Database
 from pgherd_instance.system.errors import FixableError
-from tests.pgherd_instance.jobs.transfer.servers import Move, new_shop, run
+from tests.pgherd_instance.jobs.transfer.servers import EXTENSION_TABLE, Move, new_shop, run
 
 pytestmark = pytest.mark.long
-# Like spatial_ref_sys of PostGIS: the extension owns the table, and the rows are the user's.
-EXTENSION_TABLE = """
-CREATE EXTENSION IF NOT EXISTS citext; CREATE TABLE grids (id int PRIMARY KEY); ALTER EXTENSION citext ADD TABLE grids;
-UPDATE pg_extension SET extconfig = ARRAY['grids'::regclass::oid], extcondition = ARRAY[''] WHERE extname = 'citext'
-"""
 
 
 @pytest.fixture

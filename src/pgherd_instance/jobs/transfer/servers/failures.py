@@ -115,7 +115,7 @@ class ErrorCounter:
 
 
 class Backoff:
-    """Spaces the attempts at a step that has failed, so that they take at most a tenth of the time."""
+    """Spaces the attempts at a step, so that they take at most a tenth of the time."""
 
     def __init__(self) -> None:
         self._due = 0.0

@@ -6,6 +6,8 @@ triggers do not fire for replicated rows, and reads continue.
 
 The setting is still used: it stops DDL, and makes clients with ``target_session_attrs=read-write`` choose the other
 server. Sessions read it only at login, so they are disconnected.
+
+Some objects can have no trigger. :mod:`switch.stray_writes` finds the writes to those.
 """
 
 from __future__ import annotations

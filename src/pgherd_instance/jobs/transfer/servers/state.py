@@ -143,6 +143,10 @@ class TransferState(State):
     rehearsal_notes = Key("notes of the rehearsal", TEXT)
     """The text that the rehearsal adds to each report."""
 
+    # At the target, before the switch is decided. The colon keeps this large value apart from the others.
+    unfenced_at_switch = Key("unfenced:at the switch", as_json(list[tuple[str, str]]))
+    """The checksum of each object of the source that no trigger guards. Earlier releases stored none."""
+
     # At the target, for the way back. All but the last are stored before the switch is decided.
     has_way_back = Key("way back", FLAG)
     """True if the target may have a publication for the source."""

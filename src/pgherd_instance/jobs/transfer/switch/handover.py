@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import contextlib
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 
 import psycopg
 
@@ -25,7 +25,7 @@ from pgherd_instance.jobs.transfer.servers import fence, tables
 from pgherd_instance.jobs.transfer.servers.failures import Failure
 from pgherd_instance.jobs.transfer.servers.sides import Database, Link, Transfer
 from pgherd_instance.jobs.transfer.servers.state import REHEARSAL_OUTDATED
-from pgherd_instance.jobs.transfer.switch import way_back
+from pgherd_instance.jobs.transfer.switch import stray_writes, way_back
 from pgherd_instance.replication import catch_up, limits
 from pgherd_instance.system.errors import InstanceError
 
@@ -63,6 +63,7 @@ def forward(transfer: Transfer, followers: Sequence[Follower], last: Callable[[S
         follower.definitions.of(follower.link.source)  # now, so that the pause needs no dump
     with _paused(links, replicates=request.replicates) as began:
         for follower in followers:
+            stray_writes.record(follower.link)
             with _as_rehearsed(follower.link):
                 _complete(follower.link, follower.definitions.of(follower.link.source), replicates=request.replicates)
         last(links)
@@ -109,22 +110,28 @@ def _as_rehearsed(link: Link) -> Iterator[None]:
         raise
 
 
-def back(links: Sequence[Link], current: Sequence[Definitions]) -> float:
-    """Decide to return to the source. ``current`` are the definitions of the targets. Otherwise as :func:`forward`."""
+def back(links: Sequence[Link], current: Sequence[Definitions], accepted: Collection[str] = ()) -> float:
+    """Decide to return to the source. ``current`` are the definitions of the targets. Otherwise as :func:`forward`.
+
+    The return overwrites the stray writes of the source, so the user must have ``accepted`` them.
+    """
     returning = [link.back for link in links]
     for link, known in zip(links, current, strict=True):
         if reason := way_back.watch(link, known):
             raise InstanceError(reason)
+    stray_writes.require_none(links, accepted)
     for link in returning:
         compare.prove_small(link, compare.unproven(link, tables.replicated(link.source)))
         for table in compare.unproven(link, tables.replicated(link.source)):
             compare.run(link, table)
         views.require_refreshed(link, views.unchanged(link.back))
         fence.install(link.source)
-    with _paused(returning, replicates=True) as began:
+    with _paused(returning, replicates=True) as began, stray_writes.none_during([link.target for link in links]):
         for link, known in zip(links, current, strict=True):
             if reason := way_back.watch(link, known):
                 raise InstanceError(reason)
+            fence.drain(link.source)
+            stray_writes.require_none([link], accepted)
             _copy_the_rest(link.back, replicates=True, adapts=True)
     returning[0].target.state.decision.set(Decision.RETURNED)
     _await_replicas(returning[0].target)

@@ -33,11 +33,12 @@ from pgherd_instance.jobs.transfer.rows.publisher_guard import PublisherGuard
 from pgherd_instance.jobs.transfer.schema.definitions import Definitions
 from pgherd_instance.jobs.transfer.servers import failures, fence
 from pgherd_instance.jobs.transfer.servers.sides import Link, Transfer, first_line
-from pgherd_instance.jobs.transfer.switch import handover, way_back
+from pgherd_instance.jobs.transfer.switch import handover, stray_writes, way_back
 from pgherd_instance.jobs.transfer.worker import schedule
 from pgherd_instance.jobs.transfer.worker.observer import Observation, Observer
 from pgherd_instance.system.errors import InstanceError
 from pgjobs import Phase
+from pgjobs.differences import Difference
 from pgjobs.released import NO_WAY_BACK
 from pgjobs.transfer import Stage
 
@@ -72,6 +73,9 @@ class Worker:
         self._target_definitions: list[Definitions] = []
         self._undecided: Observation | None = None
         self._reviewed: Report | None = None
+        self._accepted = transfer.request.accepted or ()
+        self._stray_writes: list[Difference] = []
+        self._stray_search = failures.Backoff()
         self._is_ready = False
         self._refusal = transfer.request.refusal
         self._moved: dict[str, str] | None = None
@@ -130,7 +134,7 @@ class Worker:
             Action.CANCEL: lambda: self._end(
                 Phase.CANCELLED, f"cancelled; {source} is as before, and the copy is dropped"
             ),
-            Action.CONFIRM: lambda: self._end(Phase.DONE, f"complete; the databases of {source} stay read-only"),
+            Action.CONFIRM: self._confirm,
             Action.END_RETURN: self._end_return,
             Action.CLEAN_UP: lambda: self._end(Phase.DONE, "nothing is left to move or to clean up"),
             Action.CANCEL_UNSTARTED: lambda: self._cancel_unstarted(seen),
@@ -227,7 +231,7 @@ class Worker:
 
     def _return(self) -> None:
         """Decide the return, and settle it at once."""
-        began = handover.back(self._links(), self._target_definitions)
+        began = handover.back(self._links(), self._target_definitions, self._accepted)
         handover.settle(self._links_back(), Decision.RETURNED, partial(self._report_opening, began, {}))
 
     def _report_opening(self, began: float, moved: dict[str, str]) -> None:
@@ -258,11 +262,22 @@ class Worker:
                 replication.catches_up(link.back, 2.0)  # gives the subscription its turn
         if not reason:
             self._review.after_switch(links)
+        if self._stray_search.is_due:
+            with self._stray_search.attempt():
+                self._stray_writes = stray_writes.find(links, self._accepted)
         outlook = f"{NO_WAY_BACK}{reason}" if reason else f"{self._transfer.source} follows it"
         message = f"{self._transfer.target} takes the writes{self._pause_note}; {outlook}"
-        return Report(Phase.SWITCHED, message, no_way_back=reason)
+        return Report(Phase.SWITCHED, message + stray_writes.warning(self._stray_writes), no_way_back=reason)
 
     # The end
+
+    def _confirm(self) -> Report:
+        """End after the switch. A removed section can accept nothing, so its stray writes only get a warning."""
+        found = self._stray_writes = stray_writes.find(self._links(), self._accepted)
+        if found and self._transfer.request.stage == Stage.CONFIRM:
+            return Report(Phase.BLOCKED, f"the confirmation waits{stray_writes.warning(found)}")
+        warning = stray_writes.warning(found, has_ended=True)
+        return self._end(Phase.DONE, f"complete; the databases of {self._transfer.source} stay read-only{warning}")
 
     def _end_return(self) -> Report:
         warning = since_switch.warning(self._links())
@@ -337,7 +352,7 @@ class Worker:
         return "" if seconds is None else f"; writes paused for at most {seconds:.1f} s at the servers"
 
     def _with_facts(self, report: Report) -> Report:
-        return report._replace(moved=self._moved, stopped_for=self._stopped_for)
+        return report._replace(moved=self._moved, stopped_for=self._stopped_for, stray_writes=tuple(self._stray_writes))
 
     def _say(self, report: Report) -> None:
         self._publish(self._with_facts(report))

@@ -1,0 +1,92 @@
+"""A write that passes the fence of the old side is reported, and no return overwrites it without the user's consent."""
+
+from __future__ import annotations
+
+import re
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+
+from tests.pgherd_instance.jobs.transfer.servers import EXTENSION_TABLE, Move, connect, new_shop, run
+from tests.support.platform.platforms import eventually
+from tests.support.servers.postgresql_server import Server
+
+pytestmark = pytest.mark.long
+FILES = """
+SELECT lo_from_bytea(1, 'kept'), lo_from_bytea(2, 'deleted'), lo_from_bytea(3, repeat('x', 1500000)::bytea);
+"""
+HOLDS_THE_COPY = """
+CREATE FUNCTION hold() RETURNS trigger LANGUAGE plpgsql SET lock_timeout = 0 AS
+  'BEGIN PERFORM pg_advisory_xact_lock(7); RETURN NULL; END';
+CREATE TRIGGER hold BEFORE DELETE ON audit EXECUTE PROCEDURE hold(); ALTER TABLE audit ENABLE ALWAYS TRIGGER hold
+"""
+WAITING = "SELECT 1 FROM pg_locks WHERE objid = 7 AND NOT granted"
+ANYWAY = "SET TRANSACTION READ WRITE; "
+
+
+def switched(service: Server, local: Server, directory: Path, *, way_back: bool) -> tuple[str, Move]:
+    shop = new_shop(service, FILES)
+    if way_back and service.major < 16:
+        run(service, "postgres", "ALTER ROLE master SUPERUSER")
+    move = Move.of(local, service, directory, shop, way_back=way_back)
+    assert "changed" not in move.reach("switched", stage="switch")
+    return shop, move
+
+
+def test_a_return_waits_until_the_writes_are_given_up(service: Server, local: Server, directory: Path) -> None:
+    shop, move = switched(service, local, directory, way_back=True)
+    run(local, shop, "SELECT lo_put(1, 0, 'newer')", "app")
+    run(service, shop, ANYWAY + "SELECT lo_unlink(2), lo_put(3, 1400000, 'y'), lo_from_bytea(4, 'new')", "app")
+    refusal = move.reach("refused", stage="back")
+    assert f": large object 2, large object 3, large object 4 in database {shop}: changed at the source" in refusal
+    assert run(service, shop, "SELECT lo_get(4)") == [(b"new",)]
+    run(local, shop, "SELECT lo_unlink(2), lo_from_bytea(4, 'new')", "app")
+    status = move.reach("switched", stage="switch")
+    assert ". Warning: large object 3 in database" in status
+    accepted = tuple(re.findall(r"--accept (\w+)", status))
+    assert tuple(one.id for one in move.reports[-1].stray_writes) == accepted
+    move.reach("done", stage="back", accepted=accepted)
+    assert run(service, shop, "SELECT lo_get(1), lo_get(4)") == [(b"newer", b"new")]
+
+
+def test_a_write_during_the_return_undoes_it(service: Server, local: Server, directory: Path) -> None:
+    shop, move = switched(service, local, directory, way_back=True)
+    run(service, shop, ANYWAY + HOLDS_THE_COPY)
+    with ThreadPoolExecutor(1) as pool, connect(service, shop) as holder:
+        holder.execute(f"SET application_name = {move.request.name}_holder")  # so it stays connected
+        holder.execute("SELECT pg_advisory_lock(7)")
+        returning = pool.submit(move.reach, "refused", stage="back")
+        eventually(lambda: holder.execute(WAITING).fetchone(), "the return waits")
+        run(local, shop, ANYWAY + "SELECT lo_put(1, 0, 'late')", "app")
+        holder.execute("SELECT pg_advisory_unlock(7)")
+        assert "a client has just written to large object 1" in returning.result()
+    move.reach("done", stage="back")
+    assert run(service, shop, "SELECT lo_get(1)") == [(b"late",)]
+
+
+def test_a_confirmation_names_the_writes(service: Server, local: Server, directory: Path) -> None:
+    shop = new_shop(service)
+    run(service, "postgres", "ALTER ROLE master NOSUPERUSER")
+    run(service, shop, EXTENSION_TABLE + "; GRANT SELECT, INSERT ON grids TO app")
+    move = Move.of(local, service, directory, shop)
+    move.until("public.grids")
+    # The script of a real extension would create the table.
+    run(local, shop, ANYWAY + EXTENSION_TABLE + "; GRANT SELECT, INSERT ON grids TO app")
+    accepted = tuple(re.findall(r"--accept (\w+)", move.reach("ready")))
+    assert "changed" not in move.reach("switched", stage="switch", accepted=accepted)
+    run(service, shop, ANYWAY + "INSERT INTO grids VALUES (1)", "app")
+    run(service, shop, ANYWAY + "SELECT lo_from_bytea(5, 'unreadable for the import')")
+    named = f"large object 5, table public.grids in database {shop}: changed at the source"
+    assert named in move.reach("blocked", stage="confirm")
+    # Without its section, an import can accept nothing. Its end deletes nothing at the source.
+    assert named in move.reach("done", stage="end")
+    assert run(service, shop, "TABLE grids") == [(1,)]
+
+
+def test_the_switch_of_an_earlier_release_can_return(service: Server, local: Server, directory: Path) -> None:
+    _, move = switched(service, local, directory, way_back=True)
+    (link,) = move.transfer().links()
+    link.target.state.unfenced_at_switch.delete()
+    link.close()
+    assert "with every row" in move.reach("done", stage="back")
