@@ -26,6 +26,7 @@ COMMANDS = {
     "mend-indexes": "pgherd_instance.postgres.collations:main",
     "basebackup": "pgherd_instance.jobs.copy.basebackup:main",
     "base-backup": "pgherd_instance.jobs.backup.backup_start:main",
+    "manual-backup": "pgherd_instance.jobs.backup.manual_backup:main",
     "request-backup": "pgherd_instance.jobs.backup.archive_status:request_backup",
     "clone-from-archive": "pgherd_instance.jobs.copy.clone:from_archive",
     "clone-from-primary": "pgherd_instance.jobs.copy.clone:from_primary",

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import importlib
-import os
 import select
 import sys
 from collections.abc import Sequence
@@ -14,7 +13,6 @@ import msgspec
 import pgjobs
 from pgherd_instance.dcs import reports
 from pgherd_instance.jobs import caller, runner
-from pgherd_instance.postgres import connection
 from pgherd_instance.system import imports
 from pgherd_instance.system.errors import InstanceError
 from pgjobs import Answer, InvalidArguments, Request
@@ -81,7 +79,7 @@ def _decoded(line: str) -> Request:
 
 def _converse(request: Request) -> None:
     """The caller sends a request only after the last answer, so no line waits in the buffer."""
-    become_owner()
+    caller.become_owner()
     with load(CONVERSATIONS[request.kind])(request) as conversation:
         caller.send(Answer(result=conversation.first))
         while select.select([sys.stdin], [], [], caller.SILENCE)[0] and (line := sys.stdin.readline()):
@@ -90,7 +88,7 @@ def _converse(request: Request) -> None:
 
 def handle(request: Request) -> object:
     """Return the result of a request. Raises InstanceError or InvalidArguments."""
-    become_owner()
+    caller.become_owner()
     if function := (QUERIES | STREAMS).get(request.kind):
         return load(function)(request)
     job = runner.Job(request)
@@ -110,13 +108,3 @@ def load(name: str) -> Any:
     module, _, attribute = name.partition(":")
     with imports.fast():
         return getattr(importlib.import_module(f"pgherd_instance.{module}"), attribute)
-
-
-def become_owner() -> None:
-    """Leave root, as which ``kubectl exec`` may run. PostgreSQL refuses root, and must be able to read our files."""
-    file = connection.patroni_file()
-    if os.geteuid() == 0 and file.exists() and (owner := file.stat()).st_uid != 0:
-        os.setgroups(sorted({*os.getgroups()} - {0}))
-        os.setgid(owner.st_gid)
-        os.setuid(owner.st_uid)
-        os.environ["HOME"] = str(file.parent)

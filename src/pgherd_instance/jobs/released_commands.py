@@ -16,7 +16,7 @@ from collections.abc import Sequence
 import msgspec
 
 import pgjobs
-from pgherd_instance.jobs import main, runner
+from pgherd_instance.jobs import caller, main, runner
 from pgherd_instance.system.errors import InstanceError
 from pgjobs import Goal, Phase, Request
 from pgjobs.cutover import CutoverArguments, RestoreArguments, UpgradeArguments
@@ -32,7 +32,7 @@ def upgrade(arguments: Sequence[str]) -> int:
     if not request.arguments:
         main.handle(request)
         return 0
-    main.become_owner()
+    caller.become_owner()
     job = runner.Job(request)
     if not runner.run(job, main.load(main.JOBS[request.kind])):
         logger.warning("an upgrade of this member is already being prepared")

@@ -38,7 +38,7 @@ SCRIPTS: Mapping[str, str] = {
     "recover.sh": "recover",
     "wale_restore.sh": "from-archive",
     "walg_restore.sh": "from-archive",
-    "postgres_backup.sh": "base-backup",
+    "postgres_backup.sh": "manual-backup",
     "job.sh": "job",
     "transfer.sh": "transfer",
 }

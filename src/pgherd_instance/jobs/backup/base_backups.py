@@ -107,7 +107,8 @@ def main(arguments: Sequence[str]) -> int:
     # The --next file is opened first, so that a promotion that removes it during this run causes another run.
     with options.environment.with_suffix(".lock").open("w") as lock, open(options.next or os.devnull, "a") as note:
         try:
-            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            # The other run may only check the archive, so a user waits for it.
+            fcntl.flock(lock, fcntl.LOCK_EX | (0 if options.now else fcntl.LOCK_NB))
         except BlockingIOError:
             logger.info("a base backup is already running")
             return 0

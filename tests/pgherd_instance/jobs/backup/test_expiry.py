@@ -3,22 +3,20 @@
 from __future__ import annotations
 
 import json
-import os
 import subprocess
 import sys
 import time
 from pathlib import Path
 
 import pytest
-import yaml
 
 from pgarchive.archive import open_archive, read_contents
 from pgherd_instance.jobs.backup import archive_status
 from pgherd_instance.jobs.backup.base_backups import SOON
-from pgherd_instance.system.supervision import PATRONI_YML
 from pgherd_instance.system.volume import VolumeLayout
 from tests.pgarchive.databases import place
 from tests.pgarchive.servers import MAJOR, Pod, initialise
+from tests.pgherd_instance.jobs.backup.pod_environment import pod_environment
 from tests.support.stores.google_storage import Faults, google_storage
 
 pytestmark = pytest.mark.cluster
@@ -29,17 +27,7 @@ def test_a_pending_backup_waits_for_the_server_and_is_taken_once_even_if_nothing
         variables = {**storage.variables("cluster"), "BACKUP_NUM_TO_RETAIN": "2"}
         initialise(database)
         pod = Pod(database, variables)
-        login = {"username": "postgres", "password": ""}
-        section = {
-            "data_dir": str(database.data),
-            "listen": "127.0.0.1:5432",
-            "parameters": {"unix_socket_directories": str(database.folder)},
-            "connect_address": "127.0.0.1:5432",
-            "authentication": {"superuser": login, "replication": login},
-        }
-        patroni = {"name": "a", "restapi": {"connect_address": "127.0.0.1:9"}, "postgresql": section}
-        (tmp_path / "patroni.yml").write_text(yaml.safe_dump(patroni))
-        environment = {**os.environ, PATRONI_YML: str(tmp_path / "patroni.yml")}
+        environment = pod_environment(database, tmp_path)
         desired = database.folder / "archiver" / "backup-wanted"
         desired.parent.mkdir()
         program = [sys.executable, "-m", "pgherd_instance", "base-backup"]
