@@ -77,8 +77,9 @@ def _x(column: int) -> int:
 
 
 def _down(start: int, column: int, index: int) -> str:
-    """From an entry to a member, beside the arrows of the other entries."""
-    end = column + 60 + 50 * index
+    """Route an arrow from an entry to a member: straight if it is below, else to the side that faces the entry."""
+    center = column + BOX // 2
+    end = center + (start - center) // 6
     end = min(max(end, column + 20), column + BOX - 20)
     middle = (ENTRY_Y + ENTRY_HEIGHT + MEMBER_Y) // 2 + 6 * index
     return f"M {start} {ENTRY_Y + ENTRY_HEIGHT} V {middle} H {end} V {MEMBER_Y - 6}"
