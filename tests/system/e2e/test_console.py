@@ -7,10 +7,10 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
-from playwright.sync_api import Browser, Page, expect
+from playwright.sync_api import Browser, FloatRect, Page, expect
 
 from pgherd.history.sentences import deviations
-from tests.support.clients.browser import MILLISECONDS, SMALLEST, Visitor, complaints, visiting
+from tests.support.clients.browser import LARGEST, MILLISECONDS, SMALLEST, Visitor, complaints, visiting
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.platforms import Platform, eventually
 from tests.system.e2e.migrations import SHOP, SPEC, await_session, ended, migrating
@@ -38,7 +38,10 @@ def picture(page: Page, name: str) -> None:
     """Save a screenshot for the documentation if ``PGHERD_PICTURES=1``."""
     if os.environ.get("PGHERD_PICTURES"):
         PICTURES.mkdir(exist_ok=True)
-        page.screenshot(path=PICTURES / f"{name}.png")
+        footer = page.locator("footer").bounding_box()
+        assert footer is not None
+        above_footer = FloatRect(x=0, y=0, width=LARGEST["width"], height=footer["y"])
+        page.screenshot(path=PICTURES / f"{name}.png", full_page=True, clip=above_footer)
 
 
 @pytest.fixture(scope="module")
@@ -62,12 +65,13 @@ def test_the_preview_matches_what_happens(visitor: Visitor, two: Cluster) -> Non
     page.locator(f'a[href$="/clusters/{two.api.namespace}/{two.name}"]').first.click()
     expect(page.locator("#live")).to_have_text("live", timeout=MILLISECONDS)
     expect(page.get_by_text("Both members are healthy")).to_be_visible(timeout=MILLISECONDS)
+    expect(page.get_by_role("img", name="over time")).to_have_count(4, timeout=MILLISECONDS)
     picture(page, "cluster")
 
     page.get_by_role("link", name="Edit").last.click()
     manifest = page.locator("#manifest")
     text = manifest.input_value()
-    manifest.fill(f"{text}  resources: {{requests: {{cpu: 11m}}}}\n")
+    manifest.fill(f"{text}  env: [{{name: TZ, value: UTC}}]\n")
     page.get_by_role("button", name="Review the plan").click()
     expect(page.get_by_role("heading", level=1)).to_contain_text("Writes pause once, for about")
     picture(page, "plan")
