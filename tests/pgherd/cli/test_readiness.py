@@ -8,6 +8,7 @@ import pytest
 
 from pgherd.cli.local.readiness import LocalCluster
 from pgherd.client.views.members import NO_MEMBERS, MemberRow
+from pgherd.client.views.poolers import PoolerRow
 
 LEADER, REPLICA, STANDBY = (MemberRow(name=role, role=role) for role in ("leader", "replica", "sync_standby"))
 
@@ -30,3 +31,16 @@ def test_a_synchronous_standby_is_awaited(synchronous: bool, rows: tuple[MemberR
     }
     cluster = LocalCluster(resource, replace(NO_MEMBERS, rows=rows), confirmed=True)
     assert (cluster.serving, cluster.settled) == (True, settled)
+
+
+@pytest.mark.parametrize(("in_sync", "serving"), [("True", True), ("False", False), ("Unknown", False)])
+def test_a_complete_database_serves_while_pgbouncer_is_downloaded(in_sync: str, serving: bool) -> None:
+    conditions = [{"type": "Ready", "status": "True"}, {"type": "InSync", "status": in_sync}]
+    resource = {
+        "metadata": {},
+        "spec": {"numberOfInstances": 1},
+        "status": {"PostgresClusterStatus": "Creating", "conditions": conditions},
+    }
+    pooler = PoolerRow("acid-demo-pooler", "0/1", starting=True)
+    cluster = LocalCluster(resource, replace(NO_MEMBERS, rows=(LEADER,)), (pooler,), confirmed=True)
+    assert (cluster.serving, cluster.settled) == (serving, False)

@@ -73,7 +73,14 @@ class LocalCluster:
         ready = self.condition("Ready")
         current = ready.get("observedGeneration") == self.resource["metadata"].get("generation")
         all_follow = len(self.members.rows) == self.desired and self.confirmed and self.members.leader is not None
-        return self.summary == "Running" and ready.get("status") == "True" and current and all_follow
+        is_complete = self.summary == "Running" or self._lacks_only_poolers
+        return is_complete and ready.get("status") == "True" and current and all_follow
+
+    @property
+    def _lacks_only_poolers(self) -> bool:
+        """True if roles and databases exist, and starting poolers keep the summary at ``Creating``."""
+        is_in_sync = self.condition("InSync").get("status") == "True"
+        return self.summary == "Creating" and is_in_sync and any(pooler.starting for pooler in self.poolers)
 
     @property
     def lacks_standby(self) -> bool:
