@@ -84,7 +84,7 @@ def test_commands_and_their_options_exist() -> None:
 def test_manifests_are_valid() -> None:
     """An example that shows only a part of ``spec`` is merged into a cluster with the database ``shop``."""
     documents = [yaml.safe_load(text) for _, text in examples("yaml")]
-    cluster = next(one for one in documents if "kind" in one and "preparedDatabases" in one["spec"])
+    cluster = next(one for one in documents if "kind" in one and "preparedDatabases" in one.get("spec", ()))
     for document in documents:
         if "spec" not in document or document.get("kind") in ("Deployment", "Kustomization"):
             continue

@@ -20,6 +20,7 @@ def _end_to_end(*names: str) -> list[str]:
 
 
 AREAS = {
+    "manual": ["system/manual/*"],
     "failover": [
         "pgherd_instance/patroni/*",
         *_end_to_end("*failover", "lost_members", "operations", "pods", "platforms"),

@@ -1,0 +1,182 @@
+"""The pages of the section "Protect data"."""
+
+from __future__ import annotations
+
+import re
+from zoneinfo import ZoneInfo
+
+from tests.support.kube.api_client import eventually
+from tests.support.servers.etcd_server import etcd_server
+from tests.system.manual.reader import MARKS, Reader, passed_second, reading
+from tests.system.manual.shop import (
+    COUNT,
+    ONE_MEMBER,
+    PLAIN,
+    PREPARED,
+    bucket,
+    has_backup,
+    orders,
+)
+
+pytestmark = MARKS
+
+UID = "b0a32f54-1fa2-449e-992e-4808cc1bcd17"
+TIME = "2026-12-17T13:57:40+01:00"
+
+
+def test_availability() -> None:
+    with reading("availability.md") as reader:
+        reader.turn_to("acid-shop", **PLAIN)
+        reader.run("spreadMembers")
+        reader.wait_for_sql(
+            "SELECT array_agg(sync_state ORDER BY sync_state) FROM pg_stat_replication", ["async", "sync"]
+        )
+        reader.run("enable_pod_antiaffinity", wait=False)
+        shop = reader.cluster()
+        eventually(lambda: "requiredDuring" in str(shop.children("statefulsets", "apps/v1")), "nodes are not shared")
+
+
+def test_etcd() -> None:
+    with etcd_server(tls=True, login=True) as etcd, reading("etcd.md") as reader:
+        for name, source in {"ca.crt": "ca.crt", "tls.crt": "client.crt", "tls.key": "client.key"}.items():
+            reader.write(name, (etcd.folder / source).read_text())
+        reader.write("password", etcd.password)
+        reader.replacements[",".join(f"etcd-{n}.etcd.etcd.svc:2379" for n in range(3))] = etcd.host
+        reader.run("etcd_host")
+        reader.create()
+        assert any(key.endswith("/leader") for key in etcd.keys("/pgherd/default/"))
+
+        reader.shell("pgherd local reset")
+        reader.replacements["make up"] = "pgherd up --empty"
+        reader.run("PGHERD_ETCD")
+        assert re.search(r"etcd +running", reader.shell("pgherd local status"))
+
+
+def test_backup() -> None:
+    count = "SELECT count(*) FROM data.orders"
+    with reading("backup.md") as reader:
+        reader.create(**PREPARED)
+        reader.sql(orders(3), user="shop_owner_user")
+        reader.wait_for_condition("BackedUp")
+        reader.run("pgherd backup ")
+        reader.replacements["13:57:40"] = passed_second().isoformat()
+        reader.sql("DROP TABLE data.orders")
+
+        assert " 3\n" in reader.run("pgherd psql", typing=f"{count};\n")
+        reader.run("pgherd recover")
+        assert reader.sql(count, user="shop_reader_user") == 3
+        reader.delete("acid-shop-look")
+
+        reader.sql("DELETE FROM data.orders")
+        max(reader.home.glob("localkube/archives/**/part_001.*")).unlink()
+        from_a_damaged_archive = reader.run("pgherd restore")
+        assert reader.sql(count, "acid-shop-then") == 3
+        reader.delete("acid-shop-then")
+        reader.run("--in-place")
+        assert reader.sql(count) == 3
+        reader.run("--back")
+        assert reader.sql(count) == 0
+        reader.compare("passed over a backup", from_a_damaged_archive)
+
+        reader.shell(
+            f"kubectl create secret generic backup-keys --from-literal first=none --from-literal second={'k' * 32}"
+        )
+        reader.run("WALG_LIBSODIUM_KEY")
+        reader.shell("pgherd backup acid-shop")
+        use_pgarchive(reader)
+
+
+def use_pgarchive(reader: Reader) -> None:
+    reader.replacements |= {
+        "pgarchive": "kubectl exec acid-shop-0 -- pgarchive",
+        "/new/data": "restored",
+        "2026-12-17 13:57:40": f"{passed_second().astimezone(ZoneInfo('Europe/Berlin')):%F %T}",
+    }
+    reader.sql("DROP TABLE data.orders")
+    segment = reader.sql("SELECT pg_walfile_name(pg_switch_wal())")
+    reader.wait_for_sql(f"SELECT last_archived_wal >= '{segment}' FROM pg_stat_archiver")
+    reader.run("pgarchive restore")
+    assert "18" in reader.shell("kubectl exec acid-shop-0 -- cat restored/PG_VERSION")
+
+
+def test_disaster() -> None:
+    with reading("disaster.md") as reader, bucket(reader):
+        reader.replacements |= ONE_MEMBER
+        reader.copy("examples/production.yaml")
+        reader.shell("kubectl create secret generic shop-backups --from-env-file bucket-keys.env")
+        reader.run("recover: true")
+        reader.wait_for_condition("BackedUp")
+        reader.sql(orders(3), database="postgres")
+
+        reader.shell("pgherd local reset && pgherd up --empty")
+        reader.run("kubectl wait")
+        assert reader.sql(COUNT, database="postgres") == 3
+        reader.wait_for_condition("BackedUp")
+
+        reader.reach("clone:")
+        lost = reader.cluster().resource
+        reader.replacements |= {UID: lost["metadata"]["uid"], "latest": f'"{passed_second().isoformat()}"'}
+        reader.sql("DELETE FROM orders", database="postgres")
+        reader.delete("acid-shop")
+        reader.turn_to("acid-shop", backup=lost["spec"]["backup"])
+        reader.run("clone:")
+        assert reader.sql(COUNT, database="postgres") == 3
+
+
+def test_object_stores() -> None:
+    with reading("object-stores.md") as reader, bucket(reader) as endpoint:
+        backups = reader.run("pgherd backups")
+        assert re.search(r":\d\d +base_", backups), "the column VERIFIED has a time"
+        assert has_backup(endpoint)
+        reader.shell("kubectl create secret generic pod-environment")
+        assert "default/acid-shop" in reader.run("--take-over")
+
+
+def test_clones() -> None:
+    with reading("clones.md") as reader:
+        shop = reader.create(**PLAIN)
+        reader.wait_for_condition("BackedUp")
+        reader.shell("pgherd clone acid-shop --as acid-staging --writable")
+        reader.sql(orders(3), user="shop")
+        reader.replacements |= {UID: shop.resource["metadata"]["uid"], TIME: passed_second().isoformat()}
+        reader.sql("INSERT INTO orders DEFAULT VALUES")
+        reader.run("--refresh")
+        assert reader.sql(COUNT, "acid-staging", user="shop") == 4
+        reader.delete("acid-staging")
+
+        reader.turn_to("acid-copy")
+        reader.run("clone:")
+        assert reader.sql(COUNT) == 3
+        reader.delete("acid-copy")
+
+        interrupt_a_standby(reader)
+        stop_before_a_mistake(reader)
+        reader.run("--to-cluster")
+        reader.sql("INSERT INTO orders DEFAULT VALUES", "acid-b")
+        reader.wait_for_sql(COUNT, 1, cluster="acid-shop")
+
+
+def interrupt_a_standby(reader: Reader) -> None:
+    reader.replacements["acid-a"] = "acid-shop"
+    reader.turn_to("acid-b")
+    reader.run("standby_primary_slot_name")
+    reader.wait_for_sql("SELECT slot_name FROM pg_stat_wal_receiver", "acid_b")
+    reader.sql("ALTER ROLE standby VALID UNTIL '2000-01-01'", "acid-shop")
+    reader.sql("SELECT pg_terminate_backend(pid) FROM pg_stat_replication", "acid-shop")
+    reader.compare_status("rejects the password")
+    reader.sql("ALTER ROLE standby VALID UNTIL 'infinity'", "acid-shop")
+
+
+def stop_before_a_mistake(reader: Reader) -> None:
+    reader.turn_to("acid-late")
+    reader.run("delay: 4h")
+    reader.wait_for_sql("SHOW recovery_min_apply_delay", "4h")
+    reader.sql("INSERT INTO orders DEFAULT VALUES", "acid-shop")
+    reader.replacements[TIME] = passed_second().isoformat()
+    reader.sql("DELETE FROM orders", "acid-shop")
+    reader.run("stop_at=")
+    reader.wait_for_status("has stopped before")
+    assert " 5\n" in reader.run("pgherd psql", typing=f"{COUNT};\n")
+    reader.run("pgherd promote")
+    assert reader.sql(f"{COUNT} WHERE NOT pg_is_in_recovery()") == 5
+    reader.delete("acid-late")

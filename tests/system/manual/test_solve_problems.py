@@ -1,0 +1,68 @@
+"""The pages of the section "Solve problems"."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import re
+
+from tests.support.kube.api_client import eventually
+from tests.system.manual.reader import MARKS, Reader, reading
+from tests.system.manual.shop import (
+    PLAIN,
+    PREPARED,
+    orders,
+    webshop,
+)
+
+pytestmark = MARKS
+
+LOOKUP = "\\set customer random(1, 50000)\nSELECT * FROM orders WHERE customer_id = :customer"
+
+
+def test_troubleshooting() -> None:
+    with reading("troubleshooting.md") as reader:
+        reader.create()
+        assert "acid-shop-0 accepts writes" in reader.run("pgherd status")
+        assert "created the cluster" in reader.run("pgherd why")
+        assert "ready to accept connections" in reader.run("pgherd logs")
+        reader.run("pgherd report")
+        assert list(reader.shell.folder.glob("*acid-shop*"))
+
+
+def test_slow_database() -> None:
+    with reading("slow-database.md") as reader:
+        shop = reader.create(**PLAIN)
+        reader.sql(
+            orders(1_000_000) + "CREATE INDEX orders_customer_idx ON orders (customer_id); ANALYZE orders", user="shop"
+        )
+        with webshop(reader, LOOKUP, clients=5, rate=200):
+            eventually(lambda: knows_the_usual_lookup(reader), "the sampler knows the usual load")
+            reader.shell("pgherd psql acid-shop shop -U shop -c 'DROP INDEX orders_customer_idx'")
+            reader.wait_for_status("no longer has an index")
+            diagnosis = reader.run("pgherd slow")
+        reader.sql(re.search(r"fix +(CREATE INDEX.*)", diagnosis)[1])
+        assert reader.sql("SELECT to_regclass('orders_customer_idx')")
+
+        with contextlib.closing(shop.connect()) as session:
+            session.pgconn.send_query(b"SELECT pg_sleep(600)")
+            reader.replacements["acid-shop 812"] = f"acid-shop {session.info.backend_pid}"
+            state = f"SELECT state FROM pg_stat_activity WHERE pid = {session.info.backend_pid}"
+            reader.run("pgherd cancel")
+            reader.wait_for_sql(state, "idle")
+            reader.run("pgherd terminate")
+            reader.wait_for_sql(state, None)
+        assert "orders" in reader.run("pgherd advise")
+
+
+def knows_the_usual_lookup(reader: Reader) -> bool:
+    report = json.loads(reader.shell("pgherd slow acid-shop -o json"))
+    return any("customer_id =" in one["text"] and one["usual"] for one in report.get("statements", ()))
+
+
+def test_monitoring() -> None:
+    with reading("monitoring.md") as reader:
+        reader.create(**PREPARED)
+        reader.run("log_statement")
+        reader.sql("SELECT 'from the application'", user="shop_writer_user")
+        reader.run("--follow", on={"from the application": reader.shell.press_ctrl_c}, status=130)
