@@ -5,9 +5,11 @@ Only the manifest goes to standard output, so that it can be saved. An existing 
 
 from __future__ import annotations
 
+import re
 import sys
 from collections.abc import Mapping
 from contextlib import redirect_stdout
+from functools import partial
 from typing import Any
 
 import typer
@@ -30,23 +32,37 @@ QUESTIONS = {
     "bucket": "Bucket for backups, such as s3://backups (empty: the operator's, if it has one)",
     "secret": "Secret with the bucket's keys (empty: the pods' identity)",
 }
+AMOUNTS = {"size", "memory"}
+AMOUNT = re.compile(r"\d+(\.\d+)?[MGTP]i?")
+"""Kubernetes also accepts ``20`` and ``20m``, but they mean bytes and thousandths of a byte."""
 
 
 def choose(options: Mapping[str, Any], *, may_ask: bool) -> Choices:
     """Complete the options that are None: from the user on a terminal, and otherwise with defaults."""
     chosen = {name: value for name, value in options.items() if value is not None}
+    for name in AMOUNTS & chosen.keys():
+        _checked(name, chosen[name])
     for name, question in QUESTIONS.items() if may_ask and sys.stdin.isatty() else ():
         if name not in chosen and (name != "secret" or chosen["bucket"]):
-            chosen[name] = _ask(question, getattr(Choices, name))
+            chosen[name] = _ask(name, question)
     if chosen.get("secret") and not chosen.get("bucket"):
         raise typer.BadParameter("needs --bucket", param_hint="--secret")
     return Choices(**chosen)
 
 
-def _ask(question: str, default: str) -> str:
+def _checked(name: str, answer: str) -> str:
+    answer = answer.strip()
+    if name in AMOUNTS and not AMOUNT.fullmatch(answer):
+        raise typer.BadParameter(f"{answer!r} is not an amount such as 512Mi or 20Gi", param_hint=f"--{name}")
+    return answer
+
+
+def _ask(name: str, question: str) -> str:
+    """Ask until the answer is usable."""
+    default = getattr(Choices, name)
     # The prompt writes a blank to standard output even with err=True, which would break a saved manifest.
     with redirect_stdout(sys.stderr):
-        return str(typer.prompt(question, default, show_default=bool(default))).strip()
+        return str(typer.prompt(question, default, show_default=bool(default), value_proc=partial(_checked, name)))
 
 
 def show(name: str, namespace: str, choices: Choices, config: OperatorConfiguration | None = None) -> dict[str, Any]:
@@ -75,3 +91,6 @@ async def create(invocation: Invocation, name: str, choices: Choices, *, yes: bo
         manifest["metadata"]["resourceVersion"] = NO_VERSION
         await send(session.kube, manifest)
     output.note(f"postgresql {place} created. Next: pgherd status {name}")
+    for database, prepared in manifest["spec"].get("preparedDatabases", {}).items():
+        if prepared.get("defaultUsers"):
+            output.note(f"For your application: pgherd connect {name} -U {database}_owner_user -d {database}")

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import os
 import shlex
 from typing import Any
 
 import pytest
+import typer
 import yaml
 
-from pgherd.cli.create import create, show
+from pgherd.cli.create import choose, create, show
 from pgherd.client.manifests.apply import send
 from pgherd.client.manifests.assignments import patch_of
 from pgherd.client.manifests.findings import Findings, findings
@@ -92,10 +94,26 @@ def test_a_wrong_choice_prints_no_manifest(choices: Choices, field: str, capsys:
     assert capsys.readouterr().out == ""
 
 
+@pytest.mark.parametrize("options", [{"size": "20"}, {"memory": "4"}, {"memory": "512m"}, {"size": "20GB"}])
+def test_an_amount_needs_a_unit(options: dict[str, str]) -> None:
+    with pytest.raises(typer.BadParameter, match="such as 512Mi"):
+        choose(options, may_ask=False)
+
+
+def test_a_wrong_amount_is_asked_again(monkeypatch: pytest.MonkeyPatch) -> None:
+    keyboard, terminal = os.openpty()
+    with open(keyboard, "wb", buffering=0) as keys, open(terminal) as answers:
+        monkeypatch.setattr("sys.stdin", answers)
+        keys.write(b"\n20GB\n 2Gi\n\n")
+        assert choose({}, may_ask=True) == Choices(memory="2Gi")
+
+
 @pytest.mark.system
 async def test_it_creates_once_and_its_output_can_be_edited(server: Server, capsys: pytest.CaptureFixture[str]) -> None:
     await create(server.invocation, "acid-shop", Choices(), yes=True)
-    saved = yaml.safe_load(capsys.readouterr().out)
+    printed = capsys.readouterr()
+    assert "pgherd connect acid-shop -U shop_owner_user -d shop" in printed.err
+    saved = yaml.safe_load(printed.out)
     with pytest.raises(PgherdError, match="exists already"):
         await create(server.invocation, "acid-shop", Choices(members=1), yes=True)
     edited = merged(saved, {"spec": {"numberOfInstances": 4, "spreadMembers": None}})
