@@ -5,7 +5,7 @@ PYTEST_ARGS ?=
 # Hundreds of processes import the same modules, so they must share bytecode.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: site krew help up down test test-system test-long test-crash test-console test-forecast test-attacks test-archive test-upgrade soak soak-user soak-faults check wording fmt docs benchmarks clean kubernetes kubernetes-down bucket images install uninstall manifests test-kubernetes test-disaster
+.PHONY: site krew help up down test test-system test-long test-crash test-console test-forecast test-attacks test-archive test-upgrade soak soak-user soak-faults check wording fmt docs benchmarks clean kubernetes kubernetes-down bucket images install uninstall manifests test-kubernetes test-disaster test-update
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -92,6 +92,10 @@ kubernetes-down: ## stop it and keep its data (`python3 hack/kubernetes wipe` re
 test-disaster: ## lose a real Kubernetes twice, and recover the production example (after `make images`)
 	@hack/environment.sh development
 	$(BIN)/python -m tests.system.disaster_trial
+
+test-update: ## update the previous release on a real Kubernetes under writes (after `make images`)
+	@hack/environment.sh development
+	$(BIN)/python -m tests.system.update_trial
 
 bucket: ## serve an S3 bucket to the pods of `make kubernetes`, until interrupted
 	@hack/environment.sh development

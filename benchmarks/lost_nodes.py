@@ -13,7 +13,6 @@ from __future__ import annotations
 import argparse
 import base64
 import contextlib
-import itertools
 import os
 import sys
 import time
@@ -23,7 +22,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from pgherd.client.manifests.recommended import TTL
-from tests.support.clients.driver_clients import PROGRAMS, Client, writing
+from tests.support.clients.driver_clients import PROGRAMS, writing
 from tests.support.platform.kubernetes_platform import hack
 from tests.support.platform.platforms import eventually
 from tests.system.e2e.faults.recommended import recommended
@@ -70,14 +69,6 @@ def fault(site: Site, event: str, victim: str) -> Iterator[None]:
         hack("node", node, "on")
 
 
-def pauses(client: Client, since: float) -> list[float]:
-    """Return the pause of each session, in ascending order."""
-    return sorted(
-        max(end - start for (_, start), (_, end) in itertools.pairwise(rows) if end > since)
-        for rows in client.rows.values()
-    )
-
-
 def measure(site: Site, event: str, *, with_operator: bool) -> int:
     """Print the result of one event. Return the number of lost commits."""
     cluster = site.cluster
@@ -90,7 +81,7 @@ def measure(site: Site, event: str, *, with_operator: bool) -> int:
         with fault(site, event, victim):
             clients.wait_for_rows(time.monotonic() + IN_FLIGHT)
             load = os.getloadavg()[0]
-            measured = {way: pauses(client, began) for way, client in clients.each.items()}
+            measured = {way: client.pauses(began) for way, client in clients.each.items()}
         eventually(site.is_whole, "the cluster is whole again")
     cluster.wait_healthy()
     acknowledged = clients.acknowledged()

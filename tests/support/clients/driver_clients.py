@@ -7,6 +7,7 @@ reaches no registry.
 from __future__ import annotations
 
 import contextlib
+import itertools
 import shutil
 import subprocess
 import sys
@@ -73,6 +74,13 @@ class Client:
                     self.rows[session].append((row, time.monotonic()))
                 case _:
                     self.errors.append(line.strip())
+
+    def pauses(self, since: float = 0.0) -> list[float]:
+        """Return each session's longest time between two rows, in ascending order."""
+        return sorted(
+            max(end - start for (_, start), (_, end) in itertools.pairwise(rows) if end > since)
+            for rows in self.rows.values()
+        )
 
     def resumed(self, since: float) -> float | None:
         """Return when the last session wrote its first row after that time, or None if one has not written yet."""

@@ -1,0 +1,167 @@
+"""``make test-update``: the previous release's production example is updated under writes, by ``docs/updating.md``.
+
+The release runs with its own chart, images and command line. It needs a new Kubernetes, because CRDs never return to an
+earlier version.
+"""
+
+from __future__ import annotations
+
+import re
+import shlex
+import sys
+import time
+from collections import Counter
+from pathlib import Path
+
+from psycopg.conninfo import make_conninfo
+
+from tests.pgherd.api.scripts import program
+from tests.support.clients.driver_clients import PROGRAMS, TABLE, Clients, writing
+from tests.support.host.releases import RELEASES
+from tests.support.kube.api_client import eventually
+from tests.support.platform.clusters import Cluster
+from tests.support.platform.kubernetes_platform import version
+from tests.support.platform.production_site import (
+    BUCKET,
+    NAME,
+    ROOT,
+    STATE,
+    Relay,
+    kubernetes,
+    process_of,
+    run,
+    say,
+    show,
+    site,
+)
+from tests.support.stores.object_stores import Servers
+
+PREVIOUS, PREVIOUS_VERSION = RELEASES[-1], "0.1.0"
+OWNER = {"user": "shop_owner_user", "database": "shop"}
+RENEWING = "pooled, a new connection every 50 rows"
+CLIENTS = {RENEWING: ("-pooler", 50), "pooled, lasting connections": ("-pooler", 0), "direct": ("", 0)}
+"""Suffix of the Service, and rows per connection. A lasting connection ends with its pod."""
+SESSIONS = 4
+ROLLOUT_SECONDS = 900
+
+
+def previous_checkout() -> Path:
+    """Return the files of the previous release with its images. Later runs reuse them."""
+    checkout = STATE / f"release-{PREVIOUS}"
+    if not (checkout / "build/images/pooler.tar").exists():
+        say(f"building the images of {PREVIOUS} in {checkout}")
+        checkout.mkdir(parents=True, exist_ok=True)
+        # With the modes of a checkout, both versions share the cached layers.
+        run("git", "-c", "tar.umask=022", "archive", "--output", checkout / "source.tar", PREVIOUS)
+        run("tar", "-xf", checkout / "source.tar", "-C", checkout)
+        run("env", "MAJORS=18", f"PGHERD_KUBERNETES_HOME={STATE / 'update'}", checkout / "images/build.sh")
+    return checkout
+
+
+def programs(cluster: Cluster) -> dict[str, tuple[list[str], int]]:
+    writer = ["env", "WRITER_PAUSE=0.2", sys.executable, str(PROGRAMS / "writer.py")]
+    login = {"user": OWNER["user"], "dbname": OWNER["database"], "password": cluster.password(OWNER["user"])}
+    found = {}
+    for name, (suffix, rows_per_connection) in CLIENTS.items():
+        cluster.wait_routed(suffix)
+        address = make_conninfo(host=cluster.service_address(suffix), sslmode="require", **login)
+        found[name] = ([*writer, address, str(SESSIONS), str(rows_per_connection)], SESSIONS)
+    return found
+
+
+def rows(cluster: Cluster) -> set[str]:
+    return set(cluster.ask("SELECT array_agg(id::text) FROM data.driven", database=OWNER["database"]))
+
+
+def settings(cluster: Cluster) -> set[str]:
+    """Return the primary's parameters, except those that name a member."""
+    named = "'synchronous_standby_names', 'synchronized_standby_slots', 'primary_conninfo', 'primary_slot_name'"
+    return set(cluster.ask(f"SELECT array_agg(name || '=' || setting) FROM pg_settings WHERE name NOT IN ({named})"))
+
+
+def helm_from_page(verb: str) -> None:
+    page = (ROOT / "docs/updating.md").read_text()
+    (command,) = re.findall(rf"helm ({verb} pgherd [^`\n]+)", page)
+    say(f"$ helm {command}\n{run(program('helm'), *shlex.split(command))}")
+
+
+def wait_for_version(cluster: Cluster, tag: str) -> None:
+    def tags() -> set[str]:
+        pods = (pod for pod in cluster.children("pods").values() if pod["status"]["phase"] != "Succeeded")
+        return {pod["spec"]["containers"][0]["image"].rpartition(":")[2] for pod in pods}
+
+    began = time.monotonic()
+    eventually(lambda: tags() == {tag}, f"all pods have the images of {tag}", ROLLOUT_SECONDS)
+    cluster.wait_settled(members=3)
+    say(f"the rollout of {tag} took {time.monotonic() - began:.0f} s")
+
+
+def check_clients(cluster: Cluster, clients: Clients) -> None:
+    """Print the totals so far, and fail for a lost row."""
+    clients.wait_for_rows(time.monotonic())
+    for name, client in clients.each.items():
+        errors = Counter(error.partition(" error ")[2] for error in client.errors)
+        say(f"{name}: longest pause {max(client.pauses()):.1f} s, {errors.total()} errors {dict(errors)}")
+    acknowledged = clients.acknowledged()
+    lost = acknowledged - rows(cluster)
+    say(f"{len(lost)} of {len(acknowledged)} acknowledged rows are lost")
+    assert not lost
+
+
+def restored_rows(cluster: Cluster, name: str, *options: str) -> set[str]:
+    show("restore", NAME, "--as", name, "--yes", *options)
+    copy = Cluster(cluster.api, name)
+    found = eventually(lambda: rows(copy), f"{name} answers")
+    say(f"{name} has {len(found)} rows")
+    cluster.api.call("DELETE", copy.path)
+    return found
+
+
+def point_in_time(cluster: Cluster) -> tuple[str, set[str]]:
+    """Return the present time, and rows that were committed before it."""
+    committed = rows(cluster)
+    return cluster.ask("SELECT now()").isoformat(), committed
+
+
+def update(cluster: Cluster, clients: Clients, checkout: Path) -> None:
+    previous_cli = ("env", f"PYTHONPATH={checkout / 'src'}", sys.executable, "-m", "pgherd.cli")
+    say(run(*previous_cli, "get", "-A"))
+    say(run(*previous_cli, "backup", NAME, "--yes"))
+    backup = max(re.findall(r"base_\w+", run(*previous_cli, "backups", NAME, "-o", "json")))
+    earlier_settings = settings(cluster)
+    before, rows_before = point_in_time(cluster)
+
+    helm_from_page("upgrade")
+    rows_during = rows(cluster)
+    wait_for_version(cluster, version())
+    after, rows_after = point_in_time(cluster)
+    check_clients(cluster, clients)
+    say(f"changed parameters: {sorted(earlier_settings ^ settings(cluster))}")
+    show("status", NAME)
+    show("backups", NAME)
+
+    assert rows_before <= restored_rows(cluster, "acid-before", "--at", before) < rows_during
+    assert rows_after <= restored_rows(cluster, "acid-after", "--at", after, "--backup", backup)
+
+
+def main() -> None:
+    checkout = previous_checkout()
+    with Servers(s3_bucket=BUCKET) as servers:
+        relay = Relay(servers.variables("s3", "")["AWS_ENDPOINT"])
+        with site(STATE / "update", relay, checkout) as cluster:
+            wait_for_version(cluster, PREVIOUS_VERSION)
+            eventually(lambda: cluster.condition("BackedUp").get("status") == "True", "it has a backup")
+            with cluster.connect(**OWNER) as session:
+                session.execute(TABLE)
+            with writing(programs(cluster), process_of("control-plane")) as clients:
+                update(cluster, clients, checkout)
+                helm_from_page("rollback")
+                wait_for_version(cluster, PREVIOUS_VERSION)
+                check_clients(cluster, clients)
+            assert not clients.each[RENEWING].errors
+    say("passed; deleting the Kubernetes")
+    kubernetes("wipe")
+
+
+if __name__ == "__main__":
+    main()
