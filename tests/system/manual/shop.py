@@ -53,7 +53,7 @@ def has_backup(endpoint: str) -> bool:
 @contextlib.contextmanager
 def webshop(reader: Reader, script: str, *, clients: int, rate: int) -> Iterator[None]:
     """Run a script of pgbench ``rate`` times per second."""
-    reader.write("webshop.sql", script)
+    reader.write("webshop.sql", f"{script};\n")
     cluster = reader.cluster()
     login = {"PGHOST": cluster.service_address(), "PGUSER": "shop", "PGPASSWORD": cluster.password("shop")}
     command = [binaries(18) / "bin/pgbench", "-n", "-fwebshop.sql", f"-c{clients}", f"-R{rate}", "-T1800", "shop"]
