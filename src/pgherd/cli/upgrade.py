@@ -7,6 +7,7 @@ interrupted at any time.
 from __future__ import annotations
 
 import json
+from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -102,8 +103,14 @@ async def _preview(session: Session, name: str, target: Target) -> None:
 async def _below(session: Session, version: str) -> list[str]:
     clusters = await session.kube.list(POSTGRESQLS, Selection(session.namespace))
     names = sorted(cluster.metadata.name for cluster in clusters)
-    versions = {name: (await find(session, name))["spec"]["postgresql"]["version"] for name in names}
-    return [name for name in names if int(versions[name]) < int(version)]
+    return [name for name in names if _is_below(await find(session, name), int(version))]
+
+
+def _is_below(cluster: Mapping[str, Any], version: int) -> bool:
+    """True if the cluster needs this upgrade. After a failure or a rollback, only its manifest has the version."""
+    declared = int(cluster["spec"]["postgresql"]["version"])
+    running = int(cluster.get("status", {}).get("runningVersion") or declared)
+    return declared < version or running < version == declared
 
 
 async def _upgrade_in_place(session: Session, name: str, target: Target) -> None:
