@@ -138,7 +138,7 @@ def test_production() -> None:
         reader.delete("acid-shop")
 
         reader.run("pgherd create", typing="1Gi\n1Gi\n\ny\n")
-        assert reader.sql("SELECT count(*) FROM pg_stat_replication") == 2
+        reader.cluster().wait_settled(members=3)
         reader.delete("acid-shop")
         reader.run("--dry-run")
         reader.shell("pgherd validate -f shop.yaml")

@@ -120,6 +120,8 @@ def test_debezium() -> None:
         arguments = "'debezium', NULL, NULL, 'proto_version', '1', 'publication_names', 'debezium'"
         assert reader.sql(f"SELECT count(*) FROM pg_logical_slot_get_binary_changes({arguments})", user="debezium")
 
+        positions = "kubectl get configmaps,endpoints -o 'jsonpath={..annotations.slots}'"
+        eventually(lambda: "debezium" in reader.shell(positions), "Patroni has recorded the slot")
         reader.sql("SELECT pg_drop_replication_slot('debezium')")
         reader.wait_for_status("SlotLost")
         reader.run("lost_slots")
