@@ -53,6 +53,20 @@ def test_it_is_added_and_removed_under_writes(new_cluster: Callable[[], Cluster]
     assert not writer.lost()
 
 
+def test_a_member_that_was_scaled_away_during_the_removal_is_rebuilt(new_cluster: Callable[[], Cluster]) -> None:
+    cluster = new_cluster().create(patroni=SYNCHRONOUS, walVolume=VOLUME)
+    cluster.wait_healthy()
+    cluster.change(numberOfInstances=1)
+    cluster.wait_settled(members=1)
+    cluster.change(walVolume=None)
+    eventually(lambda: len(claims(cluster)) == 1 and cluster.settled(), "member 0 has no WAL volume", ROLLOUTS)
+    cluster.change(numberOfInstances=2)
+    eventually(lambda: not claims(cluster), "the last claim is deleted")
+    cluster.wait_healthy()
+    replica = cluster.pods()[cluster.replicas()[0]]["status"]["podIP"]
+    assert cluster.ask("SELECT count(*) FROM pg_ls_waldir()", replica) > 0
+
+
 def test_members_that_lose_a_claim_or_move_are_rebuilt(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
     cluster = new_cluster().create(patroni=SYNCHRONOUS, walVolume={"size": "4Gi"})
     cluster.wait_healthy()

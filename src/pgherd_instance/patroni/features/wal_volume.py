@@ -23,7 +23,7 @@ from pgherd_instance.patroni.features import failed_start, full_volume
 from pgherd_instance.patroni.features.reinitialize import reinitialize
 from pgherd_instance.system.patching import Original
 from pgherd_instance.system.volume import VolumeLayout
-from pgherd_instance.system.wal_volume import WalVolume, is_lost
+from pgherd_instance.system.wal_volume import WAL, WalVolume, is_lost, target_of
 from pgjobs.wal_volume import TAG, Stage
 
 logger = logging.getLogger(__name__)
@@ -66,7 +66,7 @@ class Caretaker:
 
     def require_wal(self, recover: Original, ha: Any) -> Any:
         with contextlib.suppress(OSError):  # PostgreSQL reports a failed volume itself
-            self._is_lost = is_lost(Path(ha.state_handler.data_dir))
+            self._is_lost = self._lacks_wal(Path(ha.state_handler.data_dir))
             if self._volume is not None:
                 self._volume.release_ballast()
         if not self._is_lost:
@@ -79,6 +79,10 @@ class Caretaker:
             return "released the leader lock, because the WAL volume was lost"
         ha._rewind._state = REWIND_STATUS.FAILED
         return reinitialize(ha) or f"not starting: {LOST}"
+
+    def _lacks_wal(self, data: Path) -> bool:
+        """Without containers, a link also reaches a volume that the pod does not have. That claim will be deleted."""
+        return target_of(data / WAL) is not None if self._volume is None else is_lost(data)
 
     def tags(self, ha: Any) -> dict[str, Any]:
         report: dict[str, Any] = {"stage": (self._volume.stage if self._volume else Stage.ABSENT).value}
