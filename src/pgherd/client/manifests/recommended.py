@@ -1,6 +1,6 @@
 """The recommended settings, for new manifests and as advice on existing ones. Pure.
 
-They are no defaults, because a manifest must mean the same whenever it is applied. A field that a manifest sets, even
+They are not defaults, because a manifest must mean the same whenever it is applied. A field that a manifest sets, even
 to false, is the user's decision and stays.
 """
 
