@@ -11,6 +11,7 @@ import time
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from typing import Protocol
 
 import psycopg
 from psycopg import sql
@@ -47,19 +48,33 @@ class Reading:
     max_rate: int = 0
 
 
+class Guard(Protocol):
+    """Raises InstanceError instead of letting a copy overwrite a client's write to the target."""
+
+    def lock_table(self, target: Database, table: Table) -> None:
+        """Called first in the transaction that replaces the rows."""
+
+    def check_large_object(self, oid: int) -> None:
+        """Called last in the transaction that replaces or deletes the object."""
+
+
 FENCED = Reading()
 
 
-def copy_rest(link: Link, chosen: Sequence[Table], reading: Reading = FENCED, *, adapts: bool = False) -> None:
+def copy_rest(
+    link: Link, chosen: Sequence[Table], reading: Reading = FENCED, *, adapts: bool = False, guard: Guard | None = None
+) -> None:
     """Copy these tables as :func:`copy_tables` does, then all large objects and sequences."""
-    copy_tables(link, chosen, reading, adapts=adapts)
+    copy_tables(link, chosen, reading, adapts=adapts, guard=guard)
     with failures.concerning(f"cannot copy the large objects of {link.source}"):
-        copy_large_objects(link)
+        copy_large_objects(link, guard)
     with failures.concerning(f"cannot copy the sequences of {link.source}"):
         copy_sequences(link)
 
 
-def copy_tables(link: Link, chosen: Sequence[Table], reading: Reading = FENCED, *, adapts: bool = False) -> None:
+def copy_tables(
+    link: Link, chosen: Sequence[Table], reading: Reading = FENCED, *, adapts: bool = False, guard: Guard | None = None
+) -> None:
     """Replace the rows of these tables, several at a time. Raises Failure with a table that the target refuses.
 
     With ``adapts``, the target's definitions are changed if that lets the rows arrive (:mod:`schema.remedies`).
@@ -68,7 +83,7 @@ def copy_tables(link: Link, chosen: Sequence[Table], reading: Reading = FENCED, 
     try:
         while chosen:
             with ThreadPoolExecutor(1 if reading.max_rate else JOBS) as pool:
-                outcomes = list(pool.map(lambda table: _copy_table(link, table, reading), chosen))
+                outcomes = list(pool.map(lambda table: _copy_table(link, table, reading, guard), chosen))
             failed = [(table, error) for table, error in zip(chosen, outcomes, strict=True) if error]
             # One remedy can help several tables.
             remedied = [adapts and remedies.apply(link, error, table) for table, error in failed]
@@ -104,9 +119,11 @@ def clear(target: Database, table: Table) -> None:
         target.run("DELETE FROM {rows}", rows=table.selection)
 
 
-def _copy_table(link: Link, table: Table, reading: Reading) -> psycopg.Error | None:
+def _copy_table(link: Link, table: Table, reading: Reading, guard: Guard | None) -> psycopg.Error | None:
     try:
         with link.target.with_new_session() as target, target.session.transaction():
+            if guard:
+                guard.lock_table(target, table)
             if table.columns and consumers.are_present(target):
                 target.run(AS_REPLICA)
                 with consumers.merging(target, table) as new:
@@ -156,24 +173,34 @@ def copy_sequences(link: Link) -> None:
     sequences.copy(link.source.session, link.target.session, tables.sequences(link.source))
 
 
-def copy_large_objects(link: Link) -> None:
+def copy_large_objects(link: Link, guard: Guard | None) -> None:
     """Replace all large objects, with their owners, comments and privileges."""
     source = link.source
     target = link.target
-    for oid, *_ in target.run(LARGE_OBJECTS).fetchall():
-        target.run("SELECT lo_unlink(%s::oid)", oid)
-    for oid, owner, comment in source.run(LARGE_OBJECTS).fetchall():
+    present = {oid for oid, *_ in target.run(LARGE_OBJECTS).fetchall()}
+    wanted = {oid: (owner, comment) for oid, owner, comment in source.run(LARGE_OBJECTS).fetchall()}
+    for oid in sorted({*present, *wanted}):
         with target.session.transaction():
             target.run("SET LOCAL synchronous_commit = off")  # the decision to switch flushes it
-            target.run("SELECT lo_create(%s::oid)", oid)
-            offset = 0
-            while block := source.value("SELECT lo_get(%s::oid, %s::bigint, %s::int)", oid, offset, CHUNK):
-                target.run("SELECT lo_put(%s::oid, %s::bigint, %s)", oid, offset, block)
-                offset += len(block)
-            if comment:
-                target.run("COMMENT ON LARGE OBJECT {oid} IS {text}", oid=sql.Literal(oid), text=sql.Literal(comment))
-            target.run("ALTER LARGE OBJECT {oid} OWNER TO {owner}", oid=sql.Literal(oid), owner=sql.Identifier(owner))
+            if oid in present:
+                target.run("SELECT lo_unlink(%s::oid)", oid)
+            if oid in wanted:
+                _create_large_object(link, oid, *wanted[oid])
+            if guard:
+                guard.check_large_object(oid)
     for oid, role, privilege in source.run(LARGE_OBJECT_GRANTS).fetchall():
         grantee = sql.Identifier(role) if role else sql.SQL("PUBLIC")
         parts = {"what": sql.SQL(privilege), "oid": sql.Literal(oid), "role": grantee}
         target.run("GRANT {what} ON LARGE OBJECT {oid} TO {role}", **parts)
+
+
+def _create_large_object(link: Link, oid: int, owner: str, comment: str | None) -> None:
+    target = link.target
+    target.run("SELECT lo_create(%s::oid)", oid)
+    offset = 0
+    while block := link.source.value("SELECT lo_get(%s::oid, %s::bigint, %s::int)", oid, offset, CHUNK):
+        target.run("SELECT lo_put(%s::oid, %s::bigint, %s)", oid, offset, block)
+        offset += len(block)
+    if comment:
+        target.run("COMMENT ON LARGE OBJECT {oid} IS {text}", oid=sql.Literal(oid), text=sql.Literal(comment))
+    target.run("ALTER LARGE OBJECT {oid} OWNER TO {owner}", oid=sql.Literal(oid), owner=sql.Identifier(owner))

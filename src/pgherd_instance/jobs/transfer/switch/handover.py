@@ -131,8 +131,8 @@ def back(links: Sequence[Link], current: Sequence[Definitions], accepted: Collec
             if reason := way_back.watch(link, known):
                 raise InstanceError(reason)
             fence.drain(link.source)
-            stray_writes.require_none([link], accepted)
-            _copy_the_rest(link.back, replicates=True, adapts=True)
+            with stray_writes.guarded(link, accepted) as guard:
+                _copy_the_rest(link.back, replicates=True, adapts=True, guard=guard)
     returning[0].target.state.decision.set(Decision.RETURNED)
     _await_replicas(returning[0].target)
     return began
@@ -220,7 +220,7 @@ def _await_replicas(side: Database) -> None:
         catch_up.within(REPLICAS_WITHIN, lambda: not side.value(BEHIND, position))
 
 
-def _copy_the_rest(link: Link, *, replicates: bool, adapts: bool = False) -> None:
+def _copy_the_rest(link: Link, *, replicates: bool, adapts: bool = False, guard: direct.Guard | None = None) -> None:
     """Make the target equal to the fenced source. ``adapts`` is as for :func:`direct.copy_tables`."""
     with_rows = [table for table in tables.read(link.source) if table.has_rows]
     remaining = [table for table in with_rows if table.unreplicated or not replicates]
@@ -240,4 +240,4 @@ def _copy_the_rest(link: Link, *, replicates: bool, adapts: bool = False) -> Non
         sizes = tables.sizes(link.source)
         if large := [table.name for table in remaining if sizes[table.name] > direct.MAX_BYTES_IN_PAUSE]:
             raise InstanceError(f"the table {large[0]} of {link.source} is too large to copy while writes are stopped")
-    direct.copy_rest(link, remaining, adapts=adapts)
+    direct.copy_rest(link, remaining, adapts=adapts, guard=guard)

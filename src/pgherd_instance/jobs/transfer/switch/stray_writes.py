@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass
 from typing import LiteralString
 
 import msgspec
@@ -34,7 +35,8 @@ WHERE c.relkind = 'r' AND n.nspname !~ %s
 # An object can exceed the largest bytea, so it is read in chunks until one is empty.
 LARGE_OBJECTS: LiteralString = """
 WITH RECURSIVE chunks (id, reached, digest) AS (
-  SELECT oid, 0::bigint, CASE WHEN pg_has_role(lomowner, 'USAGE') THEN '' END FROM pg_largeobject_metadata
+  SELECT oid, 0::bigint, CASE WHEN pg_has_role(lomowner, 'USAGE') THEN '' END
+  FROM pg_largeobject_metadata WHERE {chosen}
   UNION ALL SELECT id, reached + {size}, md5(lo_get(id, reached, {size})) FROM chunks WHERE digest <> md5(''))
 SELECT id::bigint, left(md5(string_agg(digest, '' ORDER BY reached)), 16) FROM chunks GROUP BY id
 """
@@ -71,7 +73,43 @@ def none_during(closed: Sequence[Database]) -> Iterator[None]:
     yield
     for database, checksums in zip(closed, before, strict=True):
         if written := _differing(checksums, _checksums(database)):
-            raise FixableError(f"a client has just written to {min(written)} in {database}", "stop that client")
+            raise _just_written(min(written), database)
+
+
+@contextlib.contextmanager
+def guarded(link: Link, accepted: Collection[str]) -> Iterator[direct.Guard]:
+    """Do :func:`require_none`, and yield a guard against the writes that reach the source after that."""
+    with link.source.with_new_session() as reader:
+        checked = _checksums(reader)
+        require_none([link], accepted)
+        yield _SourceGuard(reader, checked)
+
+
+@dataclass(frozen=True)
+class _SourceGuard:
+    """Compares each object with its ``checked`` state at a moment when no client can change it."""
+
+    reader: Database
+    checked: Checksums
+
+    def lock_table(self, target: Database, table: tables.Table) -> None:
+        name = f"table {table.name}"
+        if name in self.checked:
+            target.run("LOCK TABLE ONLY {table} IN EXCLUSIVE MODE", table=table.identifier)
+            with target.with_new_session() as reader:  # tables are copied in parallel
+                self._require_unchanged(name, _of_tables(reader, [name]))
+
+    def check_large_object(self, oid: int) -> None:
+        """A large object has no lock. Its uncommitted deletion stops writers, while other sessions still read it."""
+        self._require_unchanged(f"large object {oid}", _of_large_objects(self.reader, oid))
+
+    def _require_unchanged(self, name: str, now: Checksums) -> None:
+        if now.get(name) != self.checked.get(name):
+            raise _just_written(name, self.reader)
+
+
+def _just_written(name: str, database: Database) -> FixableError:
+    return FixableError(f"a client has just written to {name} in {database}", "stop that client")
 
 
 def _written(link: Link) -> set[str]:
@@ -100,10 +138,20 @@ def _difference(link: Link, objects: Collection[str]) -> Difference:
 
 def _checksums(database: Database, recorded: Collection[str] | None = None) -> Checksums:
     """Read all large objects, and the ``recorded`` tables. The default is the tables that can have no trigger."""
-    checksums = {}
+    checksums = _of_tables(database, recorded)
     if limits.count_large_objects(database.session):  # a database without any may forbid lo_get
-        rows = database.run(LARGE_OBJECTS, size=sql.Literal(direct.CHUNK)).fetchall()
-        checksums = {f"large object {oid}": checksum or UNREADABLE for oid, checksum in rows}
+        checksums |= _of_large_objects(database)
+    return checksums
+
+
+def _of_large_objects(database: Database, only: int | None = None) -> Checksums:
+    chosen = sql.SQL("true") if only is None else sql.SQL("oid = {}::oid").format(only)
+    rows = database.run(LARGE_OBJECTS, size=sql.Literal(direct.CHUNK), chosen=chosen).fetchall()
+    return {f"large object {oid}": checksum or UNREADABLE for oid, checksum in rows}
+
+
+def _of_tables(database: Database, recorded: Collection[str] | None) -> Checksums:
+    checksums = {}
     for _, schema, relation, condition, is_owned in tables.moved(database, EXTENSION_TABLES):
         name = f"table {tables.name_of(schema, relation)}"
         is_wanted = not is_owned if recorded is None else name in recorded

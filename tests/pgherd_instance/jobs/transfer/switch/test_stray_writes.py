@@ -2,12 +2,20 @@
 
 from __future__ import annotations
 
+import contextlib
 import re
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 
+import psycopg
 import pytest
 
+from pgherd_instance.jobs.transfer.rows import direct
+from pgherd_instance.jobs.transfer.servers import tables
+from pgherd_instance.jobs.transfer.switch import stray_writes
+from pgherd_instance.system.errors import FixableError
 from tests.pgherd_instance.jobs.transfer.servers import EXTENSION_TABLE, Move, connect, new_shop, run
 from tests.support.platform.platforms import eventually
 from tests.support.servers.postgresql_server import Server
@@ -50,22 +58,41 @@ def test_a_return_waits_until_the_writes_are_given_up(service: Server, local: Se
     assert run(service, shop, "SELECT lo_get(1), lo_get(4)") == [(b"newer", b"new")]
 
 
-def test_a_write_during_the_return_undoes_it(service: Server, local: Server, directory: Path) -> None:
-    shop, move = switched(service, local, directory, way_back=True)
+def refusal_of_return(move: Move, service: Server, shop: str, write: Callable[[], object]) -> str:
+    """Call ``write`` while the return copies tables."""
     run(service, shop, ANYWAY + HOLDS_THE_COPY)
     with ThreadPoolExecutor(1) as pool, connect(service, shop) as holder:
         holder.execute(f"SET application_name = {move.request.name}_holder")  # so it stays connected
         holder.execute("SELECT pg_advisory_lock(7)")
         returning = pool.submit(move.reach, "refused", stage="back")
         eventually(lambda: holder.execute(WAITING).fetchone(), "the return waits")
-        run(local, shop, ANYWAY + "SELECT lo_put(1, 0, 'late')", "app")
+        write()
         holder.execute("SELECT pg_advisory_unlock(7)")
-        assert "a client has just written to large object 1" in returning.result()
+        return returning.result()
+
+
+def test_a_write_during_the_return_undoes_it(service: Server, local: Server, directory: Path) -> None:
+    shop, move = switched(service, local, directory, way_back=True)
+    write = partial(run, local, shop, ANYWAY + "SELECT lo_put(1, 0, 'late')", "app")
+    assert "a client has just written to large object 1" in refusal_of_return(move, service, shop, write)
     move.reach("done", stage="back")
     assert run(service, shop, "SELECT lo_get(1)") == [(b"late",)]
 
 
-def test_a_confirmation_names_the_writes(service: Server, local: Server, directory: Path) -> None:
+@pytest.mark.parametrize(
+    ("call", "oid", "content"),
+    [("lo_put(1, 0, 'late')", 1, [(b"late",)]), ("lo_unlink(2)", 2, []), ("lo_from_bytea(4, 'new')", 4, [(b"new",)])],
+    ids=["changed", "deleted", "created"],
+)
+def test_a_return_keeps_what_a_client_writes_to_the_source_meanwhile(service, local, directory, call, oid, content):
+    shop, move = switched(service, local, directory, way_back=True)
+    write = partial(run, service, shop, f"{ANYWAY} SELECT {call}", "app")
+    assert f"a client has just written to large object {oid}" in refusal_of_return(move, service, shop, write)
+    assert f"large object {oid} in database {shop}: changed at the source" in move.reach("refused", stage="back")
+    assert run(service, shop, f"SELECT lo_get(oid) FROM pg_largeobject_metadata WHERE oid = {oid}") == content
+
+
+def switched_with_unowned_table(service: Server, local: Server, directory: Path) -> tuple[str, Move]:
     shop = new_shop(service)
     run(service, "postgres", "ALTER ROLE master NOSUPERUSER")
     run(service, shop, EXTENSION_TABLE + "; GRANT SELECT, INSERT ON grids TO app")
@@ -75,6 +102,27 @@ def test_a_confirmation_names_the_writes(service: Server, local: Server, directo
     run(local, shop, ANYWAY + EXTENSION_TABLE + "; GRANT SELECT, INSERT ON grids TO app")
     accepted = tuple(re.findall(r"--accept (\w+)", move.reach("ready")))
     assert "changed" not in move.reach("switched", stage="switch", accepted=accepted)
+    return shop, move
+
+
+def test_a_guarded_copy_keeps_a_row_that_arrives_after_the_check(service, local, directory):
+    shop, move = switched_with_unowned_table(service, local, directory)
+    run(service, shop, ANYWAY + "GRANT ALL ON grids TO master")
+    (link,) = move.transfer().links()
+    grids = [table for table in tables.read(link.target) if table.name == "public.grids"]
+    with contextlib.closing(link), stray_writes.guarded(link, ()) as guard:
+        with link.source.session.transaction(), connect(service, shop, "app") as client:
+            guard.lock_table(link.source, *grids)
+            with pytest.raises(psycopg.errors.LockNotAvailable):
+                client.execute(ANYWAY + "SET lock_timeout = 10; INSERT INTO grids VALUES (2)")
+        run(service, shop, ANYWAY + "INSERT INTO grids VALUES (1)", "app")
+        with pytest.raises(FixableError, match=r"a client has just written to table public\.grids"):
+            direct.copy_tables(link.back, grids, guard=guard)
+    assert run(service, shop, "TABLE grids") == [(1,)]
+
+
+def test_a_confirmation_names_the_writes(service: Server, local: Server, directory: Path) -> None:
+    shop, move = switched_with_unowned_table(service, local, directory)
     run(service, shop, ANYWAY + "INSERT INTO grids VALUES (1)", "app")
     run(service, shop, ANYWAY + "SELECT lo_from_bytea(5, 'unreadable for the import')")
     named = f"large object 5, table public.grids in database {shop}: changed at the source"
