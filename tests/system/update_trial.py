@@ -6,8 +6,8 @@ earlier version.
 
 from __future__ import annotations
 
+import os
 import re
-import shlex
 import sys
 import time
 from collections import Counter
@@ -39,7 +39,8 @@ from tests.support.stores.object_stores import Servers
 PREVIOUS, PREVIOUS_VERSION = RELEASES[-1], "0.1.0"
 OWNER = {"user": "shop_owner_user", "database": "shop"}
 RENEWING = "pooled, a new connection every 50 rows"
-CLIENTS = {RENEWING: ("-pooler", 50), "pooled, lasting connections": ("-pooler", 0), "direct": ("", 0)}
+LASTING = "pooled, lasting connections"
+CLIENTS = {RENEWING: ("-pooler", 50), LASTING: ("-pooler", 0), "direct": ("", 0)}
 """Suffix of the Service, and rows per connection. A lasting connection ends with its pod."""
 SESSIONS = 4
 ROLLOUT_SECONDS = 900
@@ -79,21 +80,25 @@ def settings(cluster: Cluster) -> set[str]:
     return set(cluster.ask(f"SELECT array_agg(name || '=' || setting) FROM pg_settings WHERE name NOT IN ({named})"))
 
 
-def helm_from_page(verb: str) -> None:
-    page = (ROOT / "docs/updating.md").read_text()
-    (command,) = re.findall(rf"helm ({verb} pgherd [^`\n]+)", page)
-    say(f"$ helm {command}\n{run(program('helm'), *shlex.split(command))}")
+def run_block(text: str) -> None:
+    """Run the block of the page that contains this text."""
+    blocks = re.findall(r"```sh\n(.*?) *```", (ROOT / "docs/updating.md").read_text(), re.DOTALL)
+    (script,) = (block for block in blocks if text in block)
+    folders = [str(Path(program(name)).parent) for name in ("helm", "kubectl")]
+    path = os.pathsep.join([*folders, os.environ["PATH"]])
+    say(script + run("env", f"PATH={path}", "sh", "-ec", script))
 
 
-def wait_for_version(cluster: Cluster, tag: str) -> None:
-    def tags() -> set[str]:
+def wait_for_versions(cluster: Cluster, *, members: str, poolers: str) -> None:
+    def images() -> set[str]:
         pods = (pod for pod in cluster.children("pods").values() if pod["status"]["phase"] != "Succeeded")
-        return {pod["spec"]["containers"][0]["image"].rpartition(":")[2] for pod in pods}
+        return {pod["spec"]["containers"][0]["image"].rpartition("/")[2] for pod in pods}
 
+    wanted = {f"postgres:{members}", f"pooler:{poolers}"}
     began = time.monotonic()
-    eventually(lambda: tags() == {tag}, f"all pods have the images of {tag}", ROLLOUT_SECONDS)
+    eventually(lambda: images() == wanted, f"the pods have {wanted}", ROLLOUT_SECONDS)
     cluster.wait_settled(members=3)
-    say(f"the rollout of {tag} took {time.monotonic() - began:.0f} s")
+    say(f"the rollout of {sorted(wanted)} took {time.monotonic() - began:.0f} s")
 
 
 def check_clients(cluster: Cluster, clients: Clients) -> None:
@@ -131,11 +136,12 @@ def update(cluster: Cluster, clients: Clients, checkout: Path) -> None:
     earlier_settings = settings(cluster)
     before, rows_before = point_in_time(cluster)
 
-    helm_from_page("upgrade")
+    run_block("keepUnpublishedImages")
     rows_during = rows(cluster)
-    wait_for_version(cluster, version())
+    wait_for_versions(cluster, members=version(), poolers=PREVIOUS_VERSION)
     after, rows_after = point_in_time(cluster)
     check_clients(cluster, clients)
+    assert not clients.each[LASTING].errors
     say(f"changed parameters: {sorted(earlier_settings ^ settings(cluster))}")
     show("status", NAME)
     show("backups", NAME)
@@ -149,14 +155,17 @@ def main() -> None:
     with Servers(s3_bucket=BUCKET) as servers:
         relay = Relay(servers.variables("s3", "")["AWS_ENDPOINT"])
         with site(STATE / "update", relay, checkout) as cluster:
-            wait_for_version(cluster, PREVIOUS_VERSION)
+            wait_for_versions(cluster, members=PREVIOUS_VERSION, poolers=PREVIOUS_VERSION)
             eventually(lambda: cluster.condition("BackedUp").get("status") == "True", "it has a backup")
             with cluster.connect(**OWNER) as session:
                 session.execute(TABLE)
             with writing(programs(cluster), process_of("control-plane")) as clients:
                 update(cluster, clients, checkout)
-                helm_from_page("rollback")
-                wait_for_version(cluster, PREVIOUS_VERSION)
+                run_block("connection_pooler_image=\n")
+                wait_for_versions(cluster, members=version(), poolers=version())
+                check_clients(cluster, clients)
+                run_block("helm rollback")
+                wait_for_versions(cluster, members=PREVIOUS_VERSION, poolers=PREVIOUS_VERSION)
                 check_clients(cluster, clients)
             assert not clients.each[RENEWING].errors
     say("passed; deleting the Kubernetes")
