@@ -48,7 +48,7 @@ class Reading:
     max_rate: int = 0
 
 
-class Guard(Protocol):
+class OverwriteGuard(Protocol):
     """Raises InstanceError instead of letting a copy overwrite a client's write to the target."""
 
     def lock_table(self, target: Database, table: Table) -> None:
@@ -62,7 +62,12 @@ FENCED = Reading()
 
 
 def copy_rest(
-    link: Link, chosen: Sequence[Table], reading: Reading = FENCED, *, adapts: bool = False, guard: Guard | None = None
+    link: Link,
+    chosen: Sequence[Table],
+    reading: Reading = FENCED,
+    *,
+    adapts: bool = False,
+    guard: OverwriteGuard | None = None,
 ) -> None:
     """Copy these tables as :func:`copy_tables` does, then all large objects and sequences."""
     copy_tables(link, chosen, reading, adapts=adapts, guard=guard)
@@ -73,7 +78,12 @@ def copy_rest(
 
 
 def copy_tables(
-    link: Link, chosen: Sequence[Table], reading: Reading = FENCED, *, adapts: bool = False, guard: Guard | None = None
+    link: Link,
+    chosen: Sequence[Table],
+    reading: Reading = FENCED,
+    *,
+    adapts: bool = False,
+    guard: OverwriteGuard | None = None,
 ) -> None:
     """Replace the rows of these tables, several at a time. Raises Failure with a table that the target refuses.
 
@@ -119,7 +129,7 @@ def clear(target: Database, table: Table) -> None:
         target.run("DELETE FROM {rows}", rows=table.selection)
 
 
-def _copy_table(link: Link, table: Table, reading: Reading, guard: Guard | None) -> psycopg.Error | None:
+def _copy_table(link: Link, table: Table, reading: Reading, guard: OverwriteGuard | None) -> psycopg.Error | None:
     try:
         with link.target.with_new_session() as target, target.session.transaction():
             if guard:
@@ -173,7 +183,7 @@ def copy_sequences(link: Link) -> None:
     sequences.copy(link.source.session, link.target.session, tables.sequences(link.source))
 
 
-def copy_large_objects(link: Link, guard: Guard | None) -> None:
+def copy_large_objects(link: Link, guard: OverwriteGuard | None) -> None:
     """Replace all large objects, with their owners, comments and privileges."""
     source = link.source
     target = link.target

@@ -220,7 +220,9 @@ def _await_replicas(side: Database) -> None:
         catch_up.within(REPLICAS_WITHIN, lambda: not side.value(BEHIND, position))
 
 
-def _copy_the_rest(link: Link, *, replicates: bool, adapts: bool = False, guard: direct.Guard | None = None) -> None:
+def _copy_the_rest(
+    link: Link, *, replicates: bool, adapts: bool = False, guard: direct.OverwriteGuard | None = None
+) -> None:
     """Make the target equal to the fenced source. ``adapts`` is as for :func:`direct.copy_tables`."""
     with_rows = [table for table in tables.read(link.source) if table.has_rows]
     remaining = [table for table in with_rows if table.unreplicated or not replicates]

@@ -77,7 +77,7 @@ def none_during(closed: Sequence[Database]) -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def guarded(link: Link, accepted: Collection[str]) -> Iterator[direct.Guard]:
+def guarded(link: Link, accepted: Collection[str]) -> Iterator[direct.OverwriteGuard]:
     """Do :func:`require_none`, and yield a guard against the writes that reach the source after that."""
     with link.source.with_new_session() as reader:
         checked = _checksums(reader)
