@@ -38,7 +38,11 @@ SERVED = {
     "apiextensions_v1": "CustomResourceDefinition",
     "certificates_v1": "CertificateSigningRequest",
 }
-EXTRA = ("io.k8s.api.autoscaling.v1.Scale", "io.k8s.api.authentication.v1.TokenRequest")
+EXTRA = (
+    "io.k8s.api.autoscaling.v1.Scale",
+    "io.k8s.api.authentication.v1.TokenRequest",
+    "io.k8s.apimachinery.pkg.apis.meta.v1.DeleteOptions",
+)
 
 
 def main() -> None:

@@ -105,10 +105,10 @@ def _verb(request: web.Request, name: str) -> str:
     return verb
 
 
-def call_of(request: web.Request, target: Target) -> Call:
-    """Raises 400 for options that Kubernetes refuses."""
+def call_of(request: web.Request, target: Target, options: Object | None = None) -> Call:
+    """Read the query, and the ``options`` in the body of a delete. Raises 422 for those that Kubernetes refuses."""
     query = request.query
-    dry_run = query.getall("dryRun", [])
+    dry_run = (options or {}).get("dryRun") or query.getall("dryRun", [])
     if any(value != "All" for value in dry_run):
         text = f'Invalid value: {msgspec.json.encode(dry_run).decode()}: dryRun must be "All"'
         raise Status(422, "Invalid", f" is invalid: dryRun: {text}")
@@ -130,7 +130,9 @@ async def body(request: web.Request, node: Node | None = None) -> Any:
         return {}
     if "protobuf" in request.content_type:
         if node is None:
-            raise Status(415, "UnsupportedMediaType", "localkube reads protobuf only in a create or an update")
+            raise Status(
+                415, "UnsupportedMediaType", "localkube reads protobuf only in a create, an update or a delete"
+            )
         try:
             return protobuf.decode(raw, node)
         except ValueError as error:

@@ -24,6 +24,7 @@ from localkube.audit import AuditedRequest, AuditLog
 from localkube.faults import Faults, Rule
 from localkube.request import Target, body, call_of, parse, revision_of
 from localkube.responses import JSON, answer, deletion, failure, later, warnings
+from localkube.schema import DELETE_OPTIONS, defined
 from localkube.store import Stored
 from localkube.table import table
 from localkube.validation import Cause, invalid
@@ -337,7 +338,8 @@ class Server:
         raise Status(415, "UnsupportedMediaType", text)
 
     async def delete(self, request: web.Request, target: Target) -> web.StreamResponse:
-        options, call = deletion(await body(request), target), call_of(request, target)
+        sent = await body(request, defined(DELETE_OPTIONS))
+        options, call = deletion(sent, target), call_of(request, target, sent)
         last, gone = self.verbs.remove(target.kind, (target.namespace, target.name), options, call)
         if not gone or target.kind.resource in RETURNS_DELETED:
             return answer(last)
@@ -346,7 +348,8 @@ class Server:
         return answer(head | {"details": details})
 
     async def delete_all(self, request: web.Request, target: Target) -> web.StreamResponse:
-        options, call = deletion(await body(request), target), call_of(request, target)
+        sent = await body(request, defined(DELETE_OPTIONS))
+        options, call = deletion(sent, target), call_of(request, target, sent)
         test, kind, items = target.test(), target.kind, []
         for stored in list(self.verbs.store.page(kind.resource, target.namespace)):
             if test is None or test(stored.obj):

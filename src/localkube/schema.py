@@ -23,6 +23,7 @@ from localkube.api import Object
 
 MISSING: Any = object()
 META = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"
+DELETE_OPTIONS = "io.k8s.apimachinery.pkg.apis.meta.v1.DeleteOptions"
 X = "x-kubernetes-"
 
 

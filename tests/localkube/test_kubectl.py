@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import json
+import subprocess
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 
 import pytest
 import yaml
 
 from tests.localkube.kube_scenarios import POD_SPEC
+from tests.pgherd.api.scripts import program
 from tests.support.kube.kubeservers import KubeServer
 
 pytestmark = pytest.mark.system
@@ -173,3 +176,20 @@ def test_create_sends_protobuf(kubectl: Kubectl) -> None:
 
     kubectl("create", "secret", "generic", "s", "--from-literal=password=hidden")
     assert kubectl("get", "secret", "s", "-o", "jsonpath={.data.password}") == "aGlkZGVu"
+
+
+def test_a_dry_run_deletes_nothing(kubectl: Kubectl) -> None:
+    """For a delete, kubectl sends that option in the body."""
+    kubectl("create", "configmap", "kept")
+    kubectl("delete", "configmap", "kept", "--dry-run=server")
+    assert kubectl("get", "configmap", "kept", "-o", "name") == "configmap/kept\n"
+
+
+def test_helm_uninstalls(kube: KubeServer, kubectl: Kubectl, namespace: str, tmp_path: Path) -> None:
+    """Helm sends the options of a delete as protobuf."""
+    (tmp_path / "Chart.yaml").write_text("{apiVersion: v2, name: empty, version: 1.0.0}")
+    helm = [program("helm"), "--kubeconfig", kube.kubeconfig, "-n", namespace]
+    subprocess.run([*helm, "install", "trial", tmp_path], check=True)
+    assert "trial" in kubectl("get", "secrets", "-o", "name")
+    subprocess.run([*helm, "uninstall", "trial"], check=True)
+    assert "trial" not in kubectl("get", "secrets", "-o", "name")
