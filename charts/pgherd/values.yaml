@@ -8,6 +8,7 @@ image:
   repository: pgherd/operator
   tag: ""
   pullPolicy: IfNotPresent
+# -- For the operator and the console. Other pods get theirs from their service account (docs/install.md).
 imagePullSecrets: []
 # -- A release that was installed before images were published keeps its default images, so that an upgrade restarts
 # nothing. Set false once to switch to the published ones with a rolling update.

@@ -24,6 +24,7 @@ NOT_RUN = {
     ("install.md", "python3 -m venv"): "hack/fresh installs the package",
     ("install.md", "pipx install"): "installs into the user's home",
     ("install.md", "kustomization.yaml"): "built by tests/system/chart/test_manifests.py",
+    ("install.md", "# values.yaml\nimagePullSecrets"): "rendered by tests/system/chart/test_manifests.py",
     ("laptop.md", ""): "needs Docker, as the page says",
     ("monitoring.md", "scrape_configs"): "run by tests/system/e2e/alerts",
     ("monitoring.md", "inhibit_rules"): "run by tests/system/e2e/alerts",

@@ -55,8 +55,21 @@ def test_the_overlay_of_the_documentation(kubectl_path: Path, tmp_path: Path) ->
     (container,) = built["Deployment"]["spec"]["template"]["spec"]["containers"]
     assert container["image"].startswith("registry.example/pgherd/operator:")
     assert built["ConfigMap"]["data"]["docker_image"] == f"registry.example/pgherd/postgres:{version()}"
+    assert "ghcr.io" not in str(built["ConfigMap"]["data"])
     assert built["ConfigMap"]["data"]["workers"] == "4"
     assert built["ConfigMap"]["data"]["watched_namespace"] == "*"
+
+
+def test_the_documented_pull_secret_reaches_the_operator_and_the_account_of_the_pods(helm: Helm) -> None:
+    (values,) = re.findall(
+        r"# values.yaml\n(imagePullSecrets.*?)```", (ROOT / "docs/install.md").read_text(), re.DOTALL
+    )
+    rendered = helm("template", "pgherd", str(CHART), *helm.given(yaml.safe_load(values)))
+    built = {one["kind"]: one for one in yaml.load_all(rendered, yaml.CSafeLoader) if one}
+    pod = built["Deployment"]["spec"]["template"]["spec"]
+    options = built["OperatorConfiguration"]["configuration"]["kubernetes"]
+    account = yaml.safe_load(options["pod_service_account_definition"])
+    assert pod["imagePullSecrets"] == account["imagePullSecrets"] == [{"name": "registry"}]
 
 
 @pytest.mark.parametrize("page", ["install.md", "zalando/migrate.md"])

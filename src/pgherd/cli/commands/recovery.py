@@ -97,7 +97,7 @@ def clone(  # noqa: PLR0913 - the parameters of a command are its options
 ) -> None:
     """Create a temporary clone of a cluster at a point in time. It is read-only by default.
 
-    The clone is deleted when it expires. Without --at, --writable and --refresh, set a new --ttl for the clone.
+    The clone is deleted when it expires. To extend its life, pass --ttl without --at, --writable and --refresh.
     """
     from pgherd.cli import clone as clone_
 

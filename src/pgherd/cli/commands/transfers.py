@@ -60,7 +60,7 @@ SETTINGS = (
         "method",
         Method,
         "dump needs no logical replication, but stops writes for the whole copy. "
-        "standby prints the steps to import a whole server by physical replication.",
+        "For an import, standby prints the steps to move a whole server by physical replication.",
         "Use logical replication.",
     ),
     Setting("max-rate", "maxRate", str, "Bytes per second to read from the source, such as 20Mi.", "Remove the limit."),

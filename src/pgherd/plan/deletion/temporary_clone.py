@@ -58,7 +58,7 @@ def _begin_lifetime(cluster: Cluster, until: datetime) -> Step:
         namespace=key.namespace,
         name=key.name,
         patch={"metadata": {"annotations": {UNTIL: f"{until:%Y-%m-%dT%H:%M:%SZ}", LIFETIME: None}}},
-        what="begin its lifetime",
+        what="set the expiry time",
         resource_version=resource.metadata.resource_version,
     )
 
