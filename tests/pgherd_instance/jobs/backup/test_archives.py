@@ -14,6 +14,7 @@ import pytest
 from pgarchive import proof
 from pgarchive.archive import backups, open_archive
 from pgarchive.archiver.archived_until import archived_until
+from pgarchive.survey import SAMPLES
 from pgherd_instance.config.wal_environment import ON_THIS_MACHINE
 from pgherd_instance.system.volume import REPLAYING
 from tests.pgarchive.extent import only_in_all
@@ -191,8 +192,12 @@ def test_the_first_backup_of_a_standby_cluster_is_restorable(pods: Pods) -> None
 def test_a_clone_continues_its_replay_and_ends_with_the_tail(pods: Pods, folder: Path, source: Pod) -> None:
     place = folder / "spilo" / SCOPE / "wal" / str(MAJOR)
     source.sql("CREATE TABLE late AS SELECT 1 AS n")
-    name = source.sql("SELECT pg_walfile_name(pg_switch_wal())")
-    (stored,) = wait(f"{name} is archived", lambda: list(place.glob(f"wal_005/{name}*")), source)
+    # Before its replay, the clone reads samples of the WAL. Among this many files, they miss the second newest.
+    names = []
+    for _ in range(3 * SAMPLES):
+        source.sql("INSERT INTO late VALUES (0)")
+        names.append(source.sql("SELECT pg_walfile_name(pg_switch_wal())"))
+    (stored,) = wait(f"{names[-2]} is archived", lambda: list(place.glob(f"wal_005/{names[-2]}*")), source)
     source.sql("INSERT INTO late VALUES (2)")
     written = time.time()
     wait("the tail is archived", lambda: (archived_until(source.data) or 0) > written, source)
