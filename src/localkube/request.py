@@ -108,7 +108,9 @@ def _verb(request: web.Request, name: str) -> str:
 def call_of(request: web.Request, target: Target, options: Object | None = None) -> Call:
     """Read the query, and the ``options`` in the body of a delete. Raises 422 for those that Kubernetes refuses."""
     query = request.query
-    dry_run = (options or {}).get("dryRun") or query.getall("dryRun", [])
+    dry_run: list[str] = query.getall("dryRun", [])
+    if options and options.get("dryRun"):
+        dry_run = options["dryRun"]
     if any(value != "All" for value in dry_run):
         text = f'Invalid value: {msgspec.json.encode(dry_run).decode()}: dryRun must be "All"'
         raise Status(422, "Invalid", f" is invalid: dryRun: {text}")
