@@ -6,6 +6,7 @@ Replay hides a broken restore, because page images in the WAL bring lost files b
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import replace
@@ -466,6 +467,10 @@ def test_recovery_reports_how_much_wal_it_has_replayed() -> None:
         restore.restore(archive, choice.chain, copy.data, restore.Options())
         (copy.data / "recovery.signal").touch()
         stalling = f"while test %f = {last}; do sleep 1; done; {restore_command(original.root)}"
+        # The server decides how many segments it fills, so count them by their names.
+        (first,) = re.findall(r"\(file (\w+)\)", (copy.data / "backup_label").read_text())
+        total = int(last, 16) - int(first, 16) + 1
+        expected = f"replaying WAL: {total - 1}.0 MiB of {total}.0 MiB ({100 * (total - 1) // total} %)"
         lines: list[str] = []
         with listening(lines.append), reporting_progress(copy.data, choice), copy.running(restore_command=stalling):
-            eventually(lambda: any("replaying WAL: 3.0 MiB of 4.0 MiB (75 %)" in line for line in lines), "progress")
+            eventually(lambda: any(expected in line for line in lines), expected)

@@ -15,6 +15,7 @@ from collections.abc import Iterator
 from http.server import BaseHTTPRequestHandler
 from pathlib import Path
 
+import psutil
 import psycopg
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
@@ -150,13 +151,12 @@ def test_a_pause_that_is_late_does_not_stay(pooler: int) -> None:
 
 
 def children(pid: int, word: str) -> set[int]:
-    """Return the descendants whose command line contains the text."""
-    pids = {
-        int(child) for task in Path(f"/proc/{pid}/task").iterdir() for child in (task / "children").read_text().split()
+    """Return the children whose command line contains the text. Other children may end meanwhile."""
+    return {
+        process.pid
+        for process in psutil.process_iter(["ppid", "cmdline"])
+        if process.info["ppid"] == pid and word in " ".join(process.info["cmdline"] or ())
     }
-    with contextlib.suppress(OSError):
-        return {child for child in pids if word in Path(f"/proc/{child}/cmdline").read_text()}
-    return set()
 
 
 @pytest.mark.system
