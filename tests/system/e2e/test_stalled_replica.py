@@ -15,6 +15,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.needs("processe
 NEVER_DISCONNECTS = {"version": "18", "parameters": {"wal_sender_timeout": "0"}}
 
 
+@pytest.mark.disruptive
 @pytest.mark.parametrize("mode", [True, "quorum"])
 def test_commits_continue_and_none_is_lost(shared: Platform, new_cluster: Callable[[], Cluster], mode: object) -> None:
     spec = {"patroni": {"synchronous_mode": mode}, "postgresql": NEVER_DISCONNECTS, "synchronousTimeoutSeconds": 2}
