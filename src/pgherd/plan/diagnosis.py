@@ -45,6 +45,8 @@ def _doubt(instance: Instance) -> str:
         return instance.status.state
     if instance.terminating or not instance.running:
         return "its pod is stopping" if instance.terminating else "its container is not running"
+    if instance.refuses_writes:
+        return "still in recovery"
     if instance.awaits_first_answer:
         return "has not answered since its container started"
     return "does not stream" if instance.is_rejoining else ""

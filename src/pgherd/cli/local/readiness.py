@@ -117,7 +117,8 @@ class LocalCluster:
 
 def _state(row: MemberRow) -> str:
     """The state to show. A member without a role is starting, whatever Patroni reports."""
-    return row.trouble or (row.state if row.role else "starting")
+    state = "copying data" if row.state == "creating replica" else row.state
+    return row.trouble or (state if row.role else "starting")
 
 
 def _follows(row: MemberRow) -> bool:

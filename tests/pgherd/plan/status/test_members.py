@@ -247,7 +247,7 @@ def test_a_promoted_server_that_refuses_writes_is_no_primary() -> None:
     assert seen["Ready"] == (
         "False NoPrimary: acid-demo-0 was promoted, but its server is still in recovery and refuses writes"
     )
-    assert seen["Degraded"].startswith("True MembersUnhealthy: acid-demo-0 is not healthy")
+    assert seen["Degraded"] == "True MembersUnhealthy: acid-demo-0 is not healthy (still in recovery)"
 
 
 def test_a_container_that_was_killed_for_its_memory_is_reported_for_three_minutes() -> None:
