@@ -231,4 +231,4 @@ def _clients_wait(
     """Clients of the primary's pooler wait during the block, if there is one."""
     if target.poolers is None:
         return nullcontext()
-    return poolers.clients_wait(clients.http, target.poolers, seconds, at_once=at_once)
+    return poolers.clients_wait(clients, target.poolers, seconds, at_once=at_once)

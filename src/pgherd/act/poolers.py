@@ -11,51 +11,119 @@ import hashlib
 import hmac
 import logging
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from urllib.parse import urlencode
 
 import aiohttp
 from yarl import URL
 
-from pgherd.act.clients import PoolerPods
+from pgherd.act.clients import Clients, PoolerPods
 from pgherd.errors import PgherdError, Unreachable
-from pgherd.facts.poolers import Gate
+from pgherd.facts.poolers import LABEL, Gate, gates_of
 from pgherd.facts.secret import Secret
+from pgherd.kube.reader import Selection
+from pgherd.kube.resources import PODS
 from pgherd.plan.children.pooler_settings import ConfigurePooler
 
 logger = logging.getLogger(__name__)
 
 SHORT = 20
-"""Seconds that clients wait at most for another leader: twice what Patroni needs."""
+"""Seconds that clients wait at most for another leader after the step has ended, or the operator has died."""
 LONG = 110
-"""Maximum pause in seconds during a data swap or a restart of the only member.
+"""Maximum pause in seconds. A data swap or a restart of the only member requests all of it at once.
 
 PgBouncer disconnects clients after 120 s (``query_wait_timeout``).
 """
+POLL_INTERVAL = 0.5
+"""Seconds between the searches for new pods, and between the attempts to reach a pod that is starting."""
 
 
 @asynccontextmanager
 async def clients_wait(
-    http: aiohttp.ClientSession, poolers: PoolerPods, seconds: int = SHORT, *, at_once: bool = False
+    clients: Clients, poolers: PoolerPods, seconds: int = SHORT, *, at_once: bool = False
 ) -> AsyncIterator[None]:
-    """Close all gates for the block. They reopen when the primary accepts writes, or after ``seconds``.
+    """Keep all gates closed during the block, for at most :data:`LONG` seconds.
 
-    Raises no errors of its own. With ``at_once``, the block does not wait for open transactions, which cannot finish
-    without a primary.
+    Afterwards they reopen when the primary accepts writes, or within ``seconds``. Raises no errors of its own. With
+    ``at_once``, the block does not wait for open transactions, which cannot finish without a primary.
     """
-    closing = asyncio.gather(
-        *(_ask(http, poolers, gate, f"/pause?seconds={seconds}", seconds) for gate in poolers.gates)
-    )
+    pause = _Pause(clients, poolers, seconds)
+    first_requests = [pause.add(gate) for gate in poolers.gates]
+    search = asyncio.create_task(pause.add_new_pods())
     try:
-        if not at_once:
-            await closing
+        if first_requests and not at_once:
+            await asyncio.wait(first_requests)
         yield
     finally:
-        answers = await closing
-        if "busy" in answers:
-            logger.info("%s: some transactions did not end in time, and were cut off", poolers.cluster)
-        closed = [gate for gate, answer in zip(poolers.gates, answers, strict=True) if answer]
-        await asyncio.gather(*(_ask(http, poolers, gate, "/resume", seconds) for gate in closed))
+        search.cancel()
+        await pause.end()
+
+
+class _Pause:
+    """The closed gates of one step. Each has its own task, so that a silent pod delays no other."""
+
+    def __init__(self, clients: Clients, poolers: PoolerPods, seconds: int) -> None:
+        self._clients, self._poolers, self._seconds = clients, poolers, seconds
+        self._now = asyncio.get_running_loop().time
+        self._deadline = self._now() + LONG
+        self._ended = asyncio.Event()
+        self._holders: dict[str, asyncio.Task[None]] = {}
+
+    def add(self, gate: Gate) -> asyncio.Task[bool]:
+        """Keep the gate closed until the end. Return the first request to it."""
+        first_request = asyncio.create_task(self._close(gate))
+        self._holders[gate.pod] = asyncio.create_task(self._hold(gate, first_request))
+        return first_request
+
+    async def add_new_pods(self) -> None:
+        """Add the pods that start during the step. A drained node loses a pooler pod together with its primary."""
+        cluster = self._poolers.cluster
+        pooler = next((gate.pooler for gate in self._poolers.gates if not gate.is_sidecar), None)
+        while pooler is not None and await self._continues_after(POLL_INTERVAL):
+            with suppress(PgherdError):
+                pods = await self._clients.kube.list(PODS, Selection(cluster.namespace, f"{LABEL}={pooler}"))
+                for gate in gates_of(cluster.name, pods):
+                    if gate.pod not in self._holders:
+                        self.add(gate)
+
+    async def end(self) -> None:
+        """Reopen the gates, and wait until they have answered."""
+        self._ended.set()
+        await asyncio.gather(*self._holders.values())
+
+    async def _hold(self, gate: Gate, first_request: asyncio.Task[bool]) -> None:
+        """Renew the pause before it expires. The old primary accepts writes throughout a slow checkpoint."""
+        is_closed = await first_request
+        while not is_closed and not gate.ready and await self._continues_after(POLL_INTERVAL):
+            is_closed = await self._close(gate)
+        if is_closed:
+            while await self._continues_after(self._seconds / 2):
+                await self._close(gate)
+            await self._ended.wait()
+            await self._ask(gate, "/resume")
+
+    async def _continues_after(self, seconds: float) -> bool:
+        """Sleep, but not beyond the end of the step. Return True if clients must still wait."""
+        with suppress(TimeoutError):
+            async with asyncio.timeout(seconds):
+                await self._ended.wait()
+        return not self._ended.is_set() and self._now() < self._deadline
+
+    async def _close(self, gate: Gate) -> bool:
+        seconds = min(self._seconds, max(1, round(self._deadline - self._now())))
+        answer = await self._ask(gate, f"/pause?seconds={seconds}")
+        if answer == "busy":
+            logger.info("%s: transactions in Pod/%s did not end in time", self._poolers.cluster, gate.pod)
+        return bool(answer)
+
+    async def _ask(self, gate: Gate, path: str) -> str:
+        """Return the gate's answer; empty if the pod has no gate or cannot pause."""
+        try:
+            return await _request(self._clients.http, self._poolers.password, gate, path, self._seconds)
+        except PgherdError as error:
+            level = logging.INFO if gate.ready else logging.DEBUG
+            logger.log(level, "%s: cannot pause the pooler: %s", self._poolers.cluster, error)
+            return ""
 
 
 async def configure(http: aiohttp.ClientSession, poolers: PoolerPods | None, step: ConfigurePooler) -> None:
@@ -68,15 +136,6 @@ async def configure(http: aiohttp.ClientSession, poolers: PoolerPods | None, ste
         if not step.is_routine:
             raise
         logger.warning("cannot configure the pooler: %s", error)
-
-
-async def _ask(http: aiohttp.ClientSession, poolers: PoolerPods, gate: Gate, path: str, seconds: int) -> str:
-    """Return the gate's answer; empty if the pod has no gate or cannot pause."""
-    try:
-        return await _request(http, poolers.password, gate, path, seconds)
-    except PgherdError as error:
-        logger.info("%s: cannot pause the pooler: %s", poolers.cluster, error)
-        return ""
 
 
 async def _request(http: aiohttp.ClientSession, password: Secret, gate: Gate, path: str, seconds: int) -> str:
