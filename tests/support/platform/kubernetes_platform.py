@@ -14,13 +14,13 @@ import re
 import secrets
 import subprocess
 import sys
-import tempfile
 import tomllib
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, ClassVar
 
+from tests.support.host.scratch import disk_folder
 from tests.support.host.system_processes import Kept, command_lines
 from tests.support.kube.api_client import Api, ApiRefusal, eventually
 from tests.support.permissions.operator_account import Account, Granted, render
@@ -185,7 +185,7 @@ def _install_definitions_once() -> None:
 
 @contextlib.contextmanager
 def _namespace(configuration: Mapping[str, Any], rights: Callable[..., Granted]) -> Iterator[KubernetesPlatform]:
-    home = Path(tempfile.mkdtemp(prefix="pgherd-e2e-"))
+    home = disk_folder("pgherd-e2e-")
     api = Api.of_kubeconfig(kubeconfig(), f"e2e-{secrets.token_hex(3)}")
     command = [sys.executable, "-m", "pgherd.cli", "--kubeconfig", str(home / "kubeconfig"), "run", "--kubeqps", "500"]
     operator = Kept(command, home / "operator.log", operator_environment(api.namespace, api.namespace))

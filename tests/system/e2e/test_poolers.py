@@ -64,11 +64,18 @@ def pool_sizes_change_in_running_pods(cluster: Cluster) -> None:
     assert pods().keys() == before
 
 
+def one_pod_on(node: dict) -> dict:
+    term = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node["metadata"]["name"]]}]}
+    affinity = {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]}}
+    return {"numberOfInstances": 1, "nodeAffinity": affinity}
+
+
 @pytest.mark.needs("processes")
 @pytest.mark.disruptive
 def test_a_pooler_that_died_is_named_until_it_is_back(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
-    one_pod = {"numberOfInstances": 1}
-    cluster = new_cluster().create(**example("pooler") | one_pod, connectionPooler=one_pod)
+    """On Kubernetes, the pooler's kubelet stops. A member on that node would be named first."""
+    nodes = shared.api.get("/api/v1/nodes")["items"]
+    cluster = new_cluster().create(**example("pooler") | one_pod_on(nodes[0]), connectionPooler=one_pod_on(nodes[-1]))
     cluster.wait_settled(members=1)
     eventually(lambda: answer(cluster, "-pooler"), "the pooler lets in")
     label = f"connection-pooler%3D{cluster.name}-pooler"

@@ -56,8 +56,8 @@ def test_backup() -> None:
     count = "SELECT count(*) FROM data.orders"
     with reading("backup.md") as reader:
         reader.create(**PREPARED)
-        reader.sql(orders(3), user="shop_owner_user")
         reader.wait_for_condition("BackedUp")
+        reader.sql(orders(3), user="shop_owner_user")  # after the first backup, so that its replay has a commit
         reader.run("pgherd backup ")
         reader.replacements["13:57:40"] = passed_second().isoformat()
         reader.sql("DROP TABLE data.orders")
