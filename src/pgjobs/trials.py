@@ -4,9 +4,9 @@ A reload ignores what is invalid, and the next start fails, perhaps weeks later.
 a temporary directory with nothing but a copy of the control file. It opens no port and touches no data. A trial has
 passed if it fails at a known later point:
 
-* Parameters, libraries and TLS settings are loaded before a CA file or a library that does not exist. These starts
-  end before they allocate shared memory, so no value can exhaust the pod's.
-* Access rules are loaded before the WAL, which does not exist either. This start gets a few megabytes.
+* Parameters and libraries are loaded before a CA file or a library that does not exist. These starts end before they
+  allocate shared memory, so no value can exhaust the pod's.
+* Access rules and TLS settings are loaded before the WAL, which does not exist either. This start gets a few megabytes.
 
 The script needs only a shell and ``openssl``, so it also runs in Spilo. The caller provides :data:`Run`.
 
@@ -190,8 +190,11 @@ def _starts(values: Parameters) -> Iterator[tuple[Start, str]]:
     yield Start([*values.items(), (LIBRARIES[0], ""), ("ssl_ca_file", _NO_FILE)]), _NO_FILE
     if libraries := _libraries(values):
         yield Start([*values.items(), (LIBRARIES[0], f"{libraries},{_NO_FILE}")]), f'"{_NO_FILE}"'
-    if of_memory := [(name, values[name]) for name in _OF_MEMORY if values.get(name, "off") not in ("off", "try")]:
-        yield Start(of_memory), _NO_WAL
+    of_memory = [(name, values[name]) for name in _OF_MEMORY if values.get(name, "off") not in ("off", "try")]
+    # From version 19, the CA file is loaded before these.
+    of_tls = [(name, value) for name, value in values.items() if name in TRIED and name.startswith("ssl_")]
+    if of_memory or of_tls:
+        yield Start([*of_memory, *of_tls]), _NO_WAL
 
 
 def _libraries(values: Parameters) -> str:

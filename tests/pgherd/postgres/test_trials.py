@@ -79,6 +79,10 @@ async def test_a_value_is_refused_by_name(run: Run, name: str, value: str, reaso
     assert reason in refused[name]
 
 
+async def test_valid_tls_settings_pass(run: Run) -> None:
+    assert await refused_parameters(run, {}, {"ssl_ciphers": "HIGH", "ssl_min_protocol_version": "TLSv1.3"}) == {}
+
+
 async def test_exactly_the_unusable_changes_are_found(run: Run) -> None:
     quiet = {"log_min_messages": "panic", "log_destination": "csvlog"}
     assert await refused_parameters(run, {}, SOUND | quiet) == {}
