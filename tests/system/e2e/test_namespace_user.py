@@ -92,7 +92,8 @@ def test_the_forecast_is_the_administrators(team: Team, tmp_path: Path) -> None:
 def test_a_migration_is_rehearsed_and_run(team: Team, tmp_path: Path) -> None:
     (tmp_path / "change.sql").write_text("CREATE TABLE migrated (id int)")
     words = (NAME, "--dbname", "foo", "-f", str(tmp_path / "change.sql"))
-    assert "1 harmless" in team.people.user.spawn("rehearse", *words).out
+    with_begin_and_commit = "3 statements: 0 stalls, 0 prolongs, 0 brief, 0 unknown, 3 harmless"
+    assert with_begin_and_commit in team.people.user.spawn("rehearse", *words).out
     assert "migrated in 1 attempt" in team.people.user.spawn("migrate", *words).err
 
 
