@@ -8,7 +8,6 @@ import shlex
 import subprocess
 import sys
 from collections.abc import Callable
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -53,8 +52,8 @@ def test_slow_dangers_are_found_and_fixed(shared: Platform, new_cluster: Callabl
         for _ in range(6):
             session.execute("SELECT pg_logical_emit_message(false, '', ''), pg_switch_wal()")
     assert [bool(one["fix"]["code"]) for one in advice()] == [True, False, True], "the consumer may be restarting"
-    for file in Path(cluster.ask("SHOW data_directory")).glob("pg_wal/0*"):
-        os.utime(file, (0, 0))
+    with cluster.connect() as session:
+        session.execute("COPY (SELECT WHERE false) TO PROGRAM 'touch -c -d @0 pg_wal/0*'")
     found = advice()
     assert [one["topic"] for one in found] == ["sequences", "slots", "indexes"]
     for fix in (one["fix"] for one in found):
