@@ -21,6 +21,7 @@ RARE: Mapping[str, Mapping[str, str]] = {
     OPERATOR: {
         "create customresourcedefinitions.apiextensions.k8s.io": "where neither Helm nor kubectl made them",
         "approve signers.certificates.k8s.io pgherd.io/login": "looked for by the API server itself, at each approval",
+        "update postgresqls.acid.zalan.do/finalizers": "checked by OwnerReferencesPermissionEnforcement, not requested",
         "create pods/exec": "asked for by Kubernetes 1.35 and later, where a WebSocket is no mere get",
         "patch serviceaccounts postgres-pod": "a change of irsa_role_arn",
         "get namespaces": "after a scrape while a cluster has no pods",
