@@ -26,7 +26,7 @@ from pgherd.client.views.members import CONTAINER, read_members
 from pgherd.client.views.overview import find
 from pgherd.errors import Forbidden, PgherdError
 from pgherd.kube.client import LogOptions
-from pgherd.kube.execute import Command, execute
+from pgherd.kube.execute import Command, attended, execute
 from pgherd.kube.resources import PODS, POSTGRESQLS
 
 DEFINITION = "postgresqls.acid.zalan.do"
@@ -137,7 +137,8 @@ async def enter(invocation: Invocation, place: Place, argv: Sequence[str]) -> in
             from pgherd.cli.terminal import attach
 
             return await attach(session.kube, pod, CONTAINER, argv)
-        done = await execute(session.kube, pod, Command(argv, CONTAINER, sys.stdin.buffer.read(), timeout=A_DAY))
+        command = Command(argv, CONTAINER, sys.stdin.buffer.read(), timeout=A_DAY)
+        done = await execute(session.kube, pod, attended(command))
     sys.stdout.buffer.write(done.stdout)
     sys.stderr.buffer.write(done.stderr)
     return done.exit_code
