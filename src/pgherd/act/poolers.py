@@ -80,8 +80,11 @@ class _Pause:
         cluster = self._poolers.cluster
         pooler = next((gate.pooler for gate in self._poolers.gates if not gate.is_sidecar), None)
         while pooler is not None and await self._continues_after(POLL_INTERVAL):
-            with suppress(PgherdError):
+            try:
                 pods = await self._clients.kube.list(PODS, Selection(cluster.namespace, f"{LABEL}={pooler}"))
+            except PgherdError as error:
+                logger.warning("%s: cannot look for new pooler pods to pause: %s", cluster, error)
+            else:
                 for gate in gates_of(cluster.name, pods):
                     if gate.pod not in self._holders:
                         self.add(gate)
