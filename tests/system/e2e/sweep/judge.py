@@ -110,10 +110,16 @@ class Judge:
         if mistake.answer is Answer.APPLIED:
             return self._is_rolled_out() and self.cluster.settled()
         conditions = self._conditions()
-        is_over = self._is_rolled_out() or "Stalled" in conditions or conditions["Progressing"]["reason"] == "Blocked"
+        is_held_back = "Stalled" in conditions or conditions["Progressing"]["reason"] == "Blocked"
+        is_over = self._is_rolled_out() or (is_held_back and not self._is_half_updated())
         messages = self._messages().values()
         is_named = all(any(names(text, path, mistake.cause) for text in messages) for path in mistake.wrong)
         return is_over and is_named and self._has_all_members()
+
+    def _is_half_updated(self) -> bool:
+        """True if the members have different pod templates. A switchover may then only be waiting for its replica."""
+        labels = (pod["metadata"]["labels"] for pod in self.cluster.pods().values())
+        return len({one["controller-revision-hash"] for one in labels}) > 1
 
     def _has_all_members(self) -> bool:
         """True if each member is ready. Until then, the mistake could still spread."""
