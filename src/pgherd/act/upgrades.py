@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 from contextlib import AbstractAsyncContextManager
 from dataclasses import replace
 
-from pgherd.act import jobs, objects
+from pgherd.act import jobs, objects, poolers
 from pgherd.act.waiting import STOPS_WITHIN, becomes_silent, becomes_true
 from pgherd.errors import Fenced, JobError, PatroniError, PgherdError, Unreachable
 from pgherd.facts.jobs import job_report
@@ -27,7 +28,7 @@ async def take_over(kube: Kube, patroni: Members, step: TakeOver, gate: Abstract
     """Prepare the cutover, then pause clients in ``gate`` until the other version runs. Raises as :func:`jobs.run`."""
     # A rollback that was submitted earlier is still running.
     is_running = await jobs.run(kube, step) or step.request.kind == ROLLBACK
-    if is_running and await becomes_true(READY_WITHIN, lambda: _waits_for_poolers(kube, step)):
+    if is_running and await becomes_true(READY_WITHIN, lambda: _is_about_to_stop(kube, step)):
         await exchange(kube, patroni, step, gate)
 
 
@@ -37,7 +38,16 @@ async def exchange(
     """Pause clients, then release the pod that is waiting for this. Raises as :func:`jobs.run`."""
     async with gate:
         await jobs.run(kube, replace(step, request=Request(kind=UPGRADE, id=step.request.id, goal=Goal.SWITCH)))
-        await becomes_silent(patroni, step.address, STOPS_WITHIN)
+        await _wait_for_stop(kube, patroni, step)
+
+
+async def _wait_for_stop(kube: Kube, patroni: Members, step: TakeOver | ExchangeData) -> None:
+    """Wait through the old server's last checkpoint, unless the job has failed or moved on."""
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(poolers.LONG):
+            while not await becomes_silent(patroni, step.address, STOPS_WITHIN):
+                if not await _is_about_to_stop(kube, step):
+                    return
 
 
 async def name_data(kube: Kube, patroni: Members, step: NameData, gate: AbstractAsyncContextManager[None]) -> None:
@@ -68,7 +78,7 @@ async def _name_in_etcd(kube: Kube, step: NameData) -> None:
     raise failure
 
 
-async def _waits_for_poolers(kube: Kube, step: TakeOver) -> bool:
+async def _is_about_to_stop(kube: Kube, step: TakeOver | ExchangeData) -> bool:
     pod = await kube.get(PODS.at(step.namespace, step.member))
     report = job_report(pod.metadata.annotations, UPGRADE, step.request.id)
     return report is not None and report.phase is Phase.STOP

@@ -118,7 +118,8 @@ def running_server(
         if not (host := settings.get("listen_addresses", "127.0.0.1")).startswith("127."):
             with (data / "pg_hba.conf").open("a") as rules:
                 rules.write(f"host all all all {login}\nhost replication all all {login}\n")
-        with _postmaster(Server(major, host, free_port(host), log), programs, data, settings) as up:
+        port = int(settings.pop("port", 0)) or free_port(host)
+        with _postmaster(Server(major, host, port, log), programs, data, settings) as up:
             yield up
     finally:
         shutil.rmtree(folder)

@@ -16,6 +16,8 @@ from pathlib import Path
 import psycopg
 import pytest
 
+from pgherd.act.waiting import STOPS_WITHIN
+from pgjobs import UPGRADE, Phase, annotation_of, released
 from tests.support.kube.kubectl import Kubectl, kubectl_path
 from tests.support.kube.operation_objects import ask, begin, ended
 from tests.support.platform.clusters import Cluster, example
@@ -159,6 +161,34 @@ def test_clients_wait_while_the_data_is_swapped(new_cluster: Callable[[], Cluste
         cluster.wait_settled(members=1)
         clients.goes_on()
         assert clients.errors() == []
+
+
+def delay_checkpoints(cluster: Cluster) -> None:
+    """Suspend the checkpointer for longer than a stop without a checkpoint may take."""
+    pid = cluster.ask("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'")
+    program = f'kill -STOP {pid}; setsid sh -c "sleep {2 * STOPS_WITHIN}; kill -CONT {pid}" &'
+    with cluster.connect() as session:
+        session.execute(f"COPY (SELECT WHERE false) TO PROGRAM '{program}'")
+
+
+def test_no_client_reaches_the_old_server_during_a_slow_last_checkpoint(new_cluster):
+    """That server accepts writes until its shutdown, which aborts every open transaction."""
+    cluster = with_counters(new_cluster(), postgresql={"version": "17"})
+    primary = cluster.primary()
+
+    def waits_for_poolers():
+        report = released.decode(cluster.pods()[primary]["metadata"]["annotations"].get(annotation_of(UPGRADE), ""))
+        return report is not None and report.phase is Phase.STOP
+
+    with cluster.connect(cluster.service_address("-pooler"), user="app_user", database="app") as session:
+        # The pooler waits for this transaction, which leaves time to delay the checkpoint.
+        with session.transaction():
+            cluster.change(postgresql={"version": "18"})
+            eventually(waits_for_poolers, "the upgrade is prepared")
+            delay_checkpoints(cluster)
+        no_sessions = "SELECT count(*) = 0 FROM pg_stat_activity WHERE usename = 'app_user'"
+        eventually(lambda: cluster.ask(no_sessions), "the pooler has paused")
+        assert session.execute("SELECT current_setting('server_version_num')::int / 10000").fetchone() == (18,)
 
 
 @pytest.mark.needs("folders")
