@@ -47,7 +47,9 @@ async def set_password(kube: Kube, step: SetSuperuserPassword) -> None:
 
 async def _psql(kube: Kube, step: SetSuperuserPassword, *arguments: str, stdin: str = "") -> Executed:
     argv = ["psql", "-X", "-A", "-t", "-q", "-v", "ON_ERROR_STOP=1", "-U", step.role, "-d", "postgres", *arguments]
-    command = Command(argv, CONTAINER, f"{stdin};\n".encode() if stdin else None, timeout=TIMEOUT)
+    # With \q, psql does not depend on the end of its input, which API servers before 1.30 cannot signal.
+    script = f"{stdin};\n\\q\n".encode() if stdin else None
+    command = Command(argv, CONTAINER, script, timeout=TIMEOUT, keeps_input=True)
     try:
         done = await execute(kube, PODS.at(step.namespace, step.pod), command)
     except Forbidden as refusal:
