@@ -46,11 +46,11 @@ test-upgrade: check ## upgrade between all pairs of versions, and kill each phas
 	PGHERD_UPGRADE=all $(BIN)/pytest -n 2 $(addprefix tests/pgherd_instance/jobs/,upgrade logical_upgrade restore) $(PYTEST_ARGS)
 
 test-console: check ## test the console in a real browser (8 minutes; needs Chromium)
-	PGHERD_BROWSER=1 $(BIN)/pytest -n 2 --dist loadgroup tests/pgherd/ui tests/system/chart/test_console.py tests/system/e2e/test_console.py \
-	tests/system/e2e/test_console_changes.py tests/system/e2e/test_console_transfer.py $(PYTEST_ARGS)
+	PGHERD_BROWSER=1 $(BIN)/pytest -n 2 --dist loadgroup tests/pgherd/ui tests/system/chart/test_console.py tests/system/e2e/console/test_console.py \
+	tests/system/e2e/console/test_console_changes.py tests/system/e2e/imports/test_console_transfer.py $(PYTEST_ARGS)
 
 test-forecast: check ## compare the forecasts of over thirty changes with what happens (CI runs a sample)
-	PGHERD_FORECAST=all $(BIN)/pytest --log-cli-level=INFO tests/system/e2e/test_forecast.py tests/pgherd/forecast $(PYTEST_ARGS)
+	PGHERD_FORECAST=all $(BIN)/pytest --log-cli-level=INFO tests/system/e2e/lifecycle/test_forecast.py tests/pgherd/forecast $(PYTEST_ARGS)
 
 soak: ## run the random user and random faults until interrupted, or SEEDS=N of the user; results go to build/soak
 	@hack/environment.sh development

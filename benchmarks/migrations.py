@@ -31,7 +31,7 @@ from tests.support.platform.clusters import Cluster
 from tests.support.platform.platforms import Platform, platform
 from tests.support.servers.postgresql_server import binaries
 from tests.system.e2e.commands import pgherd
-from tests.system.e2e.migrations import SHOP, SPEC, await_session, ended, migrating
+from tests.system.e2e.migrations.shop import SHOP, SPEC, await_session, ended, migrating
 
 REPORT = 5.0
 """Seconds for which a report has the table open."""

@@ -27,7 +27,7 @@ run_area() {
         long/*) run_pytest --area "$area" --tier long -n auto --dist loadgroup "$@" ;;
         kubernetes/permissions)
             export PGHERD_RECORDED_RIGHTS="$PGHERD_RECORD_RIGHTS"
-            run_pytest tests/system/e2e/test_rights.py
+            run_pytest tests/system/e2e/installation/test_rights.py
             ;;
         kubernetes/*)
             run_pytest --area "$area" tests/hack tests/system/e2e -m disruptive "$@"

@@ -93,13 +93,13 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         _keep_group(item)
     if config.getoption("tier") == "quick":
         # One worker runs the smoke test, while the others begin with the code that does no I/O.
-        items.sort(key=lambda item: (item.get_closest_marker("smoke") is None, item.path.parent not in PURE))
+        items.sort(key=lambda item: (item.get_closest_marker("smoke") is None, PURE.isdisjoint(item.path.parents)))
         return
     # Short tests fill the end. The platforms of tests/system/e2e stop when a worker leaves that package.
     items.sort(key=lambda item: (item.get_closest_marker("cluster") is None, SYSTEM not in item.path.parents))
     items.sort(key=lambda item: END_TO_END not in item.path.parents)
     # The examples install an operator for all namespaces, which would also manage the clusters that other tests share.
-    items.sort(key=lambda item: item.path != END_TO_END / "test_examples.py")
+    items.sort(key=lambda item: item.path != END_TO_END / "installation/test_examples.py")
 
 
 def _keep_group(item: pytest.Item) -> None:

@@ -19,7 +19,7 @@ NOT_RUN = {
     ("connect.md", "new Pool"): "tests/support/clients/drivers/writer.js has these settings",
     ("console.md", "impersonate:"): "rendered by tests/system/chart/test_templates.py",
     ("clones.md", "secretKeyRef"): PART_OF_A_POD,
-    ("debezium.md", "connector.class"): "run by tests/system/e2e/test_frameworks.py",
+    ("debezium.md", "connector.class"): "run by tests/system/e2e/clients/test_frameworks.py",
     ("drivers.md", "secretKeyRef"): PART_OF_A_POD,
     ("drivers.md", "volumeMounts"): PART_OF_A_POD,
     ("install.md", "python3 -m venv"): "hack/fresh installs the package",
@@ -33,7 +33,7 @@ NOT_RUN = {
     ("monitoring.md", "inhibit_rules"): "run by tests/system/e2e/alerts",
     ("object-stores.md", '"Rules"'): "run by tests/pgarchive/test_bucket_rules.py",
     ("object-stores.md", "rclone copy"): "run by tests/pgarchive/test_bucket_rules.py",
-    ("platforms.md", "is held back"): "needs a webhook; tests/pgherd/plan/test_repetition.py has the message",
+    ("platforms.md", "is held back"): "needs a webhook; tests/pgherd/plan/members/test_repetition.py has the message",
     ("schema-changes.md", "initContainers"): PART_OF_A_POD,
     ("updating.md", ""): "needs real Kubernetes with an earlier release",
 }

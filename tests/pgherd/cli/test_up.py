@@ -74,7 +74,7 @@ async def test_up_waits_after_a_power_failure_and_not_for_a_hibernated_cluster(m
     await machine.must("up")
 
 
-@pytest.mark.long  # tests/system/e2e/test_etcd.py has the clusters' behaviour
+@pytest.mark.long  # tests/system/e2e/etcd/test_etcd.py has the clusters' behaviour
 async def test_up_with_etcd(machine: Machine) -> None:
     await machine.must("up", "--etcd")
     await machine.sql("create table kept as select 42 as answer")

@@ -1,4 +1,4 @@
-"""Advice on outdated servers. ``tests/system/e2e/test_advise.py`` reads the versions of real ones."""
+"""Advice on outdated servers. ``tests/system/e2e/diagnosis/test_advise.py`` reads the versions of real ones."""
 
 from datetime import timedelta
 

@@ -1,4 +1,4 @@
-"""The choice of synchronous standbys by zone. tests/system/e2e/test_zones.py runs it in Patroni."""
+"""The choice of synchronous standbys by zone. tests/system/e2e/faults/test_zones.py runs it in Patroni."""
 
 from __future__ import annotations
 

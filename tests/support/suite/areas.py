@@ -13,53 +13,41 @@ if TYPE_CHECKING:
     import pytest
 
 TESTS = Path(__file__).parents[2]
-
-
-def _end_to_end(*names: str) -> list[str]:
-    return [f"system/e2e/test_{name}.py" for name in names]
-
+END_TO_END = TESTS / "system/e2e"
 
 AREAS = {
     "manual": ["system/manual/*"],
-    "failover": [
-        "pgherd_instance/patroni/*",
-        *_end_to_end("*failover", "lost_members", "operations", "pods", "platforms"),
-    ],
-    "faults": ["hack/*", "system/crash/*", "system/e2e/faults/*", *_end_to_end("nodes", "zones")],
-    "etcd": ["pgherd_instance/dcs/*", *_end_to_end("etcd*")],
+    "failover": ["pgherd_instance/patroni/*"],
+    "faults": ["hack/*", "system/crash/*"],
+    "etcd": ["pgherd_instance/dcs/*"],
     "backups": [
         "pgarchive/*",
         *(f"pgherd_instance/jobs/{job}/*" for job in ("backup", "copy", "dumps", "one_database", "restore")),
-        *_end_to_end("copies", "*standby*", "logical_backup", "lost_kubernetes", "recovery", "s3", "two_teams"),
     ],
-    "disasters": _end_to_end("disaster"),
-    "upgrades": [
-        "pgherd_instance/generations/*",
-        "pgherd_instance/jobs/*upgrade/*",
-        *_end_to_end("old_versions", "releases", "upgrade"),
-    ],
-    "imports": ["pgherd_instance/jobs/transfer/*", *_end_to_end("*transfer*", "move_here")],
-    "migrations": ["*/migration/*", *_end_to_end("migrations")],
-    "clients": ["pgherd_pooler/*", "system/lost_commit/*", *_end_to_end("*client*", "frameworks", "pooler*")],
-    "applications": ["system/e2e/applications/*"],
+    "disasters": [],
+    "upgrades": ["pgherd_instance/generations/*", "pgherd_instance/jobs/*upgrade/*"],
+    "imports": ["pgherd_instance/jobs/transfer/*"],
+    "migrations": ["*/migration/*"],
+    "clients": ["pgherd_pooler/*", "system/lost_commit/*"],
+    "applications": [],
     "console": ["pgherd/ui/*", "*/test_console*"],
-    "diagnosis": ["pgdiagnosis/*", "pgherd_instance/sampler/*", *_end_to_end("advise", "queries", "slow")],
-    "access": [
-        "pgherd/postgres/*",
-        *_end_to_end("certificates", "credentials", "logins", "namespace_user", "people", "pod_security"),
-    ],
-    "installation": ["system/chart/*", *_end_to_end("examples", "gitops", "operator_pods", "reference_*")],
-    "alerts": ["system/e2e/alerts/*", "system/monitoring/*"],
-    "sweep": ["system/e2e/sweep/*"],
+    "diagnosis": ["pgdiagnosis/*", "pgherd_instance/sampler/*"],
+    "access": ["pgherd/postgres/*"],
+    "installation": ["system/chart/*"],
+    "alerts": ["system/monitoring/*"],
+    "sweep": [],
     "damage": ["system/random_user/test_damage.py"],
     "random-user": ["system/random_user/*"],
-    "lifecycle": ["system/e2e/*"],
+    "volumes": [],
+    "lifecycle": [],
     "rest": ["*"],
 }
-"""Patterns of paths below ``tests``. A file belongs to the first area that matches, so each has exactly one."""
+"""Each area has its folder in ``tests/system/e2e``, and the files below ``tests`` that no earlier area matches."""
 
 
 def area_of(file: Path) -> str:
+    if file.parent.parent == END_TO_END and file.parent.name in AREAS:
+        return file.parent.name
     path = file.relative_to(TESTS).as_posix()
     return next(area for area, patterns in AREAS.items() if any(fnmatch(path, pattern) for pattern in patterns))
 

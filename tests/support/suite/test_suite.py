@@ -12,7 +12,7 @@ import pytest
 
 from tests.support.host.tools import REQUIRE_TOOLS, require
 from tests.support.platform.platforms import platform
-from tests.support.suite.areas import AREAS, TESTS, area_of
+from tests.support.suite.areas import AREAS, END_TO_END, TESTS, area_of
 
 SAMPLE = """
 import pytest
@@ -78,3 +78,7 @@ def test_each_pattern_of_an_area_selects_a_file():
     for area, patterns in AREAS.items():
         for pattern in patterns:
             assert any(fnmatch(file, pattern) for file in areas if areas[file] == area), pattern
+
+
+def test_each_end_to_end_test_is_in_the_folder_of_an_area():
+    assert [file for file in END_TO_END.rglob("test_*.py") if area_of(file) != file.parent.name] == []

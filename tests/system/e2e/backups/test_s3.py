@@ -21,7 +21,7 @@ from tests.system.e2e.dump_jobs import ended, log, start_job
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long]
 
-EXAMPLE = Path(__file__).resolve().parents[3] / "examples/s3.yaml"
+EXAMPLE = Path(__file__).resolve().parents[4] / "examples/s3.yaml"
 VALUES = EXAMPLE.parent / "values/s3.yaml"
 
 

@@ -22,7 +22,7 @@ __all__ = ["kubectl_path"]
 
 pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("e2e-members")]
 
-EXAMPLE = Path(__file__).resolve().parents[3] / "examples/minimal.yaml"
+EXAMPLE = Path(__file__).resolve().parents[4] / "examples/minimal.yaml"
 NAME = "acid-minimal-cluster"
 COLUMNS = ["NAME", "TEAM", "VERSION", "PODS", "VOLUME", "CPU-REQUEST", "MEMORY-REQUEST", "AGE", "STATUS"]
 """The Zalando operator's columns (spec api 1)."""

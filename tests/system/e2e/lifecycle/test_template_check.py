@@ -86,7 +86,7 @@ def test_the_only_member_keeps_running_with_an_option_that_its_image_refuses() -
             assert (member(cluster), writer.lost()) == (before, set())
 
 
-@pytest.mark.long  # tests/pgherd/plan/test_no_data.py has the rules
+@pytest.mark.long  # tests/pgherd/plan/comparison/test_no_data.py has the rules
 def test_a_cluster_that_never_started_can_be_corrected(new_cluster: Callable[[], Cluster]) -> None:
     wrong = {"numberOfInstances": 2, "postgresql": {"version": "13"}, "dockerImage": "pgherd/postgres:without-13"}
     cluster = new_cluster().create(**ALONE | wrong)

@@ -11,7 +11,7 @@ from tests.support.permissions.namespace_user import Person
 from tests.support.permissions.rights import granted, used
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.platforms import ON_KUBERNETES, eventually, platform
-from tests.system.e2e.migrations import SHOP, SPEC
+from tests.system.e2e.migrations.shop import SHOP, SPEC
 
 pytestmark = [
     pytest.mark.cluster,

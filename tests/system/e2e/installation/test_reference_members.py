@@ -1,6 +1,6 @@
 """Behavior of members that Zalando users rely on (spec lifecycle 10), with only the Zalando ClusterRole.
 
-Covers points 3 to 5, 7, 8 and 18. See also :mod:`tests.system.e2e.test_reference_objects`.
+Covers points 3 to 5, 7, 8 and 18. See also :mod:`tests.system.e2e.installation.test_reference_objects`.
 """
 
 from __future__ import annotations
@@ -77,7 +77,7 @@ def test_a_flag_on_the_primary_pod(pair: Cluster) -> None:
     assert {name: uid for name, uid in pair.uids().items() if name != primary}.items() <= before.items()
 
 
-@pytest.mark.long  # tests/pgherd/plan/test_template.py has the rule
+@pytest.mark.long  # tests/pgherd/plan/comparison/test_template.py has the rule
 def test_lazy_image(bare: Platform, pair: Cluster) -> None:
     """Pods keep their image until they are recreated or the option is removed."""
     path = f"{bare.apps}/statefulsets/{pair.name}"
@@ -148,7 +148,7 @@ def test_standby_from_copied_secrets(bare: Platform, pair: Cluster) -> None:
     eventually(lambda: bare.api.find(standby.path) is None, "it is deleted")
 
 
-@pytest.mark.long  # tests/pgherd/desired checks the pods, and plan/test_template.py that they are recreated
+@pytest.mark.long  # tests/pgherd/desired checks the pods, and plan/comparison/test_template.py that they are recreated
 def test_nodes(bare: Platform, pair: Cluster) -> None:
     """Changing the node options recreates all pods."""
     ready = {"lifecycle-status": "ready"}

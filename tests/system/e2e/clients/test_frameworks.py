@@ -23,7 +23,7 @@ pytestmark = [
     pytest.mark.xdist_group("e2e-frameworks"),
 ]
 
-DOCS = Path(__file__).resolve().parents[3] / "docs"
+DOCS = Path(__file__).resolve().parents[4] / "docs"
 CLIENTS = {
     "psycopg": lambda: with_python("psycopg"),
     "Django": lambda: with_python("django"),

@@ -13,7 +13,7 @@ from tests.support.clients.migration_tools import TOOLS
 from tests.support.platform.clusters import SYNCHRONOUS, Cluster
 from tests.support.platform.platforms import eventually, signal_all
 from tests.system.e2e.commands import done, pgherd
-from tests.system.e2e.migrations import (
+from tests.system.e2e.migrations.shop import (
     ROLES,
     SESSIONS,
     SHOP,

@@ -1,6 +1,6 @@
 """Behavior of objects that Zalando users rely on (spec lifecycle 10), with only the Zalando ClusterRole.
 
-Covers points 2, 9 to 12, 15 to 17 and 19. :mod:`tests.system.e2e.test_reference_members` covers those about members.
+Covers points 2, 9 to 12, 15 to 17 and 19. :mod:`tests.system.e2e.installation.test_reference_members` covers those about members.
 The tests of the HTTP API, of upgrades and of roles cover points 1, 6, 13 and 14.
 """
 

@@ -25,7 +25,7 @@ from tests.system.e2e.dump_jobs import ended, log, start_job
 
 pytestmark = [pytest.mark.cluster, pytest.mark.disruptive, pytest.mark.needs("nodes", "outages")]
 
-ROOT = Path(__file__).resolve().parents[3]
+ROOT = Path(__file__).resolve().parents[4]
 EXAMPLES = ROOT / "examples"
 CLUSTERS = ("minimal.yaml", "first.yaml", "pooler.yaml", "complete.yaml")
 OTHERS = ("application.yaml", "network-policies.yaml", "exporter.yaml", "s3.yaml", "values/s3.yaml", "production.yaml")

@@ -86,7 +86,7 @@ def test_the_next_major_version_is_one_line(tmp_path: Path) -> None:
     text = (copy / "api/types.py").read_text()
     assert text.count('"19"]') == 1
     (copy / "api/types.py").write_text(text.replace('"19"]', '"19", "20"]'))
-    environment = {"PYTHONPATH": f"{tmp_path}:{Path(__file__).parents[3]}"}
+    environment = {"PYTHONPATH": f"{tmp_path}:{Path(__file__).parents[4]}"}
     done = subprocess.run([sys.executable, "-c", TWENTY], capture_output=True, text=True, env=environment)
     assert "spec.postgresql.version is 20, and 18 runs" in done.stdout, done.stderr
     assert done.stdout.splitlines()[1] == "True"

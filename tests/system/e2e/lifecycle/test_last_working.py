@@ -16,7 +16,7 @@ from tests.support.platform.platforms import Platform, eventually, platform
 
 pytestmark = [
     pytest.mark.cluster,
-    pytest.mark.long,  # tests/pgherd/plan/test_last_working.py has the rules
+    pytest.mark.long,  # tests/pgherd/plan/members/test_last_working.py has the rules
     pytest.mark.needs("folders"),
     pytest.mark.xdist_group("e2e-last-working"),
 ]

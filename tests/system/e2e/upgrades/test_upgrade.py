@@ -47,7 +47,7 @@ def test_the_upgrade_script_of_the_zalando_image(
     cluster.wait_settled(members=1)
     (pod,) = cluster.pods()
     place = 'cd "$PGHERD_POD_ROOT/scripts" && rm job.sh && mv inplace_upgrade.py engine.py && cat >inplace_upgrade.py'
-    script = Path(__file__).parents[2].joinpath("support/platform/reference_upgrade.py").read_text()
+    script = Path(__file__).parents[3].joinpath("support/platform/reference_upgrade.py").read_text()
     kubectl("exec", "-i", pod, "--", "sh", "-c", place, stdin=script)
     with cluster.connect() as session:
         session.execute("CREATE TABLE held AS SELECT 'now'::regproc AS name")

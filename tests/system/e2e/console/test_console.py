@@ -13,7 +13,7 @@ from pgherd.history.sentences import deviations
 from tests.support.clients.browser import LARGEST, MILLISECONDS, SMALLEST, Visitor, complaints, visiting
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.platforms import Platform, eventually
-from tests.system.e2e.migrations import SHOP, SPEC, await_session, ended, migrating
+from tests.system.e2e.migrations.shop import SHOP, SPEC, await_session, ended, migrating
 
 pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("e2e")]
 
@@ -31,7 +31,7 @@ CLUSTER_PAGES = (
 )
 
 
-PICTURES = Path(__file__).resolve().parents[3] / "docs/pictures"
+PICTURES = Path(__file__).resolve().parents[4] / "docs/pictures"
 
 
 def picture(page: Page, name: str) -> None:
