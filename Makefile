@@ -7,8 +7,10 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: site krew help up down test test-system test-long test-crash test-console test-forecast test-attacks test-archive test-upgrade soak soak-user soak-faults check wording fmt docs benchmarks clean kubernetes kubernetes-down bucket images install uninstall manifests test-kubernetes test-disaster test-update
 
-help: ## list the targets
+# List the targets.
+help:
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@echo "The Makefile and docs/develop/testing.md describe further targets."
 
 up: ## start a highly available PostgreSQL on this machine
 	@hack/environment.sh runtime
@@ -17,7 +19,7 @@ up: ## start a highly available PostgreSQL on this machine
 down: ## stop everything that `make up` started; the data stays
 	@if [ -x $(BIN)/pgherd ]; then $(BIN)/pgherd down; fi
 
-test: ## run the checks and the quick tests (5 minutes); needs no root
+test: ## run the checks and the quick tests; needs no root
 	@hack/environment.sh development
 	@# The checks run beside the tests, and report when they end. In a fresh clone, the tests are compiled once for all workers.
 	@$(MAKE) --no-print-directory --silent check & checks=$$!; failed=0; \
@@ -27,32 +29,27 @@ test: ## run the checks and the quick tests (5 minutes); needs no root
 
 test-system: ## run the tests with clusters, browsers, other toolchains and released versions
 	@hack/environment.sh development
-	$(BIN)/pytest --tier system -n auto --dist loadgroup --durations 20 --junitxml build/durations/system.xml $(PYTEST_ARGS)
+	@# An area may have only long tests. pytest then exits with 5.
+	$(BIN)/pytest --tier system $(AREA:%=--area %) -n auto --dist loadgroup --durations 20 --junitxml build/durations/system.xml $(PYTEST_ARGS) \
+	$(if $(AREA),|| [ $$? = 5 ])
 
 test-long: ## run the slow variants area by area; AREA=backups selects one
 	@hack/environment.sh development
 	@hack/run_suite.sh long $(PYTEST_ARGS)
 
-test-crash: check ## interrupt the operator at every call (8 minutes; CI runs a sample)
-	PGHERD_CRASH=all $(BIN)/pytest -n 2 tests/system/crash $(PYTEST_ARGS)
+# Older names for parts of the tests.
+test-crash: PATHS = tests/system/crash
+test-archive: PATHS = tests/pgarchive tests/pgherd_instance/jobs/backup/test_archives.py
+test-attacks: PATHS = tests/pgherd/postgres/test_attacks.py
+test-upgrade: PATHS = $(addprefix tests/pgherd_instance/jobs/,upgrade logical_upgrade restore)
+test-forecast: PATHS = tests/system/e2e/lifecycle/test_forecast.py tests/pgherd/forecast
+test-console: PATHS = --area console
+test-console: export PGHERD_BROWSER = 1
+test-crash test-archive test-attacks test-upgrade test-forecast test-console: check
+	$(BIN)/pytest --exhaustive -n 2 --dist loadgroup $(PATHS) $(PYTEST_ARGS)
 
-test-archive: check ## test the archive on each store, at every target time and kill point (Azure needs npm)
-	PGHERD_ARCHIVE=all PGHERD_TEST_STORES="s3 azure" $(BIN)/pytest -n 2 --dist loadgroup tests/pgarchive tests/pgherd_instance/jobs/backup/test_archives.py $(PYTEST_ARGS)
-
-test-attacks: check ## run every attack of a database owner on the operator (2 minutes; CI runs every third)
-	PGHERD_ATTACKS=all $(BIN)/pytest -n 2 tests/pgherd/postgres/test_attacks.py $(PYTEST_ARGS)
-
-test-upgrade: check ## upgrade between all pairs of versions, and kill each phase of upgrades and restores
-	PGHERD_UPGRADE=all $(BIN)/pytest -n 2 $(addprefix tests/pgherd_instance/jobs/,upgrade logical_upgrade restore) $(PYTEST_ARGS)
-
-test-console: check ## test the console in a real browser (8 minutes; needs Chromium)
-	PGHERD_BROWSER=1 $(BIN)/pytest -n 2 --dist loadgroup tests/pgherd/ui tests/system/chart/test_console.py tests/system/e2e/console/test_console.py \
-	tests/system/e2e/console/test_console_changes.py tests/system/e2e/imports/test_console_transfer.py $(PYTEST_ARGS)
-
-test-forecast: check ## compare the forecasts of over thirty changes with what happens (CI runs a sample)
-	PGHERD_FORECAST=all $(BIN)/pytest --log-cli-level=INFO tests/system/e2e/lifecycle/test_forecast.py tests/pgherd/forecast $(PYTEST_ARGS)
-
-soak: ## run the random user and random faults until interrupted, or SEEDS=N of the user; results go to build/soak
+# Run the random user and random faults until interrupted, or SEEDS=N of the user; results go to build/soak.
+soak:
 	@hack/environment.sh development
 ifdef SEEDS
 	nice $(BIN)/python tests/system/random_user/soak.py --count $(SEEDS)
@@ -75,7 +72,8 @@ check: ## check format, lint, types and import contracts
 	$(BIN)/mypy
 	$(BIN)/lint-imports --no-cache --no-logo
 
-wording: ## suggest plainer words
+# Suggest plainer words.
+wording:
 	@python3 hack/checks/wording.py
 
 fmt: ## format the code and apply automatic lint fixes
@@ -89,15 +87,18 @@ kubernetes: ## start a real Kubernetes of two nodes in network namespaces (Linux
 kubernetes-down: ## stop it and keep its data (`python3 hack/kubernetes wipe` removes the data)
 	@python3 hack/kubernetes down
 
-test-disaster: ## lose a real Kubernetes twice, and recover the production example (after `make images`)
+# Lose a real Kubernetes twice, and recover the production example (after `make images`).
+test-disaster:
 	@hack/environment.sh development
 	$(BIN)/python -m tests.system.disaster_trial
 
-test-update: ## update the previous release on a real Kubernetes under writes (after `make images`)
+# Update the previous release on a real Kubernetes under writes (after `make images`).
+test-update:
 	@hack/environment.sh development
 	$(BIN)/python -m tests.system.update_trial
 
-bucket: ## serve an S3 bucket to the pods of `make kubernetes`, until interrupted
+# Serve an S3 bucket to the pods of `make kubernetes`, until interrupted.
+bucket:
 	@hack/environment.sh development
 	@$(BIN)/python -m tests.support.stores.object_stores
 	@python3 hack/kubernetes enter $(BIN)/python -m tests.support.stores.trial_bucket
@@ -111,11 +112,13 @@ install: ## install the operator into KUBECONFIG, else the cluster of `make kube
 uninstall: ## remove the operator; all clusters keep running
 	@python3 hack/installers/install.py uninstall
 
-manifests: ## regenerate the CRDs, the chart's schema and dashboards, and manifests/
+# Regenerate the CRDs, the chart's schema and dashboards, and manifests/.
+manifests:
 	@hack/environment.sh development
 	$(BIN)/python hack/generators/manifests.py
 
-test-kubernetes: ## run the end-to-end tests on KUBECONFIG, else on `make kubernetes images`; AREA selects areas
+# Run the end-to-end tests on KUBECONFIG, else on `make kubernetes images`; AREA selects areas.
+test-kubernetes:
 	@hack/environment.sh development
 	@if [ -z "$$KUBECONFIG" ]; then python3 hack/kubernetes up && images/build.sh; fi
 	@$(BIN)/python -m tests.support.stores.object_stores azure
@@ -124,16 +127,20 @@ test-kubernetes: ## run the end-to-end tests on KUBECONFIG, else on `make kubern
 	@hack/run_suite.sh kubernetes $(PYTEST_ARGS)
 
 .PHONY: test-fresh
-test-fresh: ## follow the README in a new, minimal Debian (root); options: DEBIAN="12 13", STEPS, ROOTS
+# Follow the README in a new, minimal Debian (root); options: DEBIAN="12 13", STEPS, ROOTS.
+test-fresh:
 	@python3 hack/fresh $(if $(DEBIAN),--debian $(DEBIAN)) $(if $(STEPS),--steps $(STEPS)) $(if $(ROOTS),--roots $(ROOTS))
 
-krew: ## build the kubectl plugin for this platform and its krew manifest in build/krew
+# Build the kubectl plugin for this platform and its krew manifest in build/krew.
+krew:
 	@hack/environment.sh development
 	$(BIN)/python hack/krew
 
-site: ## build the manual as a site in build/site
+# Build the manual as a site in build/site.
+site:
 	@hack/environment.sh development
 	$(BIN)/zensical build --strict
 
-clean: ## remove the virtual environment and all caches of the checkout
+# Remove the virtual environment and all caches of the checkout.
+clean:
 	rm -rf .venv .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache

@@ -14,7 +14,7 @@ permissions:
   contents: read
 
 jobs:
-  # Each area of the long tests is a job of its own, so that a failed one can be repeated alone.
+  # Each area is a job of its own, so that a failed one can be repeated alone.
   parts:
     runs-on: ubuntu-24.04
     outputs:
@@ -24,11 +24,9 @@ jobs:
         with: {persist-credentials: false}
       - id: list
         env:
-          LONG: ${{ inputs.long }}
           AREA: ${{ inputs.area }}
         run: |
-          names=ci
-          [ "$LONG" != true ] || names=${AREA:-ci $(python3 tests/support/suite/areas.py)}
+          names=${AREA:-quick $(python3 tests/support/suite/areas.py)}
           echo "names=$(jq -cn --arg names "$names" '$names | split(" ")')" >> "$GITHUB_OUTPUT"
 
   test:
@@ -39,6 +37,9 @@ jobs:
         part: ${{ fromJSON(needs.parts.outputs.names) }}
     runs-on: ubuntu-24.04
     timeout-minutes: 90
+    env:
+      AREA: ${{ matrix.part }}
+      PGHERD_REQUIRE_TOOLS: "1"
     # Several tests take programs from Debian's archive. Local pods need namespaces and mounts, and keep their files in
     # /dev/shm.
     container:
@@ -57,13 +58,12 @@ jobs:
       - uses: actions/setup-node@v4
         with: {node-version: 20}
       - run: .ci/packages
-      - if: matrix.part == 'ci'
-        run: .ci/run
-      - if: matrix.part != 'ci'
+      - if: matrix.part == 'quick'
+        run: make test
+      - if: matrix.part != 'quick'
+        run: make test-system
+      - if: matrix.part != 'quick' && inputs.long
         run: make test-long
-        env:
-          AREA: ${{ matrix.part }}
-          PGHERD_REQUIRE_TOOLS: "1"
       - if: failure()
         uses: actions/upload-artifact@v4
         with:

@@ -1,8 +1,7 @@
-"""Stores for tests: always a folder, plus the object stores in PGHERD_TEST_STORES (``make test-archive``)."""
+"""Stores for tests: a folder and Google Cloud Storage, and in the long tier also S3 and Azure."""
 
 from __future__ import annotations
 
-import os
 import uuid
 from collections.abc import Iterator
 from pathlib import Path
@@ -14,8 +13,9 @@ from tests.support.servers.postgresql_server import using_current
 from tests.support.stores import object_stores
 from tests.support.stores.google_storage import Storage, google_storage
 from tests.support.stores.scripted_store import ScriptedStore, scripted_store
+from tests.support.suite.tiers import long_cases
 
-STORES = ("folder", "google", *os.environ.get("PGHERD_TEST_STORES", "").split())
+STORES = ("folder", "google", *long_cases("s3", "azure"))
 
 
 @pytest.fixture(scope="session")

@@ -26,12 +26,12 @@ from pgarchive.wal import WalArchive, open_archive
 from tests.support.host.polling import PATIENCE, eventually
 from tests.support.stores.dying_store import survives
 from tests.support.stores.google_storage import Faults, Storage
+from tests.support.suite.tiers import is_exhaustive, long_cases
 
 pytestmark = pytest.mark.system
 
 WALG = Path(__file__).parent / "walg" / "lz4-chain-pg17"
 # Each call takes a second or two.
-STORES = os.environ.get("PGHERD_TEST_STORES", "").split()
 WAITING = ["00000002.history", *(f"00000001000000000000000{number}" for number in (4, 5, 6))]
 
 
@@ -241,13 +241,14 @@ def somewhere_else(variables: dict[str, str], name: str) -> dict[str, str]:
     return {**variables, **places}
 
 
-@pytest.mark.parametrize("variables", ["folder", *STORES], indirect=True)
+@pytest.mark.sampled
+@pytest.mark.parametrize("variables", ["folder", *long_cases("s3", "azure")], indirect=True)
 @pytest.mark.parametrize("after", [False, True], ids=["before", "after"])
 def test_a_kill_at_any_call_loses_nothing(
     data: Path, variables: dict[str, str], tmp_path: Path, *, after: bool
 ) -> None:
     """The marks are correct after each kill, and the next archiver finishes the work."""
-    for fatal in itertools.count(1) if STORES else (2, 4):
+    for fatal in itertools.count(1) if is_exhaustive() else (2, 4):
         place = somewhere_else(variables, str(fatal))
         copy = tmp_path / str(fatal) / "data"
         shutil.copytree(data, copy, copy_function=os.link)

@@ -15,7 +15,6 @@ from pgarchive.archive import Archive, open_archive, read_contents
 from pgarchive.choose import Choice, Impossible, Target, choose
 from pgarchive.names import parse_lsn
 from tests.pgarchive.databases import Database, place, restore_command
-from tests.pgarchive.extent import only_in_all
 
 ROOT = Path(__file__).parent / "walg"
 EXPECTED: dict[str, Any] = json.loads((ROOT / "expected.json").read_text())
@@ -32,7 +31,7 @@ def cases() -> Iterator[Any]:
         for timestamp in facts["moments"]:
             for kind in ("time", "lsn"):
                 selected = timestamp["moment"] in SELECTION if name == CHAIN else timestamp is facts["moments"][-1]
-                marks = () if selected and kind == "time" else only_in_all
+                marks = () if selected and kind == "time" else pytest.mark.long
                 yield pytest.param(name, timestamp, kind, id=f"{name}-{timestamp['moment']}-{kind}", marks=marks)
 
 
@@ -93,8 +92,8 @@ def test_each_point_in_time_is_restored(name: str, timestamp: dict[str, Any], ki
     ("target", "ids"),
     [
         (Target(name="good"), [1, 2, 3, 4]),
-        pytest.param(Target(), [99, 100, 200], marks=only_in_all),
-        pytest.param(Target(timeline=1), [99, 100], marks=only_in_all),
+        pytest.param(Target(), [99, 100, 200], marks=pytest.mark.long),
+        pytest.param(Target(timeline=1), [99, 100], marks=pytest.mark.long),
     ],
     ids=["restore-point", "newest-timeline", "first-timeline"],
 )

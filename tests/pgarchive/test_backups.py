@@ -32,7 +32,6 @@ from pgarchive.target_search import find
 from pgarchive.verify import problems
 from pgherd_instance.postgres.replay import reporting_progress
 from tests.pgarchive.databases import Database, Source, forced_increment, place, restore_command, source
-from tests.pgarchive.extent import only_in_all
 from tests.support.host.polling import PATIENCE
 from tests.support.kube.api_client import eventually
 
@@ -49,7 +48,7 @@ def restored(source: Source, target: Target, database: Database, places: dict[st
     return choice
 
 
-@pytest.mark.parametrize("major", [13, *(pytest.param(major, marks=only_in_all) for major in range(14, 20))])
+@pytest.mark.parametrize("major", [13, *(pytest.param(major, marks=pytest.mark.long) for major in range(14, 20))])
 def test_a_full_backup_is_verified_and_starts(major: int) -> None:
     with source(major) as original, place(major) as copy:
         with original.database.running(**original.archiving) as connection:
@@ -103,7 +102,9 @@ def relations(data: Path) -> dict[str, bytes]:
     return {str(file.relative_to(data)): file.read_bytes() for file in files if file.name not in _NOT_COMPARED}
 
 
-@pytest.mark.parametrize("major", [pytest.param(17, marks=only_in_all), 18, pytest.param(19, marks=only_in_all)])
+@pytest.mark.parametrize(
+    "major", [pytest.param(17, marks=pytest.mark.long), 18, pytest.param(19, marks=pytest.mark.long)]
+)
 def test_a_restored_chain_equals_the_idle_source_byte_for_byte(major: int) -> None:
     with source(major) as original, place(major) as copy:
         database, archive = original.database, original.archive

@@ -13,15 +13,15 @@ from pgarchive import changed_pages
 from pgarchive.data_directory import CONTROL
 from pgarchive.server import ServerError
 from tests.pgarchive.databases import place, source
-from tests.pgarchive.extent import ALL
 from tests.support.host.polling import eventually
+from tests.support.suite.tiers import long_cases
 
 pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("archive-changed-pages")]
 
 SUMS = "SELECT count(*), sum(n), sum(hashtext(note)) FROM event"
 
 
-@pytest.fixture(scope="module", params=[12, 18] if ALL else [18])
+@pytest.fixture(scope="module", params=[*long_cases(12), 18])
 def primary(request):
     with source(request.param) as original, original.database.running(wal_sender_timeout="0") as connection:
         connection.execute("CREATE TABLE event AS SELECT n, md5(n::text) AS note FROM generate_series(1, 200000) n")

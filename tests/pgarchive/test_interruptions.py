@@ -25,7 +25,7 @@ from pgarchive.names import SENTINEL_SUFFIX, BackupName
 from pgarchive.store import Store
 from pgarchive.verify import problems
 from tests.pgarchive.databases import Database, Source, place, source
-from tests.pgarchive.extent import ALL
+from tests.support.suite.tiers import is_exhaustive
 
 pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("archive-interruptions")]
 
@@ -74,7 +74,7 @@ def killed(archive: Archive, call: int, after: bool, work: Callable[[Archive], o
 
 def calls() -> Iterator[int]:
     """Return the numbers of the calls to interrupt: all, or every twelfth."""
-    return iter(range(1, 1000) if ALL else range(1, 1000, 12))
+    return iter(range(1, 1000) if is_exhaustive() else range(1, 1000, 12))
 
 
 @pytest.fixture(scope="module")
@@ -88,6 +88,7 @@ def back_up(archive: Archive, database: Database) -> object:
     return full.back_up(archive, database.data, database.conninfo, OPTIONS)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("after", [False, True], ids=["before", "after"])
 def test_a_killed_backup_is_absent_or_complete(running: Source, after: bool) -> None:
     database, archive = running.database, running.archive
@@ -108,6 +109,7 @@ def test_a_killed_backup_is_absent_or_complete(running: Source, after: bool) -> 
     assert len(read_contents(archive).by_name) > len(known)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("after", [False, True], ids=["before", "after"])
 def test_a_killed_restore_cannot_start_and_is_repeated_in_place(running: Source, after: bool) -> None:
     archive = running.archive

@@ -93,6 +93,7 @@ def test_google(original: Source, pod: tuple[Identity, str, str], storage: Stora
         back_up(original, store, known, variables)
 
 
+@pytest.mark.long
 def test_google_from_another_cloud(
     original: Source, pod: tuple[Identity, str, str], storage: Storage, tmp_path: Path
 ) -> None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import shutil
 from contextlib import ExitStack
 from pathlib import Path
@@ -15,10 +14,9 @@ from pgarchive.wal import open_archive
 from tests.pgarchive.databases import Database, place
 from tests.pgarchive.servers import MAJOR, Pod, initialise
 from tests.support.host.polling import eventually
+from tests.support.suite.tiers import long_cases
 
 pytestmark = pytest.mark.system
-
-STORES = os.environ.get("PGHERD_TEST_STORES", "").split()
 
 
 def clone(source: Database, target: Database, *options: str) -> None:
@@ -57,8 +55,8 @@ def nothing_waits(database: Database) -> bool:
     return not list((database.data / "pg_wal" / "archive_status").glob("*.ready"))
 
 
-@pytest.mark.parametrize("variables", ["folder", *STORES], indirect=True)
-@pytest.mark.parametrize("with_archivers", [True, False] if STORES else [True])
+@pytest.mark.parametrize("variables", ["folder", *long_cases("s3", "azure")], indirect=True)
+@pytest.mark.parametrize("with_archivers", [True, *long_cases(False)])
 def test_a_promotion_with_unsent_segments_leaves_no_gap(variables: dict[str, str], *, with_archivers: bool) -> None:
     """The previous primary dies with three segments unsent. A restore to the end of the archive has every row."""
     with place(MAJOR) as first, place(MAJOR) as second, place(MAJOR) as restored, ExitStack() as archivers:

@@ -1,7 +1,7 @@
 """A restore to a random point in time under load has exactly the rows that were committed before it.
 
 A session reads the table while writes are blocked. It records the content together with a time, a position, a restore
-point or its own transaction. ``make test`` tries four points, and ``make test-archive`` fifty.
+point or its own transaction. CI tries four points, and ``make test-archive`` fifty.
 """
 
 from __future__ import annotations
@@ -26,13 +26,13 @@ from pgarchive.history import TICK
 from pgarchive.names import Segment, parse_lsn
 from pgarchive.survey import survey
 from tests.pgarchive.databases import Database, Source, place, restore_command, source
-from tests.pgarchive.extent import ALL
 from tests.support.host.polling import eventually
+from tests.support.suite.tiers import is_exhaustive
 
 pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("archive-targets"), pytest.mark.usefixtures("current_17")]
 
 KINDS = ("time", "lsn", "name", "transaction")
-TARGETS = 50 if ALL else 4
+TARGETS = 50 if is_exhaustive() else 4
 BACKUPS = 3
 WRITERS = 3
 POLICY = backup.Policy(copy=Options(threads=2))
@@ -107,6 +107,7 @@ def noted() -> Iterator[tuple[Source, list[Noted]]]:
         yield original, found
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("number", range(TARGETS))
 def test_a_point_in_time_under_load_is_restored_exactly(noted: tuple[Source, list[Noted]], number: int) -> None:
     original, found = noted

@@ -24,10 +24,10 @@ from pgarchive.errors import Damaged
 from pgarchive.history import TICK
 from pgarchive.survey import survey
 from tests.pgarchive.databases import Database, place
-from tests.pgarchive.extent import ALL
 from tests.pgarchive.judge.harm import Harm, harmed_copy
 from tests.pgarchive.judge.recording import KEYS, MAJOR, STATE, Recording, recorded, variables_of
 from tests.pgarchive.judge.verdict import Judge
+from tests.support.suite.tiers import is_exhaustive
 
 pytestmark = [
     pytest.mark.system,
@@ -36,7 +36,7 @@ pytestmark = [
     pytest.mark.usefixtures("current_17"),
 ]
 
-CASES = 500 if ALL else 12
+CASES = 500 if is_exhaustive() else 12
 CASES_PER_ARCHIVE = 100
 SINGLE_USER = ("--single", "--fsync=off", "--shared_buffers=2MB", "--hot_standby=off")
 
@@ -94,6 +94,7 @@ def names_a_cause(refusal: str, recording: Recording, harm: Harm, time: datetime
     return is_beyond and "lacks the WAL file" in refusal
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", range(CASES))
 def test_a_restore_is_exact_or_refused_for_a_cause(recordings, copy, seed, record_property):
     recording, chance = recordings(seed // CASES_PER_ARCHIVE), random.Random(seed)

@@ -11,6 +11,7 @@ from hypothesis import strategies as st
 from pgherd.api import OperatorConfiguration, default_configuration, parse_configmap, parse_operator_configuration
 from pgherd.api.configuration.compat import displayed, notices, plain, to_configmap, to_crd
 from pgherd.api.configuration.options import Option, all_options, value_of
+from tests.support.suite.tiers import is_exhaustive
 
 
 def meaning(config: OperatorConfiguration) -> dict[str, Any]:
@@ -74,7 +75,8 @@ def texts(option: Option) -> st.SearchStrategy[str]:
     return words().filter(lambda text: not text.endswith("/") and not text.startswith("/"))
 
 
-@settings(max_examples=30)
+@pytest.mark.sampled
+@settings(max_examples=30 if is_exhaustive() else 5)
 @given(st.data())
 def test_any_text_form_has_a_crd_form_of_the_same_meaning(data: st.DataObject) -> None:
     options = [one for one in all_options().values() if one.defaults.configmap and one.key != "maintenance_windows"]

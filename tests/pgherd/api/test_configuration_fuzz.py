@@ -13,6 +13,7 @@ from pgherd.api.configuration.compat import notices, to_configmap, to_crd
 from pgherd.api.configuration.options import all_options
 from pgherd.errors import Fault, ManifestError
 from tests.pgherd.api.mutations import JSON, WRONG
+from tests.support.suite.tiers import every
 
 SECTIONS = sorted({option.section for option in all_options().values() if option.section})
 
@@ -25,7 +26,7 @@ def faults(configuration: Any) -> list[Fault]:
     return []
 
 
-@pytest.mark.parametrize("path", sorted(path for path, one in all_options().items() if one.defaults.crd))
+@pytest.mark.parametrize("path", every(8, sorted(path for path, one in all_options().items() if one.defaults.crd)))
 def test_every_option_with_every_wrong_value(path: str) -> None:
     option = all_options()[path]
     for wrong in WRONG:

@@ -11,9 +11,10 @@ from hypothesis import strategies as st
 from pgherd.api import Postgresql, parse_postgresql, schema_faults
 from tests.pgherd.api.manifests import minimal
 from tests.pgherd.api.mutations import JSON, KEYS, LEAVES, Place, faults, mutations, valid_specs
+from tests.support.suite.tiers import every
 
 
-@pytest.mark.parametrize("at", LEAVES, ids=lambda at: ".".join(map(str, at)))
+@pytest.mark.parametrize("at", every(10, LEAVES), ids=lambda at: ".".join(map(str, at)))
 def test_every_leaf_changed_removed_or_extreme(at: Place) -> None:
     """A fault names the changed path, its parent, its child, or the new spelling of a removed field."""
     for document in mutations(at):

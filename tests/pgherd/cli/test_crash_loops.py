@@ -85,6 +85,7 @@ async def failure(machine: Machine, *options: str) -> str:
     return done.err
 
 
+@pytest.mark.long
 @pytest.mark.cluster
 async def test_a_member_that_keeps_crashing_shows_its_first_error(machine: Machine) -> None:
     said = await failure(machine, "-f", crashing_member(machine, 99))

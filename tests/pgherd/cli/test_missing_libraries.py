@@ -15,6 +15,7 @@ from tests.support.host.addresses import free_network
 from tests.support.host.scratch import scratch_folder
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("major", [17, 18])
 async def test_up_names_the_package_if_the_version_needs_it(major: int, tmp_path: Path) -> None:
     """The cache is no folder, so the command ends after its checks and starts nothing."""

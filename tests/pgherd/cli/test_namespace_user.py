@@ -1,7 +1,7 @@
 """Commands as a user with the role ``edit`` in one namespace, on a real API server with the chart's roles.
 
-An operator runs in another namespace, but no pods do. :mod:`tests.system.e2e.access.test_namespace_user` has the commands that
-need them.
+An operator runs in another namespace, but no pods do. :mod:`tests.system.e2e.access.test_namespace_user` has the
+commands that need them.
 """
 
 from __future__ import annotations

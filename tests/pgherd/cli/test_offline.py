@@ -302,6 +302,7 @@ def test_validate_of_nothing_is_an_error(tmp_path: Path) -> None:
     assert isinstance(call("validate", "-f", tmp_path / "missing.yaml").exception, PgherdError)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("locale", [{"LC_ALL": "C"}, {"PYTHONIOENCODING": "latin-1"}])
 async def test_names_are_printed_in_any_locale(tmp_path: Path, locale: dict[str, str]) -> None:
     """Python uses UTF-8 for such a locale, unless these variables switch that off."""

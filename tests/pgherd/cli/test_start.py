@@ -59,6 +59,7 @@ def test_both_tables_are_complete() -> None:
     assert {word.option for word in (*FLAGS, *VARIABLES)} - {""} <= set(all_options())
 
 
+@pytest.mark.long
 async def test_run_takes_every_flag_in_every_notation() -> None:
     """A missing kubeconfig fails only after the arguments are parsed. An unknown flag would fail earlier."""
     words = ["-kubeconfig", "/does/not/exist", "-outofcluster", "-nodatabaseaccess=true", "--noteamsapi"]
@@ -85,6 +86,7 @@ def test_go_flag_notations(words: str, meant: str) -> None:
     assert unix_flags(words.split()) == meant.split()
 
 
+@pytest.mark.long
 async def test_outofcluster_needs_a_kubeconfig(tmp_path: Any) -> None:
     kept = {name: value for name, value in os.environ.items() if not name.startswith("KUBE")}
     pod = kept | {"HOME": str(tmp_path), "PGHERD_HOME": str(tmp_path), "KUBERNETES_SERVICE_HOST": "127.0.0.1"}

@@ -253,6 +253,7 @@ async def scaled(machine: Machine) -> None:
     assert (pooler["pods"], pooler["address"], pooler["note"]) == ("2/2", shown[1], "")
 
 
+@pytest.mark.long
 async def test_another_home_on_the_same_addresses_gets_a_hint(machine: Machine, tmp_path: Path) -> None:
     await machine.must("up", "--empty")
     other = Machine(tmp_path / "other", machine.range)

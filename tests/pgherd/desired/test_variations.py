@@ -20,6 +20,7 @@ from tests.pgherd.desired.differences import (
 )
 from tests.pgherd.desired.schemas import VERSIONS, schema_errors
 from tests.pgherd.desired.variations import VARIATIONS
+from tests.support.suite.tiers import every
 
 
 @pytest.mark.parametrize("name", VARIATIONS)
@@ -33,7 +34,7 @@ def test_no_golden_file_is_left_over() -> None:
     assert {file.stem for file in FOLDER.glob("*.yaml")} == set(VARIATIONS)
 
 
-@pytest.mark.parametrize("version", VERSIONS)
+@pytest.mark.parametrize("version", every(len(VERSIONS) - 1, VERSIONS))
 def test_every_manifest_is_legal(version: str) -> None:
     errors = []
     for name, variation in VARIATIONS.items():

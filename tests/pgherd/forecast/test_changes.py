@@ -12,9 +12,10 @@ from hypothesis import strategies as st
 from pgherd.forecast.forecast import until_settled
 from tests.pgherd.desired.variations import VARIATIONS, Variation
 from tests.pgherd.forecast.changes import HELD_BACK, POSSIBLE, changed, is_whole, running
+from tests.support.suite.tiers import every, is_exhaustive
 
 
-@pytest.mark.parametrize("name", VARIATIONS)
+@pytest.mark.parametrize("name", every(8, VARIATIONS))
 def test_a_change_finishes_and_can_be_reverted(name: str) -> None:
     variation: Variation = VARIATIONS[name]
     world = changed(running(name), {**variation.base, **variation.spec}, variation.options)
@@ -25,7 +26,8 @@ def test_a_change_finishes_and_can_be_reverted(name: str) -> None:
     assert is_whole(until_settled(changed(world.observed, variation.base, {})))
 
 
-@settings(deadline=None, max_examples=50)
+@pytest.mark.sampled
+@settings(deadline=None, max_examples=50 if is_exhaustive() else 5)
 @given(st.lists(st.sampled_from(POSSIBLE), min_size=2, max_size=5))
 def test_consecutive_changes_finish(names: list[str]) -> None:
     observed = running(names[0])

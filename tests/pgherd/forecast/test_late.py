@@ -7,11 +7,11 @@ waits instead of doing something else.
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -23,8 +23,9 @@ from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import Impact, Step
 from tests.pgherd.desired.variations import VARIATIONS
 from tests.pgherd.forecast.changes import POSSIBLE, changed, running
+from tests.support.suite.tiers import is_exhaustive
 
-GENERATED = 1000 if os.environ.get("PGHERD_FORECAST") == "all" else 30
+GENERATED = 1000 if is_exhaustive() else 5
 PASSES = 400
 IN_ONE_ORDER = [name for name in POSSIBLE if name != "walVolume"]
 """A WAL volume is added once all members are healthy, which can be before or after the restart for another change."""
@@ -53,6 +54,7 @@ def late(world: World, between: list[list[Callable[[World], None]]]) -> list[Ste
     raise AssertionError(f"no end in sight: {[step.describe() for step in steps[-5:]]}")
 
 
+@pytest.mark.sampled
 @settings(deadline=None, max_examples=GENERATED)
 @given(st.lists(st.sampled_from(IN_ONE_ORDER), min_size=2, max_size=4), st.integers(1, 4), BETWEEN)
 def test_client_impact_does_not_depend_on_observation_delays(

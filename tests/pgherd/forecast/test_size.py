@@ -15,6 +15,7 @@ from pgherd.forecast.world import World
 from pgherd.plan.planner import plan_cluster
 from tests.pgherd.forecast.changes import changed, running
 from tests.support.host.work import counted
+from tests.support.suite.tiers import long_cases
 
 Spec = dict[str, Any]
 
@@ -65,7 +66,7 @@ def lines(world: World) -> int:
 
 
 @pytest.mark.parametrize("change", [creating, removing])
-@pytest.mark.parametrize("spec", [roles, databases, prepared, schemas, grants, rotated])
+@pytest.mark.parametrize("spec", [roles, *long_cases(databases, prepared, schemas, grants, rotated)])
 def test_each_further_object_costs_the_same(spec: Callable[[int], Spec], change: Callable[[Spec], World]) -> None:
     """A forecast consists of plans, so this covers the planner too."""
     until_settled(change(spec(1)))  # fills caches

@@ -5,6 +5,8 @@ from __future__ import annotations
 import subprocess
 import sys
 
+import pytest
+
 UNWANTED = {"kubernetes.client", "kubernetes.dynamic", "kubernetes.aio.dynamic", "jsonschema", "requests"}
 AS_USUAL = """
 import pgherd.kube.official
@@ -33,6 +35,7 @@ def test_the_operator_does_not_import_the_synchronous_client() -> None:
     assert not UNWANTED & set(imported)
 
 
+@pytest.mark.long
 def test_the_client_stays_complete_for_other_importers() -> None:
     for program in (AS_USUAL, FROM_IT, BEFORE):
         said(program)

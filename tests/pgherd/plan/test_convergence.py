@@ -16,6 +16,7 @@ from pgherd.plan.comparison.template import template_of
 from pgherd.plan.deletion.tear_down import FINALIZER
 from tests.pgherd.plan.life import MISSING_IMAGE, Life
 from tests.pgherd.plan.worlds import lines
+from tests.support.suite.tiers import is_exhaustive
 
 IMAGE = "registry.example/spilo:1"
 CHANGES = st.fixed_dictionaries(
@@ -67,7 +68,8 @@ def assert_desired_state(life: Life) -> None:
     assert (states["Progressing"], states["Degraded"]) == ("False", "False")
 
 
-@settings(FAST, max_examples=60)
+@pytest.mark.sampled
+@settings(FAST, max_examples=60 if is_exhaustive() else 20)
 @given(
     rng=st.randoms(use_true_random=False),
     changes=st.lists(CHANGES, max_size=4),

@@ -2,12 +2,11 @@
 
 Each attack runs twice. It must succeed against :mod:`tests.pgherd.postgres.naive_operator`, which proves that it is
 real, and fail against ours. ``tenant`` owns the database ``shop`` and writes its manifest. ``make test-attacks`` runs
-all attacks (PGHERD_ATTACKS=all), and CI every third.
+all attacks, and CI every third.
 """
 
 from __future__ import annotations
 
-import os
 import shutil
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
@@ -33,8 +32,8 @@ from tests.pgherd.postgres.databases import drop_database
 from tests.pgherd.postgres.naive_operator import Names, reconcile
 from tests.support.host.scratch import disk_folder
 from tests.support.servers.postgresql_server import Server, running_server
+from tests.support.suite.tiers import every
 
-EVERYTHING = os.environ.get("PGHERD_ATTACKS") == "all"
 PASSES = 4
 IN_DATABASES = ("roles", "databases", "schemas", "grants", "pooler lookup", "removal")
 
@@ -332,7 +331,7 @@ def _spec(names: Names) -> dict[str, Any]:
 
 @pytest.mark.system
 @pytest.mark.xdist_group("attacks")
-@pytest.mark.parametrize("name", list(ATTACKS)[:: 1 if EVERYTHING else 3])
+@pytest.mark.parametrize("name", every(3, ATTACKS))
 async def test_an_attack_succeeds_elsewhere_and_not_here(trouble: Server, name: str) -> None:
     attack = ATTACKS[name]
     names = Names(**attack.names)

@@ -9,6 +9,8 @@ import hmac
 import threading
 import time
 
+import pytest
+
 from pgherd.desired.databases.roles import DesiredRole, DesiredRoles
 from pgherd.desired.databases.secrets import RoleOrigin
 from pgherd.facts.catalogs import Catalogs, RoleFacts
@@ -49,6 +51,7 @@ async def longest_pause(work: asyncio.Task[Catalogs]) -> float:
     return longest
 
 
+@pytest.mark.long
 async def test_the_loop_keeps_running_while_200_passwords_are_checked() -> None:
     desired = cluster(**{f"role{number}": "right" if number % 2 else "wrong" for number in range(200)})
     stored = verifier("right")

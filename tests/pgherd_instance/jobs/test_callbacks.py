@@ -45,6 +45,7 @@ def test_the_setup_is_repeated_after_a_restart_has_interrupted_it(pods: Pods) ->
     assert journal.read(layout) == Journal(Phase.DONE, "17", "18", message="PostgreSQL 18 is running after the upgrade")
 
 
+@pytest.mark.long
 def test_statistics_are_collected_again_after_a_restart_has_interrupted_that(pods: Pods) -> None:
     pod = pods.make("analyzed-0", 18)
     pod.start()

@@ -81,6 +81,7 @@ def failure(member: Member, moment: str, spare: int, *options: str) -> str:
     return str(report(pods, pod)["message"])
 
 
+@pytest.mark.long
 @pytest.mark.cluster
 def test_the_check_knows_the_size_of_an_increment(member: Member) -> None:
     assert "are needed next to the current data" in failure(member, archived_time(member[1]), 15, "--check")

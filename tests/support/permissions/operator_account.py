@@ -2,8 +2,8 @@
 
 :func:`render` returns what the chart grants for the platform's configuration. :meth:`Account.install` creates it, with
 a kubeconfig for the ServiceAccount. If the platform has an audit log, :meth:`Account.check` compares used and granted
-permissions. If PGHERD_RECORD_RIGHTS names a folder, both are written there, so that :mod:`tests.system.e2e.installation.test_rights`
-can check several test processes together.
+permissions. If PGHERD_RECORD_RIGHTS names a folder, both are written there, so that
+:mod:`tests.system.e2e.installation.test_rights` can check several test processes together.
 """
 
 from __future__ import annotations

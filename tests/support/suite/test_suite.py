@@ -17,11 +17,16 @@ from tests.support.suite.areas import AREAS, END_TO_END, TESTS, area_of
 SAMPLE = """
 import pytest
 from tests.support.host.scratch import disk_folder
+from tests.support.suite.tiers import is_exhaustive
 
 @pytest.fixture
 def browser(): ...
 
 def test_plain(): ...
+
+@pytest.mark.sampled
+@pytest.mark.parametrize("case", "ab" if is_exhaustive() else "a")
+def test_sampled(case): ...
 
 def test_fixture(browser): ...
 
@@ -43,16 +48,16 @@ def run_sample(folder, tier):
     environment = os.environ | {"PYTHONPATH": str(TESTS.parent), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
     command = [sys.executable, "-m", "pytest", *plugins, "--tier", tier, "-v"]
     output = subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True).stdout
-    return re.findall(r"::test_(\w+) (?:PASSED|FAILED)", output)
+    return re.findall(r"::test_(\S+) (?:PASSED|FAILED)", output)
 
 
 def test_markers_and_fixtures_decide_the_tier(tmp_path):
-    assert run_sample(tmp_path, "quick") == ["plain"]
+    assert run_sample(tmp_path, "quick") == ["plain", "sampled[a]"]
     assert run_sample(tmp_path, "system") == ["fixture", "cluster"]
 
 
 def test_a_failure_keeps_its_report_and_the_logs(tmp_path):
-    assert run_sample(tmp_path, "long") == ["failure"]
+    assert run_sample(tmp_path, "long") == ["sampled[a]", "sampled[b]", "failure"]
     (saved,) = (tmp_path / "build/failures").iterdir()
     assert "no primary" in (saved / "report.txt").read_text()
     assert [log.read_text() for log in saved.glob("sample-*/server.log")] == ["PANIC"]

@@ -1,11 +1,12 @@
 """Pytest plugin that puts each test into one tier, and keeps expensive work out of the quick one.
 
-``--tier`` selects a tier. The tier follows from a test's markers and fixtures (:func:`tier_of`).
+``--tier`` selects a tier. The tier follows from a test's markers and fixtures (:func:`tier_of`). A test that is marked
+``sampled`` also runs in the long tier, where it takes all its cases.
 """
 
 from __future__ import annotations
 
-from collections.abc import Generator
+from collections.abc import Generator, Iterable
 from enum import StrEnum
 
 import pytest
@@ -22,6 +23,28 @@ SYSTEM_FIXTURES = {"browser", "kubernetes_server", "schemaless_server", "postgre
 
 _running: list[pytest.Item] = []
 """The running test. Benchmarks and soak runs use the same servers without one."""
+
+_configs: list[pytest.Config] = []
+"""The options of this run, which are known before test files are imported."""
+
+
+def is_exhaustive() -> bool:
+    """True if the tests that are marked ``sampled`` take all their cases."""
+    return any(config.getoption("exhaustive") or config.getoption("tier") is Tier.LONG for config in _configs)
+
+
+def long_cases(*cases: object) -> list[object]:
+    """Return parameters that only the long tier runs."""
+    return [pytest.param(case, marks=pytest.mark.long) for case in cases]
+
+
+def every(nth: int, cases: Iterable[object]) -> list[object]:
+    """Return parameters of which CI runs every nth, and the long tier the others."""
+    return [pytest.param(case, marks=pytest.mark.long if index % nth else ()) for index, case in enumerate(cases)]
+
+
+def runs_in(tier: Tier, item: pytest.Item) -> bool:
+    return tier_of(item) is tier or (tier is Tier.LONG and item.get_closest_marker("sampled") is not None)
 
 
 def tier_of(item: pytest.Item) -> Tier:
@@ -44,12 +67,17 @@ def refuse_in_quick_tier(what: str) -> None:
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--tier", type=Tier, choices=list(Tier), help="run only the tests of this tier")
+    parser.addoption("--exhaustive", action="store_true", help="take all cases of sampled tests")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    _configs.append(config)
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     if tier := config.getoption("tier"):
-        config.hook.pytest_deselected(items=[item for item in items if tier_of(item) is not tier])
-        items[:] = [item for item in items if tier_of(item) is tier]
+        config.hook.pytest_deselected(items=[item for item in items if not runs_in(tier, item)])
+        items[:] = [item for item in items if runs_in(tier, item)]
 
 
 @pytest.hookimpl(wrapper=True)

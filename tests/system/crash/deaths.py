@@ -12,7 +12,6 @@ An effect call changes something: a write to the API server, except events and L
 from __future__ import annotations
 
 import asyncio
-import os
 from dataclasses import dataclass, field
 
 from localkube.faults import Faults, Rule
@@ -83,6 +82,3 @@ class Meeting(Rule):
         if not self.meets(call):
             return ""
         return {"dies before": "before", "dies after": "after"}.get(self.what, self.what)
-
-
-EVERYTHING = os.environ.get("PGHERD_CRASH") == "all"

@@ -4,7 +4,7 @@ Each scenario first runs undisturbed, which gives the number of effect calls and
 each call and each kind of interruption (``deaths.py``). Every run must reach that state and keep the invariants
 of ``watcher.py``.
 
-``make test-crash`` (PGHERD_CRASH=all) runs all of them. An ordinary run takes a few calls, different in each scenario.
+``make test-crash`` runs all of them. An ordinary run takes a few calls, different in each scenario.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.system.crash.deaths import EVERYTHING
+from tests.support.suite.tiers import is_exhaustive
 from tests.system.crash.scenarios import SCENARIOS, Scenario
 from tests.system.crash.stage import RESOURCES, Run, Stage, passwords, stage
 
@@ -35,7 +35,7 @@ async def platform(tmp_path: Path) -> AsyncIterator[Stage]:
 
 def points(total: int, what: str, name: str) -> Iterator[int]:
     """Return the numbers of the effect calls to interrupt, counted from 1."""
-    if EVERYTHING:
+    if is_exhaustive():
         yield from range(1, total + 1)
         return
     count = FEW[what]
@@ -64,7 +64,10 @@ async def perform(where: Stage, scenario: Scenario, what: str = "", at: int = 0)
     return run, effects
 
 
-@pytest.mark.parametrize("kinds", [(what,) for what in INTERRUPTIONS] if EVERYTHING else [tuple(FEW)], ids=", ".join)
+@pytest.mark.sampled
+@pytest.mark.parametrize(
+    "kinds", [(what,) for what in INTERRUPTIONS] if is_exhaustive() else [tuple(FEW)], ids=", ".join
+)
 @pytest.mark.parametrize(
     "name", [pytest.param(name, marks=pytest.mark.long) if name in HARMLESS else name for name in SCENARIOS]
 )

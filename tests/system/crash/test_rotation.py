@@ -17,8 +17,8 @@ import psycopg
 import pytest
 
 from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, running_server
+from tests.support.suite.tiers import is_exhaustive
 from tests.system.crash.database import KEEPER, Gate
-from tests.system.crash.deaths import EVERYTHING
 from tests.system.crash.stage import NAME, Run, Stage, stage
 
 pytestmark = [pytest.mark.system, pytest.mark.xdist_group("crash-rotation")]
@@ -127,11 +127,12 @@ def _done(run: Run) -> Callable[[], bool]:
     return done
 
 
+@pytest.mark.sampled
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize("name", CASES)
 async def test_a_rotation_that_is_interrupted_anywhere(platform: Stage, gate: Gate, name: str) -> None:
     effects = await rotate(platform, gate, CASES[name])
     statements = [number for number, effect in enumerate(effects, 1) if effect.isupper() or effect[:5].isupper()]
     assert statements, effects
-    for at in range(1, len(effects) + 1) if EVERYTHING else (statements[-1],):
+    for at in range(1, len(effects) + 1) if is_exhaustive() else (statements[-1],):
         await rotate(platform, gate, CASES[name], at)

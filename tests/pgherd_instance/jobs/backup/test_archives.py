@@ -17,7 +17,6 @@ from pgarchive.archiver.archived_until import archived_until
 from pgarchive.survey import SAMPLES
 from pgherd_instance.config.wal_environment import ON_THIS_MACHINE
 from pgherd_instance.system.volume import REPLAYING
-from tests.pgarchive.extent import only_in_all
 from tests.pgherd_instance import api_server
 from tests.pgherd_instance.jobs.backup.archives import archiving
 from tests.pgherd_instance.pods import Pod, Pods, running, wait
@@ -142,7 +141,7 @@ def test_a_clone_has_the_data_of_a_point_in_time(pods: Pods, folder: Path, sourc
     wait("the clone has a backup of its own", lambda: has_backup(folder, "then"), clone)
 
 
-@only_in_all
+@pytest.mark.long
 def test_a_clone_of_the_running_cluster(pods: Pods, source: Pod) -> None:
     clone = pods.make(
         "now-0",
@@ -158,7 +157,7 @@ def test_a_clone_of_the_running_cluster(pods: Pods, source: Pod) -> None:
     assert clone.sql("SELECT min(n) FROM item") == "1"
 
 
-@only_in_all
+@pytest.mark.long
 def test_a_standby_cluster_follows_the_archive(pods: Pods, folder: Path, source: Pod) -> None:
     standby = pods.make(
         "far-0", MAJOR, PGHERD_BUCKETS=str(folder), STANDBY_SCOPE=SCOPE, STANDBY_WAL_S3_BUCKET=ON_THIS_MACHINE

@@ -31,7 +31,6 @@ from tests.pgherd_instance.jobs.upgrade.upgrades import (
     TARGET,
     archives,
     cluster,
-    everything,
     follows,
     is_sound,
     report,
@@ -292,7 +291,7 @@ def test_a_preparation_that_dies_leaves_nothing(pods: Pods) -> None:
     wait("the copy of the data is gone", lambda: not list(pod.data.parent.glob("data_new*")), pod)
 
 
-@everything
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("made", "complaint"),
     [
@@ -321,7 +320,7 @@ def test_changes_that_are_not_replicated_are_not_lost(pods: Pods, made: str, com
     wait("its slots are gone", lambda: pod.sql("SELECT count(*) FROM pg_replication_slots") == "0", pod)
 
 
-@everything
+@pytest.mark.long
 def test_the_upgrade_is_abandoned_when_the_volume_fills(pods: Pods) -> None:
     """The upgrade waits for its maintenance window, and its copy takes half of the volume."""
     if os.geteuid():
@@ -346,7 +345,7 @@ def test_the_upgrade_is_abandoned_when_the_volume_fills(pods: Pods) -> None:
         limited_volumes.remove(volume)
 
 
-@everything
+@pytest.mark.long
 @pytest.mark.parametrize("death", DEATHS)
 def test_death(pods: Pods, death: str) -> None:
     name = f"logical-{death.replace(':', '-')}"

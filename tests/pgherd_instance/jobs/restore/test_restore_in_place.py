@@ -13,7 +13,7 @@ from pgarchive.archive import open_archive, read_contents
 from pgarchive.choose import Target, all_windows, choose
 from pgarchive.history import Switch, SwitchKind
 from tests.pgherd_instance.jobs.restore.restores import MAJOR, archived, damage, name_data, restore_to, rows, spoiled
-from tests.pgherd_instance.jobs.upgrade.upgrades import archives, dying, everything, report, restarted
+from tests.pgherd_instance.jobs.upgrade.upgrades import archives, dying, report, restarted
 from tests.pgherd_instance.pods import Pods, wait
 
 pytestmark = [pytest.mark.cluster, pytest.mark.usefixtures("with_sampler")]
@@ -115,7 +115,7 @@ def test_restore_while_no_server_starts(pods: Pods) -> None:
     assert not spare.exists()
 
 
-@everything
+@pytest.mark.long
 @pytest.mark.parametrize("death", ["before:exchange", "after:exchange", "before:done", "after:done"])
 def test_death_without_a_server(pods: Pods, death: str) -> None:
     """The pod dies while it swaps in the restored data. Its next start finishes, and keeps the previous data."""
@@ -150,7 +150,7 @@ def repair(data: Path) -> None:
     (data / "postgresql.auto.conf").write_text("")
 
 
-@everything
+@pytest.mark.long
 @pytest.mark.parametrize("death", DEATHS)
 def test_death(pods: Pods, death: str) -> None:
     """The pod dies at the start of a phase and restarts. Either the old or the new data serves, complete."""

@@ -28,7 +28,6 @@ from tests.pgherd_instance.jobs.upgrade.upgrades import (
     archives,
     cluster,
     dying,
-    everything,
     follows,
     is_sound,
     report,
@@ -203,7 +202,7 @@ def check_a_second_rollback(pods: Pods, scope: str, made: list[Pod]) -> None:
         assert "superseded" not in report(pods, pod, "former-data")
 
 
-@everything
+@pytest.mark.long
 @pytest.mark.parametrize("source", [15, 17])
 def test_tablespaces_and_logical_slots(pods: Pods, source: int) -> None:
     """Obstacles are reported before anything stops, and the suggested fix works."""
@@ -243,14 +242,14 @@ def file_of(pod: Pod, table: str) -> Path:
     return pod.data / pod.sql(f"SELECT pg_relation_filepath('{table}')")
 
 
-@everything
+@pytest.mark.long
 @pytest.mark.parametrize("death", DEATHS)
 def test_death(pods: Pods, death: str) -> None:
     (pod,) = cluster(pods, death.replace(":", "-"), 1)
     survives(pod, death)
 
 
-@everything
+@pytest.mark.long
 def test_the_other_members_continue_without_the_upgraded_one(pods: Pods) -> None:
     """The operator ends the pause if the member stays down. Rows written since then are kept when it returns."""
     first, second = both = cluster(pods, "away", 2, **dying(pods.sandbox, "after:announce"))
@@ -289,7 +288,7 @@ def test_a_rollback_to_a_member_that_never_saw_the_new_data_is_recorded(pods: Po
     assert report(pods, first, "former-data") == {"version": str(TARGET), "identifier": lost.target.identifier}
 
 
-@everything
+@pytest.mark.long
 @pytest.mark.parametrize("phase", ["pause", "stop"])
 def test_death_of_the_preparation(pods: Pods, phase: str) -> None:
     """Patroni may be paused at that point. The next call resumes it and continues."""
@@ -303,7 +302,7 @@ def test_death_of_the_preparation(pods: Pods, phase: str) -> None:
     assert not pod.patroni("config").get("pause")
 
 
-@everything
+@pytest.mark.long
 @pytest.mark.parametrize(("source", "target"), [*itertools.combinations(MAJORS + PREVIEWS, 2)])
 def test_pair(pods: Pods, source: int, target: int) -> None:
     first, second = made = cluster(pods, f"pair{source}x{target}", 2, source, target)

@@ -10,15 +10,13 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-import pytest
-
 from localkube.node.sandbox import Sandbox
 from tests.pgherd_instance.pods import DCS, INITDB, Pod, Pods, wait
 from tests.support.servers.postgresql_server import binaries
 
 SOURCE, TARGET = 15, int(os.environ.get("UPGRADE_TARGET", "18"))
 """Data of a current 15 needs a current target, which the pinned 18 is not."""
-everything = pytest.mark.skipif(os.environ.get("PGHERD_UPGRADE") != "all", reason="make test-upgrade runs it")
+
 DEATHS = [
     f"{when}:{phase}" for phase in ("link", "linked", "exchange", "announce", "finish") for when in ("before", "after")
 ]

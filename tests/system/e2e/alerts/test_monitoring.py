@@ -46,6 +46,7 @@ NOT_HERE = {
 """Values that no healthy cluster shows."""
 
 
+@pytest.mark.long
 @pytest.mark.needs("folders")
 def test_every_series_of_alerts_and_dashboards_exists(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
     cluster, archive = new_cluster(), shared.home / "archive"

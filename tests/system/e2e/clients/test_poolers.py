@@ -70,6 +70,7 @@ def one_pod_on(node: dict) -> dict:
     return {"numberOfInstances": 1, "nodeAffinity": affinity}
 
 
+@pytest.mark.long
 @pytest.mark.needs("processes")
 @pytest.mark.disruptive
 def test_a_pooler_that_died_is_named_until_it_is_back(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:

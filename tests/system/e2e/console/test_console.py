@@ -136,6 +136,7 @@ def test_a_migration_is_shown_while_it_runs_and_afterwards(
     assert heard == []
 
 
+@pytest.mark.long
 @pytest.mark.disruptive
 def test_a_failover_is_seen_without_a_reload(shared: Platform, visitor: Visitor, two: Cluster) -> None:
     page = visitor.open(f"/clusters/{two.api.namespace}/{two.name}")

@@ -26,6 +26,7 @@ def pgherd(platform: Platform, *words: str, code: int = 0) -> str:
     return done.stdout + done.stderr * bool(code)
 
 
+@pytest.mark.long
 def test_an_incident_from_the_lock_to_the_history(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
     cluster = new_cluster().create(numberOfInstances=1)
     cluster.wait_settled(members=1)

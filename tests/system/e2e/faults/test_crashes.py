@@ -92,6 +92,7 @@ def test_operator_and_control_plane_die_at_rest(machine: Platform, pair: Cluster
     assert pair.settled()
 
 
+@pytest.mark.long
 def test_control_plane_restarts_under_a_running_operator(machine: Platform, pair: Cluster) -> None:
     """The first request afterwards is carried out, without a restart or a failover."""
     before = running(machine, pair)

@@ -107,6 +107,7 @@ def test_helm_waits_for_the_operator_and_fails_if_the_manifest_is_invalid(apart:
     assert assess(release.cluster.resource) == ("Degraded", release.cluster.condition("ConfigurationValid")["message"])
 
 
+@pytest.mark.long
 def test_a_release_is_deployed_when_it_is_rolled_out_and_only_failovers_warn(apart: Platform, release: Release) -> None:
     cluster = release.cluster
     assert release.deploy(**POOLED) == ""

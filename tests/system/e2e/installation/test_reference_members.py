@@ -32,6 +32,7 @@ def pair(bare: Platform) -> Iterator[Cluster]:
     eventually(lambda: bare.api.find(cluster.path) is None, "it is deleted")
 
 
+@pytest.mark.long
 def test_settings_reach_patroni_without_new_pods(
     pair: Cluster, bare: Platform, kubectl_path: Path, tmp_path: Path
 ) -> None:

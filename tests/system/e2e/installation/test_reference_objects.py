@@ -1,7 +1,7 @@
 """Behavior of objects that Zalando users rely on (spec lifecycle 10), with only the Zalando ClusterRole.
 
-Covers points 2, 9 to 12, 15 to 17 and 19. :mod:`tests.system.e2e.installation.test_reference_members` covers those about members.
-The tests of the HTTP API, of upgrades and of roles cover points 1, 6, 13 and 14.
+Covers points 2, 9 to 12, 15 to 17 and 19. :mod:`tests.system.e2e.installation.test_reference_members` covers those
+about members. The tests of the HTTP API, of upgrades and of roles cover points 1, 6, 13 and 14.
 """
 
 from __future__ import annotations
@@ -43,6 +43,7 @@ def container(cluster: Cluster) -> Any:
     return template(cluster)["spec"]["containers"][0]
 
 
+@pytest.mark.long
 def test_configuration_applies_after_a_restart(bare: Platform, paper_cluster: Cluster) -> None:
     eventually(lambda: container(paper_cluster), "the StatefulSet is made")
     bare.configure(kubernetes={"custom_pod_annotations": {"colour": "green"}})
@@ -112,6 +113,7 @@ def pooler_objects(cluster: Cluster) -> tuple[int, int, int]:
     return deployments, services, secrets
 
 
+@pytest.mark.long
 def test_poolers(bare: Platform, single: Cluster) -> None:
     """All object counts are exact. An existing Deployment with the same name is overwritten."""
     labels = {

@@ -1,13 +1,12 @@
 """The operator does exactly what the forecast says, and clients notice no more than it says.
 
-The changes build on each other in one cluster. ``make test`` runs a few, and ``make test-forecast`` runs all
-(PGHERD_FORECAST=all). Differences are collected, so that one run reports all of them.
+The changes build on each other in one cluster. CI runs a few, and the long tier all.
+Differences are collected, so that one run reports all of them.
 """
 
 from __future__ import annotations
 
 import contextlib
-import os
 from collections.abc import Callable, Mapping
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -21,10 +20,9 @@ from tests.support.platform.clusters import Cluster
 from tests.support.platform.comparison import ForecastStep, apply, compared
 from tests.support.platform.platforms import Platform, eventually
 from tests.support.stores.object_stores import Servers
+from tests.support.suite.tiers import is_exhaustive
 
 pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("e2e-changes")]
-
-EVERYTHING = os.environ.get("PGHERD_FORECAST") == "all"
 
 
 def parameters(**values: str) -> dict[str, Any]:
@@ -97,10 +95,11 @@ MORE: Mapping[str, Mapping[str, Any]] = {
 BLUE, GREEN = ({"env": [{"name": "COLOUR", "value": colour}]} for colour in ("blue", "green"))
 
 
+@pytest.mark.sampled
 @pytest.mark.timeout(3600)
 def test_every_change_matches_its_forecast(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
     with compared(shared, new_cluster()) as comparison:
-        for title, change in {**FEW, **(MORE if EVERYTHING else {})}.items():
+        for title, change in {**FEW, **(MORE if is_exhaustive() else {})}.items():
             comparison.make(title, change)
 
 

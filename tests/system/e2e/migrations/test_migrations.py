@@ -56,6 +56,7 @@ def script(tmp_path):
     return write
 
 
+@pytest.mark.long
 def test_a_file_continues_after_a_cancellation_and_a_held_lock_is_given_up(shared, cluster, script):
     text = "SET application_name = 'é;'; CREATE TABLE once (); ALTER TABLE orders ADD note text; DROP TABLE once"
     said = behind_a_report(shared, cluster, "orders", *script(text))
