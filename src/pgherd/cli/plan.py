@@ -156,7 +156,7 @@ async def facts_of(session: Session, result: ClusterPreview, options: PlanOption
         "notices": [notice.message for notice in result.planned.advice],
         "heldParameters": {
             fault.path: str(fault)
-            for fault in (result.planned.context.held_parameters if result.planned.context else ())
+            for fault in (result.planned.context.verdicts.refused_settings if result.planned.context else ())
         },
         "notTried": result.untried,
         "notHandled": [],  # every field is handled; released scripts may read the key

@@ -26,6 +26,7 @@ from pgherd.facts.store import Store, StoreKind
 from pgherd.facts.teams import Teams
 from pgherd.facts.template_check import NO_CHECK, TemplateCheck
 from pgherd.facts.unknown import Unknown
+from pgherd.facts.verdicts import Verdicts
 from pgherd.facts.volume_kinds import DATA, WAL, VolumeKind
 from pgherd.facts.wal_volume import WalSetup
 from pgjobs.wal_volume import Stage
@@ -111,15 +112,13 @@ class Context:
         the CronJob of logical backups has a name without a hash, and keeps it.
     ``patroni_version``
         the oldest version among the members; empty if unknown.
-    ``held_parameters``
-        errors of parameters and access rules that no server may get; ``postgresql`` has their current values.
-    ``capacities``, ``refused``
-        with automatic tuning: the members' present sizes, and the parameters that failed their trial.
+    ``verdicts``
+        what the checks say about an edit; ``postgresql`` has the running value of each field that they hold back.
+    ``capacities``
+        with automatic tuning: the members' present sizes.
     ``template_rules``, ``replaced_rules``
         the earlier access rules that the pod template keeps, if any, and the digests of all rules that a reload
         replaces (:mod:`pgherd.plan.comparison.access_rules`).
-    ``held_extensions``
-        entry that was removed from ``spec.extensions`` → why it stays; ``postgresql`` still has it.
     ``last_working``, ``requested_template``
         during a change: the configuration that ran before it, and a digest of what the manifest asks of the pods.
     ``failed_change``
@@ -170,12 +169,10 @@ class Context:
     stream_names: Mapping[str, str] = field(default_factory=dict)
     has_legacy_backup_job: bool = False
     patroni_version: str = ""
-    held_parameters: tuple[Fault, ...] = ()
+    verdicts: Verdicts = field(default_factory=Verdicts)
     capacities: Capacities = field(default_factory=Capacities)
-    refused: frozenset[str] = frozenset()
     template_rules: Sequence[str] | None = field(default=None, repr=False)
     replaced_rules: Sequence[str] = ()
-    held_extensions: Mapping[str, str] = field(default_factory=dict)
     last_working: LastWorking | None = None
     requested_template: str = ""
     failed_change: FailedChange | None = field(default=None, repr=False)

@@ -32,8 +32,8 @@ class NamedObjects:
 
     ``complaints``: errors of infrastructure roles. ``roles_unread``: why the roles may be incomplete. ``certificate``:
     the identity expected from pods with the manifest's certificate, or why it cannot be verified; None without a known
-    authority. ``certificate_ends``: expiry as Unix time; None if self-signed. ``missing``: an absent or unusable
-    object that keeps pods from starting. ``operator_namespace`` is empty if the operator runs outside a pod.
+    authority. ``certificate_ends``: expiry as Unix time; None if self-signed. ``missing``: an absent object or
+    key that keeps pods from starting. ``operator_namespace`` is empty if the operator runs outside a pod.
     """
 
     operator_namespace: str = ""
@@ -46,6 +46,8 @@ class NamedObjects:
     certificate: ServerIdentity | Fault | None = None
     certificate_ends: float | None = None
     missing: Fault | None = None
+    unloadable: Fault | None = None
+    """The reason why no server would start with the files of ``spec.tls``."""
     passwords: Mapping[str, Secret | Fault] = field(default_factory=dict, repr=False)
     """The password of each role with ``passwordFrom``, or why its source has none."""
     secret_without_key: str | Unknown = ""

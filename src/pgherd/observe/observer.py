@@ -212,7 +212,8 @@ class Observer:
         sources = await computed(password_sources, context) if manifest.spec.user_options else {}
         return replace(
             named,
-            missing=missing or await self.named.unloadable(key, files),
+            missing=missing,
+            unloadable=None if missing else await self.named.unloadable(key, files),
             passwords={role: await self.named.password(key.namespace, role, one) for role, one in sources.items()},
             certificate=await self.named.certificate(key, tls),
             certificate_ends=await self.named.certificate_ends(key, tls),

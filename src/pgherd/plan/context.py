@@ -25,20 +25,14 @@ from pgherd.facts.observed import Observed
 from pgherd.facts.poolers import LABEL
 from pgherd.facts.secret import Secret
 from pgherd.facts.services import Service
-from pgherd.plan.comparison.access_rules import with_access_rules
 from pgherd.plan.comparison.declared import declared
-from pgherd.plan.comparison.held_extensions import with_held_extensions
-from pgherd.plan.comparison.held_parameters import with_held_parameters
-from pgherd.plan.comparison.held_schema import with_held_schema
-from pgherd.plan.comparison.last_working import with_last_working
 from pgherd.plan.comparison.managed_keys import recorded
-from pgherd.plan.comparison.template_check import with_template_check
 from pgherd.plan.credentials import credential
+from pgherd.plan.effective.checks import effective_context
 from pgherd.plan.previous_secrets import PreviousSecrets, previous_secrets
 from pgherd.plan.secret_access import SecretAccess
 from pgherd.plan.secret_logins import without_foreign_logins
 from pgherd.plan.takeover import was_taken_over
-from pgherd.plan.volumes.wal_stages import with_wal_volume
 
 
 def build_context(
@@ -47,7 +41,14 @@ def build_context(
     config: OperatorConfiguration,
     draw: Callable[[], Secret],
 ) -> Context:
-    """Build the context of one cluster. An unusable credential Secret is reported as a problem of its role."""
+    """Build the context of one cluster, with the manifest that its members may get."""
+    return effective_context(observed, requested_context(observed, manifest, config, draw))
+
+
+def requested_context(
+    observed: Observed, manifest: Postgresql, config: OperatorConfiguration, draw: Callable[[], Secret]
+) -> Context:
+    """Build the context with the manifest as written. An unusable credential Secret is a problem of its role."""
     named = observed.named
     bare = Context(
         postgresql=manifest,
@@ -78,13 +79,6 @@ def build_context(
     )
     bare = replace(bare, store_choice=store_choice(observed, bare))
     bare = with_capacities(observed, bare)
-    bare = with_last_working(observed, bare)
-    bare = with_held_extensions(observed, with_held_parameters(observed, bare))
-    bare = with_wal_volume(observed, bare)
-    bare = with_held_schema(observed, bare)
-    if bare.failed_change is None:
-        bare = with_template_check(observed, bare)
-    bare = with_access_rules(observed, bare)
     return without_foreign_logins(observed, _with_credentials(observed, bare, draw))
 
 

@@ -172,7 +172,7 @@ class Pass(Cluster):
         """True if the new pod template waits for a rollout slot, a missing object or its check."""
         if self.context.template_check.holds_changes:
             return True
-        if not self.observed.rollout_wait_reason and not self.observed.named.missing:
+        if not self.observed.rollout_wait_reason and not self.context.verdicts.against_new_pods:
             return False
         return any(isinstance(item, Blocked) and item.what == NEW_TEMPLATE for item in self.pods)
 

@@ -11,10 +11,11 @@ from pgherd.desired.context import Context
 from pgherd.desired.databases.client_certificates import certificate_roles
 from pgherd.desired.poolers.settings import pooler_section
 from pgherd.errors import Fault
+from pgherd.facts import verdicts
 from pgherd.facts.member_settings import knows_settings, lacks_pam
 from pgherd.facts.minor_versions import data_writer, older_members
 from pgherd.facts.observed import Observed
-from pgherd.facts.template_check import OVERRIDE, RECORD, REQUIRE, SKIP, Outcome
+from pgherd.facts.template_check import OVERRIDE, REQUIRE, SKIP, Outcome
 from pgherd.plan.upkeep import upkeep_notices
 from pgjobs.access_rules import FIELD, without_pam
 from pgjobs.image_needs import MISSING_FILES
@@ -25,12 +26,8 @@ LACKING = "the image lacks files that the data needs"
 
 def image_notices(observed: Observed, ctx: Context) -> Iterator[Notice]:
     check = ctx.template_check
-    if check.record.unchecked:
-        fix = (
-            f"to dismiss this, remove the annotation {RECORD}; "
-            f"to make later changes wait for their check, set the annotation {OVERRIDE}={REQUIRE}"
-        )
-        yield Notice("CheckIncomplete", Fault("the last check of the pod template", check.record.unchecked, fix))
+    for fault in ctx.verdicts.faults(verdicts.Scope.TEMPLATE, verdicts.Outcome.UNTRIED):
+        yield Notice("CheckIncomplete", fault)
     if observed.trials.has_failed:
         for path, reason in observed.trials.untried.items():
             yield Notice("CheckIncomplete", Fault(path, f"could not be tried: {reason}"))

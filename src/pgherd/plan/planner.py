@@ -49,6 +49,7 @@ from pgherd.plan.deletion.finalizer import plan_finalizer
 from pgherd.plan.deletion.kept_objects import plan_kept_objects
 from pgherd.plan.deletion.temporary_clone import plan_clone_expiry
 from pgherd.plan.disturbance import Pass
+from pgherd.plan.effective.follow_up import plan_verdicts
 from pgherd.plan.leadership.replay_stop import plan_replay_stop
 from pgherd.plan.leadership.stale_primaries import plan_stale_primaries
 from pgherd.plan.members.bootstrap import plan_bootstrap
@@ -133,6 +134,7 @@ CONCERNS = (
     Concern("disruption budgets", plan_disruption, needs=(discovery,), independent=True),
     # With other labels it would block no traffic, or all of it.
     Concern("network policy", plan_network_policy, needs=(discovery,)),
+    Concern("verdicts", plan_verdicts),
     # Its pod does not start without the account. The pods wait for the result.
     Concern("template check", plan_template_check, needs=(account,), independent=True),
     dropped_annotations := Concern("dropped annotations", plan_dropped_annotations, independent=True),

@@ -44,13 +44,14 @@ from pgherd.patroni.login import api_password
 from pgherd.plan import credentials
 from pgherd.plan.children.service_account import account_role_notices
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.comparison.held_extensions import removed_extensions
-from pgherd.plan.comparison.held_parameters import with_removed_limits
-from pgherd.plan.context import build_context
+from pgherd.plan.context import requested_context
 from pgherd.plan.databases.creation_notices import creation_notices
 from pgherd.plan.databases.helper_notices import helper_notices
 from pgherd.plan.deletion.kept_objects import plan_kept_objects
 from pgherd.plan.deletion.tear_down import FINALIZER, plan_deletion
+from pgherd.plan.effective.checks import effective_context
+from pgherd.plan.effective.extensions import removed_extensions
+from pgherd.plan.effective.parameters import with_removed_limits
 from pgherd.plan.image_notices import ignored_settings, image_notices
 from pgherd.plan.leadership.cluster_role import role_change
 from pgherd.plan.load_balancer_notices import load_balancer_notices
@@ -96,8 +97,8 @@ class PlannedPass:
             return ()
         complaints = [Notice("InfrastructureRole", fault) for fault in self.observed.named.complaints]
         complaints += [Notice("TeamsApi", Fault("Teams API", trouble)) for trouble in self.observed.teams.troubles]
-        if self.observed.named.missing:
-            complaints.append(Notice("ObjectMissing", self.observed.named.missing))
+        if missing := self.context.verdicts.against_new_pods:
+            complaints.append(Notice("ObjectMissing", missing))
         if isinstance(self.observed.named.certificate, Fault):
             complaints.append(Notice("CertificateNotVerified", self.observed.named.certificate))
         complaints += image_notices(self.observed, self.context)
@@ -181,18 +182,9 @@ async def plan_pass(
         return PlannedPass(observed, blind)
     try:
         await computed(require_usable, manifest, config, created=observed.is_created)
-        context = await computed(build_context, observed, manifest, config, draw_password)
-        if trial is not None:
-            superuser = superuser_address(observed, context) if databases.access else None
-            requested = with_removed_limits(observed, replace(context, postgresql=manifest))
-            results = await trial(observed, requested, superuser)
-            observed = replace(observed, trials=results)
-            if results.parameters or results.rules or results.clients or results.needed:
-                context = await computed(build_context, observed, manifest, config, draw_password)
-        if databases.access and (removed := removed_extensions(observed, manifest)):
-            used = await used_extensions(removed, superuser_addresses(observed, context), own_libraries(context))
-            observed = replace(observed, used_extensions=used)
-            context = await computed(build_context, observed, manifest, config, draw_password)
+        requested = await computed(requested_context, observed, manifest, config, draw_password)
+        observed = await _with_evidence(observed, requested, trial, has_access=databases.access)
+        context = await computed(effective_context, observed, requested)
     except ManifestError as fault:
         return PlannedPass(replace(observed, manifest=fault), Plan(observed.key))
     addresses = superuser_addresses(observed, context)
@@ -205,6 +197,20 @@ async def plan_pass(
     observed = replace(observed, replication=replication, creations=databases.creations(observed.key))
     observed = replace(observed, last_catalogs=databases.last_catalogs(observed.key))
     return PlannedPass(observed, await computed(_plan, Cluster(observed, config, context, now)), context)
+
+
+async def _with_evidence(observed: Observed, requested: Context, trial: Trial | None, *, has_access: bool) -> Observed:
+    """Ask the servers what the checks need to know about an edit. Without an edit, no server is asked."""
+    if trial is not None:
+        superuser = superuser_address(observed, requested) if has_access else None
+        results = await trial(observed, with_removed_limits(observed, requested), superuser)
+        observed = replace(observed, trials=results)
+    if has_access and (removed := removed_extensions(observed, requested.postgresql)):
+        # A parameter that is held back may still load one of their libraries.
+        libraries = own_libraries(await computed(effective_context, observed, requested))
+        used = await used_extensions(removed, superuser_addresses(observed, requested), libraries)
+        observed = replace(observed, used_extensions=used)
+    return observed
 
 
 def _plan(cluster: Cluster) -> Plan:

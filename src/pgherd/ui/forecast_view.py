@@ -33,7 +33,7 @@ def forecast_view(key: Key, ahead: ClusterPreview) -> dict[str, Any]:
 
 def _caveats(ahead: ClusterPreview) -> Iterator[str]:
     context = ahead.planned.context
-    yield from (f"held back: {fault}" for fault in (context.held_parameters if context else ()))
+    yield from (f"held back: {fault}" for fault in (context.verdicts.refused_settings if context else ()))
     yield from (f"not tried: {sentence}" for sentence in ahead.untried)
     yield from (f"not seen: {sentence}" for sentence in (*ahead.blind, *ahead.forecast.unforeseen))
 

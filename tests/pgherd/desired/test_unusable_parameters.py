@@ -90,7 +90,7 @@ def test_a_running_cluster_keeps_its_value_and_applies_the_other_changes(paramet
     assert lines(plan(members, spec=desired, was=was), "configuration")[0].startswith(
         "patch dynamic configuration (postgresql.parameters.work_mem)"
     )
-    [fault] = make_cluster(members, spec=desired, was=was).context.held_parameters
+    [fault] = make_cluster(members, spec=desired, was=was).context.verdicts.refused_settings
     assert fault.path == PATH + next(iter(parameters))
     assert fault.fix.startswith("the cluster keeps its current value")
 
@@ -104,7 +104,7 @@ def test_values_in_the_pods_are_held_back_while_patroni_does_not_answer() -> Non
 def test_a_cluster_that_runs_with_such_a_value_is_left_as_it_is() -> None:
     running = spec({"shared_buffers": "600MB", "ssl": "off", "work_mem": "64M"})
     cluster = make_cluster([LEADER, REPLICA], spec=running, was=running)
-    assert cluster.context.held_parameters == ()
+    assert cluster.context.verdicts.refused_settings == ()
     assert lines(plan([LEADER, REPLICA], spec=running, was=running)) == []
 
 

@@ -92,7 +92,7 @@ def test_a_protected_owner_is_not_called_missing() -> None:
 def test_members_get_no_unusable_pooler_schema() -> None:
     was = {"connectionPooler": {"sidecar": True}}
     cluster = make_cluster([LEADER], spec={"connectionPooler": {"sidecar": True, "schema": "a-b"}}, was=was)
-    assert [fault.path for fault in cluster.context.held_parameters] == ["spec.connectionPooler.schema"]
+    assert [fault.path for fault in cluster.context.verdicts.refused_settings] == ["spec.connectionPooler.schema"]
     assert effects(plan_cluster(cluster), "pods") == []
 
 

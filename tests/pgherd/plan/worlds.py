@@ -167,6 +167,11 @@ def make_cluster(members: Sequence[One], **around: Any) -> Cluster:
     return Cluster(observed, config, context(observed, config), NOW)
 
 
+def seeing(cluster: Cluster, **facts: Any) -> Cluster:
+    seen = replace(cluster.observed, **facts)
+    return replace(cluster, observed=seen, context=context(seen, cluster.config))
+
+
 def written_manifest(cluster: Cluster) -> Postgresql:
     """The manifest as written. That of the context keeps the values that are held back."""
     assert isinstance(cluster.observed.manifest, Postgresql)

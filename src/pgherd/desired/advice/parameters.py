@@ -12,11 +12,12 @@ from pgherd.desired.advice.notice import Notice
 from pgherd.desired.context import Context
 from pgherd.desired.patroni.dynamic_configuration import QUORUM, QUORUM_SINCE
 from pgherd.desired.patroni.image_defaults import IMAGE_SETTINGS
-from pgherd.desired.patroni.server_parameters import CHOICES, amount, parameter_fault
+from pgherd.desired.patroni.server_parameters import amount, parameter_fault
 from pgherd.desired.patroni.unusable_parameters import LEAST_CONNECTIONS, costly_logins
 from pgherd.desired.patroni.unusable_rules import lockouts, malformed
 from pgherd.errors import Fault
 from pgherd.facts.members import patroni_major
+from pgherd.facts.verdicts import Outcome, Scope
 from pgherd.fields.paths import shown
 
 OFF, ON = frozenset({"off", "false", "no", "0"}), frozenset({"on", "true", "yes", "1"})
@@ -54,7 +55,6 @@ LEAST: Mapping[str, tuple[int, str]] = {
     "wal_keep_segments": (1, "8"),
 }
 """Name → the smallest value that Patroni accepts, and what it takes instead of a smaller one."""
-HELD_BACK = "ParameterHeldBack"
 FAILSAFE_SINCE = 3
 LEAST_TTL, LEAST_LOOP_WAIT, LEAST_RETRY_TIMEOUT = 20, 1, 3
 SHORT_TTL = 10
@@ -70,10 +70,9 @@ def parameters(ctx: Context) -> Iterator[Notice]:
             yield Notice("ParameterDangerous", Fault(path, problem, "remove it", shown(value)))
         elif ctx.statefulset_exists and (fault := costly_logins(name, value)):
             yield Notice("ParameterDangerous", fault)
-    for fault in ctx.held_parameters:
-        # Patroni has always ignored a wrong word, so that must not begin to fail deployments.
-        is_choice = fault.path.rpartition(".")[2].lower() in CHOICES
-        yield Notice("ParameterIgnored" if is_choice else HELD_BACK, fault)
+    refused = ctx.verdicts.select(Scope.SETTING, Outcome.REFUSED)
+    for fault, verdict in {one.fault: one for one in refused}.items():
+        yield Notice("ParameterHeldBack" if verdict.delays_rollout else "ParameterIgnored", fault)
 
 
 def access_rules(ctx: Context) -> Iterator[Notice]:

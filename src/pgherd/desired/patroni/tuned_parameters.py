@@ -20,6 +20,7 @@ from pgherd.desired.pods.resources import postgres_resources
 from pgherd.errors import ManifestError
 from pgherd.facts.capacities import capacities
 from pgherd.facts.observed import Observed
+from pgherd.facts.verdicts import Outcome, Scope
 from pgjobs.wal_volume import Stage
 
 WORKERS = "autovacuum_max_workers"
@@ -31,7 +32,7 @@ def with_capacities(observed: Observed, ctx: Context) -> Context:
     if spec.postgresql.tuning != "auto":
         return ctx
     present = capacities(observed, spec.number_of_instances)
-    return replace(ctx, capacities=present, refused=frozenset(observed.trials.parameters))
+    return replace(ctx, capacities=present)
 
 
 @per_context
@@ -41,7 +42,10 @@ def tuned_parameters(ctx: Context) -> tuple[Tuned, ...]:
     if server.tuning != "auto":
         return ()
     written = {name.lower(): value for name, value in (server.parameters or {}).items()}
-    return tuple(one for one in tune(_smallest_member(ctx, written)) if one.name not in (*written, *ctx.refused))
+    held = [
+        fault.path.rpartition(".")[2] for fault in ctx.verdicts.faults(Scope.TUNING, Outcome.PENDING, Outcome.REFUSED)
+    ]
+    return tuple(one for one in tune(_smallest_member(ctx, written)) if one.name not in (*written, *held))
 
 
 def tuned_values(ctx: Context) -> dict[str, str]:

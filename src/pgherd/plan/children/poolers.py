@@ -174,7 +174,7 @@ def _with_impact(cluster: Cluster, step: Step) -> Step | Blocked:
 
 def _breaks_new_pods(cluster: Cluster, current: Deployment) -> Fault | None:
     """Return why new pods would not start, or would become ready and then refuse the present pods' clients."""
-    missing = cluster.observed.named.missing
+    missing = cluster.context.verdicts.against_new_pods
     if missing is not None and (missing.path.startswith("spec.tls") or missing.path.endswith(_PRIORITY_CLASS)):
         return missing
     lookup = desired_lookup(cluster.context)

@@ -1,4 +1,4 @@
-"""Holds back a change with which a member did not start, for as long as the manifest asks for the same change.
+"""Recognizes a change with which a member did not start, for as long as the manifest asks for the same change.
 
 Invariant: the members get the recorded pod template and parameters, and the rest of the manifest still applies.
 :mod:`pgherd.plan.members.last_working` keeps the record.
@@ -22,7 +22,7 @@ from pgjobs.older_servers import harms
 
 
 def with_last_working(observed: Observed, ctx: Context) -> Context:
-    """Return the context with the record, and with its parameters if the members return to it."""
+    """Return the context with the record, and with the failed change if the members return to it."""
     record = read_record(observed.child("Secret", record_name(ctx.name)))
     if record is None or record.uid != ctx.uid or observed.server_version not in ("", record.version):
         return ctx
@@ -33,8 +33,8 @@ def with_last_working(observed: Observed, ctx: Context) -> Context:
     if is_too_old(observed, record):
         return ctx
     # A template that refers to a missing object cannot be the correction.
-    if record.failed is not None and (_is_requested(ctx, record.failed) or observed.named.missing):
-        return _returned(ctx, record, record.failed)
+    if record.failed is not None and (_is_requested(ctx, record.failed) or ctx.verdicts.against_new_pods):
+        return replace(ctx, failed_change=record.failed)
     return ctx
 
 
@@ -53,7 +53,7 @@ def with_working_template(ctx: Context, statefulset: Manifest) -> Manifest:
 
 def _digest(ctx: Context) -> str:
     """Identify all that a new pod gets. Inherited annotations do not count, because tools change them often."""
-    statefulset = desired_statefulset(ctx)
+    statefulset = desired_statefulset(replace(ctx, credentials={}))  # a rotated password is no correction
     return fingerprint.intent(
         {
             "template": template_digest(statefulset["spec"]["template"]),
@@ -67,12 +67,3 @@ def _digest(ctx: Context) -> str:
 def _is_requested(ctx: Context, failed: FailedChange) -> bool:
     written = ctx.postgresql.spec.postgresql.parameters or {}
     return failed.digest == ctx.requested_template and failed.parameters.items() <= written.items()
-
-
-def _returned(ctx: Context, record: LastWorking, failed: FailedChange) -> Context:
-    spec = ctx.postgresql.spec
-    others = {name: text for name, text in (spec.postgresql.parameters or {}).items() if name not in failed.parameters}
-    previous = {name: text for name, text in record.parameters.items() if name in failed.parameters}
-    server = spec.postgresql.model_copy(update={"parameters": others | previous})
-    postgresql = ctx.postgresql.model_copy(update={"spec": spec.model_copy(update={"postgresql": server})})
-    return replace(ctx, postgresql=postgresql, failed_change=failed)

@@ -15,7 +15,6 @@ from dataclasses import dataclass, replace
 import msgspec
 
 from pgherd.api.manifest.checks import DATABASE_CONTAINER
-from pgherd.api.manifest.extensions import Extension
 from pgherd.desired.context import Context
 from pgherd.desired.pods.extensions import extensions_value
 from pgherd.desired.pods.security import pod_security
@@ -68,7 +67,9 @@ class _Difference:
 
 
 def with_template_check(observed: Observed, ctx: Context) -> Context:
-    """Return the context with the state of the check, and with the image and extensions that members may get."""
+    """Return the context with the state of the check. The last working template needs none."""
+    if ctx.failed_change is not None:
+        return ctx
     present = in_effect(observed, ctx)
     ctx = replace(ctx, image_volumes=present is not None and present.image_volumes)
     try:
@@ -85,7 +86,10 @@ def with_template_check(observed: Observed, ctx: Context) -> Context:
 
 def candidate(ctx: Context) -> Context:
     """Return the context with the image and extensions that are being checked."""
-    return _with_software(ctx, ctx.template_check.image, ctx.template_check.extensions)
+    check = ctx.template_check
+    software = {"docker_image": check.image, "extensions": list(check.extensions) or None}
+    spec = ctx.postgresql.spec.model_copy(update=software)
+    return replace(ctx, postgresql=ctx.postgresql.model_copy(update={"spec": spec}))
 
 
 def _checked(
@@ -112,8 +116,7 @@ def _checked(
     if outcome is Outcome.CLEAR:
         mounts = pods.passed is pods.mounting if pods.passed is not None else ctx.image_volumes
         return replace(ctx, template_check=check, image_volumes=mounts)
-    ctx = replace(ctx, template_check=replace(check, holds_template=not difference.separable))
-    return ctx if present is None else _with_software(ctx, present.image, present.entries)
+    return replace(ctx, template_check=replace(check, holds_template=not difference.separable))
 
 
 def _verdict(
@@ -208,8 +211,3 @@ def _rollback_version(observed: Observed, ctx: Context, present: Delivered | Non
         return ""
     kept = filter(None, map(previous_data, observed.instances))
     return next((one.version for one in kept if one.precedes_upgrade(observed.server_version)), "")
-
-
-def _with_software(ctx: Context, image: str, extensions: tuple[Extension, ...]) -> Context:
-    spec = ctx.postgresql.spec.model_copy(update={"docker_image": image, "extensions": list(extensions) or None})
-    return replace(ctx, postgresql=ctx.postgresql.model_copy(update={"spec": spec}))

@@ -27,10 +27,12 @@ from pgherd.desired.patroni.dynamic_configuration import same_value
 from pgherd.desired.patroni.needed_parameters import WAL_LEVEL, is_logical
 from pgherd.desired.patroni.spilo_configuration import LOCAL_PARAMETERS, bootstrap_parameters
 from pgherd.desired.patroni.unusable_parameters import PARAMETERS
+from pgherd.errors import Fault
 from pgherd.facts.instances import Instance
 from pgherd.facts.last_working import KEY, FailedChange, LastWorking, Suspicion, record_name
 from pgherd.facts.minor_versions import older_members, running_version
 from pgherd.facts.template_check import Outcome
+from pgherd.facts.verdicts import Scope
 from pgherd.facts.volume_layout import VolumeLayout
 from pgherd.facts.wal_volume import template_stage
 from pgherd.facts.workloads import StatefulSet
@@ -84,7 +86,7 @@ def plan_last_working(cluster: Cluster) -> Iterator[Step | Blocked]:
     """Report a failed change, or record what works, or watch the members that try a change."""
     ctx, live, leader = cluster.context, cluster.observed.statefulset, cluster.observed.leader
     if ctx.failed_change is not None:
-        yield _held(cluster, ctx.failed_change)
+        yield from (_held(cluster, fault) for fault in ctx.verdicts.refused(Scope.TEMPLATE))
         return
     if live is None or live.metadata.deleting:
         return
@@ -100,11 +102,11 @@ def plan_last_working(cluster: Cluster) -> Iterator[Step | Blocked]:
         yield from _record(cluster, live, proof)
 
 
-def _held(cluster: Cluster, failed: FailedChange) -> Blocked:
+def _held(cluster: Cluster, fault: Fault) -> Blocked:
     key = cluster.observed.key
     return Blocked(
-        f"the change of {', '.join(failed.parts) or 'the pod template'}",
-        f"{failed.cause}, so the members get their last working configuration. To fix: correct the manifest or the "
+        f"the change of {fault.path}",
+        f"{fault.problem}, so the members get their last working configuration. To fix: correct the manifest or the "
         f"operator's configuration. To try the same change again: kubectl delete secret -n {key.namespace} "
         f"{record_name(key.name)}",
         alarm=True,
@@ -235,7 +237,7 @@ def _is_correction_due(cluster: Cluster, live: StatefulSet, record: LastWorking)
     if cluster.context.template_check.outcome is Outcome.PENDING:
         return True
     has_waited = record.failed is not None and not record.failed.digest
-    is_delayed = has_waited and not cluster.observed.named.missing
+    is_delayed = has_waited and not cluster.context.verdicts.against_new_pods
     return is_new_template(live, cluster.statefulset) and not is_delayed
 
 

@@ -128,8 +128,8 @@ def _hand_over(cluster: Cluster, leader: Instance, reason: str) -> Iterator[Step
 def _objection(cluster: Cluster, chosen: Instance, outdated_pods: Mapping[str, str], desired: int) -> str:
     """Return why this pod must not be deleted now; empty if it may."""
     observed = cluster.observed
-    if observed.named.missing and cluster.context.failed_change is None:
-        return str(observed.named.missing)
+    if (fault := cluster.context.verdicts.against_new_pods) and cluster.context.failed_change is None:
+        return str(fault)
     others = [member for member in observed.instances if member.name != chosen.name]
     for member in others:
         if member.terminating:

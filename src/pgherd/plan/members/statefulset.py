@@ -55,23 +55,16 @@ def plan_pods(cluster: Cluster, scale: Scale) -> Iterator[Step | Blocked]:
         return
     yield from plan_hibernation_mark(cluster, scale.replicas)
     manifest = {**manifest, "spec": {**manifest["spec"], "replicas": scale.replicas}}
-    yield from _rechecks(cluster, renews=renews)
+    if renews and cluster.context.verdicts.against_new_pods:
+        yield Wait(reason="waiting for the missing object", seconds=RECHECK_MISSING)  # its creation causes no event
     for step in _write(cluster, current, manifest):
         yield held or replace(step, changes_template=is_untried)
     yield from scale.items
 
 
-def _rechecks(cluster: Cluster, *, renews: bool) -> Iterator[Wait]:
-    """Ask for another pass if a change is held back by something whose end causes no event."""
-    if renews and cluster.observed.named.missing:
-        yield Wait(reason="waiting for the missing object", seconds=RECHECK_MISSING)
-    if cluster.observed.trials.needed:
-        yield Wait(reason="waiting until a parameter can be lowered", seconds=RECHECK_MISSING)
-
-
 def _lacks_object(cluster: Cluster) -> Blocked | None:
     """Block a template that references a missing object, because a deleted pod could not start from it."""
-    missing = cluster.observed.named.missing
+    missing = cluster.context.verdicts.against_new_pods
     return Blocked(NEW_TEMPLATE, str(missing)) if missing else None
 
 

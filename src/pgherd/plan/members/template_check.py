@@ -19,6 +19,7 @@ from pgherd.facts.minor_versions import data_writer
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.pods import Pod
 from pgherd.facts.template_check import OVERRIDE, RECORD, REQUIRE, SKIP, Outcome, Record
+from pgherd.facts.verdicts import Scope
 from pgherd.plan.check_steps import CheckTemplate, DeleteCheck
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.check_pods import CheckPods, failure
@@ -45,8 +46,8 @@ OTHER_ORDER = (
 def plan_template_check(cluster: Cluster) -> Iterator[Step | Blocked]:
     """Report held removals, advance the check, and delete the pods of other checks."""
     observed, ctx, check = cluster.observed, cluster.context, cluster.context.template_check
-    for name, reason in ctx.held_extensions.items():
-        yield Blocked(f"the removal of {name} from spec.extensions", reason, seconds=RECHECK, alarm=True)
+    for fault in ctx.verdicts.refused(Scope.REMOVAL):
+        yield Blocked(f"the removal of {fault.path}", fault.problem, seconds=RECHECK, alarm=True)
     pods = CheckPods.of(observed, candidate(ctx)) if check.changes else CheckPods()
     for name, pod in observed.children.get("Pod", {}).items():
         is_check = name.startswith(ctx.name) and re.fullmatch(NAME_SUFFIX, name.removeprefix(ctx.name))
@@ -136,7 +137,8 @@ def _held(cluster: Cluster, pods: CheckPods) -> Blocked:
             return Blocked(NEW_TEMPLATE, cluster.observed.rollout_wait_reason)
         waits = not pods.existing and _needs(cluster) is None
         return Blocked(NEW_TEMPLATE, "its check waits until the databases can be read" if waits else CHECKING)
-    failed = f"{' and '.join(check.changes)} failed the check: {check.record.refused.rstrip('.')}"
+    (fault,) = ctx.verdicts.refused(Scope.TEMPLATE)
+    failed = f"{fault.path} {fault.problem}"
     if older_servers.OVERRIDE in failed:
         return Blocked(NEW_TEMPLATE, failed, alarm=True)  # it has its own fix, and members would refuse after a skip
     kept = f" PostgreSQL {ctx.rollback_version} is needed until pgherd upgrade {ctx.name} --confirm."

@@ -94,8 +94,8 @@ def _outdated_template(cluster: Cluster) -> str:
 def _unready(cluster: Cluster, chosen: Instance | None) -> str:
     """Return why no volume may be deleted now; empty if one may."""
     observed = cluster.observed
-    if observed.named.missing:
-        return f"no new pod would start: {observed.named.missing}"
+    if fault := cluster.context.verdicts.against_new_pods:
+        return f"no new pod would start: {fault}"
     leader, patroni = observed.leader, observed.patroni
     if isinstance(patroni, Unknown) or leader is None or leader.member is None or not leader.is_confirmed_leader:
         return "there is no healthy leader to copy from"

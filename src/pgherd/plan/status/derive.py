@@ -195,8 +195,9 @@ def _ready(facts: StatusFacts, now: datetime) -> DerivedCondition:
         return DerivedCondition(kind, False, Reason.NO_INSTANCES, "spec.numberOfInstances is 0")
     primary = _primary(observed)
     if primary is None:
-        if observed.named.missing and not any(instance.running for instance in observed.instances):
-            return DerivedCondition(kind, False, Reason.OBJECT_MISSING, str(observed.named.missing))
+        missing = observed.named.missing or observed.named.unloadable
+        if missing and not any(instance.running for instance in observed.instances):
+            return DerivedCondition(kind, False, Reason.OBJECT_MISSING, str(missing))
         lacking = "the standby cluster has no leader" if _is_standby(facts) else "no member accepts writes"
         if copying := _copying(facts):
             return DerivedCondition(kind, False, Reason.NO_PRIMARY, f"{lacking} yet: {copying}")

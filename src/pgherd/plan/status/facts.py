@@ -11,6 +11,7 @@ from pgherd.desired.advice.notice import Notice
 from pgherd.desired.context import Context
 from pgherd.facts.observed import Observed
 from pgherd.facts.postgresql import ROLLED_OUT
+from pgherd.facts.verdicts import Verdicts
 from pgherd.plan.plan import Plan
 
 NOT_CREATED = ("", ClusterStatus.CREATING, ClusterStatus.CREATE_FAILED, ClusterStatus.INVALID)
@@ -31,6 +32,10 @@ class StatusFacts:
     previous: Mapping[str, Any] = field(default_factory=dict)
     advice: Sequence[Notice] = ()
     context: Context | None = field(default=None, repr=False)
+
+    @property
+    def verdicts(self) -> Verdicts:
+        return self.context.verdicts if self.context is not None else Verdicts()
 
     @property
     def stored_status(self) -> str:

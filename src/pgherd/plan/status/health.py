@@ -12,8 +12,8 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 
 from pgherd.api.conditions import ConditionType, Reason
-from pgherd.desired.advice.parameters import HELD_BACK
 from pgherd.facts.instances import Instance
+from pgherd.facts.verdicts import Outcome, Scope
 from pgherd.plan.plan import Blocked, DerivedCondition, describe_blocked
 from pgherd.plan.status.facts import StatusFacts
 
@@ -47,7 +47,8 @@ def awaited(facts: StatusFacts) -> tuple[Blocked, ...]:
     if not facts.pending and not has_failed:
         return ()
     planned = (item for one in facts.plan.sections if one.concern not in _NOT_AWAITED for item in one.blocked)
-    values = (Blocked("a setting", notice.message) for notice in facts.advice if notice.reason == HELD_BACK)
+    refused = facts.verdicts.select(Scope.SETTING, Outcome.REFUSED)
+    values = dict.fromkeys(Blocked("a setting", str(one.fault)) for one in refused if one.delays_rollout)
     return (*planned, *values)
 
 
@@ -104,8 +105,9 @@ def _problem(facts: StatusFacts, conditions: Conditions, *, was_failing: bool) -
         is_expected = _is_loading(facts) or (not was_failing and _is_starting(facts))
         return None if is_expected else _Problem(Reason.UNHEALTHY, symptoms, AFTER_WAIT)
     stuck = [item for item in blocked if item.seconds is None and item.because != facts.observed.rollout_wait_reason]
-    # A needed parameter always has a step that waits for the next reading.
-    work = facts.plan.effects if facts.observed.trials.needed else facts.plan.steps
+    # The wait for the next reading of a refusal is no progress.
+    is_polled = any(one.waits_for for one in facts.verdicts.select(Scope.SETTING, Outcome.REFUSED))
+    work = facts.plan.effects if is_polled else facts.plan.steps
     if stuck and not any(work):
         return _Problem(Reason.BLOCKED, describe_blocked(stuck), AFTER_ERROR)
     return None

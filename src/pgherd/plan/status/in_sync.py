@@ -55,7 +55,7 @@ def _condition(facts: StatusFacts, ctx: Context) -> DerivedCondition:
 
 def _differences(facts: StatusFacts, ctx: Context) -> Iterator[str]:
     observed = facts.observed
-    yield from map(str, ctx.held_parameters)
+    yield from map(str, ctx.verdicts.refused_settings)
     yield from _by_members(_reported(observed))
     unreadable = _unreadable_databases(observed)
     yield from (str(item) for item in _blocked_repairs(facts) if item.because not in unreadable)

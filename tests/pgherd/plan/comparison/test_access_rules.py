@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -26,10 +25,10 @@ from tests.pgherd.plan.worlds import (
     One,
     applied,
     checked,
-    context,
     lines,
     make_cluster,
     observed,
+    seeing,
 )
 
 RELOADING = [member.but(tags={TAG: {"pam": True}}) for member in (LEADER, REPLICA)]
@@ -39,11 +38,6 @@ OLD, NEW = [LOCAL, ANY, "# $(HOME) $$"], [LOCAL, "host all eve all reject", ANY,
 
 def changed(members: list[One], old: list[str], new: list[str], **spec: Any) -> Cluster:
     return make_cluster(members, was={"patroni": {"pg_hba": old}}, spec={"patroni": {"pg_hba": new}, **spec})
-
-
-def seeing(cluster: Cluster, **facts: Any) -> Cluster:
-    seen = replace(cluster.observed, **facts)
-    return replace(cluster, observed=seen, context=context(seen, cluster.config))
 
 
 def after_reload(cluster: Cluster) -> Cluster:
@@ -98,7 +92,7 @@ def test_a_refused_change_keeps_the_reloaded_rules() -> None:
     bad = f"{ANY} clientcert=1"
     cluster = seeing(after_reload(changed(RELOADING, OLD, [LOCAL, bad])), trials=TrialResults(rules={bad: "no"}))
     assert rules_in_pod(cluster, OLD) == NEW
-    assert list(map(str, cluster.context.held_parameters)) == [
+    assert list(map(str, cluster.context.verdicts.refused_settings)) == [
         "spec.patroni.pg_hba[1]: is refused by PostgreSQL: no; the cluster keeps its current rules; "
         "correct or remove the line"
     ]
@@ -132,12 +126,12 @@ def test_a_malformed_line_is_held_back_without_a_trial() -> None:
 def test_rules_that_lock_the_cluster_out_are_held_back(rules: list[str], problem: str | None) -> None:
     results = TrialResults(clients={"standby": ["10.1.0.2"], "postgres": ["10.2.0.1"]})
     cluster = seeing(changed(RELOADING, OLD, rules, enableConnectionPooler=True), trials=results)
-    assert [fault.problem for fault in cluster.context.held_parameters] == ([problem] if problem else [])
+    assert [fault.problem for fault in cluster.context.verdicts.refused_settings] == ([problem] if problem else [])
 
 
 def test_a_lockout_that_the_cluster_already_has_holds_nothing_back() -> None:
     closed = "host all postgres all reject"
-    assert changed(RELOADING, [closed, *OLD], [closed, *NEW]).context.held_parameters == ()
+    assert changed(RELOADING, [closed, *OLD], [closed, *NEW]).context.verdicts.refused_settings == ()
 
 
 def test_without_pam_no_login_falls_through_to_a_later_line() -> None:

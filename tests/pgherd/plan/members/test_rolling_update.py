@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -30,6 +29,7 @@ from tests.pgherd.plan.worlds import (
     lines,
     make_cluster,
     plan,
+    seeing,
 )
 
 GO_ON = "wait (the rolling update continues when all members are healthy)"
@@ -263,14 +263,14 @@ def test_nothing_changes_before_a_missing_object_exists() -> None:
     spec = {"tls": {"secretName": "ferry-cert"}}
     cluster = make_cluster([LEADER, REPLICA], spec=spec, was={})
     assert f"apply StatefulSet/{cluster.observed.key.name}" in effects(plan_cluster(cluster))
-    waiting = replace(cluster, observed=replace(cluster.observed, named=NamedObjects(missing=MISSING)))
+    waiting = seeing(cluster, named=NamedObjects(missing=MISSING))
     assert effects(plan_cluster(waiting), "pods", *MEMBERS) == []
     assert f"the new pod template is held back: {MISSING}" in lines(plan_cluster(waiting), "pods")
 
 
 def test_no_pod_is_recreated_while_its_successor_lacks_an_object() -> None:
     cluster = make_cluster([LEADER, REPLICA.but(**OLD)])
-    waiting = replace(cluster, observed=replace(cluster.observed, named=NamedObjects(missing=MISSING)))
+    waiting = seeing(cluster, named=NamedObjects(missing=MISSING))
     assert lines(plan_cluster(waiting), *MEMBERS) == [
         GO_ON,
         f"recreate Pod/acid-demo-1 (the pod template changed) is held back: {MISSING}",

@@ -9,7 +9,6 @@ from typing import Any
 import msgspec
 import pytest
 
-from pgherd.desired.advice.parameters import parameters
 from pgherd.errors import Fault, ManifestError
 from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.postgresql import PostgresqlResource
@@ -145,8 +144,8 @@ def test_a_parameter_that_is_held_back_fails_the_change(life: Life) -> None:
             name: {"postgresql": {"version": "18", "parameters": {"work_mem": value}}}
             for name, value in (("was", "16MB"), ("spec", "banana"))
         }
-        advice = tuple(parameters(make_cluster([LEADER, REPLICA], **around).context))
-        return life.write(replace(life.facts(LEADER, REPLICA, **around), advice=advice), after)
+        context = make_cluster([LEADER, REPLICA], **around).context
+        return life.write(replace(life.facts(LEADER, REPLICA, **around), context=context), after)
 
     assert see(0) == see(3600) == HEALTHY, "an earlier operator has reported this generation as rolled out"
     life.generation = 2

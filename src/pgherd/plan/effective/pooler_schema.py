@@ -5,27 +5,25 @@ With it, the pods would become ready and then refuse every pooled login.
 
 from __future__ import annotations
 
-from dataclasses import replace
+from collections.abc import Iterator
 
 from pgherd.desired.context import Context
 from pgherd.desired.databases.pooler_lookup import desired_lookup
 from pgherd.desired.poolers.settings import runs_beside_postgresql
 from pgherd.errors import Fault
 from pgherd.facts.observed import Observed
+from pgherd.facts.verdicts import FieldVerdict, Outcome
 
 
-def with_held_schema(observed: Observed, ctx: Context) -> Context:
+def check_pooler_schema(observed: Observed, ctx: Context) -> Iterator[FieldVerdict]:
     spec, live = ctx.postgresql.spec, observed.statefulset
     if live is None or spec.connection_pooler is None or not runs_beside_postgresql(ctx):
-        return ctx
+        return
     fault = desired_lookup(ctx)
     if not isinstance(fault, Fault):
-        return ctx
+        return
     containers = live.requested_template["spec"]["containers"]
     variables = (one for container in containers for one in container.get("env") or ())
     present = next((one.get("value") for one in variables if one["name"] == "PGSCHEMA"), None)
-    if present in (None, fault.value):
-        return ctx
-    pooler = spec.connection_pooler.model_copy(update={"schema_": present})
-    postgresql = ctx.postgresql.model_copy(update={"spec": spec.model_copy(update={"connection_pooler": pooler})})
-    return replace(ctx, postgresql=postgresql, held_parameters=(*ctx.held_parameters, fault))
+    if present not in (None, fault.value):
+        yield FieldVerdict(Outcome.REFUSED, fault, {("connection_pooler", "schema_"): present})

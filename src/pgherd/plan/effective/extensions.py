@@ -5,16 +5,17 @@ Invariant: the rest of the manifest still applies, and a held entry changes no p
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from dataclasses import replace
+from collections.abc import Iterator, Sequence
 
 from pgherd.api.manifest.extensions import Extension
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.desired.context import Context
+from pgherd.errors import Fault
 from pgherd.facts.no_data import never_started
 from pgherd.facts.observed import Observed
 from pgherd.facts.pods import troubles
 from pgherd.facts.upgrades import previous_data
+from pgherd.facts.verdicts import FieldVerdict, Outcome, Scope
 from pgherd.plan.comparison.extensions import entries_in_effect
 
 
@@ -28,22 +29,13 @@ def removed_extensions(observed: Observed, manifest: Postgresql) -> Sequence[Ext
     ]
 
 
-def with_held_extensions(observed: Observed, ctx: Context) -> Context:
-    """Return the context with each held entry at its previous position."""
-    held = {
-        entry.name: reason
-        for entry in removed_extensions(observed, ctx.postgresql)
-        if (reason := _why_held(observed, entry))
-    }
-    if not held:
-        return ctx
-    spec = ctx.postgresql.spec
-    extensions = list(spec.extensions or ())
-    for position, entry in enumerate(entries_in_effect(observed)):
-        if entry.name in held:
-            extensions.insert(position, entry)
-    postgresql = ctx.postgresql.model_copy(update={"spec": spec.model_copy(update={"extensions": extensions})})
-    return replace(ctx, postgresql=postgresql, held_extensions=held)
+def check_removed_extensions(observed: Observed, ctx: Context) -> Iterator[FieldVerdict]:
+    """Keep each entry that is needed at its previous position."""
+    for entry in removed_extensions(observed, ctx.postgresql):
+        if reason := _why_held(observed, entry):
+            position = entries_in_effect(observed).index(entry)
+            fault = Fault(f"{entry.name} from spec.extensions", reason)
+            yield FieldVerdict(Outcome.REFUSED, fault, {("extensions", position): entry}, Scope.REMOVAL)
 
 
 def _why_held(observed: Observed, entry: Extension) -> str:

@@ -13,47 +13,44 @@ from dataclasses import replace
 from pgherd.desired.context import Context
 from pgherd.desired.patroni.current_parameters import current_parameters
 from pgherd.desired.patroni.needed_parameters import DEFAULT_LIMITS
-from pgherd.desired.patroni.server_parameters import value_fault
+from pgherd.desired.patroni.server_parameters import CHOICES, value_fault
 from pgherd.desired.patroni.unusable_parameters import PARAMETERS, Unusable, unusable_parameters
 from pgherd.errors import Fault, ManifestError
 from pgherd.facts.observed import Observed
+from pgherd.facts.verdicts import FieldVerdict, Outcome, Scope
 from pgherd.fields.paths import shown
 from pgherd.plan.comparison.managed_keys import recorded
+from pgherd.plan.effective.manifest import parameter_place, with_values
 
 KEPT = "the cluster keeps its current value"
 
 
-def with_held_parameters(observed: Observed, ctx: Context) -> Context:
-    """Return the context with each unusable parameter reset to its current value."""
-    written = ctx.postgresql.spec.postgresql.parameters or {}
+def check_parameters(observed: Observed, ctx: Context) -> Iterator[FieldVerdict]:
+    written, trials = ctx.postgresql.spec.postgresql.parameters or {}, observed.trials
+    for name, reason in trials.parameters.items():
+        if name not in written:
+            yield FieldVerdict(Outcome.REFUSED, Fault(f"{PARAMETERS}.{name}", reason), scope=Scope.TUNING)
     present = current_parameters(observed)
-    if present is None or not (written or observed.trials.needed):
-        return ctx
-    held = {
-        name: fault
-        for name, fault in _faults(observed, ctx).items()
-        if present.is_known(name) and written.get(name) != present.values.get(name)
-    }
-    if not held:
-        return ctx
-    kept = {name: present.values[name] for name in held if name in present.values}
-    parameters = {name: value for name, value in written.items() if name not in held} | kept
-    return replace(_with_parameters(ctx, parameters), held_parameters=tuple(dict.fromkeys(held.values())))
+    if present is None or not (written or trials.needed):
+        return
+    for name, fault in _faults(observed, ctx).items():
+        if present.is_known(name) and written.get(name) != present.values.get(name):
+            yield FieldVerdict(
+                Outcome.REFUSED,
+                fault,
+                {parameter_place(name): present.values.get(name)},
+                waits_for="waiting until a parameter can be lowered" if name in trials.needed else "",
+                # Patroni has always ignored a wrong word, so that must not begin to fail deployments.
+                delays_rollout=name.lower() not in CHOICES,
+            )
 
 
 def with_removed_limits(observed: Observed, ctx: Context) -> Context:
     """Return the context with the defaults to which limits return that were removed from the manifest."""
     written = ctx.postgresql.spec.postgresql.parameters or {}
     removed = (recorded(observed.statefulset).parameters & DEFAULT_LIMITS.keys()) - written.keys()
-    defaults = {name: DEFAULT_LIMITS[name] for name in sorted(removed)}
-    return _with_parameters(ctx, {**written, **defaults}) if defaults else ctx
-
-
-def _with_parameters(ctx: Context, parameters: dict[str, str]) -> Context:
-    spec = ctx.postgresql.spec
-    server = spec.postgresql.model_copy(update={"parameters": parameters})
-    postgresql = ctx.postgresql.model_copy(update={"spec": spec.model_copy(update={"postgresql": server})})
-    return replace(ctx, postgresql=postgresql)
+    defaults = {parameter_place(name): DEFAULT_LIMITS[name] for name in sorted(removed)}
+    return replace(ctx, postgresql=with_values(ctx.postgresql, defaults)) if defaults else ctx
 
 
 def _faults(observed: Observed, ctx: Context) -> Mapping[str, Fault]:

@@ -1,0 +1,1 @@
+"""Decides which parts of an edit the members may get. Start with :mod:`pgherd.plan.effective.checks`."""

@@ -1,0 +1,39 @@
+"""Holds back an image and extensions until their check clears them (:mod:`pgherd.plan.comparison.template_check`)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pgherd.desired.context import Context
+from pgherd.errors import Fault
+from pgherd.facts import template_check
+from pgherd.facts.observed import Observed
+from pgherd.facts.template_check import OVERRIDE, RECORD, REQUIRE
+from pgherd.facts.verdicts import FieldVerdict, Outcome, RunningValues, Scope
+from pgherd.plan.comparison.extensions import in_effect
+
+_DISMISS = (
+    f"to dismiss this, remove the annotation {RECORD}; "
+    f"to make later changes wait for their check, set the annotation {OVERRIDE}={REQUIRE}"
+)
+
+
+def check_image(observed: Observed, ctx: Context) -> Iterator[FieldVerdict]:
+    check = ctx.template_check
+    changes = " and ".join(check.changes)
+    if check.record.unchecked:
+        fault = Fault("the last check of the pod template", check.record.unchecked, _DISMISS)
+        yield FieldVerdict(Outcome.UNTRIED, fault, scope=Scope.TEMPLATE)
+    if check.outcome is template_check.Outcome.REFUSED:
+        fault = Fault(changes, f"failed the check: {check.record.refused.rstrip('.')}")
+        yield FieldVerdict(Outcome.REFUSED, fault, _running_software(observed, ctx), Scope.TEMPLATE)
+    elif check.outcome is not template_check.Outcome.CLEAR:
+        fault = Fault(changes, "waits for its check")
+        yield FieldVerdict(Outcome.PENDING, fault, _running_software(observed, ctx), Scope.TEMPLATE)
+
+
+def _running_software(observed: Observed, ctx: Context) -> RunningValues:
+    present = in_effect(observed, ctx)
+    if present is None:
+        return {}
+    return {("docker_image",): present.image, ("extensions",): list(present.entries) or None}
