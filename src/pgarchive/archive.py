@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import cached_property, partial
@@ -82,7 +82,7 @@ def list_contents(archive: Archive, earlier: Contents | None = None) -> Contents
     """Like :func:`read_contents`, without the history."""
     found, unreadable = read_sentinels(archive.store)
     size = segment_size_of(found)
-    known = earlier if earlier and earlier.backups and earlier.segment_size == size else Contents(())
+    known = earlier if earlier and _is_continued(earlier, found) else Contents(())
     after = f"{WAL_DIRECTORY}/{BackupName.parse(known.backups[-1].name).start[:-1]}" if known.backups else ""
     timelines = dict(known.timelines)
     histories = set(filter(is_history, known.unreadable))
@@ -111,6 +111,14 @@ def list_contents(archive: Archive, earlier: Contents | None = None) -> Contents
             if Segment.parse(name, size) not in index:
                 unreadable[name] = problem
     return Contents(found, index, timelines, size, archive.major, tails=newest, unreadable=unreadable)
+
+
+def _is_continued(earlier: Contents, backups: Sequence[Backup]) -> bool:
+    """True if new WAL sorts after the earlier listing's newest backup. A rollback returns to a lower timeline."""
+    if not earlier.backups or earlier.segment_size != segment_size_of(backups):
+        return False
+    added = [backup for backup in backups if backup.name not in earlier.by_name]
+    return all(backup.name > earlier.backups[-1].name for backup in added)
 
 
 def _list_tails(store: Store) -> tuple[dict[str, Tail], dict[str, str]]:

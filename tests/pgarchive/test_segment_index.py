@@ -38,8 +38,8 @@ def test_runs_have_exactly_the_segments_that_recovery_reads(entries, switches):
     assert all(run.missing.number not in numbers for run in runs)
 
 
-def store_backup(archive, number):
-    backup = full_backup(number)
+def store_backup(archive, number, timeline=1):
+    backup = full_backup(number, timeline=timeline)
     archive.store.write(BackupName.parse(backup.name).sentinel, [sentinel.sentinel(backup)])
     archive.store.write(f"basebackups_005/{backup.name}/metadata.json", [sentinel.metadata(backup)])
 
@@ -68,6 +68,16 @@ def test_a_listing_continues_an_earlier_one(tmp_path):
         backups=earlier.backups[1:],
         segments={one: at for one, at in earlier.segments.items() if one.number >= 500},
     )
+
+
+def test_a_listing_after_a_rollback_has_the_wal_of_the_lower_timeline(tmp_path):
+    archive = archive_of(tmp_path, 0)
+    store_backup(archive, 10, timeline=0x10003)
+    earlier = read_contents(archive)
+    for number in (15, 16, 17):
+        (tmp_path / f"wal_005/{Segment(4, number)}.lz4").touch()
+    store_backup(archive, 17, timeline=4)
+    assert read_contents(archive, earlier) == read_contents(archive)
 
 
 def test_the_contents_hold_no_object_for_each_segment(tmp_path):
