@@ -7,6 +7,7 @@ import os
 import re
 import shlex
 import subprocess
+from collections import Counter
 from collections.abc import Mapping
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -17,6 +18,7 @@ from pgarchive import backup, recovery, removal, renewal, restore, retention, sw
 from pgarchive.archive import open_archive, read_contents
 from pgarchive.archiver.archived_until import archived_until
 from pgarchive.archiver.recovery import fetching
+from pgarchive.archiver.service import LISTS_EVERY, Service
 from pgarchive.choose import Target
 from pgarchive.errors import Refused
 from pgarchive.history import Generation, History
@@ -85,6 +87,29 @@ def test_the_heartbeat_continues_where_nothing_may_be_overwritten(scripted: Scri
     heartbeat.send(root, 2)
     assert heartbeat.read(root).archived_until == 2
     assert heartbeat.silence(root) < heartbeat.SILENT_AFTER
+
+
+def test_a_known_heartbeat_never_hides_a_newer_one(tmp_path):
+    root, sent = open_store({"WALG_FILE_PREFIX": str(tmp_path)}), None
+    for sequence in range(3 * heartbeat.PER_OBJECT + 2):
+        sent = heartbeat.send(root, None, known=sent)
+        heartbeat.delete_older(root)
+        assert sent == sequence
+        assert {heartbeat.read(root, known).sequence for known in (0, sequence // 2, sequence)} == {sequence}
+
+
+@pytest.mark.system
+def test_an_idle_primary_lists_only_now_and_then(scripted):
+    proxy, variables = scripted
+    with source(MAJOR) as original, original.database.running():
+        data = original.database.data
+        service = Service.of(data, {**variables, "PGARCHIVE_CLUSTER": "prod/acid-shop", "PGARCHIVE_DATA": str(data)})
+        service.check()
+        before = len(proxy.calls)
+        for _ in range(LISTS_EVERY):
+            service.check()
+    kinds = Counter("LIST" if "prefix" in call.query else call.method for call in proxy.calls[before:])
+    assert kinds == {"LIST": 1, "PUT": 20, "GET": 59, "HEAD": 38}
 
 
 @pytest.mark.system

@@ -39,6 +39,8 @@ promoted.
 """
 PROBE_INTERVAL = 10.0
 """Seconds for which a standby caches the store's availability."""
+LISTS_EVERY = 20
+"""Heartbeats between two listings. The others read known names, which is cheaper."""
 
 
 def patient(load: Callable[[], None], seconds: float) -> None:
@@ -95,6 +97,8 @@ class Service:
         self._fetched = time.monotonic()
         self._asked = -PROBE_INTERVAL
         self._silence: Unavailable | None = None
+        self._sequence: int | None = None
+        self._exchanges = 0
 
     @classmethod
     def of(cls, data: Path, variables: Mapping[str, str]) -> Service:
@@ -136,12 +140,19 @@ class Service:
 
     def _exchange_heartbeat(self, guard: OwnershipGuard) -> bool:
         """Send it on a primary, and read it on a standby. Return False if the bucket's policy denies that."""
+        lists = self._exchanges % LISTS_EVERY == 0
+        self._exchanges += 1
         guard.require(fresh=True)
+        # After a failure, the last known heartbeat can be far behind.
+        known, self._sequence = None if lists else self._sequence, None
         try:
             if self._directory.accepts_writes():
-                heartbeat.send(guard.root, archived_until(self._data), guard.cluster.incarnation)
-            elif (last := heartbeat.read(guard.root)) and last.archived_until:
-                note_end_of_primary(self._data, last.archived_until)
+                until = archived_until(self._data)
+                self._sequence = heartbeat.send(guard.root, until, guard.cluster.incarnation, known)
+            elif last := heartbeat.read(guard.root, known):
+                self._sequence = last.sequence
+                if last.archived_until:
+                    note_end_of_primary(self._data, last.archived_until)
         except Refused:
             return False
         return True

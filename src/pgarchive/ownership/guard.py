@@ -24,6 +24,8 @@ DATA = "PGARCHIVE_DATA"
 """Variable with the cluster's data directory."""
 VALID_FOR, REFUSED_FOR = 30.0, 1.0
 """Seconds for which a permission and a refusal are reused."""
+SHARERS_VALID_FOR = 600.0
+"""Seconds for which the owner reuses the list of sharers. It needs that list only for a warning."""
 TAKE_OVER = "pgarchive owner --take-over"
 
 
@@ -42,6 +44,7 @@ class OwnershipGuard:
         self._standing, self._data = standing, data
         self._verdict = notes.read_verdict(data) if data else {}
         self._expires = 0.0
+        self._listed: tuple[Record | None, float, tuple[Cluster, ...]] = None, 0.0, ()
 
     def require(self, *, fresh: bool = False) -> None:
         """Claim a free archive. Raises NotOwner, Unavailable, or Damaged for an unreadable record."""
@@ -91,7 +94,7 @@ class OwnershipGuard:
         return {"warning": f"the archive's owner cannot be checked, so other clusters can write there: {error}. {fix}"}
 
     def _compare(self, stored: Record) -> dict[str, str]:
-        writers = [stored.owner, *record.sharers(self.root, stored)]
+        writers = [stored.owner, *self._sharers(stored)]
         tenure = self._new_tenure(stored, writers)
         if self._data is not None:
             notes.note_tenure(self._data, self.cluster, str(self.root), tenure)
@@ -103,6 +106,13 @@ class OwnershipGuard:
                 "warning": f"{self.root} is shared with {others}, so a restore can give the wrong data. To fix: {fix}"
             }
         return {}
+
+    def _sharers(self, stored: Record) -> tuple[Cluster, ...]:
+        listed_for, expires, sharers = self._listed
+        if self.cluster != stored.owner or listed_for != stored or time.monotonic() >= expires:
+            sharers = record.sharers(self.root, stored)
+            self._listed = stored, time.monotonic() + SHARERS_VALID_FOR, sharers
+        return sharers
 
     def _new_tenure(self, stored: Record, writers: Collection[Cluster]) -> Tenure:
         if self.cluster == stored.owner:

@@ -44,9 +44,12 @@ class Heartbeat:
     sender: str = ""
 
 
-def read(root: Store) -> Heartbeat | None:
-    """Return the newest heartbeat, or None. ``root`` is the place of the owner's record. Raises Unavailable."""
-    newest = next(_objects(root), None)
+def read(root: Store, known: int | None = None) -> Heartbeat | None:
+    """Return the newest heartbeat, or None. ``root`` is the place of the owner's record. Raises Unavailable.
+
+    ``known`` is a recent ``sequence``. It usually saves a listing, which costs as much as twelve reads.
+    """
+    newest = _object_if_newest(root, known) or next(_objects(root), None)
     if newest is None:
         return None
     try:
@@ -58,20 +61,21 @@ def read(root: Store) -> Heartbeat | None:
         return Heartbeat(newest.modified, (_FIRST_NAME - int(newest.name.rpartition("/")[2])) * PER_OBJECT)
 
 
-def send(root: Store, archived_until: float | None, sender: str = "") -> None:
-    """Store the next heartbeat. The caller has checked that its cluster is the owner. Raises Unavailable."""
+def send(root: Store, archived_until: float | None, sender: str = "", known: int | None = None) -> int:
+    """Store the next heartbeat, and return its ``sequence``. The caller must be the owner. Raises Unavailable."""
 
-    def write(sequence: int) -> None:
+    def write(sequence: int) -> int:
         document = {"sequence": sequence, "archivedUntil": archived_until, "sender": sender}
-        root.write(f"{DIRECTORY}/{_FIRST_NAME - sequence // PER_OBJECT}", [json.dumps(document).encode()])
+        root.write(_name(sequence), [json.dumps(document).encode()])
+        return sequence
 
-    last = read(root)
+    last = read(root, known)
     sequence = last.sequence + 1 if last else 0
     try:
-        write(sequence)
+        return write(sequence)
     except Refused:
         # A bucket's retention policy may forbid overwriting.
-        write((sequence // PER_OBJECT + 1) * PER_OBJECT)
+        return write((sequence // PER_OBJECT + 1) * PER_OBJECT)
 
 
 def delete_older(root: Store) -> None:
@@ -113,6 +117,17 @@ def store_time(store: Store) -> datetime:
     if stored is None:
         raise Unavailable(f"{name} in {store} disappeared after it was written")
     return stored.modified
+
+
+def _name(sequence: int) -> str:
+    return f"{DIRECTORY}/{_FIRST_NAME - sequence // PER_OBJECT}"
+
+
+def _object_if_newest(root: Store, sequence: int | None) -> StoredObject | None:
+    """Return the object of this heartbeat if it has no successor. Objects are deleted oldest first."""
+    if sequence is None or root.stat(_name(sequence + PER_OBJECT)):
+        return None
+    return root.stat(_name(sequence))
 
 
 def _objects(root: Store) -> Iterator[StoredObject]:
