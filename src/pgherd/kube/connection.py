@@ -97,8 +97,7 @@ class Connection:
             await self.budget.take()
         authorization = await self.credentials.authorization()
         response = await self._request(call, authorization)
-        ours = self.identity.token is None
-        if response.status == 401 and ours and await self.credentials.renew(self._api, authorization):
+        if await self._has_renewed(response.status, authorization):
             response.release()
             response = await self._request(call, await self.credentials.authorization())
         self.counts[call.method, response.status] += 1
@@ -131,21 +130,8 @@ class Connection:
         """
         self.identity.check(Call("GET" if reads else "CONNECT", path, f"connect {path}"))
         await self.budget.take()
-        rest_client = self._api.rest_client
-        if rest_client.pool_manager is None:
-            rest_client.pool_manager = rest_client._create_pool_manager()
-        authorization = await self.credentials.authorization()
         try:
-            async with rest_client.pool_manager.ws_connect(
-                URL(self.server + path).with_query(parameters),
-                headers=CIMultiDict(self.identity.headers(authorization)),
-                protocols=("v5.channel.k8s.io", "v4.channel.k8s.io"),
-                max_msg_size=0,
-                # The official client adds these to each request, not to its pool.
-                proxy=rest_client.proxy or None,
-                proxy_headers=rest_client.proxy_headers,
-                server_hostname=self.credentials.configuration.tls_server_name or None,
-            ) as socket:
+            async with await self._open_socket(URL(self.server + path).with_query(parameters)) as socket:
                 pinging = asyncio.create_task(_ping(socket))
                 try:
                     yield socket
@@ -155,6 +141,35 @@ class Connection:
             raise refusal(f"connect {path}", error.status, error.message.encode(), {}) from None
         except _LOST as error:
             raise Unreachable(f"connect {path}: no answer from {self.server}: {error}") from error
+
+    async def _open_socket(self, url: URL) -> aiohttp.ClientWebSocketResponse:
+        authorization = await self.credentials.authorization()
+        try:
+            return await self._handshake(url, authorization)
+        except aiohttp.WSServerHandshakeError as error:
+            if not await self._has_renewed(error.status, authorization):
+                raise
+        return await self._handshake(url, await self.credentials.authorization())
+
+    async def _handshake(self, url: URL, authorization: str) -> aiohttp.ClientWebSocketResponse:
+        rest_client = self._api.rest_client
+        if rest_client.pool_manager is None:
+            rest_client.pool_manager = rest_client._create_pool_manager()
+        return await rest_client.pool_manager.ws_connect(
+            url,
+            headers=CIMultiDict(self.identity.headers(authorization)),
+            protocols=("v5.channel.k8s.io", "v4.channel.k8s.io"),
+            max_msg_size=0,
+            # The official client adds these to each request, not to its pool.
+            proxy=rest_client.proxy or None,
+            proxy_headers=rest_client.proxy_headers,
+            server_hostname=self.credentials.configuration.tls_server_name or None,
+        )
+
+    async def _has_renewed(self, status: int, authorization: str) -> bool:
+        """Renew our own credentials if the server has refused them. Return True if they have changed."""
+        is_ours = self.identity.token is None
+        return status == 401 and is_ours and await self.credentials.renew(self._api, authorization)
 
     async def close(self) -> None:
         """Close the pool. Requests in flight fail with Unreachable."""

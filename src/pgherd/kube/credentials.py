@@ -8,7 +8,9 @@ an exec plugin expire.
 from __future__ import annotations
 
 import asyncio
+import logging
 import os
+from collections.abc import Mapping
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
@@ -18,12 +20,48 @@ import yaml
 from pgarchive.network import proxy_for
 from pgherd.errors import PgherdError
 from pgherd.kube import official
+from pgherd.kube.exec_plugin import ask_plugin
 from pgherd.kube.kubeconfig import kubeconfig_path
-from pgherd.kube.official import ApiClient, Configuration
+from pgherd.kube.official import ApiClient, Configuration, kube_config
+
+logger = logging.getLogger(__name__)
 
 ACCOUNT_NAMESPACE = Path("/var/run/secrets/kubernetes.io/serviceaccount/namespace")
 _EARLY = timedelta(seconds=60)
 _UNUSABLE = (official.ConfigException, yaml.YAMLError, OSError, ValueError, KeyError, TypeError, AttributeError)
+
+
+class _Loader(kube_config.KubeConfigLoader):
+    """The official loader with our way to run a plugin."""
+
+    _user: Any
+    _cluster: Any
+
+    async def load_from_exec_plugin(self) -> bool:
+        """Return False if the plugin fails. Earlier credentials then stay in use."""
+        directory = Path(self._cluster.path or "").parent
+        try:
+            status = await ask_plugin(self._user["exec"].value, self._cluster.value, directory)
+            self._take(status)
+        except (PgherdError, *_UNUSABLE) as error:
+            logger.error("%s", error)
+            return False
+        return True
+
+    def _take(self, status: Mapping[str, Any]) -> None:
+        if "token" not in status:
+            self.cert_file = _as_file(status, "clientCertificateData")
+            self.key_file = _as_file(status, "clientKeyData")
+            return
+        self.token = f"Bearer {status['token']}"
+        if expiry := status.get("expirationTimestamp"):
+            self.exec_plugin_expiry = datetime.fromisoformat(expiry).astimezone(UTC)
+
+
+def _as_file(status: Mapping[str, Any], key: str) -> Any:
+    """Write the value to a private file, which is deleted at exit."""
+    content: Any = kube_config.FileOrData(status, None, key, base64_file_content=False)  # type: ignore[no-untyped-call]
+    return content.as_file()
 
 
 class Credentials:
@@ -87,9 +125,9 @@ async def load(kubeconfig: str | Path | None = None, context: str | None = None)
             official.load_incluster_config(configuration)  # type: ignore[no-untyped-call]
             loader, namespace = None, _account_namespace()
         else:
-            loader = await official.load_kube_config(  # type: ignore[no-untyped-call]
-                path, context, configuration, persist_config=False
-            )
+            merged = kube_config.KubeConfigMerger(path).config  # type: ignore[no-untyped-call]
+            loader = _Loader(merged, context, config_base_path=None)  # type: ignore[no-untyped-call]
+            await loader.load_and_set(configuration)  # type: ignore[no-untyped-call]
             namespace = loader.current_context["context"].get("namespace") or "default"
     except _UNUSABLE as error:
         raise PgherdError(f"{path or 'service account of this pod'}: cannot be used: {error}") from None
@@ -104,7 +142,7 @@ def _account_namespace() -> str:
 
 
 def _check_exec_plugin(loader: Any, configuration: Configuration, path: str | None) -> None:
-    """Raise if an exec plugin failed. The official client only logs this, and every request would then fail."""
+    """Raise if an exec plugin failed. The loader only logs this, and every request would then fail."""
     user = getattr(loader, "_user", None)
     if user and "exec" in user and not configuration.api_key and not configuration.cert_file:
         command = user["exec"]["command"]

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 import yaml
 
-from pgherd.errors import Forbidden, PgherdError
+from pgherd.errors import Forbidden, NotFound, PgherdError
 from pgherd.kube import credentials
 from pgherd.kube.client import connect
 from pgherd.kube.resources import NAMESPACES
@@ -92,6 +92,24 @@ async def test_an_exec_plugin_is_asked_again_when_its_token_is_refused(local: Se
     assert await kube.list(NAMESPACES)
     assert await kube.list(NAMESPACES)
     assert calls.read_text() == "xx", "only when it was refused"
+    await kube.close()
+
+
+async def test_a_plugin_can_prompt_and_is_asked_again_for_a_socket(local, tmp_path, capfd):
+    content = document(local)
+    user = content["users"][0]["user"]
+    prompt = "import os, sys; print('enter the code for', os.environ['KUBERNETES_EXEC_INFO'], file=sys.stderr)\n"
+    user["exec"] = {
+        "apiVersion": "client.authentication.k8s.io/v1",
+        "command": sys.executable,
+        "args": ["-c", prompt + PLUGIN, str(tmp_path / "calls"), user.pop("token")],
+        "provideClusterInfo": True,
+    }
+    kube = await connect(written(tmp_path / "config", content))
+    assert f'"server": "{kube.server}"' in capfd.readouterr().err.partition("enter the code")[2]
+    with pytest.raises(NotFound):
+        async with kube.connection.socket("/api/v1/namespaces/default/pods/absent/exec", [("command", "true")]):
+            pass
     await kube.close()
 
 
