@@ -34,3 +34,5 @@ spec:
   enableServerCertificate: true
   connectionPooler:
     startupOptions: refuse
+    resources:
+      requests: {cpu: 100m, memory: 64Mi}

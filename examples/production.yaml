@@ -22,7 +22,10 @@ spec:
   enableBackupProof: true
   enableServerCertificate: true
   enableConnectionPooler: true
-  connectionPooler: {startupOptions: refuse}
+  connectionPooler:
+    startupOptions: refuse
+    resources:
+      requests: {cpu: 100m, memory: 64Mi}
   preparedDatabases:
     shop: {defaultUsers: true, defaultSchema: public}
   maintenanceWindows: ["Sun:02:00-04:00"]

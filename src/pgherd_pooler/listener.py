@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import socket
+import sys
 from socketserver import BaseRequestHandler, ThreadingTCPServer
+from typing import Any
 
 
 class Listener(ThreadingTCPServer):
@@ -24,3 +26,8 @@ class Listener(ThreadingTCPServer):
         if self.address_family == socket.AF_INET6:
             self.socket.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
         super().server_bind()
+
+    def handle_error(self, request: Any, client_address: Any) -> None:
+        """Print a traceback, unless the caller has merely stopped waiting."""
+        if not isinstance(sys.exception(), ConnectionError):
+            super().handle_error(request, client_address)

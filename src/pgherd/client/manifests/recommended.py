@@ -81,6 +81,12 @@ RECOMMENDATIONS = (
         "restarts the poolers; clients that send such options can no longer log in",
         _has_pooler,
     ),
+    Recommendation(
+        {"connectionPooler.resources.requests.cpu": "100m", "connectionPooler.resources.requests.memory": "64Mi"},
+        "The manifest requests nothing for the pooler. Without a default, it starves on a busy node.",
+        "restarts the poolers",
+        lambda spec: _has_pooler(spec) and at_path(spec, "connectionPooler.resources") is None,
+    ),
 )
 
 
@@ -97,6 +103,10 @@ def with_recommended(spec: Spec) -> dict[str, Any]:
     result = dict(spec)
     for one in missing(spec):
         for path, value in one.fields.items():
-            section, _, name = path.rpartition(".")
-            result = merged(result, {section: {name: value}} if section else {name: value})
+            result = merged(result, _nested(path, value))
     return result
+
+
+def _nested(path: str, value: object) -> dict[str, Any]:
+    name, _, rest = path.partition(".")
+    return {name: _nested(rest, value) if rest else value}

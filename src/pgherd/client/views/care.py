@@ -80,7 +80,7 @@ async def read_care(session: Session, name: str) -> Care:
 def on_settings(name: str, spec: Mapping[str, Any]) -> Iterator[Advice]:
     """Offer the recommended settings that a cluster lacks, each with its cost."""
     for one in missing(spec):
-        assignments = " ".join(f"{path}={str(value).lower()}" for path, value in one.fields.items())
+        assignments = " ".join(f"{path}={'true' if value is True else value}" for path, value in one.fields.items())
         yield Advice("recommended", one.finding, named(set_field(assignments, one.cost), name))
 
 
