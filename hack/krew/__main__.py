@@ -85,6 +85,8 @@ def _program(build: Path) -> Path:
     for package in ("pgherd", "pgarchive", "pgdiagnosis", "pgjobs"):
         command += ["--collect-submodules", package]
     command += ["--collect-data", "pgherd", "--copy-metadata", "pgherd", "--collect-submodules", "uvicorn"]
+    # The pods get the text of this module.
+    command += ["--add-data", f"{ROOT}/src/pgherd/kube/attended_command.py:pgherd/kube"]
     command += ["--exclude-module", "localkube"]
     run(*command, ROOT / "hack/krew/entry.py")
     shutil.rmtree(place)

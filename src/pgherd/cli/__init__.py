@@ -22,6 +22,8 @@ def main() -> None:
     PID 1 of a container receives only signals that it handles, so the handler is installed before the slow imports.
     Otherwise an operator stopped in its first seconds would keep running, and keep its Lease, until it is killed.
     """
+    if os.name != "posix":
+        sys.exit("pgherd: Windows is not supported. To fix: install and run pgherd in WSL")
     if os.getpid() == 1:
         signal.signal(signal.SIGTERM, lambda *_: sys.exit(128 + signal.SIGTERM))
     for stream in (sys.stdout, sys.stderr):

@@ -10,7 +10,6 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from pgherd.api.conditions import ConditionType
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.polling import on_interrupt
@@ -20,12 +19,11 @@ from pgherd.client.operations.long_transactions import long_transactions
 from pgherd.client.session import Session
 from pgherd.client.views.members import Members, read_members, readable
 from pgherd.client.views.overview import find
+from pgherd.conditions.names import ConditionType
 from pgherd.errors import Overloaded, PgherdError, Unreachable
 from pgherd.facts.operations import PostgresOperation
 from pgherd.fields.operation_kinds import KINDS
 from pgherd.kube.resources import POSTGRES_OPERATIONS
-from pgherd.plan.operations.steps import ForOperation
-from pgherd.plan.steps import Impact
 
 PAUSE = 0.3
 """Polling interval in seconds."""
@@ -90,6 +88,8 @@ async def ask(invocation: Invocation, name: str, request: OperationRequest) -> N
 async def _preview(session: Session, name: str, manifest: Mapping[str, Any]) -> bool:
     """Print the operation's steps without requesting it. Returns False if it would do nothing."""
     from pgherd.client.views.preview import Scenario, preview_cluster
+    from pgherd.plan.operations.steps import ForOperation
+    from pgherd.plan.steps import Impact
 
     operation = requests.as_operation(manifest)
     preview = await preview_cluster(session, name, "", Scenario(operation=operation))

@@ -121,11 +121,10 @@ class Program:
     async def _start_isolated(
         self, argv: Sequence[str], environment: Mapping[str, str], port: int
     ) -> tuple[asyncio.subprocess.Process, socket.socket]:
-        text = resources.files(__package__).joinpath("isolated_command.py").read_text()
         ours, theirs = socket.socketpair()
         with ours:
             with theirs:
-                wrapper = [sys.executable, "-I", "-c", text, str(theirs.fileno()), str(port)]
+                wrapper = [*_isolating_program(), str(theirs.fileno()), str(port)]
                 process = await self._start([*wrapper, *argv], environment, theirs.fileno())
             reason, descriptors, _, _ = await asyncio.to_thread(socket.recv_fds, ours, 1000, 1)
         if not descriptors:
@@ -133,6 +132,13 @@ class Program:
             problem = f"this machine cannot keep the command from other servers ({reason.decode()})"
             raise PgherdError(f"{problem}. To fix: {_WITHOUT_ISOLATION}")
         return process, socket.socket(fileno=descriptors[0])
+
+
+def _isolating_program() -> list[str]:
+    """Return the start of its command line. The krew plugin is no Python, and can only run its own modules."""
+    if getattr(sys, "frozen", False):
+        return [sys.executable, "-m", f"{__package__}.isolated_command"]
+    return [sys.executable, "-I", "-c", resources.files(__package__).joinpath("isolated_command.py").read_text()]
 
 
 async def _stop(process: asyncio.subprocess.Process) -> None:

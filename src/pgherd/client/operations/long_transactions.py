@@ -8,7 +8,6 @@ from pgherd.client.queries import rows
 from pgherd.client.session import Session
 from pgherd.client.views.members import Members
 from pgherd.errors import PgherdError
-from pgherd.forecast.durations import in_words
 
 # Pooler clients get five seconds to finish. A transaction twice that old is unlikely to finish in time.
 QUERY = """
@@ -28,6 +27,10 @@ async def long_transactions(session: Session, members: Members) -> list[str]:
         found = await rows(session, leader.name, members.superuser, QUERY)
     except PgherdError as error:
         return [f"cannot check for long transactions: {error}"]
+    if not found:
+        return []
+    from pgherd.forecast.durations import in_words  # it loads the planner
+
     sentences = []
     for row in found:
         pid, seconds, role, database = json.loads(row)
