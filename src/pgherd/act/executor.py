@@ -208,12 +208,13 @@ async def interrupt(clients: Clients, target: Target, step: Interruption) -> Non
     pause = partial(poolers.clients_wait_for, clients, target.poolers)
     match step:
         case RestartMember():
+            if step.primary:
+                await members.wait_for_synchronous_standby(patroni, step.address)
             async with _clients_wait(clients, target) if step.primary else nullcontext():
                 await members.restart(patroni, step)
             await members.record_futile_restart(kube, patroni, step)
         case Switchover():
-            async with _clients_wait(clients, target):
-                await members.switchover(patroni, step)
+            await members.switchover_in_pause(patroni, step, _clients_wait(clients, target))
         case Failover():
             async with _clients_wait(clients, target, at_once=True):
                 await members.operate(patroni, step)

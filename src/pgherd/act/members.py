@@ -6,13 +6,14 @@ that does not name its target.
 
 from __future__ import annotations
 
-from contextlib import suppress
+import asyncio
+from contextlib import AbstractAsyncContextManager, AsyncExitStack, suppress
 
 from pgherd.act import objects
 from pgherd.act.poolers import PauseFor, Replacement
-from pgherd.act.waiting import note_server
+from pgherd.act.waiting import becomes_true, note_server, wait_for_promotion
 from pgherd.errors import NotFound, PatroniError, Unreachable
-from pgherd.facts.members import Member
+from pgherd.facts.members import Member, MemberRole
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import PODS
 from pgherd.patroni.client import UNAUTHORIZED, Members
@@ -23,6 +24,8 @@ from pgherd.plan.steps import PatchDynamicConfiguration, RecreatePod, RestartMem
 _UNAVAILABLE = 503
 ALIVE_WITHIN = 3.0
 """Seconds to wait for a leader that may be dead."""
+SYNCHRONOUS_WITHIN = 15.0
+"""Seconds for one of Patroni's default cycles, and for its check of a new synchronous standby."""
 
 
 async def patch_configuration(patroni: Members, step: PatchDynamicConfiguration) -> None:
@@ -38,6 +41,21 @@ async def patch_configuration(patroni: Members, step: PatchDynamicConfiguration)
         else:
             return
     raise failure
+
+
+async def wait_for_synchronous_standby(patroni: Members, address: str) -> None:
+    """Let a replica that has just restarted become synchronous again, so that the primary's restart can keep it."""
+    client = patroni.at(address, timeout=ALIVE_WITHIN)
+
+    async def is_settled() -> bool:
+        view = await client.cluster()
+        has_primary = view.leader is not None and view.leader.role is not MemberRole.STANDBY_LEADER
+        replicas = [member for member in view.members if not member.is_leader]
+        return not (has_primary and replicas) or any(replica.is_synchronous for replica in replicas)
+
+    with suppress(PatroniError, Unreachable):
+        if (await client.config()).get("synchronous_mode"):
+            await becomes_true(SYNCHRONOUS_WITHIN, is_settled)
 
 
 async def restart(patroni: Members, step: RestartMember) -> None:
@@ -110,6 +128,18 @@ async def switchover(patroni: Members, step: Switchover) -> None:
         if refusal.code == _UNAVAILABLE:
             raise Unreachable(str(refusal)) from refusal
         raise
+
+
+async def switchover_in_pause(patroni: Members, step: Switchover, pause: AbstractAsyncContextManager[None]) -> None:
+    """Like :func:`switchover`. The pause ends with the promotion, which Patroni's answer follows by up to a second."""
+    async with AsyncExitStack() as tasks:
+        async with pause:
+            request = asyncio.create_task(switchover(patroni, step))
+            tasks.callback(request.cancel)
+            promotion = asyncio.create_task(wait_for_promotion(patroni, step.candidate_address, step.candidate))
+            tasks.callback(promotion.cancel)
+            await asyncio.wait((request, promotion), return_when=asyncio.FIRST_COMPLETED)
+        await request
 
 
 async def operate(patroni: Members, step: Failover | ReloadMember | RebuildMember) -> None:

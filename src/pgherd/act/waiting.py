@@ -43,6 +43,15 @@ async def note_server(patroni: Members, address: str) -> Question:
     return has_stopped
 
 
+async def wait_for_promotion(patroni: Members, address: str, member: str) -> None:
+    """Return when the member is the primary. The caller limits the time."""
+    while True:
+        await asyncio.sleep(EVERY)
+        status = await _status(patroni, address) if address else None
+        if status is not None and (status.name, status.role) == (member, "primary"):
+            return
+
+
 async def other_data_has_stopped(patroni: Members, addresses: Sequence[str], identifier: str) -> bool:
     """True if the first member has stopped, or if any member leads with this system identifier."""
     if not addresses:

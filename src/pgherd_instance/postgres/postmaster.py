@@ -31,6 +31,15 @@ def find(data: Path) -> int | None:
         return None
 
 
+def is_ready(data: Path, pid: int) -> bool:
+    """True if this postmaster has noted that it accepts connections."""
+    try:
+        first, *_, last = (data / "postmaster.pid").read_text().split()
+    except (OSError, ValueError):
+        return False
+    return (first, last) == (str(pid), "ready")
+
+
 def has_processes(data: Path) -> bool:
     """True if a process of PostgreSQL works in this directory. A backend can outlive its postmaster."""
     place = data.resolve()
