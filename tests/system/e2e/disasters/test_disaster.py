@@ -33,6 +33,7 @@ from tests.system.e2e.commands import command, done
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.needs("folders", "processes")]
 
+OPTIONS = {"aws_or_gcp": {"wal_s3_bucket": "on-this-machine"}}
 SPEC = {"numberOfInstances": 1, "backup": {"recover": True}, "spiloFSGroup": 103}
 MEMBERS = example("production")["numberOfInstances"]
 PRODUCTION = {**SPEC, "numberOfInstances": MEMBERS}
@@ -41,7 +42,7 @@ PRODUCTION = {**SPEC, "numberOfInstances": MEMBERS}
 
 @pytest.fixture
 def place() -> Iterator[Platform]:
-    with platform({"aws_or_gcp": {"wal_s3_bucket": "on-this-machine"}}) as made:
+    with platform(OPTIONS) as made:
         made.operator.start()
         yield made
 
@@ -249,6 +250,32 @@ def test_the_right_data_ends_the_warning_about_another_archive(place, cure):
         command(place, "switchover", cluster.name)
     cluster.wait_settled(members=MEMBERS)
     eventually(lambda: other.name not in cluster.condition("ConfigurationValid")["message"], "the warning ends")
+
+
+def test_a_returned_site_is_named_and_harms_no_later_restore(place):
+    old = Cluster(place.api, "acid-lost").create(**PRODUCTION)
+    old.wait_settled(members=MEMBERS)
+    written, first = write_into_tail(place, old), archive_of(place, old)
+    with platform(OPTIONS) as new_site:
+        shutil.rmtree(new_site.home / "archives", ignore_errors=True)
+        (new_site.home / "archives").symlink_to(place.home / "archives")
+        new_site.operator.start()
+        with power_cut(place, old):
+            silence(first)
+            new = Cluster(new_site.api, old.name).create(**PRODUCTION)
+            new.wait_settled(members=MEMBERS)
+            written |= write_into_tail(new_site, new)
+        old.wait_settled(members=MEMBERS)
+        eventually(lambda: old.ask("SELECT lo_create(0)"), "the old site accepts writes")
+        write_into_tail(place, old)
+        command(new_site, "switchover", new.name)
+        wait_for(new, "ConfigurationValid", f"has the archive {first.parent.name}")
+
+        done(place, "delete", old.name, "--yes")
+        command(new_site, "restore", new.name, "--at", "latest", "--as", "acid-copy")
+        copy = Cluster(new_site.api, "acid-copy")
+        assert eventually(lambda: rows(copy), "the copy answers") >= written
+        assert copy.ask("SELECT count(*) FROM pg_largeobject_metadata") == 0
 
 
 def test_commits_that_were_left_behind_are_reported_and_cloned(place):
