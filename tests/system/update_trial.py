@@ -11,6 +11,7 @@ import re
 import sys
 import time
 from collections import Counter
+from functools import partial
 from pathlib import Path
 
 from psycopg.conninfo import make_conninfo
@@ -36,7 +37,7 @@ from tests.support.platform.production_site import (
 )
 from tests.support.stores.object_stores import Servers
 
-PREVIOUS, PREVIOUS_VERSION = RELEASES[-1], "0.1.0"
+PREVIOUS, PREVIOUS_VERSION = RELEASES[-1], "0.2.0"
 OWNER = {"user": "shop_owner_user", "database": "shop"}
 RENEWING = "pooled, a new connection every 50 rows"
 LASTING = "pooled, lasting connections"
@@ -73,7 +74,10 @@ def programs(cluster: Cluster) -> dict[str, tuple[list[str], int]]:
 
 
 def rows(cluster: Cluster) -> set[str]:
-    return set(cluster.ask("SELECT array_agg(id::text) FROM data.driven", database=OWNER["database"]))
+    """The table's schema depends on the version that wrote the manifest."""
+    ask = partial(cluster.ask, database=OWNER["database"])
+    table = ask("SELECT oid::regclass::text FROM pg_class WHERE relname = 'driven'")
+    return set(ask(f"SELECT array_agg(id::text) FROM {table}"))
 
 
 def settings(cluster: Cluster) -> set[str]:

@@ -11,7 +11,7 @@ from pathlib import Path
 from tests.support.host.fetched import fetched
 from tests.support.suite.tiers import refuse_in_quick_tier
 
-RELEASES = ("30bddb0", "01e084f5", "601dad17")
+RELEASES = ("30bddb0", "01e084f5", "601dad17", "2654055f")
 ROOT = Path(__file__).parents[3]
 
 

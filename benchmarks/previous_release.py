@@ -1,0 +1,175 @@
+"""Write pauses and idle cost of this checkout, beside those of the previous release.
+
+    .venv/bin/python benchmarks/previous_release.py [--rounds 2] [--events 3]
+
+Needs root, ``make images`` and idle cores. In each round, each version gets a new real Kubernetes, its own chart, and
+its production example with two members and one pooler. The order of the versions alternates. A pause is a session's
+longest time between two acknowledged rows; it writes or reconnects every 0.1 s. The table has the medians.
+``--events 50`` shows whether Patroni's memory stays flat. The exit status is 1 if a row is lost.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import os
+import statistics
+import sys
+import time
+from collections import defaultdict
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from functools import partial
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
+from psycopg.conninfo import make_conninfo
+
+from tests.pgherd.api.scripts import program
+from tests.support.clients.driver_clients import PROGRAMS, TABLE, Clients, writing
+from tests.support.kube.api_client import eventually
+from tests.support.platform.clusters import Cluster
+from tests.support.platform.production_site import BUCKET, NAME, ROOT, STATE, Relay, kubernetes, process_of, run, site
+from tests.support.stores.object_stores import Servers
+from tests.system.update_trial import OWNER, PREVIOUS, previous_checkout, rows
+
+HOME = STATE / "benchmark"
+REST, IDLE = 15, 60
+"""Seconds before the idle time, and of it."""
+
+
+@dataclass
+class Version:
+    checkout: Path
+    figures: dict[str, list[float]] = field(default_factory=lambda: defaultdict(list))
+
+    def pgherd(self, *words: str) -> None:
+        run("env", f"PYTHONPATH={self.checkout / 'src'}", sys.executable, "-m", "pgherd.cli", *words)
+
+    def note(self, name: str, value: float) -> None:
+        print(f"  {name}: {value:.2f}", flush=True)
+        self.figures[name].append(value)
+
+
+def processes(cluster: Cluster, pod: str) -> list[Path]:
+    """Return the folders in ``/proc`` of the database container."""
+    (status,) = cluster.pods()[pod]["status"]["containerStatuses"]
+    container = status["containerID"].rpartition("/")[2]
+    return [folder for folder in Path("/proc").glob("[0-9]*") if container in read(folder / "cgroup")]
+
+
+def read(file: Path) -> str:
+    try:
+        return file.read_text()
+    except OSError:
+        return ""
+
+
+def cpu_seconds(folders: list[Path]) -> float:
+    """Include the children that have ended."""
+    ticks = (ticks for folder in folders for ticks in read(folder / "stat").rpartition(")")[2].split()[11:15])
+    return sum(map(int, ticks)) / os.sysconf("SC_CLK_TCK")
+
+
+def anonymous_mebibytes(folders: list[Path], command: str = "") -> float:
+    chosen = (folder for folder in folders if command in read(folder / "cmdline"))
+    lines = (line for folder in chosen for line in read(folder / "smaps_rollup").splitlines())
+    return sum(int(line.split()[1]) for line in lines if line.startswith("Pss_Anon:")) / 1024
+
+
+def count_writes_of_members() -> int:
+    *lines, _unfinished = (HOME / "control-plane/log/audit.log").read_text().split("\n")
+    writes = (event for event in map(json.loads, lines) if event["verb"] not in ("get", "list", "watch"))
+    return sum(event["user"]["username"].startswith("system:serviceaccount:default:") for event in writes)
+
+
+def measure_idle(version: Version, cluster: Cluster) -> None:
+    primary = partial(processes, cluster, cluster.primary())
+    time.sleep(REST)
+    writes, seconds = count_writes_of_members(), cpu_seconds(primary())
+    time.sleep(IDLE)
+    version.note("Idle members' API writes in a minute", count_writes_of_members() - writes)
+    version.note("Idle primary, millicores", (cpu_seconds(primary()) - seconds) / IDLE * 1000)
+    version.note("Idle primary, MiB", anonymous_mebibytes(primary()))
+    for _ in range(3):
+        began = time.monotonic()
+        version.pgherd("psql", NAME, "-c", "SELECT 1")
+        version.note("pgherd psql, s", time.monotonic() - began)
+
+
+def kill_server(cluster: Cluster) -> None:
+    command = 'kill -KILL "$(head -1 "$PGDATA/postmaster.pid")"'
+    run(program("kubectl"), "exec", cluster.primary(), "--", "sh", "-c", command)
+
+
+def change_parameter(cluster: Cluster) -> None:
+    files = int(cluster.ask("SHOW max_files_per_process")) + 1
+    cluster.change(postgresql={"parameters": {"max_files_per_process": str(files)}})
+
+
+def measure_pause(version: Version, cluster: Cluster, clients: Clients, title: str, event: Callable[[], None]) -> None:
+    start_time = partial(cluster.ask, "SELECT pg_postmaster_start_time()")
+    old_server, began = start_time(), time.monotonic()
+    event()
+    eventually(lambda: start_time() != old_server, "another server answers")
+    clients.wait_for_rows(time.monotonic())
+    for name, client in clients.each.items():
+        version.note(f"{title}, {name} pause, s", max(client.pauses(began)))
+    cluster.wait_settled(members=2)
+    eventually(cluster.synchronous, "the replica is synchronous")
+
+
+def writer(cluster: Cluster, suffix: str) -> tuple[list[str], int]:
+    cluster.wait_routed(suffix)
+    login = {"user": OWNER["user"], "dbname": OWNER["database"], "password": cluster.password(OWNER["user"])}
+    address = make_conninfo(host=cluster.service_address(suffix), sslmode="require", connect_timeout=2, **login)
+    return ["env", "WRITER_PAUSE=0.1", sys.executable, str(PROGRAMS / "writer.py"), address, "1", "0"], 1
+
+
+def measure(version: Version, cluster: Cluster, times: int) -> None:
+    cluster.wait_settled(members=2)
+    eventually(lambda: cluster.condition("BackedUp").get("status") == "True", "it has a backup")
+    measure_idle(version, cluster)
+    with cluster.connect(**OWNER) as session:
+        session.execute(TABLE)
+    events = {
+        "Switchover": partial(version.pgherd, "switchover", NAME, "--yes"),
+        "Killed server": partial(kill_server, cluster),
+        "Restart for a parameter": partial(change_parameter, cluster),
+    }
+    writers = {"direct": writer(cluster, ""), "pooled": writer(cluster, "-pooler")}
+    with writing(writers, process_of("node-1")) as clients:
+        for title, event in events.items():
+            for _ in range(times):
+                measure_pause(version, cluster, clients, title, event)
+            patroni = anonymous_mebibytes(processes(cluster, f"{NAME}-0"), "pgherd_instance.patroni")
+            version.note(f"{title}, Patroni afterwards, MiB", patroni)
+    assert clients.acknowledged() <= rows(cluster), "acknowledged rows are lost"
+    version.note("Operator's image, MB", (version.checkout / "build/images/operator.tar").stat().st_size / 1e6)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--rounds", type=int, default=2)
+    parser.add_argument("--events", type=int, default=3, help="repetitions of each event in a round")
+    options = parser.parse_args()
+    previous, present = Version(previous_checkout()), Version(ROOT)
+    small = {"numberOfInstances": 2, "connectionPooler": {"numberOfInstances": 1}, "maintenanceWindows": None}
+    for number in range(options.rounds):
+        for version in (previous, present) if number % 2 else (present, previous):
+            print(version.checkout, flush=True)
+            run(sys.executable, "-m", "compileall", "-qq", version.checkout / "src")
+            with Servers(s3_bucket=BUCKET) as servers:
+                relay = Relay(servers.variables("s3", "")["AWS_ENDPOINT"])
+                with site(HOME, relay, version.checkout, **small) as cluster:
+                    measure(version, cluster, options.events)
+    kubernetes("wipe")
+    print(f"| | {PREVIOUS} | Now | Ratio |\n|---|---|---|---|")
+    for name in present.figures:
+        before, now = (statistics.median(version.figures[name]) for version in (previous, present))
+        print(f"| {name} | {before:.1f} | {now:.1f} | {now / before:.2f} |")
+
+
+if __name__ == "__main__":
+    main()
