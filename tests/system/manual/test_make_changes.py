@@ -23,6 +23,25 @@ def test_changes() -> None:
         change_the_manifest(reader)
         operate(reader)
         make_mistakes(reader)
+
+
+def test_history() -> None:
+    with reading("history.md") as reader:
+        reader.turn_to("acid-shop", **PLAIN, numberOfInstances=2)
+        shop = reader.create()
+        reader.shell("""pgherd set acid-shop 'env=[{"name": "TZ", "value": "UTC"}]' --yes""")
+        for _ in range(2):
+            shop.wait_settled(members=2)
+            reader.shell("pgherd switchover acid-shop --yes")
+        reader.wait_for_rollout()
+        reader.run("pgherd history")
+
+
+def test_deletion() -> None:
+    with reading("deletion.md") as reader:
+        reader.turn_to("acid-shop", **PLAIN, numberOfInstances=1)
+        reader.create()
+        reader.sql(orders(3))
         reader.run("pgherd delete acid-shop --dry-run")
         assert reader.sql(COUNT) == 3
         reader.run("pgherd delete")
@@ -66,7 +85,7 @@ def operate(reader: Reader) -> None:
     assert shop.writable("acid-shop-0")
     reader.shell("pgherd resume acid-shop")
     reader.change(numberOfInstances=1)
-    reader.run("pgherd history")
+    reader.wait_for_rollout()
 
 
 def make_mistakes(reader: Reader) -> None:
