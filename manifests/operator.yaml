@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
 rules:
 - apiGroups:
   - acid.zalan.do
@@ -292,7 +292,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -310,18 +310,18 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
 data:
   api_port: '8080'
-  connection_pooler_image: ghcr.io/pgherd/pooler:0.2.0
-  docker_image: ghcr.io/pgherd/postgres:0.2.0
+  connection_pooler_image: ghcr.io/pgherd/pooler:0.3.0
+  docker_image: ghcr.io/pgherd/postgres:0.3.0
   enable_admin_role_for_users: 'false'
   enable_crd_registration: 'true'
   enable_master_load_balancer: 'false'
   enable_patroni_failsafe_mode: 'true'
   enable_postgres_team_crd: 'false'
   enable_teams_api: 'false'
-  logical_backup_docker_image: ghcr.io/pgherd/postgres:0.2.0
+  logical_backup_docker_image: ghcr.io/pgherd/postgres:0.3.0
   pod_priority_class_name: pgherd-pod
   pod_security_restricted: 'true'
   pod_service_account_name: postgres-pod
@@ -335,7 +335,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
 spec:
   replicas: 2
   revisionHistoryLimit: 3
@@ -349,7 +349,7 @@ spec:
         app.kubernetes.io/name: pgherd
         app.kubernetes.io/instance: pgherd
       annotations:
-        checksum/config: 89c5b3d5e9ae053ed23285ef14e62f0ba00cad178451ea0258054d3a4bfe02e7
+        checksum/config: 22f88d53dd29b823465b6408d1a595d3c80e12e84eefd9059ff4622b002fa2df
     spec:
       serviceAccountName: pgherd
       securityContext:
@@ -377,7 +377,7 @@ spec:
             app.kubernetes.io/instance: pgherd
       containers:
       - name: operator
-        image: ghcr.io/pgherd/operator:0.2.0
+        image: ghcr.io/pgherd/operator:0.3.0
         imagePullPolicy: IfNotPresent
         args:
         - run
@@ -429,7 +429,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -499,7 +499,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
 spec:
   maxUnavailable: 1
   unhealthyPodEvictionPolicy: AlwaysAllow
@@ -516,7 +516,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
 rules:
 - apiGroups:
   - coordination.k8s.io
@@ -560,7 +560,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -578,7 +578,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
 spec:
   type: ClusterIP
   selector:
@@ -598,4 +598,4 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0

@@ -1,3 +1,3 @@
 """pgherd runs PostgreSQL clusters on Kubernetes."""
 
-__version__ = "0.2.0"
+__version__ = "0.3.0"
