@@ -9,7 +9,7 @@ from collections.abc import Callable
 from tests.support.platform.company import DISRUPTED, disrupted
 from tests.support.platform.company_admission import mirrored
 from tests.support.platform.localkube_platform import IMAGE
-from tests.support.platform.platforms import eventually
+from tests.support.platform.platforms import broken_invariants, eventually
 from tests.system.random_user.application import ROLE
 from tests.system.random_user.catalog import alone, operation, replicated, running, without_previous_data
 from tests.system.random_user.checks import refused, true_forecast, wait_until_healthy
@@ -134,6 +134,9 @@ def manual_failover(team: Team) -> None:
         team.application.wait_for_write()
     during = ledger.snapshot(begin - 1, time.time())
     ledger.replace(during, during, ledger.expected(), team.rows())
+    # The command has announced that this member may lack commits.
+    broken = [text for text in broken_invariants() if not text.endswith("had every commit")]
+    assert not broken, "; ".join(broken)
 
 
 @operation(replicated, weight=0.5)

@@ -162,6 +162,8 @@ def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> dateti
     standby_leader = next((member["name"] for member in members if member["role"] == "standby_leader"), None)
     check = partial(soundness.check, archive, data, is_standby_leader=name == standby_leader)
     found = check()
+    if found.wal and not found.contents.backups:
+        predecessor.record_kept_data(variables, data, found.wal.timeline)
     if found.wal or _is_leader(name, members):
         renewal.renew_records(archive)
         _request_if_unsound(data, found)

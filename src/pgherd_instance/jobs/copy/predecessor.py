@@ -10,10 +10,13 @@ from pathlib import Path
 from pgarchive.choose import Impossible
 from pgarchive.errors import ArchiveError
 from pgarchive.key_variables import EARLIER_KEY
+from pgarchive.names import Timeline
 from pgarchive.ownership.record import CLUSTER
-from pgarchive.succession.candidates import Namesake, candidates, selected
+from pgarchive.succession.candidates import Namesake, Origin, candidates, selected
+from pgarchive.succession.kept_data import continues
 from pgarchive.succession.namesakes import Namesakes
 from pgherd_instance.config.archive_settings import RECOVER
+from pgherd_instance.postgres.data_directory import stored_identifier
 from pgherd_instance.system import whole_files
 from pgherd_instance.system.volume import VolumeLayout, major_of
 
@@ -76,6 +79,24 @@ def warning(archives: Sequence[Namesake], own_uid: str) -> str:
         return f"has the archive {successors[0]} of a cluster that has replaced this one"
     listed = ", ".join(map(str, others[:LISTED]))
     return listed and f"has the archive {listed} of another cluster with this name, whose latest data this one lacks"
+
+
+def record_kept_data(variables: Mapping[str, str], data: Path, timeline: Timeline) -> None:
+    """Record that a new cluster on kept volumes replaces their archive, and end the warning about it.
+
+    Call it before the first backup. Much later, two sites can have different timelines with the same history.
+    """
+    namesakes = Namesakes(variables)
+    try:
+        if not VolumeLayout(data).namesakes.exists() or namesakes.origin(namesakes.uid).replaces:
+            return
+        identifier = str(stored_identifier(data))
+        others = (one for one in candidates(namesakes.read(namespace_of(variables))) if one.uid != namesakes.uid)
+        continued = [one for one in others if continues(namesakes.variables(one.uid), data, identifier, timeline)]
+        namesakes.succeed(continued, Origin())
+    except (ArchiveError, OSError) as error:
+        logger.warning("cannot compare the data with other archives of this name, so their warning stays: %s", error)
+    check(variables, data)
 
 
 def check(variables: Mapping[str, str], data: Path) -> None:
