@@ -5,6 +5,7 @@ from __future__ import annotations
 import shutil
 from dataclasses import replace
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 from uuid import UUID
 
@@ -14,7 +15,9 @@ from pgarchive import backup, switches
 from pgarchive.archive import open_archive
 from pgarchive.choose import Impossible, Target
 from pgarchive.history import Generation, History, SwitchKind
+from pgarchive.names import Timeline
 from pgarchive.succession.candidates import Namesake, Origin
+from pgarchive.succession.kept_data import continues
 from pgarchive.succession.latest import find_continued
 from pgarchive.succession.namesakes import Namesakes
 from tests.pgarchive.databases import source
@@ -76,3 +79,24 @@ def test_a_successor_never_gets_what_its_source_did_after_the_chosen_time(tmp_pa
     refusal = find_continued(namesakes, second, Target())
     assert "00000002.history" in refusal.reason
     assert find_continued(namesakes, second, refusal.nearest).limit.time == chosen
+
+
+@pytest.mark.parametrize("is_stale", [False, True], ids=["kept", "stale"])
+def test_a_volume_continues_an_archive_only_with_all_its_commits(is_stale):
+    with source(17) as original:
+        database = original.database
+        with database.running(**original.archiving) as session:
+            made = backup.back_up(original.archive, database.data, database.conninfo, backup.Policy())
+            shutil.copytree(database.data, database.folder / "stale", ignore=shutil.ignore_patterns("*.pid"))
+            session.execute("CREATE TABLE last ()")
+        if is_stale:
+            shutil.rmtree(database.data)
+            (database.folder / "stale").rename(database.data)
+        (database.data / "recovery.signal").touch()
+        with database.running(restore_command="false"):
+            database.recovered()
+        timeline = Timeline.parse(2, (database.data / "pg_wal/00000002.history").read_text())
+        ask = partial(continues, {"WALG_FILE_PREFIX": str(original.root)}, database.data)
+        assert ask(str(made.system_identifier), timeline) is not is_stale
+        assert not ask("1", timeline)
+        assert not ask(str(made.system_identifier), Timeline(1))

@@ -36,7 +36,6 @@ MOVED = {
     "decisions/004-size-of-localkube": "develop/decisions/004-localkube",
     "failure-modes": "availability",
     "forecast": "changes",
-    "history": "changes#history",
     "how-to-add-a-field": "develop/architecture#add-a-field",
     "http-api": "zalando/http-api",
     "logical-backups": "backup#logical-backups",

@@ -34,8 +34,8 @@ changes#operations: manual switchover failover, promote replica, change leader p
 changes#maintenance-windows: schedule updates at night weekend, when
 changes#change-the-operator-configuration: global settings defaults for all clusters, helm values, configmap
 changes#volumes: increase expand resize grow shrink disk storage pvc size, storage class, iops
-changes#delete-a-cluster: remove cluster keep data pvc, prevent accidental deletion, protection, finalizer stuck terminating
-changes#history: why did it restart fail over, what happened, who changed, audit events
+deletion: remove cluster keep data pvc, prevent accidental deletion, protection, finalizer stuck terminating
+history: why did it restart fail over, what happened, who changed, audit events
 changes#the-command-line: cli kubectl plugin, shell completion, k9s
 schema-changes#rehearse: test try schema migration before production, will alter table lock block, ddl dry run, writable clone
 schema-changes#migrate: zero downtime schema migration, run alembic flyway django migrations safely, add column index, lock_timeout

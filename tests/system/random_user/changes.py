@@ -134,7 +134,7 @@ def manual_failover(team: Team) -> None:
         team.application.wait_for_write()
     during = ledger.snapshot(begin - 1, time.time())
     ledger.replace(during, during, ledger.expected(), team.rows())
-    # The command has announced that this member may lack commits.
+    # With etcd, the watcher of invariants cannot see that a user has chosen this member.
     broken = [text for text in broken_invariants() if not text.endswith("had every commit")]
     assert not broken, "; ".join(broken)
 
