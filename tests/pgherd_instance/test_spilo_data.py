@@ -3,26 +3,30 @@
 from __future__ import annotations
 
 import asyncio
+import json
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
+import psycopg
 import pytest
 
 from pgherd.postgres.needs import read_needs
 from pgherd_instance.jobs.bootstrap import own_extensions, post_init
-from pgherd_instance.postgres import obstacles
+from pgherd_instance.postgres import obstacles, sessions
+from pgherd_instance.postgres.sessions import Session
 from pgjobs.image_needs import Needs
-from pgjobs.upkeep import MISORDERED_INDEXES
+from pgjobs.upkeep import CLOSED_GATE, MISORDERED_INDEXES
 from tests.pgherd_instance.image_checks import CURRENT, WITHOUT_PROGRAM, check
-from tests.pgherd_instance.pods import Pods, wait
+from tests.pgherd_instance.pods import Pod, Pods, wait
 from tests.pgherd_instance.queries import conninfo, rows
 from tests.support.servers.postgresql_server import Server, binaries, running_server
-from tests.support.servers.spilo import CODES, MISSED_CODES, locales, promoted_copy, running_spilo
+from tests.support.servers.spilo import CODES, MISSED_CODES, REPEATED_CODES, locales, promoted_copy, running_spilo
 
 pytestmark = pytest.mark.system
 
 REFUSAL = "the image sorts text differently with the locale en_US.utf-8 of database shop"
+CLERK = "CREATE ROLE clerk LOGIN PASSWORD 'clerk'; GRANT ALL ON codes TO clerk"
 USERS_VIEW = "CREATE VIEW load AS SELECT * FROM zmon_utils.get_database_cluster_system_information()"
 EXTENSIONS = "SELECT extname FROM pg_extension WHERE extname IN ('plpython3u', 'pg_auth_mon')"
 
@@ -84,7 +88,13 @@ def test_icu_is_compared_with_its_rules_and_names_stay_text() -> None:
     assert "sort" not in check(binaries(18), 18, Needs(orders=(order,)), WITHOUT_PROGRAM)[1]
     other = Needs(orders=(replace(order, collation=replace(order.collation, rules="")),))
     assert "differently with the ICU locale sv of database it's" in check(binaries(18), 18, other, WITHOUT_PROGRAM)[1]
-    assert "the sort order was not compared: ERROR" in check(binaries(15), 15, other, WITHOUT_PROGRAM)[1]
+
+
+def test_an_image_that_cannot_sort_the_sample_is_refused(spilo: Server) -> None:
+    (order,) = needs(spilo).orders
+    unknown = Needs(orders=(replace(order, collation=replace(order.collation, locale="xx_XX.utf8")),))
+    status, message = check(binaries(15), 15, unknown, WITHOUT_PROGRAM)
+    assert (status, message.partition(":")[0]) == (1, "the sort order cannot be compared")
 
 
 def test_python_blocks_an_image_or_an_upgrade_only_if_the_user_needs_it(spilo: Server, tmp_path: Path) -> None:
@@ -110,6 +120,86 @@ def test_the_setup_drops_what_cannot_work_unless_the_user_depends_on_it() -> Non
         assert rows(server, EXTENSIONS) == []
 
 
+def annotation(pods: Pods, pod: Pod, name: str) -> str:
+    return str(pods.api.call("GET", f"pods/{pod.name}")["metadata"]["annotations"].get(name, ""))
+
+
+def client_of(pod: Pod) -> Session:
+    return sessions.connect(f"host={pod.address} user=clerk password=clerk", "shop")
+
+
+def repeat_keys(pod: Pod) -> bool:
+    """Insert keys that exist. Return True if the server has accepted the statement."""
+    try:
+        with client_of(pod) as session:
+            session.execute(f"BEGIN READ WRITE; {REPEATED_CODES}; COMMIT")
+    except psycopg.Error:
+        return False
+    return True
+
+
+@pytest.mark.cluster
+def test_a_promoted_standby_accepts_no_write_before_its_unique_indexes_are_sound(pods: Pods) -> None:
+    with running_spilo(18, old_locales=True, locale="C.utf8") as spilo:
+        rows(spilo, f"{CODES}; {CLERK}", "shop")
+        source = {"STANDBY_HOST": spilo.host, "STANDBY_PORT": str(spilo.port), "PGPASSWORD_STANDBY": "standby"}
+        pod = pods.make("promoted-0", 18, **source)
+        pod.start()
+        wait("the standby leads", lambda: pod.patroni("standby-leader") and pod.is_streaming(), pod)
+    with client_of(pod) as reader:
+        assert sessions.value(reader, MISSED_CODES)
+        pod.configure({"standby_cluster": None})
+        wait("a client writes", lambda: repeat_keys(pod), pod)
+        with pytest.raises(psycopg.OperationalError):
+            reader.execute("SELECT")
+    assert pod.sql(r"\connect shop", "SELECT count(*) FROM codes", MISSED_CODES).split() == ["10404", "0"]
+    wait("the report is withdrawn", lambda: not annotation(pods, pod, CLOSED_GATE), pod)
+
+
+@pytest.mark.cluster
+@pytest.mark.long
+def test_a_standby_of_the_same_image_keeps_its_clients(pods: Pods) -> None:
+    source = pods.make("same-0", 18)
+    source.start()
+    wait("the source leads", source.is_primary, source)
+    source.sql("CREATE DATABASE shop", r"\connect shop", CODES, CLERK)
+    pod = pods.make("alike-0", 18, STANDBY_HOST=source.address)
+    pod.start()
+    wait("the standby leads", lambda: pod.patroni("standby-leader") and pod.is_streaming(), pod)
+    with client_of(pod) as session:
+        pod.configure({"standby_cluster": None})
+        wait("it is promoted", lambda: not sessions.value(session, sessions.IS_REPLICA), pod)
+        session.execute(REPEATED_CODES)
+
+
+@pytest.mark.cluster
+@pytest.mark.long
+def test_a_clone_that_cannot_be_repaired_keeps_its_data_and_rejects_clients(pods: Pods) -> None:
+    prepared = {"max_prepared_transactions": "1"}
+    with running_spilo(18, old_locales=True, locale="C.utf8", settings=prepared) as spilo:
+        rows(spilo, f"{CODES}; {CLERK}", "shop")
+        rows(spilo, "BEGIN; INSERT INTO codes VALUES ('new'); PREPARE TRANSACTION 'open'", "shop")
+        configuration = json.dumps({"bootstrap": {"dcs": {"postgresql": {"parameters": prepared}}}})
+        pod = clone_of(spilo, pods, "locked-0", SPILO_CONFIGURATION=configuration)
+    wait("the pod names the cause", lambda: "pg_prepared_xacts" in annotation(pods, pod, CLOSED_GATE), pod)
+    assert pod.sql("SHOW transaction_read_only") == "on"
+    assert pod.steer("POST", "/restart", {}, password=pod.api_password) == 200
+    with pytest.raises(psycopg.OperationalError, match="rejects connection"):
+        client_of(pod)
+    pod.sql(r"\connect shop", "SET default_transaction_read_only = off", "COMMIT PREPARED 'open'")
+    wait("a client writes", lambda: repeat_keys(pod), pod)
+    assert pod.sql(r"\connect shop", "SELECT count(*) FROM codes", MISSED_CODES).split() == ["10405", "0"]
+
+
+def clone_of(spilo: Server, pods: Pods, name: str, **variables: str) -> Pod:
+    source = {"HOST": spilo.host, "PORT": str(spilo.port), "USER": "standby", "PASSWORD": "standby", "SCOPE": "a"}
+    variables |= {f"CLONE_{key}": value for key, value in source.items()}
+    pod = pods.make(name, 18, CLONE_METHOD="CLONE_WITH_BASEBACKUP", **variables)
+    pod.start()
+    wait("the clone leads", pod.is_primary, pod)
+    return pod
+
+
 @pytest.mark.cluster
 @pytest.mark.long
 def test_a_clone_has_sound_indexes_and_reports_those_with_duplicates(pods: Pods) -> None:
@@ -117,15 +207,11 @@ def test_a_clone_has_sound_indexes_and_reports_those_with_duplicates(pods: Pods)
         rows(spilo, f"{CODES}; CREATE TABLE twins AS TABLE codes UNION ALL VALUES ('1010')", "shop")
         rows(spilo, "CREATE INDEX twin ON twins (code)", "shop")
         rows(spilo, "UPDATE pg_index SET indisunique = true WHERE indexrelid = 'twin'::regclass", "shop")
-        source = {"HOST": spilo.host, "PORT": str(spilo.port), "USER": "standby", "PASSWORD": "standby", "SCOPE": "a"}
-        variables = {f"CLONE_{name}": value for name, value in source.items()}
-        pod = pods.make("moved-0", 18, CLONE_METHOD="CLONE_WITH_BASEBACKUP", **variables)
-        pod.start()
-        wait("the clone leads", pod.is_primary, pod)
+        pod = clone_of(spilo, pods, "moved-0")
     assert pod.sql(r"\connect shop", MISSED_CODES) == "0"
 
     def report() -> str:
-        return str(pods.api.call("GET", f"pods/{pod.name}")["metadata"]["annotations"].get(MISORDERED_INDEXES, ""))
+        return annotation(pods, pod, MISORDERED_INDEXES)
 
     assert "index public.twin: its table has duplicates" in wait("the pod reports", report, pod)
     pod.sql(r"\connect shop", "DELETE FROM twins WHERE code COLLATE \"C\" = '1010'")

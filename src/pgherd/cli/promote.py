@@ -32,8 +32,13 @@ from pgherd.patroni.answers import view_of_pods
 from pgherd.plan.leadership.promised_data import PROMOTION_NEEDS
 from pgjobs.older_servers import TAG, harms, parse_version, promotion_refusal
 from pgjobs.server_versions import COLUMN_VERSIONS
+from pgjobs.upkeep import GATE_SETTING
 
 LAST_COMMIT = """SELECT to_char(pg_last_xact_replay_timestamp() AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"')"""
+IN_RECOVERY = f"""
+SELECT CASE current_setting('{GATE_SETTING}', true) WHEN 'on' THEN 'closed' ELSE left(pg_is_in_recovery()::text, 1) END
+"""
+"""A new primary that still rejects clients has reached neither role."""
 
 
 async def promote(invocation: Invocation, name: str, *, force: bool, yes: bool) -> None:
@@ -208,7 +213,7 @@ async def _is_in_recovery(session: Session, pod: str, user: str) -> str:
     A new role replaces the pod. Meanwhile Kubernetes answers with 400, 404 or 500, so only a denied access is final.
     """
     try:
-        (answer,) = await rows(session, pod, user, "SELECT pg_is_in_recovery()")
+        (answer,) = await rows(session, pod, user, IN_RECOVERY)
     except KubernetesError as error:
         if error.code in (HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN):
             raise

@@ -62,10 +62,9 @@ fi
 _COMPARE_ORDERS = f"""
 pass() {{
   [ -n "$PGHERD_SORTING" ] || end 0 "$1"
-  uncompared="$1${{1:+; }}the sort order was not compared"
   if [ "${OLD_LOCALES}" = true ] && [ ! -d "$root/opt/pgherd" ] && ! command -v check-image >/dev/null; then
     [ -z "$PGHERD_NEW_LOCALES" ] || end 1 "{DIFFERS} with $PGHERD_NEW_LOCALES, because of {OLD_LOCALES}"
-    end 0 "$uncompared, because Spilo applies {OLD_LOCALES} only in a member"
+    end 0 "$1${{1:+; }}the sort order was not compared, because Spilo applies {OLD_LOCALES} only in a member"
   fi
   become= data=$root/tmp/sorting
   [ "$(id -u)" != 0 ] || become="setpriv --reuid=postgres --regid=postgres --clear-groups"
@@ -74,10 +73,10 @@ pass() {{
     $become "$programs/initdb" --no-sync -E UTF8 -A trust "$data" &&
     printf '%s\\n' "$PGHERD_SORTING" | $become "$programs/postgres" --single -F -D "$data" -c huge_pages=off \\
       -c log_min_messages=error -c log_checkpoints=off -c log_line_prefix= -c client_min_messages=error postgres
-  }} 2>&1 >/dev/null)
+  }} 2>&1 >/dev/null) && errors=$(printf %s "$errors" | sed -n /ERROR:/p) || errors=${{errors:-the server has failed}}
   different=$($become paste -s -d , "$data/different" 2>/dev/null)
   [ -z "$different" ] || end 1 "{DIFFERS} with $different"
-  [ -z "$errors" ] || end 0 "$uncompared: $(printf %s "$errors" | head -n 1)"
+  [ -z "$errors" ] || end 1 "the sort order cannot be compared: $(printf %s "$errors" | head -n 1)"
   end 0 "$1"
 }}
 """

@@ -9,13 +9,18 @@ import msgspec
 from pgherd.desired.advice.notice import Notice
 from pgherd.errors import Fault
 from pgherd.facts.observed import Observed
-from pgjobs.upkeep import MISORDERED_INDEXES, MISSING_STATISTICS, UNCHECKED_INDEXES
+from pgjobs.upkeep import CLOSED_GATE, MISORDERED_INDEXES, MISSING_STATISTICS, OUTDATED_EXTENSIONS, UNCHECKED_INDEXES
 
 LISTED = 3
 REPAIR = "/scripts/repair_indexes.sh"
+UPDATE = "/scripts/update_extensions.sh"
+CLOSED = "clients are rejected until the unique indexes are known to have this image's sort order"
+WAIT = "remove any cause, and wait. To admit clients now, at the risk of duplicate keys,"
 
 
 def misordered_indexes(observed: Observed) -> Fault | None:
+    if closed := failed_work(observed, CLOSED_GATE, CLOSED, f"{REPAIR} --open", WAIT):
+        return closed
     return failed_work(observed, MISORDERED_INDEXES, "indexes are out of order, so queries miss rows", REPAIR)
 
 
@@ -24,9 +29,13 @@ def upkeep_notices(observed: Observed) -> Iterator[Notice]:
         yield Notice("IndexesUnchecked", fault)
     if fault := failed_work(observed, MISSING_STATISTICS, "statistics are incomplete", "/scripts/analyze.sh"):
         yield Notice("StatisticsIncomplete", fault)
+    if fault := failed_work(observed, OUTDATED_EXTENSIONS, "extensions were not updated after the upgrade", UPDATE):
+        yield Notice("ExtensionsOutdated", fault)
 
 
-def failed_work(observed: Observed, annotation: str, subject: str, command: str) -> Fault | None:
+def failed_work(
+    observed: Observed, annotation: str, subject: str, command: str, first: str = "remove the cause, then"
+) -> Fault | None:
     """Describe the problems in an annotation of the leader; None if it has none."""
     leader = observed.leader
     if leader is None or annotation not in leader.annotations:
@@ -37,5 +46,5 @@ def failed_work(observed: Observed, annotation: str, subject: str, command: str)
     except msgspec.MsgspecError:
         problems = [f"the details in the annotation {annotation} cannot be read"]
     more = "; the pod's log has more" if len(problems) > LISTED else ""
-    fix = f"remove the cause, then run kubectl -n {observed.key.namespace} exec {leader.name} -c postgres -- {command}"
+    fix = f"{first} run kubectl -n {observed.key.namespace} exec {leader.name} -c postgres -- {command}"
     return Fault(subject, "; ".join(problems[:LISTED]) + more, fix)

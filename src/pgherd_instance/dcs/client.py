@@ -144,13 +144,15 @@ class Dcs:
             _attempt("clear the list of synchronous replicas in the DCS", self._dcs.delete_sync_state, sync.version)
             wait()
 
-    def annotate(self, name: str, text: Mapping[str, object] | None) -> None:
-        """Annotate the pod, if there is one. A failure only hides progress, so it is just logged."""
+    def annotate(self, name: str, text: Mapping[str, object] | None) -> bool:
+        """Annotate the pod, if there is one. Log a failure, and return False then."""
         try:
             if self._api is not None:
                 self._api.patch(f"pods/{self.name}", annotations={name: json.dumps(text) if text else None})
         except ApiError as error:
             logger.warning("cannot annotate the pod with %s: %s", name, error)
+            return False
+        return True
 
 
 def clear_position(writes: Writes) -> None:

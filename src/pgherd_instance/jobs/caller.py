@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator
 import msgspec
 
 from pgherd_instance.postgres import connection
+from pgherd_instance.system import user
 from pgherd_instance.system.errors import InstanceError
 from pgjobs import Answer
 from pgjobs.dumps.protocol import CHUNK, END, LENGTH, frame
@@ -70,9 +71,4 @@ def _read(size: int) -> bytes:
 
 def become_owner() -> None:
     """Leave root, as which ``kubectl exec`` may run. PostgreSQL refuses root, and must be able to read our files."""
-    file = connection.patroni_file()
-    if os.geteuid() == 0 and file.exists() and (owner := file.stat()).st_uid != 0:
-        os.setgroups(sorted({*os.getgroups()} - {0}))
-        os.setgid(owner.st_gid)
-        os.setuid(owner.st_uid)
-        os.environ["HOME"] = str(file.parent)
+    user.become_owner(connection.patroni_file())

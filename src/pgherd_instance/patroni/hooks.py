@@ -11,11 +11,13 @@ from typing import Any
 from pgherd_instance.config import output_plugins
 from pgherd_instance.patroni.features import (
     archive,
+    archived_tail,
     data_writer,
     dead_server,
     failed_start,
     full_volume,
     idle_slots,
+    index_gate,
     inspection,
     keepalive,
     leader_key,
@@ -66,6 +68,7 @@ AFTER_CYCLE = (
     replay_stop.REPLAY_STOP.apply,
     inspection.share_configuration,
     data_writer.DATA_WRITER.record,
+    index_gate.follow_role,
 )
 """Each takes ``Ha``. They run outside Patroni's handler for unexpected errors, so an exception ends Patroni."""
 
@@ -110,6 +113,7 @@ WRAPPERS: Wrappers = {
     "patroni.ha.Ha.cancel_initialization": (failed_start.report_bootstrap, bootstrap.delete_marker),
     "patroni.ha.Ha.recover": (dead_server.fail_over_first, wal_volume.CARETAKER.require_wal),
     "patroni.ha.Ha.shutdown": (leader_key.note_shutdown,),
+    "patroni.postgresql.Postgresql._pre_promote": (index_gate.close_if_unproven, archived_tail.replay_tail),
     "patroni.postgresql.Postgresql.initdb": (failed_start.report_initdb, bootstrap.initdb_in_staging),
     "patroni.postgresql.bootstrap.Bootstrap.create_replica": (reused_files.keep_files,),
     "patroni.postgresql.config.ConfigHandler.get_server_parameters": (_change_parameters,),

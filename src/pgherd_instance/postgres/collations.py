@@ -7,10 +7,10 @@ duplicates. PostgreSQL records collation versions and warns, but repairs nothing
 from __future__ import annotations
 
 import logging
+from collections.abc import Sequence
 from dataclasses import dataclass
 
-from psycopg import errors
-
+from pgherd_instance.postgres import sessions
 from pgherd_instance.postgres.sessions import Session
 from pgjobs.sort_order import COLLATIONS, INDEX_KEYS
 
@@ -26,12 +26,17 @@ UNION ALL SELECT 100, format('ALTER DATABASE %I REFRESH COLLATION VERSION', datn
 WHERE datname = current_database() AND datcollversion <> pg_database_collation_actual_version(oid)
 """
 """PostgreSQL records this version from 15 on."""
+FENCE = "pgherd_unique_index_out_of_order"
+"""A constraint that no new row satisfies. Rows can still be read and deleted."""
+_FENCED = f"SELECT conrelid::regclass FROM pg_constraint WHERE conname = '{FENCE}'"  # noqa: S608
 _INDEXES = f"""
-SELECT c.oid::regclass::text, amname = 'btree', indisexclusion
-FROM pg_index JOIN pg_class AS c ON c.oid = indexrelid JOIN pg_am ON pg_am.oid = relam
-WHERE relkind = 'i' AND relpersistence <> 't' AND indisvalid AND c.oid IN (
+SELECT c.oid::regclass::text, amname = 'btree',
+    CASE WHEN (indisunique OR indisexclusion) AND t.relkind = 'r' THEN t.oid::regclass::text ELSE '' END
+FROM pg_index JOIN pg_class AS c ON c.oid = indexrelid JOIN pg_am ON pg_am.oid = c.relam
+    JOIN pg_class AS t ON t.oid = indrelid
+WHERE c.relkind = 'i' AND c.relpersistence <> 't' AND indisvalid AND c.oid IN (
     SELECT indexrelid FROM ({INDEX_KEYS}) AS keys WHERE used = ANY (%s::oid[]) OR is_sorted AND used = ANY (%s::oid[])
-) ORDER BY NOT indisunique, relpages, 1
+) ORDER BY NOT indisunique, c.relpages, 1
 """  # noqa: S608
 _LEFT_OVER = """
 SELECT copy.indexrelid::regclass::text
@@ -44,11 +49,14 @@ _AMCHECK = "CREATE FUNCTION pg_temp.bt_index_check(regclass) RETURNS void LANGUA
 
 @dataclass(frozen=True)
 class Index:
-    """``name`` is qualified and quoted. Only a B-tree can be checked."""
+    """Names are qualified and quoted. Only a B-tree can be checked.
+
+    ``guarded_table`` is the table that a unique index or an exclusion constraint keeps free of duplicates, or empty.
+    """
 
     name: str
     is_b_tree: bool
-    is_exclusion: bool
+    guarded_table: str
 
 
 def outdated(server: Session) -> dict[int, str]:
@@ -57,25 +65,50 @@ def outdated(server: Session) -> dict[int, str]:
     return dict(server.execute(query).fetchall())
 
 
-def suspects(server: Session, *, trusts_versions: bool) -> list[Index]:
-    """Return the indexes that may be out of order, the unique ones first."""
-    changed = list(outdated(server))
-    unknown = [] if trusts_versions else [oid for oid, *_ in server.execute(COLLATIONS)]
+def names(server: Session) -> list[str]:
+    """Return all collations whose order comes from a library."""
+    return [name for _, name, *_ in server.execute(COLLATIONS)]
+
+
+def suspects(server: Session, doubted: Sequence[str]) -> list[Index]:
+    """Return the indexes whose collation is ``doubted`` or has a new version, the unique ones first."""
+    return _indexes(server, list(outdated(server)), doubted)
+
+
+def unique_indexes(server: Session, doubted: Sequence[str]) -> list[Index]:
+    """Return the indexes that would admit duplicates if one of these collations had another order."""
+    return [index for index in _indexes(server, [], doubted) if index.guarded_table]
+
+
+def _indexes(server: Session, changed: list[int], doubted: Sequence[str]) -> list[Index]:
+    unknown = [oid for oid, name, *_ in server.execute(COLLATIONS) if name in doubted] if doubted else []
     return [Index(*row) for row in server.execute(_INDEXES, (changed, unknown))] if changed or unknown else []
 
 
-def prepare_checks(server: Session) -> None:
-    """Make :func:`is_in_order` work in this session."""
-    server.execute(_AMCHECK)
+def exists(server: Session, index: Index) -> bool:
+    return sessions.value(server, "SELECT to_regclass(%s)", index.name) is not None
 
 
-def is_in_order(server: Session, index: Index) -> bool:
-    try:
-        server.execute("SELECT pg_temp.bt_index_check(%s::regclass)", (index.name,))
-    except errors.IndexCorrupted as error:
-        logger.warning("%s", error.diag.message_primary)
-        return False
-    return True
+def check(server: Session, index: Index) -> None:
+    """Read a B-tree. Raises IndexCorrupted if it is out of order."""
+    if not sessions.value(server, "SELECT to_regprocedure('pg_temp.bt_index_check(regclass)')"):
+        logger.info("database %s: checking the order of its indexes", server.info.dbname)
+        server.execute(_AMCHECK)
+    server.execute("SELECT pg_temp.bt_index_check(%s::regclass)", (index.name,))
+
+
+def fenced_tables(server: Session) -> list[str]:
+    return [table for (table,) in server.execute(_FENCED)]
+
+
+def fence(server: Session, index: Index) -> None:
+    """Make the index's table refuse inserts and updates. That holds for every role, and after any failover."""
+    if (table := index.guarded_table) not in fenced_tables(server):
+        server.execute(f"ALTER TABLE ONLY {table} ADD CONSTRAINT {FENCE} CHECK (false) NO INHERIT NOT VALID".encode())
+
+
+def lift_fence(server: Session, table: str) -> None:
+    server.execute(f"ALTER TABLE ONLY {table} DROP CONSTRAINT {FENCE}".encode())
 
 
 def rebuild(server: Session, index: Index, *, concurrently: bool) -> None:

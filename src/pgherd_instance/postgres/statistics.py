@@ -10,8 +10,7 @@ from collections.abc import Mapping, Sequence
 from psycopg.conninfo import make_conninfo
 
 from pgarchive.progress import Progress
-from pgherd_instance.postgres import connection, sessions
-from pgherd_instance.postgres.restarts import repeat_after_restart
+from pgherd_instance.postgres import sessions
 
 logger = logging.getLogger(__name__)
 
@@ -22,15 +21,6 @@ SELECT '--table=' || oid::regclass FROM pg_catalog.pg_class
 WHERE relkind IN ('r', 'm') AND relpersistence <> 't' AND oid <> pg_catalog.to_regclass('public.postgres_log')
 """
 """The log's files may have lines of an earlier major version, at which ANALYZE fails. vacuumdb cannot skip a table."""
-
-
-def analyze(options: Sequence[str], progress: Progress | None = None) -> bool:
-    """Run ``vacuumdb`` with these options in all databases, and again if a restart interrupts it.
-
-    Return True if it succeeds. ``progress`` counts the tables.
-    """
-    server = connection.local()
-    return repeat_after_restart(make_conninfo(**server), lambda: not analyze_databases(server, options, progress))
 
 
 def analyze_databases(server: Mapping[str, str], options: Sequence[str], progress: Progress | None = None) -> list[str]:

@@ -16,7 +16,7 @@ from pathlib import Path
 from pgherd_instance.sampler.files import is_enabled
 from pgherd_instance.system import children, disk_space, lock, supervision
 from pgherd_instance.system.signals import bound_to_this
-from pgherd_instance.system.volume import HISTORY, WRITTEN_BY, VolumeLayout
+from pgherd_instance.system.volume import GATE_FILE, HISTORY, WRITTEN_BY, VolumeLayout
 
 logger = logging.getLogger(__name__)
 
@@ -26,6 +26,8 @@ UPGRADE_INTERVAL = 5.0
 """Seconds between two starts of an upgrade program, which exits at once while the server is down."""
 SAMPLER_INTERVAL = 15.0
 """Seconds before the sampler's first start, and between two starts. A starting pod needs its CPU for recovery."""
+REPEAT_INTERVAL = 15.0
+"""Seconds between two attempts to open the gate, or to publish findings."""
 CHECKPOINT_LIMIT = 10.0
 """Seconds that a stopping primary waits for its checkpoint. Most of the pod's grace period must remain."""
 RESTORE_KEPT = 3600.0
@@ -69,11 +71,19 @@ def of_this_pod(layout: VolumeLayout) -> list[Helper]:
         helpers.append(Helper(partial(_base_backup, layout, Path(archive))))
     helpers.append(Helper(UnfinishedRestore(layout), UPGRADE_INTERVAL))
     helpers.append(Helper(partial(_logical_upgrade, layout.directory), UPGRADE_INTERVAL))
+    helpers.append(Helper(partial(_while_exists, layout.data / GATE_FILE, "mend-indexes"), REPEAT_INTERVAL))
+    if patroni_yml := os.environ.get(supervision.PATRONI_YML):
+        unpublished = supervision.unpublished_findings(Path(patroni_yml))
+        helpers.append(Helper(partial(_while_exists, unpublished, "publish-findings"), REPEAT_INTERVAL))
     if is_enabled("SAMPLER"):
         helpers.append(Helper(lambda: [POD, "sampler"], SAMPLER_INTERVAL, SAMPLER_INTERVAL))
     if logs := os.environ.get(supervision.LOG_ENVIRONMENT):
         helpers.append(Helper(partial(_log_shipping, Path(logs))))
     return helpers
+
+
+def _while_exists(marker: Path, command: str) -> list[str]:
+    return [POD, command] if marker.exists() else []
 
 
 def _base_backup(layout: VolumeLayout, variables: Path) -> list[str]:

@@ -26,6 +26,11 @@ def next_run_file(directory: Path) -> Path:
     return directory.with_suffix(".next")
 
 
+def unpublished_findings(patroni_yml: Path) -> Path:
+    """Return the file that exists while the pod's annotations may lack a finding of a job."""
+    return patroni_yml.with_name("findings") / "unpublished"
+
+
 def schedule_backup_check() -> None:
     """Make the supervisor start the backup program soon."""
     if directory := os.environ.get(WAL_ENVIRONMENT):

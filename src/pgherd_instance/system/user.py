@@ -79,6 +79,15 @@ def drop_root(paths: Paths, *arguments: str) -> None:
         ) from None
 
 
+def become_owner(file: Path) -> None:
+    """As root, continue as the owner of the file, if it exists."""
+    if os.geteuid() == 0 and file.exists() and (owner := file.stat()).st_uid != 0:
+        os.setgroups(sorted({*os.getgroups()} - {0}))
+        os.setgid(owner.st_gid)
+        os.setuid(owner.st_uid)
+        os.environ["HOME"] = str(file.parent)
+
+
 def chown_tree(tree: Path, uid: int, gid: int) -> None:
     """Change the owner of a directory tree.
 

@@ -20,6 +20,8 @@ REPLAYING = "pgherd.replaying"
 """Exists in a copy from the end of its files' restore to the end of its recovery, and names the target."""
 WRITTEN_BY = "pgherd.written-by"
 """The record of :mod:`pgherd_instance.postgres.written_by` in a data directory."""
+GATE_FILE = "pgherd.closed-gate"
+"""Exists in a data directory while :mod:`pgherd_instance.postgres.gate` is closed."""
 SPARE = "spare_"
 
 
@@ -143,7 +145,7 @@ class VolumeLayout:
 
     @property
     def doubted_indexes(self) -> Path:
-        """The file that makes the next primary on this volume check the order of all indexes on text."""
+        """The file that says that an image with an unknown sort order may have written the data."""
         return self.beside("doubted-indexes")
 
     def doubt_indexes(self) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from pgherd.plan.image_notices import image_notices
-from pgjobs.upkeep import MISORDERED_INDEXES, MISSING_STATISTICS, UNCHECKED_INDEXES
+from pgjobs.upkeep import CLOSED_GATE, MISORDERED_INDEXES, MISSING_STATISTICS, OUTDATED_EXTENSIONS, UNCHECKED_INDEXES
 from tests.pgherd.plan.statuses import conditions
 from tests.pgherd.plan.worlds import LEADER, REPLICA, make_cluster
 
@@ -18,7 +18,15 @@ def test_an_index_that_stays_out_of_order_degrades_the_cluster() -> None:
     assert conditions(LEADER, REPLICA.but(annotations=report))["Degraded"].startswith("False")
 
 
-@pytest.mark.parametrize("annotation", [UNCHECKED_INDEXES, MISSING_STATISTICS])
+def test_a_primary_that_rejects_clients_says_why() -> None:
+    degraded = conditions(LEADER.but(annotations={CLOSED_GATE: '{"shop": ["the check is running"]}'}), REPLICA)[
+        "Degraded"
+    ]
+    assert degraded.startswith("True IndexesOutOfOrder: clients are rejected until")
+    assert degraded.endswith("/scripts/repair_indexes.sh --open")
+
+
+@pytest.mark.parametrize("annotation", [UNCHECKED_INDEXES, MISSING_STATISTICS, OUTDATED_EXTENSIONS])
 def test_other_failures_are_warnings(annotation: str) -> None:
     cluster = make_cluster([LEADER.but(annotations={annotation: '{"shop": ["it failed"]}'})])
     (notice,) = image_notices(cluster.observed, cluster.context)

@@ -168,9 +168,9 @@ def _variables(pod: Manifest) -> Mapping[str, str]:
 
 
 def _has_old_locales(observed: Observed) -> bool:
-    """True if the members ask Spilo for a sort order that no other image has."""
+    """True if the members ask Spilo for a sort order that no other image has. A value from a Secret is unknown."""
     template = fields(observed.statefulset.spec.template) if observed.statefulset is not None else {}
-    return _variables(template.get("spec") or {}).get(OLD_LOCALES) == "true"
+    return _variables(template.get("spec") or {}).get(OLD_LOCALES) in ("true", "")
 
 
 def _leader_runs(observed: Observed, ctx: Context) -> bool:

@@ -1,14 +1,21 @@
-"""Puts the findings of a primary on the pod, where the operator reads them for the cluster's status."""
+"""Puts the findings of a primary on the pod, where the operator reads them for the cluster's status.
+
+They are stored first. If the API server does not take them, the supervisor runs ``publish-findings`` until it does.
+"""
 
 from __future__ import annotations
 
+import json
 import logging
 from collections.abc import Mapping, Sequence
+from pathlib import Path
 
 from pgherd_instance.postgres import connection
+from pgherd_instance.system import lock, supervision, user, whole_files
 
 logger = logging.getLogger(__name__)
 
+DOMAIN = "pgherd.io/"
 MOST = 20
 """Maximum number of databases in an annotation. The log has all."""
 REPORTED, LONGEST = 5, 300
@@ -25,12 +32,40 @@ def report(annotation: str, problems: Mapping[str, Sequence[str]]) -> None:
 
 def publish(annotation: str, findings: Mapping[str, Sequence[str]]) -> None:
     """Publish database → its findings. Removes an earlier annotation if there are none."""
-    published = connection.patroni_file().with_name(annotation.rpartition("/")[2])
-    if not connection.patroni_file().exists() or not (findings or published.exists()):
+    if not connection.patroni_file().exists() or not (findings or exist(annotation)):
         return
+    user.become_owner(connection.patroni_file())
+    with lock.locked(_unpublished().with_name("lock")):
+        _unpublished().touch()
+        whole_files.write(_file(annotation), json.dumps(dict(list(findings.items())[:MOST])))
+    main(())
+
+
+def exist(annotation: str) -> bool:
+    """True if the annotation is set, or is about to change."""
+    return _file(annotation).exists()
+
+
+def main(_: Sequence[str]) -> int:
+    """``publish-findings``: return 0 if the annotations match the stored findings."""
     # Imported on demand: it takes half a second, and normally there are no findings.
     from pgherd_instance.dcs.client import Dcs
 
-    Dcs(connection.patroni()).annotate(annotation, dict(list(findings.items())[:MOST]))
-    if not published.exists():  # it belongs to root after a kubectl exec
-        published.touch()
+    dcs = Dcs(connection.patroni())
+    with lock.locked(_unpublished().with_name("lock")):
+        for file in sorted(_unpublished().parent.glob("*.json")):
+            findings = json.loads(file.read_text())
+            if not dcs.annotate(DOMAIN + file.stem, findings):
+                return 1
+            if not findings:
+                file.unlink()
+        _unpublished().unlink(missing_ok=True)
+    return 0
+
+
+def _unpublished() -> Path:
+    return supervision.unpublished_findings(connection.patroni_file())
+
+
+def _file(annotation: str) -> Path:
+    return _unpublished().with_name(f"{annotation.removeprefix(DOMAIN)}.json")

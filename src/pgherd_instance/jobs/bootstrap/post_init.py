@@ -19,6 +19,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from importlib import resources
+from pathlib import Path
 
 import psycopg
 from psycopg import sql
@@ -26,7 +27,7 @@ from psycopg.conninfo import make_conninfo
 
 from pgherd_instance.config.defaults import library_names
 from pgherd_instance.jobs.bootstrap import findings, missing_files, replacement, spilo_extensions, upgrade_objects
-from pgherd_instance.postgres import connection, sessions
+from pgherd_instance.postgres import connection, gate, order_record, sessions
 from pgherd_instance.postgres.sessions import Session
 from pgherd_instance.replication import event_triggers
 from pgherd_instance.system import supervision
@@ -107,6 +108,8 @@ def main(arguments: Sequence[str]) -> int:
     create = try_all if "--bootstrap" in arguments else create_objects
     try:
         publish(create(human_role, conninfo))
+        if "--bootstrap" in arguments:
+            _record_order(conninfo)
     except psycopg.Error as error:
         findings.report(INCOMPLETE_HELPERS, {"postgres": [sessions.message(error)]})
         raise InstanceError(f"post-init: {sessions.message(error)}") from None
@@ -114,6 +117,16 @@ def main(arguments: Sequence[str]) -> int:
         # The new primary may need a backup, whether or not these objects exist.
         supervision.schedule_backup_check()
     return 0
+
+
+def _record_order(conninfo: str) -> None:
+    """Record the sort order of new data. Without a record, copies of it only take longer to admit their clients."""
+    try:
+        with _connect(conninfo, _WITHOUT_LOADER) as server:
+            if not gate.is_closed(Path(sessions.value(server, "SHOW data_directory"))):
+                order_record.begin(server)
+    except (psycopg.Error, OSError) as error:
+        logger.warning("cannot record the sort order: %s", error)
 
 
 def run(human_role: str, conninfo: str) -> dict[str, list[str]]:

@@ -12,8 +12,8 @@ from pathlib import Path
 import psycopg
 from psycopg.conninfo import make_conninfo
 
-from pgherd_instance.jobs.upkeep.indexes import Repair
-from pgherd_instance.postgres import sessions
+from pgherd_instance.jobs.upkeep.repair import Repair
+from pgherd_instance.postgres import gate, sessions
 from pgherd_instance.postgres.data_directory import recorded_limits
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.replay import NO_WORKERS, PORT, private_server
@@ -45,14 +45,14 @@ def prepare(conninfo: str, data: Path, *, own_slots: bool = False) -> None:
     """Disable the subscriptions, and put the B-trees into this image's order. Raises InstanceError.
 
     ``own_slots`` keeps the slots' names, for data that replaces the original. No index stops a restore: the new primary
-    continues the repair, and reports what fails.
+    continues the repair, and reports what fails. It rejects clients while a unique index is at risk.
     """
     subscriptions.disable(conninfo, own_slots=own_slots)
-    repair = Repair(conninfo, trusts_versions=False, is_alone=True)
+    gate.mark(data, closed=True)
     try:
-        repair.b_trees()
-        if repair.succeeded and not repair.rebuilt:
-            return
+        repair = Repair(conninfo, is_foreign=True, checks_all=True)
+        repair.before_clients()
+        gate.mark(data, closed=bool(repair.at_risk))
     except psycopg.Error as error:
         logger.error("cannot check the order of the indexes: %s", sessions.message(error))
-    VolumeLayout(data).doubt_indexes()
+        VolumeLayout(data).doubt_indexes()

@@ -5,20 +5,16 @@ Runs after the promotion, while clients are already connected. It is safe to rep
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
-
-import psycopg
-from psycopg import sql
 
 import pgjobs
 from pgarchive.progress import Progress, listening
 from pgherd_instance.dcs.reports import report_progress, report_switch
 from pgherd_instance.generations import journal
 from pgherd_instance.generations.journal import Journal, Kind, Phase
-from pgherd_instance.jobs.bootstrap.post_init import UPDATED_HERE
-from pgherd_instance.postgres import connection, sessions, statistics
+from pgherd_instance.jobs.upkeep import analyze, extensions
+from pgherd_instance.postgres import connection, sessions
 from pgherd_instance.postgres.data_directory import delete_data
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.restarts import repeat_after_restart
@@ -27,13 +23,7 @@ from pgherd_instance.system import lock, supervision
 if TYPE_CHECKING:
     from pgherd_instance.dcs.client import Dcs
 
-logger = logging.getLogger(__name__)
-
 TABLES = "SELECT count(*) FROM pg_catalog.pg_class WHERE relkind IN ('r', 'm')"
-OUTDATED = """
-SELECT extname FROM pg_catalog.pg_extension JOIN pg_catalog.pg_available_extensions ON name = extname
-WHERE default_version <> extversion
-"""
 
 
 def is_due(layout: InstanceLayout) -> bool:
@@ -73,7 +63,8 @@ def _finish() -> bool:
 
         _end(layout, entry, restore_in_place.finish(entry), patroni)
         return True
-    errors = _update_extensions(sessions.local())
+    outdated = extensions.update(sessions.local())
+    errors = [f"database {name}: {problem}" for name, problems in outdated.items() for problem in problems]
     if entry.kind is Kind.IN_PLACE:  # a logical upgrade collects them before the switch
         with listening(lambda line: report_progress(layout, _dcs(patroni), line)):
             errors += _update_statistics(entry.target)
@@ -98,19 +89,6 @@ def _dcs(patroni: Mapping[str, Any]) -> Dcs:
     return Dcs(patroni)
 
 
-def _update_extensions(conninfo: str) -> list[str]:
-    """Update the extensions that post-init does not, and return the errors. A failed one keeps its old version."""
-    errors = []
-    for server in sessions.in_each_database(conninfo):
-        for extension in sorted({name for (name,) in server.execute(OUTDATED)} - UPDATED_HERE):
-            try:
-                server.execute(sql.SQL("ALTER EXTENSION {} UPDATE").format(sql.Identifier(extension)))
-            except psycopg.Error as error:
-                errors.append(f"extension {extension} of {server.info.dbname}: {sessions.message(error)}")
-                logger.warning("%s", errors[-1])
-    return errors
-
-
 def analyze_options(major: str) -> tuple[tuple[str, ...], ...]:
     """Return the options for each call of ``vacuumdb``. Each stage covers all tables before the next one refines it.
 
@@ -125,8 +103,9 @@ def analyze_options(major: str) -> tuple[tuple[str, ...], ...]:
 def _update_statistics(major: str) -> list[str]:
     """Analyze all databases and return the errors."""
     tables = sum(sessions.value(server, TABLES) for server in sessions.in_each_database(sessions.local()))
-    failed = [one for one in analyze_options(major) if not statistics.analyze(one, _progress(one, tables))]
-    return [f"vacuumdb {' '.join(options)} failed in a database, which the pod's log names" for options in failed]
+    failed = sorted({name for one in analyze_options(major) for name in analyze.analyze(one, _progress(one, tables))})
+    analyze.report(failed)
+    return [f"database {name}: statistics are incomplete" for name in failed]
 
 
 def _progress(options: Sequence[str], tables: int) -> Progress:

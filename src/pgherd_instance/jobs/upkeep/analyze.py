@@ -2,20 +2,37 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Sequence
 
+from pgarchive.progress import Progress
 from pgherd_instance.jobs.bootstrap import findings
-from pgherd_instance.postgres import connection, sessions, statistics
+from pgherd_instance.postgres import connection, gate, sessions, statistics
 from pgherd_instance.postgres.restarts import repeat_after_restart
 from pgjobs.upkeep import MISSING_STATISTICS
 
 
 def main(_: Sequence[str]) -> int:
     """Analyze all databases. Return the exit status."""
-    return 0 if repeat_after_restart(sessions.local(), _analyze) else 1
+    failed = analyze(["--analyze-only"])
+    report(failed)
+    return 1 if failed else 0
 
 
-def _analyze() -> bool:
-    failed = statistics.analyze_databases(connection.local(), ["--analyze-only"])
+def analyze(options: Sequence[str], progress: Progress | None = None) -> list[str]:
+    """Run ``vacuumdb`` with these options, and again if a restart interrupts it. Return the databases that failed."""
+    data, failed = connection.data(), list[str]()
+    # Clients wait for the check of unique indexes, which would wait for the locks of ANALYZE.
+    while gate.is_closed(data):
+        time.sleep(1)
+
+    def attempt() -> bool:
+        failed[:] = statistics.analyze_databases(connection.local(), options, progress)
+        return not failed
+
+    repeat_after_restart(sessions.local(), attempt)
+    return failed
+
+
+def report(failed: Sequence[str]) -> None:
     findings.publish(MISSING_STATISTICS, {name: ["ANALYZE failed twice; see the pod's log"] for name in failed})
-    return not failed

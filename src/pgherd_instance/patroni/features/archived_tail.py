@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from pgarchive.archiver.ask import ask
-from pgherd_instance.system.patching import Original, wrap
+from pgherd_instance.system.patching import Original
 from pgherd_instance.system.supervision import ARCHIVER_SOCKET
 from pgherd_instance.system.volume import VolumeLayout
 
@@ -28,11 +28,7 @@ SELECT pg_catalog.pg_last_wal_receive_lsn() >= pg_catalog.pg_last_wal_replay_lsn
 """
 
 
-def install() -> None:
-    wrap("patroni.postgresql.Postgresql._pre_promote", _replay_tail)
-
-
-def _replay_tail(fence: Original, server: Any) -> bool:
+def replay_tail(fence: Original, server: Any) -> bool:
     if not fence(server):
         return False
     # Nothing here may prevent the promotion.

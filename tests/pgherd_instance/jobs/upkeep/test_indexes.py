@@ -6,16 +6,16 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import psycopg
 import pytest
 
 from pgherd_instance.jobs.copy import restored_data
-from pgherd_instance.jobs.upkeep.indexes import Repair
-from pgherd_instance.postgres import sessions, statistics
-from pgherd_instance.system.volume import VolumeLayout
+from pgherd_instance.jobs.upkeep.repair import Repair
+from pgherd_instance.postgres import gate, sessions, statistics
 from tests.pgherd_instance.queries import conninfo, rows
 from tests.support.host.polling import eventually
 from tests.support.servers.postgresql_server import Server
-from tests.support.servers.spilo import CODES, MISSED_CODES, promoted_copy, running_spilo
+from tests.support.servers.spilo import CODES, MISSED_CODES, REPEATED_CODES, promoted_copy, running_spilo
 
 pytestmark = pytest.mark.system
 
@@ -47,7 +47,7 @@ def moved(spilo: Server) -> Iterator[Server]:
 
 
 def repaired(server: Server) -> Repair:
-    repair = Repair(conninfo(server), trusts_versions=False)
+    repair = Repair(conninfo(server), is_foreign=True)
     repair.b_trees()
     repair.finish()
     return repair
@@ -59,25 +59,36 @@ def test_a_restore_rebuilds_only_what_is_out_of_order(moved: Server, tmp_path: P
     restored_data.prepare(conninfo(moved), tmp_path / "data")
     assert rows(moved, MISSED_CODES, "shop") == [(0,)]
     assert sorted(rows(moved, REBUILT, "shop")) == [("100% json",), ("codes_pkey",)]
-    assert VolumeLayout(tmp_path / "data").doubted_indexes.exists()
+    assert not gate.is_closed(tmp_path / "data")
     assert repaired(moved).rebuilt == 1
     assert ("arrays",) in rows(moved, REBUILT, "shop")
 
 
-def test_a_restore_in_the_same_order_changes_nothing(spilo: Server, tmp_path: Path) -> None:
-    restored_data.prepare(conninfo(spilo), tmp_path / "data")
-    assert rows(spilo, REBUILT, "shop") == []
-    assert not VolumeLayout(tmp_path / "data").doubted_indexes.exists()
+def test_a_restore_in_the_same_order_only_records_it(spilo: Server, tmp_path: Path) -> None:
+    with promoted_copy(spilo, old_locales=True) as server:
+        restored_data.prepare(conninfo(server), tmp_path / "data")
+        assert not Repair(conninfo(server), is_foreign=True).at_risk
+        assert repaired(server).succeeded
+        assert rows(server, REBUILT, "shop") == []
+        with promoted_copy(server) as unchecked_image:
+            at_risk = Repair(conninfo(unchecked_image), is_foreign=False).at_risk
+    assert at_risk == {"shop": ["index public.codes_pkey: not checked"]}
 
 
-def test_duplicates_are_reported_and_stop_no_restore(moved: Server, tmp_path: Path) -> None:
-    rows(moved, "INSERT INTO codes SELECT code FROM codes WHERE code ~ '27$' ON CONFLICT DO NOTHING", "shop")
+def test_duplicates_stop_no_restore_but_fence_their_table(moved: Server, tmp_path: Path) -> None:
+    rows(moved, REPEATED_CODES, "shop")
     restored_data.prepare(conninfo(moved), tmp_path / "data")
-    assert repaired(moved).misordered == {"shop": ["index public.codes_pkey: its table has duplicates"]}
+    assert not gate.is_closed(tmp_path / "data")
+    problem = "index public.codes_pkey: its table has duplicates, so it refuses new rows"
+    for _ in ("after the restore", "after the primary's attempt"):
+        with pytest.raises(psycopg.errors.CheckViolation, match="pgherd_unique_index_out_of_order"):
+            rows(moved, f"SET session_replication_role = replica; {REPEATED_CODES}", "shop")
+        assert repaired(moved).misordered == {"shop": [problem]}
     assert rows(moved, INVALID, "shop") == []
     first = 'SELECT DISTINCT ON (code COLLATE "C") ctid FROM codes'
     rows(moved, f"DELETE FROM codes WHERE ctid NOT IN ({first})", "shop")
     assert repaired(moved).succeeded
+    rows(moved, REPEATED_CODES, "shop")
     assert rows(moved, MISSED_CODES, "shop") == [(0,)]
 
 

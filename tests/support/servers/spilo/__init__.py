@@ -27,15 +27,19 @@ FROM generate_series(10, 60) AS a, generate_series(10, 60) AS b, unnest(ARRAY[''
 """
 """10,404 keys that differ only in punctuation."""
 MISSED_CODES = "SELECT count(*) FROM codes AS c WHERE (SELECT count(*) FROM codes WHERE code = c.code) <> 1"
+REPEATED_CODES = "INSERT INTO codes SELECT code FROM codes WHERE code ~ '27$' ON CONFLICT DO NOTHING"
+"""Adds no row, unless the primary key is out of order."""
 _SETTINGS = {"shared_preload_libraries": "pg_stat_statements", "wal_level": "hot_standby", "wal_log_hints": "on"}
 
 
 @contextmanager
-def running_spilo(major: int, *, old_locales: bool = False, locale: str = LOCALE) -> Iterator[Server]:
+def running_spilo(
+    major: int, *, old_locales: bool = False, locale: str = LOCALE, settings: dict[str, str] | None = None
+) -> Iterator[Server]:
     """Run a server whose database ``shop`` has that locale. Pods lack the default one, and need ``C.utf8``."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("LOCPATH", str(locales(old=old_locales)))
-        with running_server(major, _SETTINGS) as server:
+        with running_server(major, _SETTINGS | (settings or {})) as server:
             patch.undo()
             rows(server, f"CREATE DATABASE shop TEMPLATE template0 LC_COLLATE '{locale}' LC_CTYPE '{locale}'")
             rows(server, Path(__file__).with_name("postgres.sql").read_text())

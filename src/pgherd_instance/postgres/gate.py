@@ -1,0 +1,104 @@
+"""Keeps clients out of a server whose unique indexes may be out of order.
+
+While the gate is closed, the server rejects all clients on the network. Replicas still stream. Sessions inside the pod,
+such as those of scheduled jobs, are read-only by default. A file in the data directory holds the state, so the gate
+stays closed through restarts.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import os
+import time
+from collections.abc import Callable, Iterable, Iterator
+from pathlib import Path
+from typing import Any, LiteralString
+
+from pgherd_instance.system import whole_files
+from pgherd_instance.system.volume import GATE_FILE
+from pgjobs.upkeep import GATE_SETTING
+
+Query = Callable[[LiteralString], Iterable[tuple[Any, ...]]]
+"""Returns the rows of a statement, from a session or from Patroni's connection."""
+
+RELOAD = 5.0
+"""Seconds to wait for a reload. A server with an invalid parameter loads only its rules, and does not show that."""
+_REASON = "# until pgherd has checked the unique indexes"
+_REJECT = f"host all all all reject {_REASON}\n"
+_READ_ONLY = f"default_transaction_read_only = on {_REASON}\n{GATE_SETTING} = on\n"
+_LOADED = "SELECT pg_catalog.pg_conf_load_time()"
+_END_CLIENTS = """
+SELECT pg_catalog.pg_terminate_backend(pid) FROM pg_catalog.pg_stat_activity
+WHERE backend_type = 'client backend' AND client_addr IS NOT NULL AND pid <> pg_catalog.pg_backend_pid()
+"""
+
+
+def is_closed(data: Path) -> bool:
+    return (data / GATE_FILE).exists()
+
+
+def mark(data: Path, *, closed: bool) -> None:
+    """Set the state for the next server that Patroni starts. Raises OSError."""
+    if closed:
+        whole_files.write_durably(data / GATE_FILE, "")
+    else:
+        (data / GATE_FILE).unlink(missing_ok=True)
+
+
+def shut(data: Path, query: Query) -> None:
+    """Close the gate of a running server, and end the sessions of its clients."""
+    with editing(data):
+        mark(data, closed=True)
+    _reload(query)
+    end_clients(query)
+
+
+def end_clients(query: Query) -> None:
+    query(_END_CLIENTS)
+
+
+def enforce(data: Path, query: Query) -> None:
+    """Make a closed server read-only, which it could not be during its bootstrap."""
+    if _READ_ONLY.encode() not in (data / "postgresql.conf").read_bytes():
+        with editing(data):
+            pass
+        _reload(query)
+
+
+def release(data: Path, query: Query) -> None:
+    """Open the gate of a running server."""
+    if is_closed(data):
+        with editing(data):
+            mark(data, closed=False)
+        _reload(query)
+
+
+@contextlib.contextmanager
+def editing(data: Path, *, read_only: bool = True) -> Iterator[None]:
+    """Let one process at a time change the state or the configuration files. Then make the files match the state."""
+    directory = os.open(data, os.O_RDONLY)
+    try:
+        fcntl.flock(directory, fcntl.LOCK_EX)
+        yield
+        _edit(data / "pg_hba.conf", first=_REJECT if is_closed(data) else "")
+        _edit(data / "postgresql.conf", last=_READ_ONLY if is_closed(data) and read_only else "")
+    finally:
+        os.close(directory)
+
+
+def _edit(file: Path, *, first: str = "", last: str = "") -> None:
+    with contextlib.suppress(FileNotFoundError):
+        present = os.fsdecode(file.read_bytes())
+        desired = first + present.replace(_REJECT, "").replace(_READ_ONLY, "") + last
+        if desired != present:
+            whole_files.replace(file, desired)
+
+
+def _reload(query: Query) -> None:
+    """Return once the postmaster has passed the signal on. It reads the rules before it accepts another client."""
+    before = list(query(_LOADED))
+    query("SELECT pg_catalog.pg_reload_conf()")
+    deadline = time.monotonic() + RELOAD
+    while list(query(_LOADED)) == before and time.monotonic() < deadline:
+        time.sleep(0.01)
