@@ -16,12 +16,20 @@ from pgherd_instance.jobs.bootstrap import own_extensions, post_init
 from pgherd_instance.postgres import obstacles, sessions
 from pgherd_instance.postgres.sessions import Session
 from pgjobs.image_needs import Needs
-from pgjobs.upkeep import CLOSED_GATE, MISORDERED_INDEXES
+from pgjobs.upkeep import CLOSED_GATE, MISORDERED_INDEXES, OUTDATED_EXTENSIONS
 from tests.pgherd_instance.image_checks import CURRENT, WITHOUT_PROGRAM, check
 from tests.pgherd_instance.pods import Pod, Pods, wait
 from tests.pgherd_instance.queries import conninfo, rows
 from tests.support.servers.postgresql_server import Server, binaries, running_server
-from tests.support.servers.spilo import CODES, MISSED_CODES, REPEATED_CODES, locales, promoted_copy, running_spilo
+from tests.support.servers.spilo import (
+    CODES,
+    MISSED_CODES,
+    REPEATED_CODES,
+    clone_variables,
+    locales,
+    promoted_copy,
+    running_spilo,
+)
 
 pytestmark = pytest.mark.system
 
@@ -191,10 +199,24 @@ def test_a_clone_that_cannot_be_repaired_keeps_its_data_and_rejects_clients(pods
     assert pod.sql(r"\connect shop", "SELECT count(*) FROM codes", MISSED_CODES).split() == ["10405", "0"]
 
 
+@pytest.mark.cluster
+@pytest.mark.long
+def test_a_finding_is_published_after_the_api_server_has_missed_it(pods: Pods) -> None:
+    pod = pods.make("unheard-0", 18)
+    pod.start()
+    wait("the pod leads", pod.is_primary, pod)
+    pod.sql("CREATE EXTENSION hstore", "UPDATE pg_extension SET extversion = '0.1' WHERE extname = 'hstore'")
+    update = f"{pod.root}/scripts/update_extensions.sh"
+    assert pod.begin(f"KUBECONFIG={pod.root}/missing", update).wait() == 1
+    assert "cannot annotate the pod" in pod.log()
+    wait("the supervisor reports", lambda: "extension hstore" in annotation(pods, pod, OUTDATED_EXTENSIONS), pod)
+    pod.sql("DROP EXTENSION hstore")
+    pod.run(update)
+    assert not annotation(pods, pod, OUTDATED_EXTENSIONS)
+
+
 def clone_of(spilo: Server, pods: Pods, name: str, **variables: str) -> Pod:
-    source = {"HOST": spilo.host, "PORT": str(spilo.port), "USER": "standby", "PASSWORD": "standby", "SCOPE": "a"}
-    variables |= {f"CLONE_{key}": value for key, value in source.items()}
-    pod = pods.make(name, 18, CLONE_METHOD="CLONE_WITH_BASEBACKUP", **variables)
+    pod = pods.make(name, 18, **clone_variables(spilo), **variables)
     pod.start()
     wait("the clone leads", pod.is_primary, pod)
     return pod

@@ -94,6 +94,11 @@ class VolumeLayout:
         return self.data.with_name("upgrade")
 
     @property
+    def unanalyzed(self) -> Path:
+        """The file that exists if a logical upgrade has failed to collect the statistics before its switch."""
+        return self.directory / "unanalyzed"
+
+    @property
     def staging(self) -> Path:
         """The directory in which the first data is created or copied."""
         return self.beside(f"{self.data.name}_copy")

@@ -15,11 +15,12 @@ from pathlib import Path
 import psycopg
 from psycopg import sql
 
-from pgherd_instance.jobs.bootstrap import post_init
+from pgherd_instance.jobs.bootstrap import findings, post_init
 from pgherd_instance.postgres import connection, sessions
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.sessions import Session
 from pgherd_instance.system.errors import InstanceError
+from pgjobs.helper_objects import INCOMPLETE_HELPERS
 from pgjobs.spilo_objects import PYTHON, PYTHON_FUNCTION
 
 logger = logging.getLogger(__name__)
@@ -74,6 +75,7 @@ def create_again(layout: InstanceLayout) -> None:
         post_init.run(human_role, sessions.local())
     except (psycopg.Error, InstanceError) as error:
         # The next promotion tries it again.
-        logger.warning("extensions that were dropped for the upgrade are missing: %s", str(error).strip())
+        problem = f"extensions that were dropped for the upgrade are missing: {str(error).strip()}"
+        findings.report(INCOMPLETE_HELPERS, {"postgres": [problem]})
         return
     note.unlink()

@@ -55,7 +55,7 @@ def stop_the_server(job: Job, request: Journal) -> None:
 
 
 def _wait_for_poolers(job: Job) -> None:
-    job.say(pgjobs.Phase.STOP, "ready; the server stops as soon as the poolers have paused their clients")
+    job.say(pgjobs.Phase.STOP, "ready; the server stops next. Only poolers with pgherd's image hold their clients")
     deadline = time.monotonic() + HELD_WITHIN
     while not job.may_reach(Goal.SWITCH) and time.monotonic() < deadline:
         time.sleep(0.02)

@@ -206,6 +206,7 @@ def _analyze(layout: InstanceLayout, target: str, socket: str) -> None:
     analyzed = run(layout, [*command, "--maintenance-db", private_conninfo(layout, socket)])
     if analyzed.returncode:
         logger.warning("vacuumdb --analyze-only: %s", analyzed.stderr.strip()[-300:])
+        layout.unanalyzed.touch()
 
 
 def catch_up(layout: InstanceLayout, source: str, say: Say, monitor: subscriber.Monitor | None = None) -> None:

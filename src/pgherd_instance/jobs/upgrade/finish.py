@@ -65,9 +65,10 @@ def _finish() -> bool:
         return True
     outdated = extensions.update(sessions.local())
     errors = [f"database {name}: {problem}" for name, problems in outdated.items() for problem in problems]
-    if entry.kind is Kind.IN_PLACE:  # a logical upgrade collects them before the switch
+    if entry.kind is Kind.IN_PLACE or layout.unanalyzed.exists():
         with listening(lambda line: report_progress(layout, _dcs(patroni), line)):
             errors += _update_statistics(entry.target)
+        layout.unanalyzed.unlink(missing_ok=True)
     delete_data(layout.old)
     since = "again, with all writes since the upgrade" if entry.kind is Kind.ROLLBACK else "after the upgrade"
     message = "; ".join([f"PostgreSQL {entry.target} is running {since}", *errors])

@@ -59,6 +59,13 @@ def promoted_copy(source: Server, *, old_locales: bool = False) -> Iterator[Serv
             yield server
 
 
+def clone_variables(source: Server) -> dict[str, str]:
+    """Return the variables with which a new pod copies this server."""
+    login = {"HOST": source.host, "PORT": str(source.port), "USER": "standby", "PASSWORD": "standby"}
+    variables = {**login, "SCOPE": "spilo", "METHOD": "CLONE_WITH_BASEBACKUP"}
+    return {f"CLONE_{name}": value for name, value in variables.items()}
+
+
 def locales(*, old: bool) -> Path:
     """Return a ``LOCPATH``. Its ``old`` order has 11 before 1-1, like glibc before 2.28, but today's version."""
     require("localedef")
