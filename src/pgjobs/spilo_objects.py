@@ -2,6 +2,7 @@
 
 from typing import LiteralString
 
+SCHEMA = "zmon_utils"
 PYTHON = "plpython3u"
 PYTHON_FUNCTION: LiteralString = "zmon_utils.get_database_cluster_system_information()"
 """The only reason why Spilo installs PL/Python."""

@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 
 from msgspec import Struct
 
+from pgjobs import spilo_objects
 from pgjobs.dumps import column_versions, extensions, own_objects, triggers
 from pgjobs.dumps.names import NAME, identifier, unquoted
 from pgjobs.dumps.scripts import NO_COMMANDS, ScriptError, Statement
@@ -99,6 +100,7 @@ class Adaptation:
         self._is_recoded = is_recoded
         self._connected = ""
         self._has_log_tables = False
+        self._dispensable = set(extensions.OF_THE_SERVER)
         self._source: str | None = None
         """The database of the file that has content."""
         self._postponed: dict[str, Statement] = {}
@@ -182,12 +184,14 @@ class Adaptation:
             return Run(statement, instead=text, as_superuser=True)
         if name in target.installed:
             return Skip()
-        return Run(statement, f"the extension {name}" if name in extensions.OF_THE_SERVER else "")
+        return Run(statement, f"the extension {name}" if name in self._dispensable else "")
 
     def _schema(self, statement: Statement) -> Run | Skip:
         if not (found := _NEW_SCHEMA.fullmatch(statement.text)):
             return Run(statement)
         name = unquoted(found[1])
+        if name == spilo_objects.SCHEMA:
+            self._dispensable.add(spilo_objects.PYTHON)
         if name in self._target.schemas:
             return Skip()
         if found[2] and unquoted(found[2]) not in self._target.memberships:

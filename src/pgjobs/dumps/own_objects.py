@@ -7,20 +7,24 @@ from __future__ import annotations
 
 import re
 
-SCHEMAS = ("metric_helpers", "user_management", "pooler")
+SCHEMAS = ("metric_helpers", "user_management", "pooler", "zmon_utils")
 EXTENSIONS = ("pg_stat_statements", "pg_stat_kcache", "set_user", "pg_mon", "pg_auth_mon")
 WORK_SCHEMAS = r"pgherd_(upgrade|rehearsal|transfer_[a-z0-9_]+|load_[0-9a-f]+)"
 """Pattern of the schemas that exist during an operation. Python, PostgreSQL and pg_dump read it alike."""
 LOG_TABLES = r"(postgres_log|postgres_log_[0-7][0-9_]{0,3}|failed_authentication_[0-7][0-9_]{0,3})"
 """Pattern of the relations over the server's log, in the schema ``public`` of the database ``postgres``."""
+_OF_SPILO = (
+    r"zmon_utils\.(get_database_cluster_(system_)?information|(get_)?(last_status_active_cronjobs|replay_lag)"
+    r"|system_information)"
+)
 HELPERS = (
     r"metric_helpers\.(get_(table|btree)_bloat_approx|(get_)?nearly_exhausted_sequences|(table|index)_bloat"
     r"|pg_stat_statements)"
     r"|user_management\.(random_password|refuse_privileged|create_application_user(_or_change_password)?"
     r"|(create|drop)_(user|role)|revoke_admin|terminate_backend)"
-    r"|\w+\.user_lookup"
+    rf"|\w+\.user_lookup|{_OF_SPILO}"
 )
-"""Pattern of the qualified names of the functions and views in each database."""
+"""Pattern of the qualified names of the helper functions, views and types."""
 
 _ARGUMENTS = (
     r"\((OUT |showtext |threshold |i_username text, OUT uname|(length|pid) integer\)|\w+name text(\)|, password))"
@@ -31,6 +35,7 @@ _STATEMENT = re.compile(
     r"|FUNCTION user_management\.drop_role\((text|rolename name)\)"
     rf"|(VIEW|TABLE) (?=metric_helpers\.)({HELPERS})\s"
     rf"|(SCHEMA|FUNCTION|TABLE( ONLY)?|SEQUENCE) (_heroku|{WORK_SCHEMAS})\b"
+    rf"|(FUNCTION|VIEW|TABLE|TYPE) {_OF_SPILO}\b"
     r"|SERVER pglog\b)"
     rf"|COPY {WORK_SCHEMAS}\."
     rf"|CREATE (EVENT )?TRIGGER .* EXECUTE \w+ (_heroku|{WORK_SCHEMAS})\.",

@@ -16,7 +16,7 @@ SELECT d.classid, d.objid, o.type, o.identity
 FROM pg_namespace n JOIN pg_depend d ON (refclassid, refobjid, deptype) = (n.tableoid, n.oid, 'n'),
   pg_identify_object(nullif(d.classid, 0), d.objid, 0) o
 WHERE nspname !~ '^(pg_|(information_schema|{own_objects.WORK_SCHEMAS})$)' AND o.type <> 'extension'
-  AND NOT (o.type IN ('function', 'view') AND o.identity ~ {literal(f"^({own_objects.HELPERS})([(]|$)")}
+  AND NOT (o.type IN ('function', 'view', 'type') AND o.identity ~ {literal(f"^({own_objects.HELPERS})([(]|$)")}
            AND nspowner IN (SELECT oid FROM pg_roles WHERE rolsuper))
   AND NOT (current_database() = 'postgres' AND o.identity ~ '^public[.]{own_objects.LOG_TABLES}$')
   AND NOT EXISTS (

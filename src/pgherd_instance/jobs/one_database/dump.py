@@ -9,6 +9,7 @@ from psycopg.conninfo import make_conninfo
 
 from pgarchive.compression import METHODS, compress
 from pgherd_instance.jobs.one_database.server import Server, output
+from pgjobs import spilo_objects
 from pgjobs.dumps import own_objects
 from pgjobs.dumps.column_versions import without_versions
 from pgjobs.dumps.names import identifier
@@ -21,7 +22,8 @@ _HELPER_SCHEMAS = """
 SELECT nspname FROM pg_namespace n JOIN pg_roles r ON r.oid = nspowner
   JOIN pg_depend d ON refclassid = n.tableoid AND refobjid = n.oid, pg_identify_object(nullif(classid, 0), objid, 0) o
 WHERE rolsuper AND nspname <> 'public'
-GROUP BY nspname HAVING bool_and(o.type IN ('function', 'view') AND o.identity ~ ('^(' || %s || ')([(]|$)'))"""
+GROUP BY nspname
+HAVING bool_and(o.type IN ('function', 'view', 'type') AND o.identity ~ ('^(' || %s || ')([(]|$)'))"""
 _UNUSED_EXTENSIONS = """
 SELECT extname FROM pg_extension e WHERE extname = ANY (%s) AND NOT EXISTS (
   SELECT FROM pg_depend part
@@ -30,6 +32,12 @@ SELECT extname FROM pg_extension e WHERE extname = ANY (%s) AND NOT EXISTS (
   WHERE (part.refclassid, part.refobjid, part.deptype) = (e.tableoid, e.oid, 'e')
     AND (pg_identify_object(nullif(use.classid, 0), use.objid, 0)).identity !~ 'metric_helpers[.]'
     AND coalesce(ev_class, use.objid) NOT IN (SELECT objid FROM pg_depend WHERE deptype = 'e'))"""
+_ONLY_LOGS_USE_FILES = """
+SELECT FROM pg_foreign_server s JOIN pg_foreign_data_wrapper w ON w.oid = srvfdw
+  LEFT JOIN pg_foreign_table ON ftserver = s.oid LEFT JOIN pg_class c ON c.oid = ftrelid
+WHERE fdwname = 'file_fdw' AND current_database() = 'postgres'
+HAVING every(srvname = 'pglog' AND srvacl IS NULL AND coalesce(relname ~ ('^' || %s || '$'), false))"""
+_LOG_SERVER = re.compile(rb"^--\n-- Name: pglog; Type: SERVER.*\n--\n\nCREATE SERVER pglog .*;\n+", re.MULTILINE)
 _DUMPED_TABLE = re.compile(rb"^-- TOC entry \d+ \(class 1259 OID (\d+)\)", re.MULTILINE)
 _DESCENDANTS = """
 WITH RECURSIVE found (oid) AS (
@@ -45,6 +53,12 @@ def content(server: Server, arguments: DumpArguments) -> Iterator[bytes]:
     with server.session(arguments.database, "dump") as session:
         schemas = [identifier(name) for (name,) in session.execute(_HELPER_SCHEMAS, [own_objects.HELPERS])]
         extensions = [name for (name,) in session.execute(_UNUSED_EXTENSIONS, [list(own_objects.EXTENSIONS)])]
+        if (
+            identifier(spilo_objects.SCHEMA) in schemas
+            and session.execute(spilo_objects.ONLY_SPILO_USES_PYTHON).rowcount
+        ):
+            extensions.append(spilo_objects.PYTHON)
+        has_log_server = session.execute(_ONLY_LOGS_USE_FILES, [own_objects.LOG_TABLES]).rowcount
         version = session.info.server_version
     options = [f"--exclude-schema={pattern}" for pattern in (*schemas, own_objects.WORK_SCHEMAS)]
     if version >= _EXCLUDES_EXTENSIONS_SINCE:
@@ -59,6 +73,8 @@ def content(server: Server, arguments: DumpArguments) -> Iterator[bytes]:
     pieces = output(command, password=password)
     if arguments.format is DumpFormat.CUSTOM:
         return pieces
+    if has_log_server:
+        pieces, extensions = _without_log_server(pieces), [*extensions, "file_fdw"]
     pieces = without_versions(_portable(pieces, extensions))
     return compress(METHODS["gzip"], None, pieces) if arguments.format is DumpFormat.GZIP else pieces
 
@@ -81,6 +97,17 @@ def _options(arguments: DumpArguments) -> Iterator[str]:
         yield "--schema-only"
     if not arguments.grants:
         yield "--no-privileges"
+
+
+def _without_log_server(pieces: Iterator[bytes]) -> Iterator[bytes]:
+    """Remove the foreign server of the log tables, which pg_dump cannot exclude. It comes before any rows."""
+    head = b""
+    for piece in pieces:
+        head += piece
+        if b"\n-- Data for Name: " in head:
+            break
+    yield _LOG_SERVER.sub(b"", head, count=1)
+    yield from pieces
 
 
 def _portable(pieces: Iterator[bytes], extensions: Sequence[str]) -> Iterator[bytes]:

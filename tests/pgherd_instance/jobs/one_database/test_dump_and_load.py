@@ -12,7 +12,7 @@ from pathlib import Path
 
 import psycopg
 import pytest
-from psycopg.conninfo import make_conninfo
+from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
 from pgarchive.compression import METHODS, compress
 from pgherd_instance.jobs.bootstrap import post_init
@@ -20,8 +20,10 @@ from pgherd_instance.jobs.one_database import dump, load
 from pgherd_instance.jobs.one_database.server import Server
 from pgherd_instance.system.errors import InstanceError
 from pgjobs.dumps.protocol import DumpArguments, DumpFormat, LoadArguments
+from tests.pgherd_instance.queries import conninfo, rows
 from tests.support.servers.dumps import FOREIGN, NAMES
 from tests.support.servers.postgresql_server import binaries, running_server
+from tests.support.servers.spilo import running_spilo
 
 pytestmark = pytest.mark.system
 
@@ -268,3 +270,14 @@ def test_postgis_arrives_with_its_added_reference_systems(shop):
     assert shop.ask("SELECT st_y(place) FROM places JOIN spatial_ref_sys ON srid = st_srid(place)", user="app") == [
         (2,)
     ]
+
+
+def test_the_monitoring_of_spilo_is_neither_dumped_nor_loaded(shop, tmp_path):
+    with running_spilo(15) as spilo:
+        rows(spilo, "CREATE TABLE items AS SELECT 1 AS id, 'kept' AS name")
+        source = Server(conninfo_to_dict(conninfo(spilo)), binaries(15) / "bin", spilo.log.parent / "data", tmp_path)
+        ours = b"".join(dump.content(source, DumpArguments(database="postgres", format=DumpFormat.PLAIN)))
+        theirs = subprocess.check_output([source.programs / "pg_dump", conninfo(spilo)])
+    assert re.findall(rb"^CREATE .*", ours, re.MULTILINE) == [b"CREATE TABLE public.items ("]
+    shop.load(theirs)
+    assert shop.ask("SELECT name, to_regnamespace('zmon_utils') FROM items") == [("kept", None)]
