@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 from datetime import UTC, datetime
 
+from pgherd.act import released_pods
 from pgherd.act.clients import Clients
+from pgherd.act.jobs import TIMEOUT
 from pgherd.api.operation import Phase
 from pgherd.errors import AlreadyExists, Conflict, JobError, NotFound, PatroniError
 from pgherd.kube.client import Kube
@@ -48,6 +50,9 @@ async def request_backup(kube: Kube, step: RequestBackup) -> None:
     if pod.metadata.uid != step.uid:
         raise Conflict(f"Pod {step.namespace}/{step.pod} was replaced; the next pass retries", code=409)
     try:
-        await query(kube, ref, Request(kind=REQUEST_BACKUP, id=step.request))
+        if step.with_walg:
+            await released_pods.back_up_with_walg(kube, ref, step.request, TIMEOUT)
+        else:
+            await query(kube, ref, Request(kind=REQUEST_BACKUP, id=step.request))
     except JobError as error:
         raise PatroniError(f"{step.pod} cannot take a base backup: {error}") from None

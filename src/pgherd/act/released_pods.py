@@ -13,7 +13,7 @@ from typing import Any
 
 import pgjobs
 from pgherd.errors import JobError
-from pgherd.facts.jobs import SCRIPT
+from pgherd.facts.jobs import SCRIPT, WALG_BACKUP
 from pgherd.facts.volume_layout import VolumeLayout
 from pgherd.kube.client import Kube
 from pgherd.kube.execute import Command, execute
@@ -68,6 +68,25 @@ if [ "$(cat last_upgrade.operation 2>/dev/null)" != {operation} ]; then echo gon
 if kill -0 "$(cat last_upgrade.pid)" 2>/dev/null; then state=runs; else state=gone; fi
 if [ -s last_upgrade.status ]; then cat last_upgrade.status; else echo $state; fi
 tail -n 1 last_upgrade.log
+"""
+# Spilo's own script would hide a failure, and delete older backups even then (spec instance 1.13).
+BACK_UP = """
+fail() { echo "$1" >&2; exit 1; }
+if [ "$(cat last_backup.request 2>/dev/null)" != "$request" ]; then
+  variables=$PGHERD_POD_ROOT/run/etc/wal-e.d/env
+  [ -d "$variables" ] || fail "it has no archive. To fix: set wal_s3_bucket"
+  if command -v request-backup >/dev/null; then fail "it reports no archive yet. To fix: try again later"; fi
+  export PGHOST="$(readlink -f "$PGHERD_POD_ROOT"/run/postgresql)" PGUSER="${PGUSER_SUPERUSER:-postgres}"
+  rm -f last_backup.status
+  : >last_backup.pid || exit
+  setsid sh -c 'echo $$ >last_backup.pid; "$@"; echo $? >last_backup.status' backup \\
+    envdir "$variables" nice -n 5 wal-g backup-push --full "$data" >last_backup.log 2>&1 </dev/null &
+  until [ -s last_backup.pid ]; do sleep 0.1; done
+  echo "$request" >last_backup.request
+fi
+if kill -0 "$(cat last_backup.pid)" 2>/dev/null && [ ! -s last_backup.status ]; then exit; fi
+[ "$(cat last_backup.status 2>/dev/null)" = 0 ] || fail "WAL-G has failed: $(tail -n 1 last_backup.log)"
+echo complete
 """
 SIGNALS = {
     Goal.PAUSE: 'exec python3 "$program" --go',
@@ -152,6 +171,13 @@ async def publish_script_progress(kube: Kube, pod: Ref[Any], job: str, timeout: 
         "gone": (Phase.FAILED, "the container stopped while the script ran; see the pod's log for the running version"),
     }.get(state, (Phase.FAILED, line or f"the script exited with {state}"))
     await _publish(kube, pod, Report(id=name, phase=phase, message=message))
+
+
+async def back_up_with_walg(kube: Kube, pod: Ref[Any], request: str, timeout: float) -> None:
+    """Start one backup for this request, and annotate the pod once it is complete. Raises JobError if it has failed."""
+    arguments = f'request={shlex.quote(request)} data="{VolumeLayout.DATA_IN_SHELL}"'
+    if "complete" in await _as_postgres(kube, pod, arguments + BACK_UP, timeout):
+        await kube.patch(pod, {"metadata": {"annotations": {WALG_BACKUP: request}}})
 
 
 async def _publish(kube: Kube, pod: Ref[Any], report: Report) -> None:

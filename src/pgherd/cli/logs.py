@@ -29,9 +29,10 @@ from pgherd.client.views.members import Members, read_members
 from pgherd.client.views.overview import find
 from pgherd.errors import JobError, KubernetesError, PgherdError
 from pgherd.kube.client import LogOptions
-from pgherd.kube.jobs import query
+from pgherd.kube.execute import Command, execute
+from pgherd.kube.jobs import CONTAINER, query
 from pgherd.kube.resources import PODS
-from pgjobs import READ_LOG, Request
+from pgjobs import READ_LOG, Request, csv_log
 from pgjobs.queries import LogArguments
 
 PAUSE = 0.5
@@ -39,6 +40,12 @@ LAST = 200
 """Default number of lines per pod."""
 ROUTINE = 2000
 """Additional lines to read, because the routine ones among them are hidden."""
+END_OF_FILES = f"""
+logs=${{PGLOG:-$PGROOT/pg_log}}
+cd "$PGHERD_POD_ROOT${{logs#"$PGHERD_POD_ROOT"}}" || exit
+ls -tr -- *.csv | xargs tail -q -c {csv_log.PIECE} | tail -c {csv_log.PIECE} | sed -n '/^[0-9]\\{{4\\}}-..-.. /,$p'
+"""
+"""Prints the newest rows of the CSV logs, from the first complete one."""
 
 
 async def show(invocation: Invocation, name: str, member: str, options: LogOptions, *, raw: bool = False) -> None:
@@ -72,19 +79,27 @@ async def show_postgres(invocation: Invocation, name: str, member: str, tail: in
         if not pod:
             await find(session, name)
             raise PgherdError(f"postgresql {session.namespace}/{name} has no pods. To fix: pgherd status {name}")
-        request = Request.of(READ_LOG, LogArguments(lines=LAST if tail is None else tail))
         try:
-            lines = await query(session.kube, PODS.at(session.namespace, pod), request, reads=True)
+            lines = await _postgres_log(session, pod, LAST if tail is None else tail)
         except KubernetesError as error:
-            fix = (
-                f"pgherd logs {name} --member {pod} --previous shows the container's log. "
-                f"With Spilo, query the table postgres_log in the database postgres"
-            )
+            fix = f"pgherd logs {name} --member {pod} --previous shows the container's log"
             raise PgherdError(f"{pod} cannot read PostgreSQL's log ({error}). To fix: {fix}") from None
         except JobError as error:
             raise PgherdError(f"{pod}: {error}") from None
     for line in lines:
         sys.stdout.write(f"{harmless(SCRUBBER.scrub(line))}\n")
+
+
+async def _postgres_log(session: Session, pod: str, count: int) -> list[str]:
+    """Ask the pod's program, or else read the files. Spilo has no such program. Raises KubernetesError, JobError."""
+    ref = PODS.at(session.namespace, pod)
+    try:
+        return list(await query(session.kube, ref, Request.of(READ_LOG, LogArguments(lines=count)), reads=True))
+    except KubernetesError:
+        done = await execute(session.kube, ref, Command(["sh", "-c", END_OF_FILES], CONTAINER, reads=True))
+    if not (entries := list(csv_log.entries(done.stdout.decode("utf-8", "replace")))):
+        raise JobError("the volume has no PostgreSQL log; with logging_collector off, it is in the pod's log")
+    return "\n".join(deque(entries, maxlen=max(count, 0))).splitlines()
 
 
 async def show_all(invocation: Invocation, name: str, options: LogOptions, *, raw: bool = False) -> None:

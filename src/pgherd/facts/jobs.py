@@ -8,6 +8,8 @@ from pgjobs import UPGRADE, Phase, Report, annotation_of, released
 
 SCRIPT = "pgherd.io/upgrade-script"
 """Report for Spilo's upgrade script, which sets no annotation itself. The operator derives it from the log."""
+WALG_BACKUP = "pgherd.io/walg-backup"
+"""The last request for a base backup that WAL-G has completed in this pod of Spilo. The operator sets it."""
 URL = "url"
 """Key of the Secret that an import or export names."""
 

@@ -12,7 +12,7 @@ from pgherd.desired.patroni.server_parameters import RESTART_PARAMETERS
 from pgherd.facts.archive import TAG
 from pgherd.facts.certificates import HOSTS, RENEW_AFTER
 from pgherd.facts.instances import ROLLING_UPDATE_FLAG, TEMPLATE_DIGEST, Instance
-from pgherd.facts.jobs import SCRIPT
+from pgherd.facts.jobs import SCRIPT, WALG_BACKUP
 from pgherd.facts.members import PatroniCluster, PendingChange
 from pgherd.facts.merge_patch import merged
 from pgherd.facts.metadata import OwnerReference
@@ -167,7 +167,7 @@ def _change_members(world: World, step: Step) -> None:
         case ConfigurePooler():
             _configure_pooler(world, step)
         case RequestBackup():
-            _back_up(world)
+            _back_up(world, step)
         case SetSuperuserPassword():
             databases.accept_login(world)
         case _ if not isinstance(step, (*UNOBSERVED, Wait)):
@@ -207,8 +207,11 @@ def _configure_pooler(world: World, step: ConfigurePooler) -> None:
     world.observed = replace(world.observed, gates=gates)
 
 
-def _back_up(world: World) -> None:
+def _back_up(world: World, step: RequestBackup) -> None:
     """Make the members report a new backup."""
+    if step.with_walg:
+        world.change_instances(lambda one: _annotated(one, WALG_BACKUP, step.request))
+        return
     patroni = world.observed.patroni
     if isinstance(patroni, PatroniCluster):
         now = {"backup": world.now.strftime("%Y-%m-%dT%H:%M:%SZ")}

@@ -13,11 +13,10 @@ from pathlib import Path
 from pgherd_instance.config.environment import parse
 from pgherd_instance.system import termination_log
 from pgherd_instance.system.errors import InstanceError
-from pgjobs import READ_LOG, Request
+from pgjobs import READ_LOG, Request, csv_log
+from pgjobs.csv_log import PIECE
 from pgjobs.queries import LogArguments
 
-PIECE = 4 << 20
-"""Maximum number of bytes read from the end of each file."""
 _INVALID_COUNT = "the number of lines is '{}'. To fix: give a whole number"
 
 
@@ -55,10 +54,4 @@ def _lines(file: Path) -> Iterator[str]:
     begin = max(0, file.stat().st_size - PIECE)
     text = termination_log.text_of(file, begin, PIECE)
     text = text.partition("\n")[2] if begin else text
-    if file.suffix == ".log":
-        yield from text.splitlines()
-        return
-    for row in termination_log.rows(text):
-        if len(row) > 15:
-            yield f"{row[0]} [{row[3]}] {row[11]}:  {row[13]}"
-            yield from (f"\t{title}:  {row[at]}" for title, at in (("DETAIL", 14), ("HINT", 15)) if row[at])
+    yield from text.splitlines() if file.suffix == ".log" else csv_log.entries(text)

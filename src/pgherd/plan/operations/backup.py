@@ -1,26 +1,29 @@
 """``Backup``: a full base backup now.
 
 Invariant: the operation ends when the members report a new backup or a new failure, and none is working on the request.
-The request goes to one member, which stores its id, so repeating it takes no second backup.
+The request goes to one member, which stores its id, so repeating it takes no second backup. Spilo
+reports no archive, so the operator runs WAL-G in its leader.
 """
 
 from __future__ import annotations
 
+from dataclasses import replace
 from datetime import timedelta
 
 from pgherd.facts.archive import Archive, archive_of
 from pgherd.facts.instances import Instance
+from pgherd.facts.jobs import WALG_BACKUP
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.operations import OperationStep, PostgresOperation
+from pgherd.facts.view import fields
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
 from pgherd.plan.operations.steps import RequestBackup
 
 NAME = "base backup"
-NO_ARCHIVE = (
-    "no member reports an archive. With pgherd's image, set spec.backup or wal_s3_bucket. With Spilo, run this as "
-    "postgres in the primary's pod: envdir /run/etc/wal-e.d/env /scripts/postgres_backup.sh $PGROOT/data"
-)
+NO_ARCHIVE = "no member reports an archive. To fix: set wal_s3_bucket or, with pgherd's image, spec.backup"
+OF_AN_ARCHIVE = ("WAL_", "WALE_", "WALG_")
+"""Beginnings of the variables that give Spilo an archive."""
 ACKNOWLEDGED_WITHIN = timedelta(seconds=30)
 """Delay before a request is repeated.
 
@@ -35,9 +38,11 @@ def back_up(cluster: Cluster, operation: PostgresOperation) -> Progress:
     if not isinstance(patroni, PatroniCluster):
         return pending("Patroni is unreachable")
     archive = archive_of(patroni.members)
-    if archive is None:
-        return failed(NO_ARCHIVE)
     begun = operation.step(NAME)
+    if begun is not None and "walg" in begun.before:
+        return _poll_walg(cluster, operation, begun.before["walg"])
+    if archive is None:
+        return _start_walg(cluster, operation) if begun is None and _may_have_archive(cluster) else failed(NO_ARCHIVE)
     if begun is None:
         instance = _maker(cluster)
         if instance is None:
@@ -66,6 +71,33 @@ def _go_on(cluster: Cluster, operation: PostgresOperation, begun: OperationStep,
     again = (_request(operation, instance),) if is_late and not archive.backup_pending else ()
     progress = f": {archive.progress}" if archive.progress else ""
     return running(f"{name} is taking a full base backup{progress}", None, *again)
+
+
+def _may_have_archive(cluster: Cluster) -> bool:
+    statefulset = cluster.observed.statefulset
+    pod = fields(statefulset.spec.template).get("spec") or {} if statefulset is not None else {}
+    containers = pod.get("containers") or ()
+    names = (variable["name"] for container in containers for variable in container.get("env") or ())
+    return any(name.startswith(OF_AN_ARCHIVE) for name in names) or any(one.get("envFrom") for one in containers)
+
+
+def _start_walg(cluster: Cluster, operation: PostgresOperation) -> Progress:
+    leader = cluster.observed.leader
+    if leader is None or not leader.is_healthy:
+        return pending("no leader is healthy")
+    step = OperationStep(name=NAME, before={"walg": leader.name})
+    request = replace(_request(operation, leader), with_walg=True)
+    return running(f"{leader.name} is taking a full base backup", step, request)
+
+
+def _poll_walg(cluster: Cluster, operation: PostgresOperation, name: str) -> Progress:
+    instance = next((instance for instance in cluster.observed.instances if instance.name == name), None)
+    if instance is not None and instance.annotations.get(WALG_BACKUP) == operation.metadata.uid:
+        return succeeded(f"the base backup of {name} is complete")
+    if instance is None or not instance.running:
+        return failed(f"{name} is no longer running")
+    request = replace(_request(operation, instance), with_walg=True, polls=True)
+    return running(f"{name} is taking a full base backup", None, request)
 
 
 def _maker(cluster: Cluster) -> Instance | None:

@@ -331,16 +331,25 @@ class NameData(PatchObject):
 
 @dataclass(frozen=True, kw_only=True)
 class RequestBackup(Step):
-    """Start a full base backup in a member's pod. Repeating a ``request`` takes no second backup."""
+    """Start a full base backup in a member's pod. Repeating a ``request`` takes no second backup.
+
+    ``with_walg`` is for Spilo, which reports nothing. There, each step that ``polls`` looks for the result.
+    """
 
     namespace: str
     request: str
     pod: str
     uid: str
+    with_walg: bool = False
+    polls: bool = False
+
+    @property
+    def is_routine(self) -> bool:
+        return self.polls
 
     @property
     def subject(self) -> str:
         return f"Pod/{self.pod}"
 
     def describe(self) -> str:
-        return f"take a full base backup in {self.pod}"
+        return f"{'read the state of the' if self.polls else 'take a full'} base backup in {self.pod}"

@@ -8,6 +8,7 @@ from typing import Any, get_args
 import pytest
 
 from pgherd.api.operation import Action
+from pgherd.facts.jobs import WALG_BACKUP
 from pgherd.plan.operations.backup import NO_ARCHIVE
 from pgherd.plan.operations.operations import KEPT, PLANNERS
 from pgherd.plan.operations.steps import ForOperation
@@ -317,6 +318,13 @@ def test_a_backup_is_requested_from_a_replica() -> None:
 
 def test_a_backup_without_an_archive_is_refused() -> None:
     assert told([LEADER, REPLICA], operation("Backup")) == [write("Failed", NO_ARCHIVE)]
+
+
+def test_a_backup_on_spilo_is_polled_until_the_pod_names_this_request() -> None:
+    begun = operation("Backup", status=running("base backup", "11:59:00", walg=ZERO))
+    earlier, this = (LEADER.but(annotations={WALG_BACKUP: uid}) for uid in ("other", begun["metadata"]["uid"]))
+    assert told([earlier, REPLICA], begun)[-1].startswith(f"read the state of the base backup in {ZERO}")
+    assert told([this, REPLICA], begun) == [write("Succeeded", f"the base backup of {ZERO} is complete")]
 
 
 def test_a_backup_reports_its_progress() -> None:

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import shlex
 from pathlib import Path
 
 import pytest
 
+from pgherd.act.released_pods import AS_POSTGRES, BACK_UP
+from pgherd.facts.volume_layout import VolumeLayout
 from tests.support.kube.kubectl import Kubectl, kubectl_path
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.platforms import eventually, platform
-from tests.system.e2e.commands import done, pgherd
+from tests.system.e2e.commands import done
 
 __all__ = ["kubectl_path"]
 pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.needs("processes")]
@@ -35,7 +38,9 @@ def test_a_cluster_is_previewed_and_restored(kubectl_path: Path, tmp_path: Path)
             session.execute("INSERT INTO orders VALUES ('42')")
         assert "any point in time from" not in done(place, "backups", source.name), "WAL-G knows no windows"
         assert "hstore, the locale" in done(place, "plan", "-A")
-        assert "postgres_log" in pgherd(place, "logs", source.name, "--postgres").stderr
+        assert "LOG:  " in done(place, "logs", source.name, "--postgres")
+        backup = AS_POSTGRES.format(script=shlex.quote(f'request=1 data="{VolumeLayout.DATA_IN_SHELL}"{BACK_UP}'))
+        eventually(lambda: "complete" in kubectl("exec", f"{source.name}-0", "--", "sh", "-c", backup), "WAL-G ends")
         done(place, "restore", source.name, "--as", copy.name, "--at", "latest", "--yes")
         copy.wait_settled(members=1)
         assert copy.ask("TABLE orders") == "42"
