@@ -15,10 +15,12 @@ from pathlib import Path
 from typing import Any
 
 from pgherd.client.manifests.recommended import with_recommended
+from tests.pgherd_instance.queries import rows
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.localkube_platform import LocalkubePlatform
 from tests.support.platform.platforms import broken_invariants, platform
 from tests.support.servers.etcd_server import etcd_server
+from tests.support.servers.spilo import CODES, MISSED_CODES, clone_variables, running_spilo
 from tests.system.random_user import changes, damage, disasters, recovery, versions
 from tests.system.random_user.application import DATABASE, ROLE, Application, Route
 from tests.system.random_user.catalog import OPERATIONS, Operation
@@ -30,6 +32,8 @@ OPERATIONS.update({kind.operation.name: kind.operation for kind in damage.KINDS}
 SHORTEST, LONGEST = 8, 20
 DRAINS = 0.15
 """Chance that a company's platform drains a node before a step."""
+WITH_SPILO = 8
+"""Last digit of the seeds that start from a database of Spilo."""
 PARAMETERS = {"shared_buffers": "32MB", "lock_timeout": "30min"}
 NEVER = "0 0 29 2 *"
 """Schedule of dumps and backup proofs. Their CronJobs must exist, but the steps decide when one runs."""
@@ -41,6 +45,7 @@ class Start:
 
     ``released``: the last release creates the cluster. ``company``: the platform imitates a company's cluster.
     ``recommended``: the cluster has the recommended settings and a WAL volume. No seed chooses that.
+    ``spilo``: its data comes from Spilo, with old locales.
     """
 
     version: int
@@ -53,6 +58,7 @@ class Start:
     etcd: bool
     company: bool = False
     recommended: bool = False
+    spilo: bool = False
 
     @classmethod
     def of(cls, seed: int, etcd: bool | None = None, company: bool | None = None) -> Start:
@@ -68,10 +74,12 @@ class Start:
             released=choose((False, False, False, False, True)),
             etcd=choose((False, False, False, True)),
             company=choose((False, False, True)),
+            spilo=seed % 10 == WITH_SPILO,
         )
         etcd = start.etcd and not start.released if etcd is None else etcd
         company = start.company and not start.released if company is None else company
-        return replace(start, etcd=etcd, company=company, released=start.released and not (etcd or company))
+        released = start.released and not (etcd or company)
+        return replace(start, etcd=etcd, company=company, released=released, spilo=start.spilo and not released)
 
     def configuration(self) -> dict[str, Any]:
         """The options of ``make up``, except that volumes outlive their cluster."""
@@ -132,7 +140,7 @@ class Trial:
     @property
     def start(self) -> Start:
         if self.stays_released:
-            return Start.of(self.seed, etcd=False, company=False)
+            return replace(Start.of(self.seed, etcd=False, company=False), spilo=False)
         start = Start.of(self.seed, self.etcd, self.company)
         if self.recommended:
             return replace(start, recommended=True, released=False, synchronous_mode=start.synchronous_mode or True)
@@ -165,7 +173,10 @@ class Trial:
             versions.install(machine, team.source)
         else:
             machine.operator.start()
-        team.create(cluster, start.spec())
+        if start.spilo:
+            _create_from_spilo(team, start)
+        else:
+            team.create(cluster, start.spec())
         cluster.wait_settled()
         with contextlib.closing(team), team.application:
             yield team
@@ -230,6 +241,20 @@ class Trial:
             for log in machine.home.glob(pattern):
                 if log.is_file() and log.stat().st_size:
                     shutil.copy(log, self.logs / "_".join(log.relative_to(machine.home).parts))
+
+
+def _create_from_spilo(team: Team, start: Start) -> None:
+    """Copy the fixture into the first cluster. Its manifest is the usual one afterwards."""
+    address = {"listen_addresses": team.machine.own_address}
+    with running_spilo(start.version, old_locales=True, locale="C.utf8", settings=address) as spilo:
+        rows(spilo, f"{CODES}; CREATE ROLE {ROLE} LOGIN; ALTER TABLE codes OWNER TO {ROLE}", DATABASE)
+        variables = [{"name": name, "value": value} for name, value in clone_variables(spilo).items()]
+        team.create(team.cluster, {**start.spec(), "numberOfInstances": 1, "env": variables})
+        team.cluster.wait_settled()
+    team.cluster.change(env=None)
+    team.cluster.wait_settled()
+    team.cluster.change(numberOfInstances=start.members)
+    assert team.ask(MISSED_CODES) == 0, "an index of Spilo is out of order"
 
 
 def shortest(steps: Sequence[str], fails: Callable[[Sequence[str]], bool]) -> list[str]:
