@@ -27,7 +27,7 @@ from pgherd.client.views.log_lines import (
 )
 from pgherd.client.views.members import Members, read_members
 from pgherd.client.views.overview import find
-from pgherd.errors import JobError, KubernetesError, PgherdError
+from pgherd.errors import Forbidden, JobError, KubernetesError, PgherdError
 from pgherd.kube.client import LogOptions
 from pgherd.kube.execute import Command, execute
 from pgherd.kube.jobs import CONTAINER, query
@@ -95,6 +95,8 @@ async def _postgres_log(session: Session, pod: str, count: int) -> list[str]:
     ref = PODS.at(session.namespace, pod)
     try:
         return list(await query(session.kube, ref, Request.of(READ_LOG, LogArguments(lines=count)), reads=True))
+    except Forbidden:
+        raise
     except KubernetesError:
         done = await execute(session.kube, ref, Command(["sh", "-c", END_OF_FILES], CONTAINER, reads=True))
     if not (entries := list(csv_log.entries(done.stdout.decode("utf-8", "replace")))):
