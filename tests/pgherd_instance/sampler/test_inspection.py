@@ -173,6 +173,7 @@ def test_an_old_report_is_withdrawn(member: Member) -> None:
     "statement",
     [
         "ALTER ROLE shop PASSWORD 'other'",
+        "COMMENT ON ROLE shop IS 'a record'",
         "REVOKE TEMPORARY ON DATABASE shop FROM PUBLIC",
         "ALTER DATABASE shop SET work_mem = '1MB'",
         "CREATE EXTENSION citext",

@@ -41,6 +41,7 @@ _SHARED = f"""
 SELECT json_build_array(
     pg_is_in_recovery(),
     concat_ws(' ', {_versions("pg_authid", "pg_auth_members", "pg_database", "pg_db_role_setting", "pg_subscription")},
+        {_versions("pg_shdescription")},
         (SELECT count(*) FROM pg_authid WHERE rolvaliduntil < now()), (SELECT sum(datconnlimit) FROM pg_database),
         pg_conf_load_time(),
         ARRAY(SELECT (slot_name, restart_lsn IS NULL) FROM pg_replication_slots WHERE NOT temporary ORDER BY 1)),
