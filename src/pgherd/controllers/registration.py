@@ -113,14 +113,14 @@ async def follow(
     """Restore definitions that another program overwrites; only report them if ``writes`` is false.
 
     ``on_restored`` is called after a restoration: each cluster lacks its conditions then. Returns when the operator may
-    not read definitions.
+    read none of them.
     """
     reported: set[str] = set()
-    pause = FOLLOWED
-    while True:
+    pause, permitted = FOLLOWED, list(definitions)
+    while permitted:
         await asyncio.sleep(pause)
         restored = False
-        for definition in definitions:
+        for definition in tuple(permitted):
             try:
                 if not writes:
                     await _report(kube, definition, reported)
@@ -128,8 +128,8 @@ async def follow(
                     restored = True
                     on_restored()
             except Forbidden as error:
-                logger.info("%s; the CRDs are not monitored", error)
-                return
+                logger.info("%s; this CRD is not monitored", error)
+                permitted.remove(definition)
             except PgherdError as error:
                 logger.warning("%s", error)
         pause = next_pause(pause, restored=restored)

@@ -20,6 +20,7 @@ from pgherd.facts import fingerprint
 from pgherd.kube.call import Call
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import CUSTOM_RESOURCE_DEFINITIONS
+from tests.pgherd.kube.conftest import Server
 
 
 @pytest.fixture
@@ -125,6 +126,23 @@ async def test_a_crd_that_another_program_overwrote_is_restored(
     async with asyncio.timeout(60):
         await told.wait()
     assert fields_of(await live(kube, definition)) == ours
+    following.cancel()
+
+
+async def test_one_forbidden_crd_leaves_the_others_monitored(
+    local: Server, local_kube: Kube, definition: dict[str, Any], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The permissions of an earlier release do not cover a new kind."""
+    monkeypatch.setattr(registration, "FOLLOWED", 0.01)
+    await register(local_kube, [definition])
+    await replaced_by_kubectl(local_kube, definition)
+    newest, told = crds()[-1], asyncio.Event()
+    local.faults.add("status", name=newest["metadata"]["name"], code=403, times=0)
+    following = asyncio.create_task(
+        registration.follow(local_kube, [newest, definition], DefinitionWait(), told.set, writes=True)
+    )
+    async with asyncio.timeout(60):
+        await told.wait()
     following.cancel()
 
 
