@@ -2723,6 +2723,42 @@ spec:
                 minimum: 1
                 description: A synchronous replica that confirms nothing for this long becomes asynchronous, so that commits
                   continue. Patroni checks this every `loop_wait`.
+              tenants:
+                type: object
+                properties:
+                  namespaces:
+                    type: array
+                    items:
+                      type: string
+                      pattern: ^(\*|[a-z0-9]([-a-z0-9]*[a-z0-9])?)$
+                    description: Namespaces whose objects are served, or `*` for all. Removing one releases its databases,
+                      and keeps the data.
+                  maxPerNamespace:
+                    type: integer
+                    format: int32
+                    minimum: 0
+                    description: Most databases of one namespace, including released ones. The default is 10.
+                  connectionLimit:
+                    type: integer
+                    format: int32
+                    minimum: 1
+                    description: Most connections of each tenant's login. By default there is no limit.
+                  extensions:
+                    type: array
+                    items:
+                      type: string
+                    description: Extensions that the objects may list.
+                  assign:
+                    type: object
+                    additionalProperties:
+                      type: string
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?/[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                    description: Database name to the `NAMESPACE/NAME` of the object that gets it. If the database exists,
+                      its owner becomes the object's login, with a new password.
+                required:
+                - namespaces
+                description: Lets `PostgresDatabase` objects request a database and a login from other namespaces. Needs PostgreSQL
+                  15.
               tls:
                 type: object
                 properties:
@@ -3001,6 +3037,30 @@ spec:
                     reason:
                       type: string
                       description: The rule, and the size that it was applied to.
+              tenants:
+                type: array
+                description: The databases of PostgresDatabase objects, including released ones.
+                items:
+                  type: object
+                  properties:
+                    namespace:
+                      type: string
+                      description: Namespace of the object.
+                    name:
+                      type: string
+                      description: Name of the object.
+                    database:
+                      type: string
+                      description: Name of its database.
+                    state:
+                      type: string
+                      description: Served, Released or Missing.
+                    message:
+                      type: string
+                      description: The cause of that state, or an error.
+                    definition:
+                      type: string
+                      description: UID of the CRD under which the object was last seen.
               lastChange:
                 type: object
                 description: The last change of the manifest. Problems that began with it name its fields.
@@ -3056,6 +3116,10 @@ spec:
                       type: string
                       format: date-time
                       description: Time of the last status change.
+                    details:
+                      type: object
+                      description: Facts of the message, for programs.
+                      x-kubernetes-preserve-unknown-fields: true
                 x-kubernetes-list-type: map
                 x-kubernetes-list-map-keys:
                 - type
@@ -4664,3 +4728,204 @@ spec:
     - name: Age
       type: date
       jsonPath: .metadata.creationTimestamp
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: postgresdatabases.pgherd.io
+  labels:
+    app.kubernetes.io/name: postgres-operator
+spec:
+  group: pgherd.io
+  scope: Namespaced
+  names:
+    kind: PostgresDatabase
+    listKind: PostgresDatabaseList
+    plural: postgresdatabases
+    singular: postgresdatabase
+    shortNames:
+    - pgdb
+  versions:
+  - name: v1alpha1
+    served: true
+    storage: true
+    subresources:
+      status: {}
+    schema:
+      openAPIV3Schema:
+        type: object
+        required:
+        - metadata
+        - spec
+        properties:
+          apiVersion:
+            type: string
+            description: pgherd.io/v1alpha1
+          kind:
+            type: string
+            description: Kind of the resource.
+          metadata:
+            type: object
+          spec:
+            type: object
+            properties:
+              encoding:
+                type: string
+                pattern: ^[A-Z][_A-Z0-9]*$
+                description: Character set, such as `UTF8`. It has to fit the locale.
+              locale:
+                type: string
+                pattern: ^[-.@_a-zA-Z0-9]+$
+                description: Locale of the C library, such as `de_DE.UTF-8` or `C`.
+              lcCollate:
+                type: string
+                pattern: ^[-.@_a-zA-Z0-9]+$
+                description: Sort order, instead of that of `locale`.
+              lcCtype:
+                type: string
+                pattern: ^[-.@_a-zA-Z0-9]+$
+                description: Character classes, instead of those of `locale`.
+              icuLocale:
+                type: string
+                pattern: ^[a-zA-Z]+(-[a-zA-Z0-9]+)*$
+                description: Sort with ICU, such as `de-DE`. Needs PostgreSQL 15.
+              builtinLocale:
+                type: string
+                pattern: ^[-.@_a-zA-Z0-9]+$
+                description: Sort with PostgreSQL's own rules, such as `C.UTF-8`. Needs PostgreSQL 17.
+              cluster:
+                type: object
+                properties:
+                  name:
+                    type: string
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                    description: Name of the cluster.
+                  namespace:
+                    type: string
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                    description: Namespace of the cluster. The default is that of this object.
+                required:
+                - name
+                description: The cluster, whose `spec.tenants` must admit this namespace. It can change only to one that has
+                  the data.
+              extensions:
+                type: array
+                items:
+                  type: string
+                description: Extensions to create, of those in the cluster's `spec.tenants.extensions`. They are never updated
+                  or dropped.
+              passwordFrom:
+                type: object
+                properties:
+                  name:
+                    type: string
+                    pattern: ^[a-z0-9][-.a-z0-9]*$
+                    description: Name of the Secret. It needs no labels, and pgherd never changes it.
+                  key:
+                    type: string
+                    description: Key whose value is the password.
+                required:
+                - name
+                - key
+                description: Your own Secret with the password, in this namespace. By default the password is generated.
+              secretName:
+                type: string
+                pattern: ^[a-z0-9][-.a-z0-9]*$
+                description: Name of the Secret that the operator writes in this namespace. The default is `NAME-postgres`.
+              secretKeys:
+                type: object
+                additionalProperties:
+                  type: string
+                description: 'Further keys of the Secret, each with the usual key whose value it repeats, such as `DATABASE_URL:
+                  uri`.'
+            required:
+            - cluster
+            description: A database, a login and a Secret for one application.
+          status:
+            type: object
+            description: Written by the operator only.
+            properties:
+              cluster:
+                type: string
+                description: The cluster that the object names, as NAMESPACE/NAME.
+              servedBy:
+                type: string
+                description: The cluster with which the object was last ready.
+              database:
+                type: string
+                description: Its database there.
+              secret:
+                type: string
+                description: The Secret with its login.
+              observedGeneration:
+                type: integer
+                format: int64
+                description: The generation last handled.
+              conditions:
+                type: array
+                description: Current conditions, one per type.
+                items:
+                  type: object
+                  required:
+                  - type
+                  - status
+                  properties:
+                    type:
+                      type: string
+                      description: Type of the condition, for example Ready.
+                    status:
+                      type: string
+                      enum:
+                      - 'True'
+                      - 'False'
+                      - Unknown
+                      description: Status of the condition.
+                    reason:
+                      type: string
+                      description: Machine-readable reason, in CamelCase.
+                    message:
+                      type: string
+                      description: Human-readable details, with the field and the fix.
+                    observedGeneration:
+                      type: integer
+                      format: int64
+                      description: Generation that was observed.
+                    lastTransitionTime:
+                      type: string
+                      format: date-time
+                      description: Time of the last status change.
+                x-kubernetes-list-type: map
+                x-kubernetes-list-map-keys:
+                - type
+            x-kubernetes-preserve-unknown-fields: true
+            default:
+              observedGeneration: 0
+              conditions:
+              - type: Ready
+                status: 'False'
+                reason: WaitingForCluster
+                message: no operator has reported on this object. One must watch both its namespace and its cluster's
+              - type: Reconciling
+                status: 'True'
+                reason: WaitingForCluster
+                message: no operator has reported on this object. One must watch both its namespace and its cluster's
+    additionalPrinterColumns:
+    - name: Cluster
+      type: string
+      jsonPath: .status.cluster
+    - name: Database
+      type: string
+      jsonPath: .status.database
+    - name: Secret
+      type: string
+      jsonPath: .status.secret
+    - name: Ready
+      type: string
+      jsonPath: .status.conditions[?(@.type=="Ready")].status
+    - name: Reason
+      type: string
+      jsonPath: .status.conditions[?(@.type=="Ready")].reason
+    - name: Message
+      type: string
+      jsonPath: .status.conditions[?(@.type=="Ready")].message
+      priority: 1

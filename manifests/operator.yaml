@@ -47,6 +47,20 @@ rules:
   verbs:
   - patch
 - apiGroups:
+  - pgherd.io
+  resources:
+  - postgresdatabases
+  verbs:
+  - get
+  - list
+  - watch
+- apiGroups:
+  - pgherd.io
+  resources:
+  - postgresdatabases/status
+  verbs:
+  - patch
+- apiGroups:
   - ''
   resources:
   - pods
@@ -264,6 +278,7 @@ rules:
   - operatorconfigurations.acid.zalan.do
   - postgresteams.acid.zalan.do
   - postgresoperations.pgherd.io
+  - postgresdatabases.pgherd.io
   - fabriceventstreams.zalando.org
   verbs:
   - get
@@ -282,6 +297,7 @@ rules:
   - operatorconfigurations.acid.zalan.do
   - postgresteams.acid.zalan.do
   - postgresoperations.pgherd.io
+  - postgresdatabases.pgherd.io
   verbs:
   - patch
 ---

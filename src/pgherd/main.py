@@ -32,6 +32,8 @@ from pgherd.controllers.postgresql import Controller
 from pgherd.controllers.report import Reporter
 from pgherd.controllers.rollout import Rollout
 from pgherd.controllers.silent_nodes import SilentNodes
+from pgherd.controllers.tenants.report import TenantReporter
+from pgherd.controllers.tenants.rounds import TenantRounds
 from pgherd.controllers.write_pauses import WritePauses
 from pgherd.facts.key import Key
 from pgherd.facts.postgresql import PostgresqlResource
@@ -49,6 +51,7 @@ from pgherd.observe.named_objects import NamedObjectsReader
 from pgherd.observe.observer import Observer
 from pgherd.observe.surroundings import Surroundings
 from pgherd.observe.teams import TeamsReader
+from pgherd.observe.tenants import TenantReader
 from pgherd.planning.passes import session
 from pgherd.server.assembly import Served
 from pgherd.server.health import SILENCE
@@ -218,6 +221,13 @@ def assemble(
         is_managed=is_managed,
         rollout=Rollout(clients.kube, observer.caches, keys, is_managed),
         dead_leaders=DeadLeaders(observer.caches, clients.kube, reporter, is_managed),
+        tenants=TenantRounds(
+            clients,
+            TenantReader(observer.caches, clients.kube, observer.named),
+            TenantReporter(clients.kube, observer.caches, recorder),
+            is_managed,
+            request_pass=keys.add,
+        ),
     )
 
 
@@ -236,6 +246,7 @@ async def _lead(
         async with asyncio.TaskGroup() as group:
             group.create_task(controller.dead_leaders.run())
             group.create_task(controller.surveys.run())
+            group.create_task(controller.tenants.run())
             group.create_task(controller.roll_call.run(partial(controller.queue.add, priority=Priority.RESYNC)))
             group.create_task(lanes.watch())
             group.create_task(recorder.run())

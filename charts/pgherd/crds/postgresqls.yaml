@@ -2723,6 +2723,42 @@ spec:
                 minimum: 1
                 description: A synchronous replica that confirms nothing for this long becomes asynchronous, so that commits
                   continue. Patroni checks this every `loop_wait`.
+              tenants:
+                type: object
+                properties:
+                  namespaces:
+                    type: array
+                    items:
+                      type: string
+                      pattern: ^(\*|[a-z0-9]([-a-z0-9]*[a-z0-9])?)$
+                    description: Namespaces whose objects are served, or `*` for all. Removing one releases its databases,
+                      and keeps the data.
+                  maxPerNamespace:
+                    type: integer
+                    format: int32
+                    minimum: 0
+                    description: Most databases of one namespace, including released ones. The default is 10.
+                  connectionLimit:
+                    type: integer
+                    format: int32
+                    minimum: 1
+                    description: Most connections of each tenant's login. By default there is no limit.
+                  extensions:
+                    type: array
+                    items:
+                      type: string
+                    description: Extensions that the objects may list.
+                  assign:
+                    type: object
+                    additionalProperties:
+                      type: string
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?/[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                    description: Database name to the `NAMESPACE/NAME` of the object that gets it. If the database exists,
+                      its owner becomes the object's login, with a new password.
+                required:
+                - namespaces
+                description: Lets `PostgresDatabase` objects request a database and a login from other namespaces. Needs PostgreSQL
+                  15.
               tls:
                 type: object
                 properties:
@@ -3001,6 +3037,30 @@ spec:
                     reason:
                       type: string
                       description: The rule, and the size that it was applied to.
+              tenants:
+                type: array
+                description: The databases of PostgresDatabase objects, including released ones.
+                items:
+                  type: object
+                  properties:
+                    namespace:
+                      type: string
+                      description: Namespace of the object.
+                    name:
+                      type: string
+                      description: Name of the object.
+                    database:
+                      type: string
+                      description: Name of its database.
+                    state:
+                      type: string
+                      description: Served, Released or Missing.
+                    message:
+                      type: string
+                      description: The cause of that state, or an error.
+                    definition:
+                      type: string
+                      description: UID of the CRD under which the object was last seen.
               lastChange:
                 type: object
                 description: The last change of the manifest. Problems that began with it name its fields.
@@ -3056,6 +3116,10 @@ spec:
                       type: string
                       format: date-time
                       description: Time of the last status change.
+                    details:
+                      type: object
+                      description: Facts of the message, for programs.
+                      x-kubernetes-preserve-unknown-fields: true
                 x-kubernetes-list-type: map
                 x-kubernetes-list-map-keys:
                 - type

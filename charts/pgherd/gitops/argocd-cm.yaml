@@ -1,4 +1,4 @@
-# Argo CD's health check for pgherd's clusters. Merge it into Argo CD's configuration:
+# Argo CD's health checks for pgherd's clusters and databases. Merge them into Argo CD's configuration:
 #
 #   kubectl -n argocd patch configmap argocd-cm --patch-file argocd-cm.yaml
 data:
@@ -38,3 +38,18 @@ data:
       return health("Healthy", ready and ready.message or summary)
     end
     return health((summary == "Creating" or summary == "Updating") and "Progressing" or "Degraded", summary)
+  resource.customizations.health.pgherd.io_PostgresDatabase: |
+    local status = obj.status or {}
+    local conditions = {}
+    for _, condition in ipairs(status.conditions or {}) do
+      conditions[condition.type] = condition
+    end
+    local ready, stalled = conditions.Ready or {}, conditions.Stalled or {}
+
+    if status.observedGeneration ~= obj.metadata.generation then
+      return {status = "Progressing", message = "The operator has not processed the manifest yet"}
+    end
+    if stalled.status == "True" then
+      return {status = "Degraded", message = stalled.message or ""}
+    end
+    return {status = ready.status == "True" and "Healthy" or "Progressing", message = ready.message or ""}

@@ -27,6 +27,13 @@ and patch. Caching it needs list and watch.
 - apiGroups: [pgherd.io]
   resources: [postgresoperations/status]
   verbs: [patch]
+# Applications request databases from the clusters that have spec.tenants.
+- apiGroups: [pgherd.io]
+  resources: [postgresdatabases]
+  verbs: [get, list, watch]
+- apiGroups: [pgherd.io]
+  resources: [postgresdatabases/status]
+  verbs: [patch]
 # The operator creates only the pods that check a new image, extensions or options.
 - apiGroups: [""]
   resources: [pods]
@@ -150,7 +157,7 @@ and patch. Caching it needs list and watch.
   verbs: [bind]
 - apiGroups: [apiextensions.k8s.io]
   resources: [customresourcedefinitions]
-  resourceNames: [postgresqls.acid.zalan.do, operatorconfigurations.acid.zalan.do, postgresteams.acid.zalan.do, postgresoperations.pgherd.io, fabriceventstreams.zalando.org]
+  resourceNames: [postgresqls.acid.zalan.do, operatorconfigurations.acid.zalan.do, postgresteams.acid.zalan.do, postgresoperations.pgherd.io, postgresdatabases.pgherd.io, fabriceventstreams.zalando.org]
   verbs: [get]
 {{- if (include "pgherd.configuration" . | fromYaml).enable_crd_registration }}
 # Kubernetes cannot restrict create by resourceNames.
@@ -159,7 +166,7 @@ and patch. Caching it needs list and watch.
   verbs: [create]
 - apiGroups: [apiextensions.k8s.io]
   resources: [customresourcedefinitions]
-  resourceNames: [postgresqls.acid.zalan.do, operatorconfigurations.acid.zalan.do, postgresteams.acid.zalan.do, postgresoperations.pgherd.io]
+  resourceNames: [postgresqls.acid.zalan.do, operatorconfigurations.acid.zalan.do, postgresteams.acid.zalan.do, postgresoperations.pgherd.io, postgresdatabases.pgherd.io]
   verbs: [patch]
 {{- end }}
 {{- end -}}

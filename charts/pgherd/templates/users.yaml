@@ -12,7 +12,7 @@ rules:
   resources: [postgresqls, postgresqls/status, postgresqls/scale]
   verbs: [create, delete, deletecollection, get, list, patch, update, watch]
 - apiGroups: [pgherd.io]
-  resources: [postgresoperations]
+  resources: [postgresoperations, postgresdatabases]
   verbs: [create, delete, deletecollection, get, list, patch, update, watch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -27,7 +27,7 @@ rules:
   resources: [postgresqls, postgresqls/scale]
   verbs: [create, update, patch, delete]
 - apiGroups: [pgherd.io]
-  resources: [postgresoperations]
+  resources: [postgresoperations, postgresdatabases]
   verbs: [create, update, patch, delete]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -42,6 +42,6 @@ rules:
   resources: [postgresqls, postgresqls/status, postgresqls/scale]
   verbs: [get, list, watch]
 - apiGroups: [pgherd.io]
-  resources: [postgresoperations]
+  resources: [postgresoperations, postgresdatabases]
   verbs: [get, list, watch]
 {{- end }}

@@ -631,6 +631,21 @@ spec:
   # A synchronous replica that confirms nothing for this long becomes asynchronous, so that commits
   # continue. Patroni checks this every `loop_wait`.
   synchronousTimeoutSeconds: 1
+  # Lets `PostgresDatabase` objects request a database and a login from other namespaces. Needs
+  # PostgreSQL 15.
+  tenants:
+    # Namespaces whose objects are served, or `*` for all. Removing one releases its databases, and
+    # keeps the data.
+    namespaces: ["wiki"]
+    # Most databases of one namespace, including released ones. The default is 10.
+    maxPerNamespace: 10
+    # Most connections of each tenant's login. By default there is no limit.
+    connectionLimit: 50
+    # Extensions that the objects may list.
+    extensions: ["pg_trgm"]
+    # Database name to the `NAMESPACE/NAME` of the object that gets it. If the database exists, its
+    # owner becomes the object's login, with a new password.
+    assign: {"forge": "wiki/main"}
   # Custom server certificate. Needs a suitable fsGroup so that Postgres can read the files (mode
   # 0640).
   tls:

@@ -47,6 +47,7 @@ from pgherd.plan.databases.sql_steps import (
 )
 from pgherd.postgres import statements
 from pgherd.postgres.connection import Connection, as_pgherd_error, execute_together, fetch
+from pgherd.postgres.ownership import read_ownership
 from pgherd.postgres.passwords import DEFAULT_ITERATIONS, make_verifier
 
 # log_statement logs before, log_min_duration_statement after, log_min_error_statement on failure. The settings of the
@@ -184,7 +185,14 @@ async def _create_role(conn: Connection, step: CreateRole) -> None:
     try:
         await _execute(conn, statements.create_role(step.role, step.flags, verifier), silent=silent)
     except errors.DuplicateObject:
+        await _spare_tenant(conn, step, step.role)
         await _execute(conn, statements.alter_role(step.role, step.flags, verifier), silent=silent)
+
+
+async def _spare_tenant(conn: Connection, step: SqlStep, role: str) -> None:
+    """Raise DatabaseError if a tenant has taken the name since the plan was made."""
+    if records := (await read_ownership(conn, role)).records:
+        raise DatabaseError(f"{step.describe()}: it belongs to PostgresDatabase {records[0].owner}; use another name")
 
 
 async def _revoke_membership(conn: Connection, step: RevokeMembership) -> None:
@@ -214,6 +222,8 @@ async def _create_database(conn: Connection, step: CreateDatabase) -> None:
     try:
         await conn.execute(statements.create_database(step.database, step.owner))
     except errors.DuplicateDatabase:
+        for existing in (await read_ownership(conn, step.database)).databases.values():
+            await _spare_tenant(conn, step, existing.owner)
         await _execute(conn, statements.alter_database_owner(step.database, step.owner))
 
 

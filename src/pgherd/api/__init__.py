@@ -1,7 +1,7 @@
 """Models of the public API. Validation is strict and reports all errors at once.
 
 ====================  ==============================================================================
-``manifest/``         the ``postgresql`` and ``PostgresTeam`` resources
+``manifest/``         the ``postgresql``, ``PostgresTeam`` and ``PostgresDatabase`` resources
 ``configuration/``    the operator's options, in both of their forms
 ``reference/``        documentation of fields and options, generated from the models
 ``conditions``        the values of the status

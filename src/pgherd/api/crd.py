@@ -15,6 +15,7 @@ from typing import Any
 
 from pgherd.api import operation
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
+from pgherd.api.manifest import postgres_database
 from pgherd.api.manifest.postgres_team import PostgresTeamSpec
 from pgherd.api.manifest.spec import PostgresqlSpec
 from pgherd.api.schema import structural
@@ -58,6 +59,43 @@ _NOT_READ = {
     "variable POSTGRES_OPERATOR_CONFIGURATION_OBJECT names. With Helm, put the options into the value configuration",
 }
 """The API server's default. No operator can say this, because each may read only its own configuration."""
+_DETAILS = {
+    "type": "object",
+    "description": "Facts of the message, for programs.",
+    "x-kubernetes-preserve-unknown-fields": True,
+}
+_DETAILED_CONDITION = {**_CONDITION, "properties": {**_CONDITION["properties"], "details": _DETAILS}}
+_TUNING = {
+    "type": "array",
+    "description": "The parameters that spec.postgresql.tuning derives.",
+    "items": {
+        "type": "object",
+        "properties": {
+            "name": {"type": "string", "description": "Name of the parameter."},
+            "value": {"type": "string", "description": "Its derived value."},
+            "reason": {"type": "string", "description": "The rule, and the size that it was applied to."},
+        },
+    },
+}
+_TENANTS = {
+    "type": "array",
+    "description": "The databases of PostgresDatabase objects, including released ones.",
+    "items": {
+        "type": "object",
+        "properties": {
+            "namespace": {"type": "string", "description": "Namespace of the object."},
+            "name": {"type": "string", "description": "Name of the object."},
+            "database": {"type": "string", "description": "Name of its database."},
+            "state": {"type": "string", "description": "Served, Released or Missing."},
+            "message": {"type": "string", "description": "The cause of that state, or an error."},
+            "definition": {"type": "string", "description": "UID of the CRD under which the object was last seen."},
+        },
+    },
+}
+_NOT_SEEN = {
+    "reason": "WaitingForCluster",
+    "message": "no operator has reported on this object. One must watch both its namespace and its cluster's",
+}
 
 
 def _status(**more: Any) -> dict[str, Any]:
@@ -138,18 +176,8 @@ def postgresql_crd(categories: Sequence[str] = CATEGORIES) -> dict[str, Any]:
             "items": {"type": "string"},
             "description": "PersistentVolumes that were last known to hold the data.",
         },
-        tuning={
-            "type": "array",
-            "description": "The parameters that spec.postgresql.tuning derives.",
-            "items": {
-                "type": "object",
-                "properties": {
-                    "name": {"type": "string", "description": "Name of the parameter."},
-                    "value": {"type": "string", "description": "Its derived value."},
-                    "reason": {"type": "string", "description": "The rule, and the size that it was applied to."},
-                },
-            },
-        },
+        tuning=_TUNING,
+        tenants=_TENANTS,
         lastChange={
             "type": "object",
             "description": "The last change of the manifest. Problems that began with it name its fields.",
@@ -161,6 +189,7 @@ def postgresql_crd(categories: Sequence[str] = CATEGORIES) -> dict[str, Any]:
             },
         },
     )
+    status["properties"]["conditions"] = {**_STATUS["conditions"], "items": _DETAILED_CONDITION}
     # The summary is not required, because the default must lack it: Argo CD takes an unknown word for a failure.
     status["default"] = dict(UNPROCESSED)
     schema = _object("spec", structural(PostgresqlSpec), "Desired state of one PostgreSQL cluster.", status)
@@ -244,6 +273,34 @@ def postgres_operation_crd() -> dict[str, Any]:
     return _definition(_names(operation.KIND, operation.PLURAL, "pgop", ()), schema, columns, version)
 
 
+def postgres_database_crd() -> dict[str, Any]:
+    """``postgresdatabases.pgherd.io``. With its default status, no tool takes an unseen object for healthy."""
+    status = _status(
+        cluster={"type": "string", "description": "The cluster that the object names, as NAMESPACE/NAME."},
+        servedBy={"type": "string", "description": "The cluster with which the object was last ready."},
+        database={"type": "string", "description": "Its database there."},
+        secret={"type": "string", "description": "The Secret with its login."},
+    )
+    waiting = [
+        {"type": "Ready", "status": "False", **_NOT_SEEN},
+        {"type": "Reconciling", "status": "True", **_NOT_SEEN},
+    ]
+    status["default"] = {**UNPROCESSED, "conditions": waiting}
+    ready = '.status.conditions[?(@.type=="Ready")]'
+    columns = _columns(
+        ("Cluster", "string", ".status.cluster"),
+        ("Database", "string", ".status.database"),
+        ("Secret", "string", ".status.secret"),
+        ("Ready", "string", f"{ready}.status"),
+        ("Reason", "string", f"{ready}.reason"),
+        ("Message", "string", f"{ready}.message"),
+    )
+    columns[-1]["priority"] = 1
+    version, description = postgres_database.API_VERSION, "A database, a login and a Secret for one application."
+    schema = _object("spec", structural(postgres_database.PostgresDatabaseSpec), description, status, version)
+    return _definition(_names(postgres_database.KIND, postgres_database.PLURAL, "pgdb", ()), schema, columns, version)
+
+
 def crds(categories: Sequence[str] = CATEGORIES) -> list[dict[str, Any]]:
     """All manifests, ready to apply. ``categories`` is the option ``crd_categories``."""
     return [
@@ -251,4 +308,5 @@ def crds(categories: Sequence[str] = CATEGORIES) -> list[dict[str, Any]]:
         operator_configuration_crd(categories),
         postgres_team_crd(categories),
         postgres_operation_crd(),
+        postgres_database_crd(),
     ]

@@ -14,6 +14,7 @@ from pgherd.facts.unknown import Unknown
 
 LONGEST_EVENT = 120
 """Characters of a normal event without ``-o wide``. Warnings are never cut."""
+TENANTS_SHOWN = 10
 
 
 async def show(invocation: Invocation, name: str, form: Format) -> None:
@@ -53,6 +54,7 @@ async def show(invocation: Invocation, name: str, form: Format) -> None:
     _section(
         "services", ["SERVICE", "TYPE", "ADDRESS", "PORTS"], [list(service.values()) for service in facts["services"]]
     )
+    _tenants(facts["tenants"], form)
     if facts["events"] or not is_short:
         _events(facts["events"], form)
     if is_short:
@@ -66,6 +68,19 @@ def _details(cluster: dict[str, Any]) -> dict[str, Any]:
     details = dict(cluster)
     disks = [f"{name}: {use}" for name in ("disk", "WAL disk") if (use := details.pop(name))]
     return details | {"volume": "; ".join([str(cluster["volume"]), *disks])}
+
+
+def _tenants(tenants: list[dict[str, str]], form: Format) -> None:
+    """List those with a note first, because a long list is cut without ``-o wide``."""
+    rows = [
+        [f"{one['namespace']}/{one['name']}", one["database"], one["state"], one.get("message", "")]
+        for one in sorted(tenants, key=lambda one: not one.get("message"))
+    ]
+    shown = rows if form is Format.WIDE else rows[:TENANTS_SHOWN]
+    if shown:
+        _section("tenants", ["TENANT", "DATABASE", "STATE", "NOTE"], shown)
+    if len(shown) < len(rows):
+        output.say(f"-o wide shows all {len(rows)} tenants.")
 
 
 def _events(events: list[dict[str, str]], form: Format) -> None:

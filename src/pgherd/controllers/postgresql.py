@@ -27,6 +27,7 @@ from pgherd.controllers.roll_call import RollCall
 from pgherd.controllers.rollout import Rollout
 from pgherd.controllers.schedule import SOON, PassEnd, schedule
 from pgherd.controllers.surveys import Surveys
+from pgherd.controllers.tenants.rounds import TenantRounds
 from pgherd.controllers.unfinished import Unfinished, all_transient
 from pgherd.errors import Fenced, PgherdError
 from pgherd.facts.catalogs import Catalogs
@@ -35,7 +36,7 @@ from pgherd.facts.key import Key
 from pgherd.facts.observed import Observed
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.kube.queue import Priority, Queue
-from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, NODES, PODS, POSTGRESQLS
+from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, NODES, PODS, POSTGRES_DATABASES, POSTGRESQLS
 from pgherd.kube.store import Change
 from pgherd.lanes import COSTLY_BYTES, computed, metered
 from pgherd.observe.databases import Databases
@@ -67,6 +68,7 @@ class Controller:
     is_managed: Callable[[PostgresqlResource], bool]
     rollout: Rollout
     dead_leaders: DeadLeaders
+    tenants: TenantRounds
     deleted: dict[Key, PostgresqlResource] = field(default_factory=dict)
     """Resources whose deletion was observed. Only these are torn down; an unobserved deletion removes nothing."""
     recheck: set[Key] = field(default_factory=set)
@@ -83,6 +85,9 @@ class Controller:
 
     def on_change(self, change: Change) -> None:
         """Queue the affected clusters. Live changes take priority over the initial list."""
+        self.tenants.on_change(change)
+        if change.resource is POSTGRES_DATABASES:
+            return
         if change.resource is POSTGRESQLS:
             for key in change.clusters:
                 if isinstance(change.old, PostgresqlResource) and change.new is None:
@@ -174,6 +179,7 @@ class Controller:
         self.counters.observe(planned.observed)
         self.roll_call.follow(planned.observed)
         self.surveys.follow(planned, access=self.databases.access)
+        await self.tenants.follow(planned, access=self.databases.access)
         result = self.counters.note(planned.plan, outcome)
         if resource is None:
             self.counters.evict(key)

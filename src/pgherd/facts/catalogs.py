@@ -12,6 +12,7 @@ from dataclasses import astuple, dataclass, field
 from functools import cached_property
 
 from pgherd.facts.contents import Contents
+from pgherd.facts.ownership import TenantRecord
 from pgherd.facts.schemas import Installable
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.verifiers import Verifier
@@ -83,6 +84,8 @@ class DatabaseFacts:
     allows_connections: bool = True
     owner_is_superuser: bool = False
     connection_limit: int = -1
+    is_public: bool = True
+    """True if every role may connect."""
 
     @property
     def is_entered(self) -> bool:
@@ -153,6 +156,17 @@ class Catalogs:
     """Pairs of a role that was asked for and a database on which it lacks CONNECT."""
     installable: Mapping[str, Installable] | None = None
     """The extensions that the server has files for. They are read only if the manifest names one."""
+    tenants: Mapping[str, TenantRecord] = field(default_factory=dict)
+    """The records of ``PostgresDatabase`` objects, by role."""
+
+    @cached_property
+    def tenant_databases(self) -> Mapping[str, TenantRecord]:
+        """The records by database, unless another role owns that."""
+        return {
+            record.database: record
+            for record in self.tenants.values()
+            if record.database not in self.databases or self.databases[record.database].owner == record.role
+        }
 
     def awaits_initialization(self, database: str) -> bool:
         """True while a new database is closed, and belongs to the superuser."""

@@ -93,6 +93,18 @@ class Caches:
         """Kinds of children that are cached."""
         return tuple(kind for kind in _LABELLED if kind.kind in self._stores)
 
+    def has(self, resource: Resource[Any]) -> bool:
+        """True if the kind has a store."""
+        return resource.kind in self._stores
+
+    def watches(self, resource: Resource[Any], namespace: str) -> bool:
+        """True if the store follows this namespace, so that an object's absence from it means something."""
+        return any(
+            informer.synced.is_set() and informer.refusal is None
+            for informer in self.informers
+            if informer.store.resource is resource and informer.selection.namespace in ("", namespace)
+        )
+
     def get(self, resource: Resource[V], namespace: str, name: str) -> V | None:
         """One object by name."""
         return self.store(resource).get(namespace, name)

@@ -14,7 +14,7 @@ from typing import Any, NoReturn
 from pgherd.errors import Forbidden, NotFound, PgherdError
 from pgherd.kube.client import Kube
 from pgherd.kube.informer import Informer, Refusal
-from pgherd.kube.resources import CUSTOM_RESOURCE_DEFINITIONS, OPTIONAL, Resource
+from pgherd.kube.resources import CUSTOM_RESOURCE_DEFINITIONS, OPTIONAL, POSTGRES_DATABASES, Resource
 
 RECHECK = 60.0
 """Seconds between checks for a missing CRD."""
@@ -27,7 +27,9 @@ logger = logging.getLogger(__name__)
 async def follow(kube: Kube, informer: Informer[Any], pause: float = RECHECK) -> NoReturn:
     """Run the informer. For an optional kind, wait for its CRD first; until then it counts as synced."""
     resource = informer.store.resource
-    if resource in OPTIONAL:
+    if resource is POSTGRES_DATABASES:
+        informer.consequence = "spec.tenants serves no object"
+    elif resource in OPTIONAL:
         informer.consequence = "clusters that need these objects report it in their status"
     while resource in OPTIONAL:
         try:

@@ -21,6 +21,7 @@ from pgherd.facts import (
     services,
     shared_objects,
     teams,
+    tenants,
     workloads,
 )
 
@@ -158,6 +159,7 @@ EVENT_STREAMS = Resource(
 POSTGRES_OPERATIONS = Resource(
     "pgherd.io", "v1alpha1", "postgresoperations", "PostgresOperation", operations.PostgresOperation
 )
+POSTGRES_DATABASES = Resource("pgherd.io", "v1alpha1", "postgresdatabases", "PostgresDatabase", tenants.DatabaseRequest)
 
 CHILDREN: tuple[Resource[Any], ...] = (
     PODS,
@@ -179,13 +181,14 @@ OPTIONAL_CHILDREN: tuple[Resource[Any], ...] = (EVENT_STREAMS, POSTGRES_OPERATIO
 FOLLOWED_ON_REQUEST: tuple[Resource[Any], ...] = (NETWORK_POLICIES,)
 """Child kinds that the operator may access only if the configuration enables them."""
 
-OPTIONAL: tuple[Resource[Any], ...] = (*OPTIONAL_CHILDREN, POSTGRES_TEAMS)
+OPTIONAL: tuple[Resource[Any], ...] = (*OPTIONAL_CHILDREN, POSTGRES_TEAMS, POSTGRES_DATABASES)
 """All kinds whose CRD may not be installed."""
 
 RESOURCES: tuple[Resource[Any], ...] = (
     POSTGRESQLS,
     OPERATOR_CONFIGURATIONS,
     POSTGRES_TEAMS,
+    POSTGRES_DATABASES,
     *CHILDREN,
     *OPTIONAL_CHILDREN,
     *FOLLOWED_ON_REQUEST,

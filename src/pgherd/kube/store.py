@@ -19,12 +19,13 @@ from typing import Any, Generic, TypeVar
 from pgherd.facts.key import Key
 from pgherd.facts.logins import LoginRequest
 from pgherd.facts.operations import PostgresOperation
+from pgherd.facts.tenants import DatabaseRequest
 from pgherd.facts.view import View
 from pgherd.kube.resources import POSTGRESQLS, Resource
 from pgherd.kube.significance import SIGNIFICANCE
 
 V = TypeVar("V", bound=View)
-_NAME = attrgetter("metadata.name")
+_NAME = attrgetter("metadata.name", "metadata.namespace")
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,12 +77,14 @@ class Store(Generic[V]):
         return list(self._clusters.get(cluster, ()))
 
     def cluster_of(self, view: V) -> Key | None:
-        """Return the object's cluster: from the spec of an operation, else from the label, else from the owner."""
+        """Return the object's cluster: from the spec of a request, else from the label, else from the owner."""
         metadata = view.metadata
         if self.resource is POSTGRESQLS:
             return Key(metadata.namespace, metadata.name)
         if isinstance(view, PostgresOperation):
             return Key(metadata.namespace, view.spec.cluster) if view.spec.cluster else None
+        if isinstance(view, DatabaseRequest):
+            return view.cluster
         if isinstance(view, LoginRequest):
             return view.cluster_and_verifier[0] if view.cluster_and_verifier else None
         name = metadata.labels.get(self._label)
@@ -103,7 +106,7 @@ class Store(Generic[V]):
         before = self.cluster_of(old) if old is not None else None
         after = self.cluster_of(view)
         if before != after:
-            self._leave(before, key.name)
+            self._leave(before, view)
         self._enter(after, view)
         if old is not None and before == after and self._significant and not self._significant(old, view):
             return None
@@ -116,22 +119,22 @@ class Store(Generic[V]):
             return None
         del self._objects[key]
         cluster = self.cluster_of(old)
-        self._leave(cluster, key.name)
+        self._leave(cluster, old)
         return Change(self.resource, old, None, _distinct(cluster), False)
 
     def _enter(self, cluster: Key | None, view: V) -> None:
         """Add the object to its cluster, or replace its previous version there."""
         if cluster is not None:
             members = self._clusters.setdefault(cluster, [])
-            place = bisect_left(members, view.metadata.name, key=_NAME)
-            is_known = place < len(members) and members[place].metadata.name == view.metadata.name
+            place = bisect_left(members, _NAME(view), key=_NAME)
+            is_known = place < len(members) and _NAME(members[place]) == _NAME(view)
             members[place : place + is_known] = [view]
 
-    def _leave(self, cluster: Key | None, name: str) -> None:
+    def _leave(self, cluster: Key | None, view: V) -> None:
         if cluster is None:
             return
         members = self._clusters[cluster]
-        del members[bisect_left(members, name, key=_NAME)]
+        del members[bisect_left(members, _NAME(view), key=_NAME)]
         if not members:
             del self._clusters[cluster]
 

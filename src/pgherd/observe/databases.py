@@ -165,13 +165,14 @@ class Databases:
         self._passwords.evict(key)
 
     def _managed(self, key: Key, context: Context, expected: _Expected, catalogs: Catalogs) -> frozenset[str]:
-        """Return the databases whose contents may be changed now."""
+        """Return the databases whose contents may be changed now. A tenant could block the visit of its own."""
         census, now = self._censuses.get(key), asyncio.get_running_loop().time()
         asked = replace(expected, digest="")
         if census is None or not expected.digest or census.expected != asked or now >= census.until:
             census = self._censuses[key] = _Census(asked, now + _believed(context), frozenset(catalogs.databases))
         declared = (database.name for database in expected.databases.databases)
-        return census.databases.union(declared, expected.contents.grants, expected.contents.publications or ())
+        own = census.databases.union(declared).difference(catalogs.tenant_databases)
+        return own.union(expected.contents.grants, expected.contents.publications or ())
 
     def _question(
         self, observed: Observed, context: Context, now: float

@@ -35,7 +35,7 @@ class PasswordChecks:
         """Return the catalogs with ``password_fits`` set on their roles."""
         answers, new = await computed(_questions, catalogs, desired, self._answers.get(key, {}))
         for question in new:
-            answers[question] = await _check(*question)
+            answers[question] = await password_fits(*question)
         self._answers[key] = answers
         return await computed(_answered, catalogs, answers)
 
@@ -54,7 +54,8 @@ def _questions(catalogs: Catalogs, desired: DesiredRoles, known: _Answers) -> tu
     return {one: known[one] for one in questions if one in known}, [one for one in questions if one not in known]
 
 
-async def _check(role: str, verifier: Verifier, password: Secret) -> bool:
+async def password_fits(role: str, verifier: Verifier, password: Secret) -> bool:
+    """Check one password, outside the event loop."""
     cost = 0 if method_of(password.reveal()) else verifier.iterations
     if cost > MOST_ITERATIONS:
         return False

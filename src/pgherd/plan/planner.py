@@ -9,7 +9,8 @@ comment explains each dependency. Dependencies between SQL statements are declar
 (:mod:`pgherd.plan.databases.sql_steps`).
 
 The concerns that can disturb clients take their steps from :mod:`pgherd.plan.disturbance`, which sets their precedence.
-No concern's step enters the plan if it endangers the last copy of the data (:mod:`pgherd.plan.releases`).
+No concern's step enters the plan if it endangers the last copy of the data (:mod:`pgherd.plan.releases`), or
+takes what is a tenant's (:mod:`pgherd.plan.tenants.protection`).
 """
 
 from __future__ import annotations
@@ -67,6 +68,7 @@ from pgherd.plan.replica_reads import plan_replica_reads
 from pgherd.plan.slots import naming_lost_slots
 from pgherd.plan.steps import Step, Wait
 from pgherd.plan.takeover import plan_marks, plan_takeover
+from pgherd.plan.tenants.protection import sparing_tenants
 from pgherd.plan.volumes.claims import plan_claims
 from pgherd.plan.volumes.loss import plan_loss_marks
 from pgherd.plan.volumes.provider import plan_provider_volumes
@@ -233,7 +235,7 @@ def _guarded(concern: Concern, this: Pass) -> Iterator[Step | Blocked]:
             if not concern.independent:
                 return
         else:
-            yield item
+            yield sparing_tenants(item, this.observed.catalogs)
 
 
 def _section(concern: Concern, this: Pass, needs: tuple[str, ...]) -> Section:

@@ -64,6 +64,7 @@ from pgherd.plan.secret_logins import without_foreign_logins
 from pgherd.plan.status.derive import StatusFacts
 from pgherd.plan.status.recovery_reports import namesake_notices
 from pgherd.plan.steps import Wait
+from pgherd.plan.tenants.notices import tenant_notices
 from pgherd.plan.volumes.class_notices import storage_class_notices
 from pgherd.postgres.connection import Address
 from pgherd.postgres.passwords import draw_password
@@ -107,6 +108,7 @@ class PlannedPass:
         complaints += load_balancer_notices(self.observed)
         complaints += storage_class_notices(self.observed)
         complaints += helper_notices(self.observed, self.context)
+        complaints += tenant_notices(self.observed, self.context)
         complaints += creation_notices(self.observed, self.context)
         complaints += ignored_settings(self.observed, self.context)
         return (*advice(self.context), *complaints)

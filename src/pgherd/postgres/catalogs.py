@@ -21,6 +21,7 @@ from pgherd.facts.catalogs import (
     Override,
     RoleFacts,
 )
+from pgherd.facts.ownership import record_in
 from pgherd.facts.schemas import Installable
 from pgherd.facts.verifiers import Verifier
 from pgherd.lanes import computed
@@ -76,7 +77,8 @@ SELECT member.rolname, granted.rolname, bool_or(direct.admin_option)
 
 # A connection limit of -2 marks a database whose DROP was interrupted. It accepts no connections.
 _DATABASES = """
-SELECT d.datname, r.rolname, d.datallowconn AND d.datconnlimit <> -2, r.rolsuper, d.datconnlimit
+SELECT d.datname, r.rolname, d.datallowconn AND d.datconnlimit <> -2, r.rolsuper, d.datconnlimit,
+       has_database_privilege('public', d.oid, 'CONNECT') IS TRUE
   FROM pg_database d JOIN pg_roles r ON r.oid = d.datdba
  ORDER BY d.datname
 """
@@ -108,6 +110,12 @@ SELECT r.rolname, d.datname
  WHERE NOT has_database_privilege('public', d.oid, 'CONNECT') AND r.rolcanlogin AND r.rolname = ANY (%s::text[])
 """
 
+_COMMENTS = """
+SELECT r.rolname, c.description
+  FROM pg_shdescription c JOIN pg_roles r ON r.oid = c.objoid
+ WHERE c.classoid = 'pg_authid'::regclass AND NOT r.rolsuper
+"""
+
 _INSTALLABLE = """
 SELECT a.name, coalesce(v.requires::text[], '{}'), coalesce(v.schema, '')
   FROM pg_available_extensions() a
@@ -130,8 +138,9 @@ async def read_catalogs(conn: Connection, role_names: Iterable[str], leaving: It
         (_CREATIONS, (f"{INITIALIZATION}=",)),
         (_OVERRIDES, (desired,)),
         (_MAY_NOT_CONNECT, (desired,)),
+        (_COMMENTS, ()),
     )
-    server, memberships, roles, databases, creations, overrides, refused = await fetch_together(conn, queries)
+    server, memberships, roles, databases, creations, overrides, refused, comments = await fetch_together(conn, queries)
     ((version, age, every_name, powerful),) = server
     read = await computed(_read_roles, memberships, roles)
     return Catalogs(
@@ -144,6 +153,7 @@ async def read_catalogs(conn: Connection, role_names: Iterable[str], leaving: It
         overrides=tuple(Override(*row) for row in overrides),
         powerful_roles=frozenset(powerful),
         may_not_connect=frozenset(refused),
+        tenants={role: record for role, comment in comments if (record := record_in(role, comment))},
     )
 
 

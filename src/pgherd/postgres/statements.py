@@ -118,11 +118,15 @@ def create_database(name: str, owner: str) -> sql.Composed:
     return sql.SQL("CREATE DATABASE {} OWNER {}").format(sql.Identifier(name), sql.Identifier(owner))
 
 
-def create_draft_database(name: str, locale: DatabaseLocale, major: int) -> sql.Composed:
-    """``CREATE DATABASE`` that no client can enter. Only ``template0`` can be copied with another locale."""
+def create_draft_database(name: str, locale: DatabaseLocale, major: int, tenant: str = "") -> sql.Composed:
+    """``CREATE DATABASE`` that no client can enter. Only ``template0`` can be copied with another locale.
+
+    A ``tenant`` owns it from the start, and gets nothing that users have put into ``template1``.
+    """
     provider = "icu" if locale.icu else "builtin" if locale.builtin else "libc" if locale.collate else ""
     options = {
-        "TEMPLATE": "template0" if locale else "",
+        "OWNER": tenant,
+        "TEMPLATE": "template0" if locale or tenant else "",
         "ENCODING": locale.encoding,
         "LC_COLLATE": locale.collate,
         "LC_CTYPE": locale.ctype,

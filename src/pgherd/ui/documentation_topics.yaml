@@ -113,6 +113,7 @@ slow-database#end-a-session: find kill terminate cancel long running queries, id
 slow-database#prevent-incidents: bloat vacuum autovacuum, missing unused index, table sizes, recommendations
 slow-database#memory: oomkilled out of memory oom
 support: which postgres kubernetes versions are supported, eol
+tenants: multi-tenant, self-service, postgresdatabase, shared between teams
 transaction-pooling: prepared statement already exists does not exist, listen notify, advisory locks, set search_path, unsupported startup parameter
 tutorial: quickstart, how to get started, first steps, walkthrough demo
 troubleshooting: debug, not working, error, check status health, support bundle

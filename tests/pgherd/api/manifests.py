@@ -88,6 +88,12 @@ spec:
       schemas: {data: {}, history: {defaultRoles: true, defaultUsers: false}}
       secretNamespace: appspace
       defaultSchema: public
+  tenants:
+    namespaces: [wiki, git]
+    maxPerNamespace: 3
+    connectionLimit: 50
+    extensions: [vector]
+    assign: {forge: git/main}
   userOptions:
     zalando:
       passwordFrom: {name: login, key: password}

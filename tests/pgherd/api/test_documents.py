@@ -13,6 +13,7 @@ from pgherd.api.conditions import ConditionType, Reason
 from pgherd.api.configuration.options import all_options
 from pgherd.api.crd import crds
 from pgherd.api.manifest.inherited import MEANINGS, OPTIONS
+from pgherd.api.manifest.postgres_database import parse_postgres_database
 from pgherd.api.manifest.unknown_keys import unknown_keys
 from pgherd.api.reference.docs import annotated_example, compatibility_page, json_schema, reference_page, walk
 from pgherd.api.reference.fields import option_defaults, schemas
@@ -27,6 +28,7 @@ PARSERS: dict[str, Any] = {
     "postgresql": parse_postgresql,
     "OperatorConfiguration": parse_operator_configuration,
     "PostgresTeam": parse_postgres_team,
+    "PostgresDatabase": parse_postgres_database,
 }
 FIELDS = {path for path, _, _ in walk(schemas()["postgresql"][0])}
 
@@ -125,7 +127,7 @@ def test_annotated_examples_are_valid_and_complete(kind: str) -> None:
     schema = schemas()[kind][0]["properties"]
     desired = set(schema.get("spec", schema.get("configuration"))["properties"])
     removed = {"init_containers", "pod_priority_class_name", "useLoadBalancer", "replicaLoadBalancer"}
-    assert desired - keys <= {*removed, "clientCertificates"}, "that field excludes tls, which the example has"
+    assert desired - keys <= {*removed, "clientCertificates", "builtinLocale"}, "these exclude a field of the example"
 
 
 @pytest.mark.parametrize("kind", PARSERS)

@@ -116,7 +116,7 @@ def test_default_differences_concern_options() -> None:
 
 
 def test_names_columns_and_subresources() -> None:
-    cluster, configuration, team, _ = crds()
+    cluster, configuration, team, *_ = crds()
     assert cluster["spec"]["names"] == {
         "kind": "postgresql",
         "listKind": "postgresqlList",
@@ -163,5 +163,5 @@ def columns(crd: dict[str, Any]) -> list[dict[str, Any]]:
 
 
 def test_categories_follow_the_option() -> None:
-    assert [one["spec"]["names"].get("categories") for one in crds(("all", "db"))] == [["all", "db"]] * 3 + [None]
-    assert [one["spec"]["names"].get("categories") for one in crds(())] == [None] * 4
+    assert [one["spec"]["names"].get("categories") for one in crds(("all", "db"))] == [["all", "db"]] * 3 + [None] * 2
+    assert [one["spec"]["names"].get("categories") for one in crds(())] == [None] * 5

@@ -117,7 +117,7 @@ def test_render_prints_nothing_for_a_manifest_with_faults(tmp_path: Path) -> Non
 
 def test_every_annotated_example_is_valid() -> None:
     report = json.loads(done("validate", "-f", EXAMPLES, "-o", "json"))
-    assert (report["checked"], report["errors"]) == (3, 0), report
+    assert (report["checked"], report["errors"]) == (4, 0), report
     assert report["configuration"].endswith("operatorconfiguration.yaml"), "the only one beside the manifests counts"
 
 

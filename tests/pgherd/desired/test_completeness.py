@@ -18,6 +18,7 @@ FIELDS_WITHOUT_OBJECT = {
     "databases",
     *("databaseOptions", "encoding", "locale", "lcCollate", "lcCtype", "icuLocale", "builtinLocale"),
     *("initSql", "sql", "configMapKeyRef", "secretKeyRef", "clientCertificates", "required", "delay", "stop_at"),
+    *("tenants", "namespaces", "maxPerNamespace", "connectionLimit", "assign"),
     *("userOptions", "passwordFrom", "memberOf", "adminOf", "settings", "defaultSchema"),
     "max_size",
     "maxSize",

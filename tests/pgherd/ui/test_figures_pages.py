@@ -125,3 +125,14 @@ async def test_a_standby_shows_the_age_of_its_data(server: Server) -> None:
         page = await page_with(browser, "/clusters/default/acid-spare", "The data is")
     assert re.search(r"The data is \d+ days old, from .*its source rejects the password", page)
     assert 'data-label="Lag">-<' in page
+
+
+async def test_the_overview_lists_the_tenants(server: Server) -> None:
+    await create(server.kube, "acid-shared", {})
+    served = {"namespace": "wiki", "name": "main", "database": "wiki_main", "state": "Served"}
+    tenants = [served, served | {"name": "old", "state": "Released", "message": "<b>"}]
+    cluster = POSTGRESQLS.at("default", "acid-shared")
+    await server.kube.patch(cluster, {"status": {"tenants": tenants}}, subresource="status")
+    async with browsing(server.kube) as browser:
+        page = await page_with(browser, "/clusters/default/acid-shared", "wiki/main")
+    assert re.search(r"wiki/old.*Released.*&lt;b&gt;", page)

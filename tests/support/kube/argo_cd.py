@@ -14,14 +14,15 @@ PATCH = Path(__file__).resolve().parents[3] / "charts/pgherd/gitops/argocd-cm.ya
 
 
 @cache
-def _script() -> str:
-    return str(yaml.safe_load(PATCH.read_text())["data"]["resource.customizations.health.acid.zalan.do_postgresql"])
+def _script(group: str, kind: str) -> str:
+    return str(yaml.safe_load(PATCH.read_text())["data"][f"resource.customizations.health.{group}_{kind}"])
 
 
 def assess(resource: Mapping[str, Any]) -> tuple[str, str]:
-    """Return the health and the message that Argo CD would show for a ``postgresql``."""
+    """Return the health and the message that Argo CD would show. The default kind is ``postgresql``."""
     lua = LuaRuntime()
     lua.execute("string, math, os, io, debug = nil")
     lua.globals()["obj"] = lua.table_from(resource, recursive=True)
-    result = lua.execute(_script())
+    group = resource.get("apiVersion", "acid.zalan.do").partition("/")[0]
+    result = lua.execute(_script(group, resource.get("kind", "postgresql")))
     return result["status"], result["message"]

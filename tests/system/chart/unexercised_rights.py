@@ -40,6 +40,8 @@ NOT_SEEN_HERE = {
     "patch postgresoperations.pgherd.io": "the same",
     "delete postgresoperations.pgherd.io": "the same",
     "patch postgresoperations.pgherd.io/status": "the same",
+    "get postgresdatabases.pgherd.io": "tenants, which need a running server",
+    "patch postgresdatabases.pgherd.io/status": "the same",
     "patch certificatesigningrequests.certificates.k8s.io/approval": "people who ask for a login, of whom is none here",
     "create subjectaccessreviews.authorization.k8s.io": "the same",
     "approve signers.certificates.k8s.io pgherd.io/login": "the same; and the server looks for it by itself",
@@ -49,6 +51,7 @@ NOT_SEEN_HERE = {
 WITHOUT_CLUSTER_WIDE_RIGHTS = {
     "get customresourcedefinitions.apiextensions.k8s.io fabriceventstreams.zalando.org": "may be there",
     "get customresourcedefinitions.apiextensions.k8s.io postgresoperations.pgherd.io": "the same",
+    "get customresourcedefinitions.apiextensions.k8s.io postgresdatabases.pgherd.io": "the same",
     "list fabriceventstreams.zalando.org": "so it is tried, and a cluster with streams would say so",
     "get customresourcedefinitions.apiextensions.k8s.io postgresteams.acid.zalan.do": "the same",
     "get customresourcedefinitions.apiextensions.k8s.io postgresqls.acid.zalan.do": "a deletion counts as meant",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 
 import psycopg
@@ -10,6 +11,7 @@ import urllib3
 
 from tests.pgherd.api.scripts import program
 from tests.support.kube.api_client import eventually
+from tests.support.kube.tenant_objects import database_request
 from tests.system.manual.reader import MARKS, reading
 from tests.system.manual.shop import (
     BUCKET,
@@ -58,6 +60,24 @@ def test_gitops() -> None:
         reader.shell("kubectl create namespace argocd && kubectl -n argocd create configmap argocd-cm")
         reader.run("argocd-cm")
         assert "health.acid.zalan.do_postgresql" in reader.shell("kubectl -n argocd get configmap argocd-cm -o yaml")
+
+
+def test_tenants() -> None:
+    with reading("tenants.md") as reader:
+        reader.turn_to("acid-shared")
+        reader.shell("kubectl create namespace wiki && kubectl create namespace git")
+        reader.run("get postgresdatabases")
+        reader.sql(orders(3), database="wiki_main")
+        reader.run("delete postgresdatabase")
+        reader.wait_for_status("Released")
+        assert reader.sql(COUNT, database="wiki_main") == 3
+        reader.run("destroyDataOf")
+        reader.wait_for_sql("SELECT to_regrole('wiki_main') IS NULL", database="postgres")
+
+        reader.run("assign:")
+        reader.write("git.json", json.dumps(database_request("git/main", "default/acid-shared")))
+        assert "main created" in reader.shell("pgherd apply -f git.json")
+        reader.wait_for_sql("SELECT current_database()", "forge", database="forge")
 
 
 def test_access() -> None:

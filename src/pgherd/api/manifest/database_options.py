@@ -55,8 +55,8 @@ class InitSql(ApiModel):
         return self
 
 
-class DatabaseOptions(ApiModel):
-    """All but `extensions` apply only when the operator creates the database. A later difference is a warning."""
+class LocaleOptions(ApiModel):
+    """The options of a database that cannot change after its creation."""
 
     encoding: Encoding | None = None
     """Character set, such as `UTF8`. It has to fit the locale."""
@@ -70,6 +70,17 @@ class DatabaseOptions(ApiModel):
     """Sort with ICU, such as `de-DE`. Needs PostgreSQL 15."""
     builtin_locale: Locale | None = Field(default=None, alias="builtinLocale")
     """Sort with PostgreSQL's own rules, such as `C.UTF-8`. Needs PostgreSQL 17."""
+
+    @model_validator(mode="after")
+    def _one_provider(self) -> Self:
+        if self.icu_locale and self.builtin_locale:
+            raise problem("has two sort orders", "keep one of icuLocale and builtinLocale", kind=DECODING)
+        return self
+
+
+class DatabaseOptions(LocaleOptions):
+    """All but `extensions` apply only when the operator creates the database. A later difference is a warning."""
+
     extensions: list[str] | None = None
     """Extensions to create, with those that they require, also in an existing database. They go into `public` unless
     they have a fixed schema. The operator never updates, moves or drops them.
@@ -78,9 +89,3 @@ class DatabaseOptions(ApiModel):
     """Scripts that run once, as the owner and in one transaction, after the prepared schemas and extensions exist. The
     database admits only superusers until they have succeeded.
     """
-
-    @model_validator(mode="after")
-    def _one_provider(self) -> Self:
-        if self.icu_locale and self.builtin_locale:
-            raise problem("has two sort orders", "keep one of icuLocale and builtinLocale", kind=DECODING)
-        return self

@@ -31,6 +31,7 @@ from pgherd.api.manifest.pooler import ConnectionPooler
 from pgherd.api.manifest.server import ClientCertificate, Patroni, Server, Tls
 from pgherd.api.manifest.services import AdditionalService
 from pgherd.api.manifest.streams import Stream
+from pgherd.api.manifest.tenants import Tenants
 from pgherd.api.manifest.transfer import Transfer
 from pgherd.api.manifest.user_options import UserOptions
 from pgherd.api.manifest.volume import AdditionalVolume, Volume, WalVolume
@@ -244,6 +245,8 @@ class PostgresqlSpec(ApiModel):
     """A synchronous replica that confirms nothing for this long becomes asynchronous, so that commits continue. Patroni
     checks this every `loop_wait`.
     """
+    tenants: Tenants | None = None
+    """Lets `PostgresDatabase` objects request a database and a login from other namespaces. Needs PostgreSQL 15."""
     tls: Tls | None = None
     """Custom server certificate. Needs a suitable fsGroup so that Postgres can read the files (mode 0640)."""
     tolerations: list[Toleration] | None = None

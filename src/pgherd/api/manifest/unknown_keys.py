@@ -12,6 +12,7 @@ from typing import Any
 from pydantic import BaseModel
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
+from pgherd.api.manifest.postgres_database import PostgresDatabaseSpec
 from pgherd.api.manifest.postgres_team import PostgresTeamSpec
 from pgherd.api.manifest.spec import PostgresqlSpec
 from pgherd.api.schema import structural
@@ -24,6 +25,7 @@ _CONTENT: Mapping[str, tuple[str, type[BaseModel]]] = {
     "postgresql": ("spec", PostgresqlSpec),
     "OperatorConfiguration": ("configuration", OperatorConfiguration),
     "PostgresTeam": ("spec", PostgresTeamSpec),
+    "PostgresDatabase": ("spec", PostgresDatabaseSpec),
 }
 """Kind to the key that holds what users write, and its model."""
 

@@ -10,7 +10,7 @@ from pgherd.api.types import StringMap
 
 
 class PasswordSource(ApiModel):
-    """One key of a Secret in the cluster's namespace."""
+    """One key of a Secret in the same namespace."""
 
     name: SecretName
     """Name of the Secret. It needs no labels, and pgherd never changes it."""

@@ -79,7 +79,7 @@ SCHEMA_DIFFERENCES: tuple[Difference, ...] = (
         {"required": None},
     ),
     Difference(
-        r"status\.(observedGeneration|rolledOutGeneration|readyMembers|members|selector|primary|runningVersion|dataVolumes.*|tuning.*|lastChange.*|conditions.*)",
+        r"status\.(observedGeneration|rolledOutGeneration|readyMembers|members|selector|primary|runningVersion|dataVolumes.*|tuning.*|tenants.*|lastChange.*|conditions.*)",
         "not available",
         "available",
         "see status",
@@ -214,7 +214,7 @@ SCHEMA_DIFFERENCES: tuple[Difference, ...] = (
     ),
     Difference(
         r"spec\.(additionalServices|backup|clientCertificates|databaseOptions|spreadMembers|standby\.(delay|stop_at)"
-        r"|userOptions|preparedDatabases.*\.defaultSchema)\b.*",
+        r"|tenants|userOptions|preparedDatabases.*\.defaultSchema)\b.*",
         "not available, or only through variables and manual steps",
         "available, off by default",
         "everyday needs belong in the manifest, where they are validated and forecast",

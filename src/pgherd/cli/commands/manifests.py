@@ -53,7 +53,7 @@ def explain(
     explain_.show(path, config, output)
 
 
-def schema(kind: Annotated[str, typer.Argument(help="postgresql, OperatorConfiguration, PostgresTeam.")]) -> None:
+def schema(kind: Annotated[str, typer.Argument(help="A kind, such as postgresql or PostgresDatabase.")]) -> None:
     """Print the JSON Schema of a resource, for editors."""
     from pgherd.cli import explain as explain_
 

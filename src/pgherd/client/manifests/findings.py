@@ -16,6 +16,7 @@ from pgherd.api.configuration.crd_form import default_configuration
 from pgherd.api.configuration.etcd import etcd_notes
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.manifest.checks import check_postgresql, name_faults
+from pgherd.api.manifest.postgres_database import parse_postgres_database
 from pgherd.api.manifest.postgres_team import parse_postgres_team
 from pgherd.api.manifest.postgresql import parse_postgresql
 from pgherd.api.manifest.size import too_large
@@ -27,6 +28,7 @@ from pgherd.client.manifests.sizes import child_faults, object_faults
 from pgherd.client.manifests.strings import helm_expression, metadata_faults, time_zone_remarks
 from pgherd.client.settings import CONFIG_MAP, is_configuration, parse
 from pgherd.errors import Fault, ManifestError
+from pgherd.facts.key import Key
 from pgherd.fields.paths import path_of
 from pgherd.fields.suggestions import nearest
 
@@ -105,6 +107,8 @@ def _of_kind(obj: Mapping[str, Any], config: OperatorConfiguration, *, created: 
     kind = str(obj["kind"])
     if kind == "postgresql":
         return _postgresql(obj, config, created=created)
+    if kind == "PostgresDatabase":
+        return _postgres_database(obj)
     if kind == "PostgresTeam":
         parse_postgres_team(obj)
     elif is_configuration(obj):
@@ -145,6 +149,18 @@ def _postgresql(obj: Mapping[str, Any], config: OperatorConfiguration, *, create
     for fault, is_certain in _database_faults(context):
         (skipped if is_certain else remarks).append(fault)
     return Findings(tuple(faults), tuple(remarks), skipped=tuple(skipped))
+
+
+def _postgres_database(obj: Mapping[str, Any]) -> Findings:
+    """An unusable name is only a warning, because the cluster may assign another."""
+    from pgherd.desired.tenants.checks import name_problem, request_faults
+    from pgherd.desired.tenants.offer import default_name
+
+    manifest = parse_postgres_database(obj)
+    name = default_name(Key(manifest.metadata.namespace or "default", manifest.metadata.name))
+    problem, fix = name_problem(name), "change it, unless the cluster's spec.tenants.assign has another name"
+    remark = Fault("metadata.name", f"gives the database the name {name}, which {problem}", fix)
+    return Findings(tuple(request_faults(manifest)), (remark,) if problem else ())
 
 
 def _script_faults(context: Context) -> Iterator[Fault]:

@@ -15,6 +15,7 @@ from pgherd.errors import Fault
 KINDS = ("postgresql", "PostgresTeam", "OperatorConfiguration")
 """All kinds of the group."""
 _FOLDED = {kind.lower(): kind for kind in KINDS}
+_DATABASE, _OPERATION, _OWN_VERSION = "PostgresDatabase", "PostgresOperation", "pgherd.io/v1alpha1"
 
 
 def is_ours(obj: Any) -> bool:
@@ -22,7 +23,15 @@ def is_ours(obj: Any) -> bool:
     if not isinstance(obj, Mapping):
         return False
     group = str(obj.get("apiVersion")).partition("/")[0]
-    return group.lower() == GROUP or str(obj.get("kind")).lower() in _FOLDED
+    return group.lower() == GROUP or str(obj.get("kind")).lower() in _FOLDED or _means_database(obj)
+
+
+def _means_database(obj: Mapping[str, Any]) -> bool:
+    """True for a ``PostgresDatabase`` in one of our two groups. Other operators have a kind of that name too."""
+    group, kind = str(obj.get("apiVersion")).partition("/")[0].lower(), str(obj.get("kind"))
+    if group == _OWN_VERSION.partition("/")[0]:
+        return get_close_matches(kind, (_DATABASE, _OPERATION), n=1, cutoff=0.6) == [_DATABASE] and kind not in KINDS
+    return group == GROUP and kind == _DATABASE
 
 
 def meant_kind(obj: Mapping[str, Any]) -> str:
@@ -36,10 +45,13 @@ def type_fault(obj: Mapping[str, Any]) -> Fault | None:
     if not is_ours(obj):
         return None
     kind, version = str(obj.get("kind")), str(obj.get("apiVersion"))
-    if kind not in KINDS:
+    expected = _OWN_VERSION if _means_database(obj) else API_VERSION
+    if expected == _OWN_VERSION and kind != _DATABASE:
+        return Fault("kind", f"does not exist in {expected}", f"write {_DATABASE}", kind)
+    if kind not in (*KINDS, _DATABASE):
         meant = meant_kind(obj)
         fix = f"write {meant}" if meant else f"the kinds of {GROUP} are {', '.join(KINDS)}"
         return Fault("kind", f"does not exist in {GROUP}", fix, kind)
-    if version != API_VERSION:
-        return Fault("apiVersion", f"is not the version of {kind}", f"write {API_VERSION}", version)
+    if version != expected:
+        return Fault("apiVersion", f"is not the version of {kind}", f"write {expected}", version)
     return None

@@ -56,6 +56,7 @@ async def overview(session: ReadingSession, name: str) -> Overview:
             for operation in (await of_cluster(session, name))[:OPERATIONS_SHOWN]
         ],
         "tuning": at_path(resource, ".status.tuning") or [],
+        "tenants": at_path(resource, ".status.tenants") or [],
         "poolers": [asdict(row) for row in await read_poolers(session, name)],
         "services": await _services(session, members),
         "events": await _events(session, name),

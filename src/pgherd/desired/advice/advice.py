@@ -26,6 +26,7 @@ _SOURCES: tuple[Callable[[Context], Iterator[Notice]], ...] = (
     databases.certificates,
     databases.streams,
     databases.pooler,
+    databases.tenants,
     pods.resources,
     pods.memory,
     pods.volumes,

@@ -19,6 +19,7 @@ from pgherd.desired.databases.secrets import role_secrets, roles_without_secret
 from pgherd.desired.databases.user_options import password_sources, skipped_user_options
 from pgherd.desired.poolers.known_settings import KNOWN_SETTINGS
 from pgherd.desired.poolers.settings import STREAM_ROLE, pooler_user, pooler_user_refused, poolers, reserved
+from pgherd.desired.tenants.checks import consent_faults
 from pgherd.errors import Fault
 from pgherd.facts.secret import Secret
 from pgherd.fields.paths import path_of, shown
@@ -147,3 +148,7 @@ def line_ends(ctx: Context) -> Iterator[Notice]:
 
 def _ends_with_line(password: Secret) -> bool:
     return password.reveal().endswith(("\n", "\r"))
+
+
+def tenants(ctx: Context) -> Iterator[Notice]:
+    return (Notice("TenantsNotServed", fault) for fault in consent_faults(ctx))

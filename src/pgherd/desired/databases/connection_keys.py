@@ -86,7 +86,7 @@ def _changes(ctx: Context, secret: RoleSecret, present: Mapping[str, str], usern
         if not is_desired and not any(key.startswith(prefix) for key in present):
             continue
         written_for = _written_for(present, prefix) or host
-        for key, value in _values(host, database, username, password.reveal()).items():
+        for key, value in connection_values(host, database, username, password.reveal()).items():
             verifies = key in VARIANTS and VARIANTS[key].verifies
             is_usable = is_desired and (can_verify or not verifies)
             old, new = present.get(prefix + key), value if is_usable else None
@@ -129,7 +129,8 @@ def _own_databases(ctx: Context) -> Mapping[str, str]:
     return dict(reversed(own))
 
 
-def _values(host: str, database: str, username: str, password: str) -> dict[str, str]:
+def connection_values(host: str, database: str, username: str, password: str) -> dict[str, str]:
+    """Return the keys for one host, in clear text."""
     path, user, secret = (quote(text, safe="") for text in (database, username, password))
     login = ":".join(text.replace("\\", "\\\\").replace(":", "\\:") for text in (username, password))
     values = {
@@ -143,7 +144,7 @@ def _values(host: str, database: str, username: str, password: str) -> dict[str,
 
 
 def _is_ours(key: str, value: str, host: str) -> bool:
-    """True if the value is one that :func:`_values` gives for some login and database."""
+    """True if the value is one that :func:`connection_values` gives for some login and database."""
     if (variant := VARIANTS.get(key)) is not None:
         plain = variant.original(value)
         return variant.of(plain) == value and _is_ours(variant.plain, plain, host)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
 
-from pgherd.api.manifest.database_options import DatabaseOptions, InitSql
+from pgherd.api.manifest.database_options import DatabaseOptions, InitSql, LocaleOptions
 from pgherd.api.types import DATABASE_NAME
 from pgherd.desired.context import Context
 from pgherd.desired.databases.prepared import prepared_databases
@@ -75,7 +75,7 @@ def desired_databases(ctx: Context, roles: DesiredRoles) -> DesiredDatabases:
     return DesiredDatabases(tuple(_with_options(ctx, database) for database in databases), tuple(faults))
 
 
-def locale_of(options: DatabaseOptions) -> DatabaseLocale:
+def locale_of(options: LocaleOptions) -> DatabaseLocale:
     collate, ctype = (own or options.locale or "" for own in (options.lc_collate, options.lc_ctype))
     icu, builtin = options.icu_locale or "", options.builtin_locale or ""
     return DatabaseLocale(options.encoding or "", collate, ctype, icu, builtin)

@@ -48,6 +48,12 @@ def named_databases(ctx: Context) -> frozenset[str]:
     return frozenset({*(ctx.postgresql.spec.databases or {}), *prepared})
 
 
+def assigned_databases(ctx: Context) -> frozenset[str]:
+    """The databases that the manifest gives to tenants. They stay in use while they are handed over."""
+    tenants = ctx.postgresql.spec.tenants
+    return frozenset(tenants.assign or ()) if tenants else frozenset()
+
+
 def action(ctx: Context, what: str) -> str:
     """``keep``, ``disable`` or ``drop``; ``what`` is ``roles`` or ``databases``."""
     removal = ctx.postgresql.spec.removal
@@ -74,7 +80,7 @@ def left(ctx: Context) -> Left:
     system = {"postgres", "template0", "template1"}
     return Left(
         roles=ctx.declared.roles - mentioned if action(ctx, "roles") != KEEP else frozenset(),
-        databases=ctx.declared.databases - named_databases(ctx) - system
+        databases=ctx.declared.databases - named_databases(ctx) - assigned_databases(ctx) - system
         if action(ctx, "databases") != KEEP
         else frozenset(),
     )

@@ -36,8 +36,8 @@ def operators(ctx: Context) -> list[Manifest]:
     return _peers([*namespaces, *ctx.config.kubernetes.network_policy_operators])
 
 
-def desired_network_policy(ctx: Context) -> Manifest:
-    """Return the policy for database pods and poolers."""
+def desired_network_policy(ctx: Context, tenants: Iterable[str] = ()) -> Manifest:
+    """Return the policy for database pods and poolers. ``tenants`` are the namespaces that have a database."""
     own = {"podSelector": {"matchLabels": {ctx.config.kubernetes.cluster_name_label: ctx.name}}}
     postgresql = [POSTGRESQL, *(PLACES[role].port for role in sidecar_poolers(ctx))]
     metrics = [_MONITORING, *(PLACES[role].gate + _METRICS_AFTER_GATE for role in sidecar_poolers(ctx))]
@@ -53,7 +53,9 @@ def desired_network_policy(ctx: Context) -> Manifest:
             "policyTypes": ["Ingress"],
             "ingress": [
                 {"from": [own, *operators(ctx)]},
-                present({"from": [*clients, *others] if clients else [], "ports": _ports(postgresql)}),
+                present(
+                    {"from": [*clients, *_peers(tenants), *others] if clients else [], "ports": _ports(postgresql)}
+                ),
                 {"ports": [*_ports(metrics), *_declared(ctx)]},
             ],
         },

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pgherd.desired.network.network_policy import desired_network_policy, operators
+from pgherd.facts.tenants import listed_tenants
 from pgherd.plan.apply import plan_apply
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Blocked
@@ -21,7 +22,8 @@ def plan_network_policy(cluster: Cluster) -> Iterator[Step | Blocked]:
         return
     present = policies.get(cluster.observed.key.name)
     if enabled and operators(cluster.context):
-        yield from plan_apply(cluster, desired_network_policy(cluster.context))
+        tenants = sorted({tenant.namespace for tenant in listed_tenants(cluster.observed.resource)})
+        yield from plan_apply(cluster, desired_network_policy(cluster.context, tenants))
     elif enabled:
         yield Blocked(
             "restrict network access to the cluster",

@@ -2,6 +2,7 @@
 
 Invariant: an item is recorded before the operator acts on it, and stays recorded until it is gone. A role that now
 belongs to the configuration or to a team also leaves the record, so it is not dropped if these are briefly unreadable.
+So do a role and a database that were handed over to a tenant.
 
 The record is an annotation on the StatefulSet, like :mod:`pgherd.plan.comparison.managed_keys`. Database users cannot
 write there. A comment or table in the database would let one role's owner get other roles dropped.
@@ -98,8 +99,8 @@ def _record(ctx: Context, catalogs: Catalogs | None) -> Declared:
         return Declared(roles, databases, closed, grants | previous.grants, options)
     open_again = {name for name, facts in catalogs.databases.items() if facts.allows_connections} - gone.databases
     return Declared(
-        roles=roles - (gone.roles - catalogs.roles.keys()),
-        databases=databases - (gone.databases - catalogs.databases.keys()),
+        roles=roles - (gone.roles - catalogs.roles.keys()) - gone.roles.intersection(catalogs.tenants),
+        databases=databases - (gone.databases - (catalogs.databases.keys() - catalogs.tenant_databases.keys())),
         closed=(closed & catalogs.databases.keys()) - open_again,
         grants=grants | {grant for grant in previous.grants if not is_gone(ctx, catalogs, grant)},
         options=options,

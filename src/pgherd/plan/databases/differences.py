@@ -103,7 +103,7 @@ def _overrides(ctx: Context, roles: DesiredRoles, owners: dict[str, str], catalo
     patroni = ctx.postgresql.spec.patroni
     is_synchronous = patroni is not None and patroni.synchronous_mode
     for one in catalogs.overrides:
-        if one.role and not _is_compared(one, roles):
+        if one.database in catalogs.tenant_databases or (one.role and not _is_compared(one, roles)):
             continue
         scope, reset = _scope(one)
         if one.name in declared:

@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pgherd.desired.context import Context
-from pgherd.desired.databases.removal import DISABLE, DROP, action, left, named_databases
+from pgherd.desired.databases.removal import DISABLE, DROP, action, assigned_databases, left, named_databases
 from pgherd.desired.databases.rotation import rotated_logins
 from pgherd.facts.catalogs import Catalogs, RoleFacts
 from pgherd.facts.verifiers import SCRAM
@@ -69,7 +69,8 @@ def role_removal(ctx: Context, catalogs: Catalogs, *, only_disable: bool = False
     """Disable or drop each removed role and its rotated logins."""
     policy, logins = action(ctx, "roles"), rotated_logins(catalogs.roles)
     owned = {database.owner: name for name, database in sorted(catalogs.databases.items(), reverse=True)}
-    for name in sorted(left(ctx).roles):
+    handed_over = {catalogs.databases[name].owner for name in assigned_databases(ctx) & catalogs.databases.keys()}
+    for name in sorted(left(ctx).roles - handed_over):
         for role in filter(None, map(catalogs.roles.get, (name, *logins.get(name, ())))):
             if role.name == name or role.is_member_of(name):
                 yield from _disable(role, _REASON.format(policy))

@@ -30,6 +30,7 @@ EXEMPT = {
         streams.tables.idColumn streams.tables.ignoreRecovery streams.tables.payloadColumn
         streams.tables.recoveryEventType
     """,
+    "it only limits what a PostgresDatabase may list": "tenants.extensions",
     "it only places a Secret": "preparedDatabases.secretNamespace",
 }
 """Reason → the fields that reach no pod and no server. There are no patterns, which would also match a new field."""
@@ -82,6 +83,7 @@ def _against_the_schema() -> Iterator[Mistake]:
     yield Mistake("lag-in-seconds", {"maxReplicaLag": "30s"})
     yield Mistake("user-flag", {"users[shop]": ["creatdb"]})
     yield Mistake("privilege", {"grants[0].privileges": ["READ"]}, beside=GRANT)
+    yield Mistake("tenant-limits", _below("tenants", namespaces=["team-*"], maxPerNamespace=-1, connectionLimit=0))
     yield Mistake("removal-words", _below("removal", roles="delete", databases="delete"))
     yield Mistake("dump-schedule", {"logicalBackupSchedule": "daily"})
     yield Mistake("backup-bucket", _below("backup", destination="backups", retain=0), beside=STORE)
@@ -144,6 +146,7 @@ def _in_the_databases() -> Iterator[Mistake]:
     yield Mistake("user-password", _below("userOptions[shop].passwordFrom", name="absent", key="pasword"), "absent")
     yield Mistake("user-groups", _below("userOptions[shop]", memberOf=["pg_moniter"], adminOf=["shpo"]), "pg_moniter")
     yield Mistake("user-setting", {"userOptions[shop].settings[work_men]": "8MB"}, "work_men")
+    yield Mistake("tenant-assignment", {"tenants.assign[shop]": "wiki/main"}, beside={"tenants.namespaces": ["wiki"]})
     lists = ("usersWithSecretRotation", "usersWithInPlaceSecretRotation", "usersIgnoringSecretRotation")
     yield Mistake("rotation-of-no-user", {name: ["shpo"] for name in lists})
     yield Mistake("removal-of-a-used-database", {"removal.destroyDataOf": ["shop"]}, answer=APPLIED)

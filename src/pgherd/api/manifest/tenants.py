@@ -1,0 +1,50 @@
+"""A cluster's consent to ``PostgresDatabase`` objects."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+from pydantic import AfterValidator, Field
+
+from pgherd.api.base import ApiModel, Schema
+from pgherd.api.types import Int32, UInt32, WithoutNulls, matching
+
+EVERY_NAMESPACE = "*"
+DEFAULT_LIMIT = 10
+LABEL = "[a-z0-9]([-a-z0-9]*[a-z0-9])?"
+P_NAMESPACES, P_OBJECT = rf"^(\*|{LABEL})$", rf"^{LABEL}/{LABEL}(\.{LABEL})*$"
+
+AllowedNamespace = Annotated[
+    str,
+    AfterValidator(matching(P_NAMESPACES, "a namespace", 'write its whole name, or "*" for all')),
+    Schema({"pattern": P_NAMESPACES}),
+]
+ObjectName = Annotated[
+    str,
+    AfterValidator(matching(P_OBJECT, "the name of a PostgresDatabase", "write NAMESPACE/NAME")),
+    Schema({"pattern": P_OBJECT}),
+]
+
+
+class Tenants(ApiModel):
+    """The namespaces that may request databases, and their limits."""
+
+    namespaces: list[AllowedNamespace]
+    """Namespaces whose objects are served, or `*` for all. Removing one releases its databases, and keeps the data."""
+    max_per_namespace: UInt32 | None = Field(default=None, alias="maxPerNamespace")
+    """Most databases of one namespace, including released ones. The default is 10."""
+    connection_limit: Annotated[Int32, Field(ge=1)] | None = Field(default=None, alias="connectionLimit")
+    """Most connections of each tenant's login. By default there is no limit."""
+    extensions: list[str] | None = None
+    """Extensions that the objects may list."""
+    assign: Annotated[dict[str, ObjectName], WithoutNulls] | None = None
+    """Database name to the `NAMESPACE/NAME` of the object that gets it. If the database exists, its owner becomes the
+    object's login, with a new password.
+    """
+
+    def admits(self, namespace: str) -> bool:
+        return namespace in self.namespaces or EVERY_NAMESPACE in self.namespaces
+
+    @property
+    def limit(self) -> int:
+        return DEFAULT_LIMIT if self.max_per_namespace is None else self.max_per_namespace

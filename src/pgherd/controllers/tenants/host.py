@@ -1,0 +1,69 @@
+"""The result of a cluster's pass that its tenants need."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from pgherd.desired.tenants.offer import Offer, offer_of
+from pgherd.facts.certificates import ServerIdentity
+from pgherd.facts.inspection import inspection
+from pgherd.facts.postgresql import PostgresqlResource
+from pgherd.facts.unknown import Unknown
+from pgherd.kube.caches import Caches
+from pgherd.kube.resources import POSTGRES_OPERATIONS, POSTGRESQLS
+from pgherd.planning.passes import PlannedPass, is_deleting
+from pgherd.postgres.connection import Address
+
+
+@dataclass(frozen=True)
+class Host:
+    """A cluster with a usable manifest."""
+
+    resource: PostgresqlResource
+    offer: Offer
+    address: Address | Unknown
+    """The primary, or why there is none to write to."""
+    started: str = ""
+    """The primary's start time. A restore can replace the data at the same address."""
+    digest: str = ""
+    """The primary's digest of its catalogs. Other images report none."""
+    is_importing: bool = False
+
+    def is_current(self, caches: Caches) -> bool:
+        """False if the manifest has changed since. Its pass will bring another host."""
+        seen, now = self.resource.metadata, caches.get(POSTGRESQLS, *self.offer.cluster)
+        return now is not None and (now.metadata.uid, now.metadata.generation) == (seen.uid, seen.generation)
+
+    def pause(self, caches: Caches) -> str:
+        """Return why no database may be created or changed now. An operation may have begun since the pass."""
+        cluster = self.offer.cluster
+        for operation in caches.children(POSTGRES_OPERATIONS, cluster):
+            if operation.is_running and operation.kind.replaces_data:
+                return f"cluster {cluster} is running the operation {operation.spec.action}"
+        return f"cluster {cluster} is importing databases, until spec.import is removed" if self.is_importing else ""
+
+
+def host_of(planned: PlannedPass, *, access: bool) -> Host | Unknown:
+    """Return the host, or why the cluster is none. ``access`` is the option ``enable_database_access``."""
+    observed, context = planned.observed, planned.context
+    if context is None or observed.resource is None:
+        problem = "is being deleted" if is_deleting(observed) else "has an error, which its owner finds in its status"
+        return Unknown(f"cluster {observed.key} {problem}")
+    leader, identity = observed.leader, observed.named.certificate
+    report = inspection(leader.member) if leader else None
+    address = planned.database if leader is not None and leader.is_healthy else None
+    obstacles = {
+        "has an operator without enable_database_access": not access,
+        "is hibernated, or has no members": not planned.desired_members,
+        "is a standby": context.is_standby,
+        "has no primary": address is None,
+    }
+    obstacle = next((text for text, applies in obstacles.items() if applies), "")
+    return Host(
+        resource=observed.resource,
+        offer=offer_of(context, identity.authorities if isinstance(identity, ServerIdentity) else ""),
+        address=address if address and not obstacle else Unknown(f"cluster {observed.key} {obstacle}"),
+        started=leader.started_at if leader else "",
+        digest=report.catalogs if report else "",
+        is_importing=context.postgresql.spec.import_ is not None,
+    )

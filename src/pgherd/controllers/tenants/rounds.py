@@ -1,0 +1,242 @@
+"""Runs the rounds in which a cluster's ``PostgresDatabase`` objects are accepted, served and released.
+
+Invariants: no pass waits for a round. Without a reading of the primary, nothing is accepted or released. A cluster
+without tenants has no rounds, and a round in which nothing has changed writes nothing.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import time
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from datetime import UTC, datetime
+from functools import partial
+
+from msgspec.structs import replace
+
+from pgherd.act.clients import Clients
+from pgherd.controllers.current import CLUSTER
+from pgherd.controllers.tenants.host import Host, host_of
+from pgherd.controllers.tenants.report import TenantReporter
+from pgherd.controllers.tenants.visits import RECHECK, Visit, Visitor
+from pgherd.desired.tenants.admission import admit
+from pgherd.desired.tenants.tenant import Tenant
+from pgherd.errors import DatabaseError, Fenced, KubernetesError, PgherdError, Unreachable
+from pgherd.facts.key import Key
+from pgherd.facts.ownership import Ownership, TenantRecord
+from pgherd.facts.postgresql import PostgresqlResource
+from pgherd.facts.tenants import Answer, DatabaseRequest, ListedTenant, TenantReason, TenantState, listed_tenants
+from pgherd.facts.unknown import Unknown
+from pgherd.kube.queue import Queue, work
+from pgherd.kube.resources import POSTGRES_DATABASES, POSTGRESQLS, SECRETS
+from pgherd.kube.store import Change
+from pgherd.lanes import computed
+from pgherd.observe.tenants import TenantReader
+from pgherd.plan.tenants.removal import held_records, list_tenants
+from pgherd.plan.tenants.status import request_status, stalls_at
+from pgherd.planning.passes import PlannedPass
+from pgherd.postgres.connection import Address, connect
+from pgherd.postgres.ownership import read_ownership
+
+logger = logging.getLogger(__name__)
+
+WORKERS = 16
+"""Clusters whose rounds run at the same time."""
+AT_ONCE = 4
+"""Tenants of one cluster that are visited at the same time."""
+TIME_SLICE = 2.0
+"""Seconds in which a round starts visits."""
+SOON, RETRY = 0.2, 5.0
+"""Seconds until the round that continues this one, and until the one after an error."""
+
+
+@dataclass(frozen=True)
+class TenantRounds:
+    """``request_pass`` queues a pass of the cluster itself."""
+
+    clients: Clients
+    reader: TenantReader
+    reporter: TenantReporter
+    is_managed: Callable[[PostgresqlResource], bool]
+    request_pass: Callable[[Key], None]
+    queue: Queue[Key] = field(default_factory=Queue, repr=False)
+    hosts: dict[Key, Host | Unknown] = field(default_factory=dict, repr=False)
+    visits: dict[Key, dict[TenantRecord, Visit]] = field(default_factory=dict, repr=False)
+
+    def on_change(self, change: Change) -> None:
+        """Queue the clusters of a changed object or Secret, and a deleted cluster."""
+        caches, touched = self.reader.caches, set[Key]()
+        if change.resource in (POSTGRESQLS, POSTGRES_DATABASES) and change.new is None:
+            touched |= {key for key in change.clusters if key in self.hosts or self.reader.requests(key)}
+        for view in filter(None, (change.old, change.new)):
+            if isinstance(view, DatabaseRequest):
+                touched |= view.clusters
+            elif change.resource is SECRETS and (owner := view.metadata.owner(POSTGRES_DATABASES.kind)):
+                request = caches.get(POSTGRES_DATABASES, view.metadata.namespace, owner.name)
+                touched |= {request.cluster} if request else set()
+        for key in touched:
+            self.queue.add(key)
+
+    async def follow(self, planned: PlannedPass, *, access: bool) -> None:
+        """Take over the result of a pass, and queue a round if the cluster has anything to do with tenants."""
+        key, context = planned.observed.key, planned.context
+        consents = context is not None and context.postgresql.spec.tenants is not None
+        if consents or self.reader.requests(key) or listed_tenants(planned.observed.resource):
+            self.hosts[key] = await computed(host_of, planned, access=access)
+            self.queue.add(key)
+        else:
+            self._evict(key)
+
+    async def run(self) -> None:
+        """Work until cancelled. Raises Fenced."""
+        await work(self.queue, self.reconcile, WORKERS)
+
+    async def reconcile(self, key: Key) -> None:
+        """Run one round, and schedule the next."""
+        CLUSTER.set(key)
+        try:
+            await self._round(key)
+        except Fenced:
+            raise
+        except PgherdError as error:
+            logger.warning("%s: tenants: %s; next try in %.1f s", key, error, self.queue.retry(key, at_least=RETRY))
+        else:
+            self.queue.reset_backoff(key)
+
+    async def _round(self, key: Key) -> None:
+        host, requests = self._host(key), self.reader.requests(key)
+        if host is None:
+            return
+        if isinstance(host, Unknown):
+            waiting = Answer(TenantReason.WAITING_FOR_CLUSTER, host.reason)
+            await _together(partial(self._report, request, waiting) for request in requests)
+            return
+        ownership = await self._ownership(host)
+        if isinstance(ownership, Ownership) and isinstance(host.address, Address):
+            await self._serve_all(host, host.address, ownership)
+        else:
+            await self._refuse(requests, await computed(admit, requests, host.offer, ownership, ()))
+
+    def _host(self, key: Key) -> Host | Unknown | None:
+        """Return None if the cluster is another operator's, or if its pass must come first."""
+        caches = self.reader.caches
+        resource = caches.get(POSTGRESQLS, *key)
+        if resource is None or not self.is_managed(resource):
+            self._evict(key)
+            is_missing = resource is None and caches.watches(POSTGRESQLS, key.namespace)
+            return Unknown(f"cluster {key} does not exist. Check spec.cluster of this object") if is_missing else None
+        host = self.hosts.get(key)
+        if host is None and self.reader.requests(key):
+            self.request_pass(key)
+        return None if isinstance(host, Host) and not host.is_current(caches) else host
+
+    async def _ownership(self, host: Host) -> Ownership | Unknown:
+        key = host.offer.cluster
+        if isinstance(host.address, Unknown):
+            return host.address
+        try:
+            async with connect(host.address, writable=True) as conn:
+                return await read_ownership(conn)
+        except (DatabaseError, Unreachable) as error:
+            logger.info("%s: tenants: %s", key, error)
+            self.queue.add_after(key, RETRY)
+            return Unknown(f"the operator cannot reach a primary of cluster {key}")
+
+    async def _serve_all(self, host: Host, address: Address, ownership: Ownership) -> None:
+        key, offer = host.offer.cluster, host.offer
+        before = listed_tenants(self.reader.caches.get(POSTGRESQLS, *key))
+        requests, recorded = self.reader.requests(key), await self.reader.recorded(ownership.records)
+        held = await computed(held_records, offer, ownership, recorded)
+        decisions = await computed(admit, requests, offer, ownership, held)
+        listed = await computed(list_tenants, offer, ownership, recorded, before)
+
+        tenants = [one for one in decisions.values() if isinstance(one, Tenant)]
+        logins = {tenant.record.role for tenant in tenants}
+        released = [one for one in listed if listed[one].state == TenantState.RELEASED and one.role not in logins]
+        visits = self._visits_of(key, [*(tenant.record for tenant in tenants), *released])
+        tenants.sort(key=lambda tenant: _urgency(tenant, visits.get(tenant.record)))
+
+        deadline = time.monotonic() + TIME_SLICE
+        visitor = Visitor(self.clients, self.reader, host, address, ownership, visits, self.reporter.announce, deadline)
+        await _together(partial(self._serve, visitor, tenant) for tenant in tenants)
+        await _together(partial(self._remove, visitor, record) for record in released)
+        await self._refuse(requests, decisions)
+        if offer.consent.namespaces or before:
+            await self._list(host, before, [_with_error(listed[one], visits.get(one), decisions) for one in listed])
+
+        waits = [visit.seconds_left(host) for visit in visits.values()] + ([] if host.digest else [RECHECK])
+        if waits:
+            self.queue.add_after(key, max(min(waits), TIME_SLICE))
+
+    def _visits_of(self, key: Key, records: Iterable[TenantRecord]) -> dict[TenantRecord, Visit]:
+        """Return the cluster's memory of visits, and forget all other records."""
+        known = self.visits.get(key, {})
+        self.visits[key] = {record: known[record] for record in records if record in known}
+        return self.visits[key]
+
+    async def _serve(self, visitor: Visitor, tenant: Tenant) -> None:
+        if (answer := await visitor.serve(tenant)) is None:
+            self.queue.add_after(tenant.offer.cluster, SOON)
+        else:
+            await self._report(tenant.request, answer, tenant)
+
+    async def _remove(self, visitor: Visitor, record: TenantRecord) -> None:
+        if await visitor.remove(record) is None:
+            self.queue.add_after(visitor.host.offer.cluster, SOON)
+
+    async def _refuse(self, requests: Iterable[DatabaseRequest], decisions: Mapping[Key, Tenant | Answer]) -> None:
+        answers = ((request, decisions[request.key]) for request in requests)
+        await _together(partial(self._report, request, one) for request, one in answers if isinstance(one, Answer))
+
+    async def _report(self, request: DatabaseRequest, answer: Answer, tenant: Tenant | None = None) -> None:
+        now = datetime.now(UTC)
+        status = request_status(request, answer, tenant, now)
+        if (stalls := stalls_at(status)) is not None:
+            self.queue.add_after(request.cluster, (stalls - now).total_seconds() + SOON)
+        try:
+            await self.reporter.write_status(request, status)
+        except KubernetesError as error:  # a policy of one namespace must not end the round
+            logger.warning("%s", error)
+            self.queue.add_after(request.cluster, error.retry_after or RETRY)
+
+    async def _list(self, host: Host, before: Sequence[ListedTenant], listed: Sequence[ListedTenant]) -> None:
+        if list(before) != listed and host.is_current(self.reader.caches):
+            await self.reporter.write_list(host.resource, listed)
+            if {one.namespace for one in before} != {one.namespace for one in listed}:
+                self.request_pass(host.offer.cluster)  # for its NetworkPolicy
+
+    def _evict(self, key: Key) -> None:
+        self.hosts.pop(key, None)
+        self.visits.pop(key, None)
+
+
+def _urgency(tenant: Tenant, last: Visit | None) -> tuple[bool, float]:
+    """Put new and edited objects first, and then those that have waited longest."""
+    request = tenant.request
+    is_answered = request.status.observed_generation == request.metadata.generation
+    return is_answered, last.at if last else 0.0
+
+
+def _with_error(entry: ListedTenant, last: Visit | None, decisions: Mapping[Key, Tenant | Answer]) -> ListedTenant:
+    """Show the cluster's owner why a tenant is not ready, or is not removed."""
+    decision = decisions.get(Key(entry.namespace, entry.name)) if entry.state == TenantState.SERVED else None
+    answer = last.answer if last else decision
+    if not isinstance(answer, Answer) or not answer.reason.is_error:
+        return entry
+    return replace(entry, message=f"{answer.reason}: {answer.message}"[:300])
+
+
+async def _together(jobs: Iterable[Callable[[], Awaitable[None]]]) -> None:
+    """Run the jobs in order, a few at a time. The first error is raised once all have ended."""
+    remaining = iter(jobs)
+
+    async def worker() -> None:
+        for job in remaining:
+            await job()
+            await asyncio.sleep(0)  # an idle tenant awaits nothing
+
+    for result in await asyncio.gather(*(worker() for _ in range(AT_ONCE)), return_exceptions=True):
+        if result is not None:
+            raise result

@@ -1,0 +1,1 @@
+"""The databases, logins and Secrets that ``PostgresDatabase`` objects get."""
