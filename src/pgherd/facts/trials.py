@@ -4,8 +4,31 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from datetime import timedelta
+from enum import Enum, auto
 
 from pgherd.errors import Fault
+
+PATIENCE = timedelta(minutes=3)
+"""Time for which a change waits for a check that cannot run."""
+
+
+class ObstacleKind(Enum):
+    TRANSIENT = auto()
+    """A timeout, or another error that a retry may not meet."""
+    LASTING = auto()
+    """A permission is missing, or the trial fails without the change too."""
+    NOT_ASKED = auto()
+    """There is no server to ask, or a preview leaves the trial to the operator."""
+
+
+@dataclass(frozen=True)
+class Obstacle:
+    """The reason why a trial has no result. ``seen_at`` is the Unix time of the pass."""
+
+    kind: ObstacleKind
+    reason: str
+    seen_at: int = 0
 
 
 @dataclass(frozen=True)
@@ -16,10 +39,8 @@ class TrialResults:
     """Line → why the server cannot load it."""
     clients: Mapping[str, Sequence[str]] = field(default_factory=dict)
     """Role of the replicas, the pooler or the operator → the addresses from which the server sees it connect."""
-    untried: Mapping[str, str] = field(default_factory=dict)
-    """Field → why its change could not be tried."""
-    has_failed: bool = False
-    """True if the operator has asked a healthy member, and the trial did not run."""
+    untried: Mapping[str, Obstacle] = field(default_factory=dict)
+    """Path of a parameter, or of the rules → why its change could not be tried."""
     needed: Mapping[str, Fault] = field(default_factory=dict)
     """Name → why slots or prepared transactions keep the parameter from being lowered."""
 

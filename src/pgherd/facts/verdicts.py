@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from enum import Enum, StrEnum, auto
 
 from pgherd.errors import Fault
+from pgherd.facts.trials import Obstacle
 
 Place = tuple[str | int, ...]
 """The attributes and keys that lead from ``spec`` to a value. A final number is the position of a removed list item."""
@@ -48,6 +49,10 @@ class FieldVerdict:
     running: RunningValues = field(default_factory=dict, repr=False)
     """The values that stay while the verdict holds the field back."""
     scope: Scope = Scope.SETTING
+    digest: str = ""
+    """Identifies the requested value. It is set if a refusal must be stored, because a trial has found it."""
+    obstacle: Obstacle | None = None
+    """The reason why a pending or untried value has no result."""
     waits_for: str = ""
     """The reason for another pass, if no event would announce that the verdict has changed."""
     delays_rollout: bool = True

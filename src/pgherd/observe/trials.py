@@ -1,16 +1,17 @@
 """Tries changed parameters and access rules in the pod of a healthy member, before any server gets them.
 
-:mod:`pgjobs.trials` describes a trial. Results are cached, so each change is tried once. A change that cannot be tried
-goes ahead with a warning: it may be the repair, and the operator may lack the right to run commands in pods.
+:mod:`pgjobs.trials` describes a trial. Results are cached, so each change is tried once. An error is no result: it
+becomes an obstacle, and the trial is repeated. :mod:`pgherd.plan.effective.policy` decides what applies meanwhile.
 Slots and prepared transactions come and go, so they are read in each pass that would lower their parameters.
 """
 
 from __future__ import annotations
 
 import logging
-from collections.abc import Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
+from datetime import datetime
 from functools import partial
 
 from pgherd.api.manifest.checks import DATABASE_CONTAINER
@@ -22,22 +23,24 @@ from pgherd.desired.patroni.server_parameters import CHOICES
 from pgherd.desired.patroni.tuned_parameters import tuned_for_trial
 from pgherd.desired.patroni.unusable_parameters import PARAMETERS
 from pgherd.desired.poolers.settings import pooler_user
-from pgherd.errors import DatabaseError, Fenced, PgherdError, Unreachable
+from pgherd.errors import DatabaseError, Fenced, Forbidden, Invalid, PgherdError, Unreachable
 from pgherd.facts.instances import Instance
 from pgherd.facts.key import Key
 from pgherd.facts.member_settings import lacks_pam
 from pgherd.facts.observed import Observed
-from pgherd.facts.trials import NO_RESULTS, TrialResults
+from pgherd.facts.trials import NO_RESULTS, Obstacle, ObstacleKind, TrialResults
 from pgherd.kube.client import Kube
-from pgherd.kube.execute import Command, execute
+from pgherd.kube.execute import Command, Executed, execute
 from pgherd.kube.resources import PODS
 from pgherd.postgres.connection import Address, connect, fetch
 from pgjobs.access_rules import FIELD, without_pam
-from pgjobs.trials import NotTried, Parameters, Run, Start, is_tried, refused_parameters, refused_rules
+from pgjobs.trials import NotTried, Parameters, Start, is_tried, refused_parameters, refused_rules
 
 logger = logging.getLogger(__name__)
 
 TIMEOUT = 30.0
+FIRST_RETRY, LONGEST_RETRY = 5, 300
+"""Seconds. The pause doubles, because each trial that hangs delays the cluster's pass."""
 _CLIENTS = """
 SELECT usename::text, array_agg(DISTINCT host(client_addr)) FROM pg_stat_activity
  WHERE client_addr IS NOT NULL
@@ -68,7 +71,7 @@ class Change:
 
     @property
     def fields(self) -> list[str]:
-        return [path for path, values in ((PARAMETERS, self.parameters), (FIELD, self.rules)) if values]
+        return [*_paths(self.parameters), *([FIELD] if self.rules else [])]
 
 
 @dataclass(frozen=True)
@@ -79,6 +82,13 @@ class Answer:
     version: str
     change: Change
     results: TrialResults
+    asked_at: int = 0
+    pause: int = FIRST_RETRY
+
+    def is_due(self, now: int) -> bool:
+        """True if a trial that met an error is to be repeated."""
+        has_failed = any(one.kind is not ObstacleKind.NOT_ASKED for one in self.results.untried.values())
+        return has_failed and now >= self.asked_at + self.pause
 
     def holds_for(self, member: Instance, change: Change) -> bool:
         return (self.pod, self.change) == (member.uid, change) and member.server_version in ("", self.version)
@@ -91,59 +101,115 @@ class Trials:
     is_operator: bool = True
     _answers: dict[Key, Answer] = field(default_factory=dict)
 
-    async def results(self, kube: Kube, observed: Observed, ctx: Context, superuser: Address | None) -> TrialResults:
+    async def results(
+        self, kube: Kube, now: datetime, observed: Observed, ctx: Context, superuser: Address | None
+    ) -> TrialResults:
         """Try what the manifest changes. ``ctx`` has the manifest as it is written."""
-        results = await self._starts(kube, observed, ctx, superuser)
+        time = int(now.timestamp())
+        results = await self._answer(_Attempt(kube, observed, ctx, superuser, self.is_operator), time)
+        if results.untried:
+            untried = {path: replace(obstacle, seen_at=time) for path, obstacle in results.untried.items()}
+            results = replace(results, untried=untried)
         if not (values := _lowered(observed, ctx)):
             return results
         used = await _in_use(superuser)
         if used is None and not self.is_operator:
             reason = "whether slots or prepared transactions need the current value, which the operator checks itself"
-            untried = {f"{PARAMETERS}.{name}": reason for name in values}
+            untried = dict.fromkeys(_paths(values), Obstacle(ObstacleKind.NOT_ASKED, reason))
             return replace(results, untried={**results.untried, **untried})
         return replace(results, needed=dict(still_needed(values, used)))
 
-    async def _starts(self, kube: Kube, observed: Observed, ctx: Context, superuser: Address | None) -> TrialResults:
-        change, member = Change.of(observed, ctx), _member(observed)
+    async def _answer(self, attempt: _Attempt, now: int) -> TrialResults:
+        observed = attempt.observed
+        change, member = Change.of(observed, attempt.ctx), _member(observed)
         if not change.fields:
             self.evict(observed.key)
             return NO_RESULTS
         if member is None:
-            return self._without_trial(observed.key, change, "no running server can be asked")
-        answer = self._answers.get(observed.key)
+            obstacle = Obstacle(ObstacleKind.NOT_ASKED, "no running server can be asked")
+            return TrialResults(untried=dict.fromkeys(change.fields, obstacle))
+        answer, pause = self._answers.get(observed.key), FIRST_RETRY
         if answer is not None and answer.holds_for(member, change):
-            return answer.results
-        try:
-            results = await _try(partial(_run, kube, observed.key, member), _present(observed), change, member)
-        except Fenced:
-            raise
-        except (PgherdError, NotTried) as error:
-            logger.info("%s: cannot try %s: %s", observed.key, " and ".join(change.fields), error)
-            results = replace(self._without_trial(observed.key, change, str(error)), has_failed=self.is_operator)
-        if change.rules and superuser is not None:
-            with suppress(DatabaseError, Unreachable):
-                results = replace(results, clients=await self._clients(observed, ctx, superuser))
-        self._answers[observed.key] = Answer(member.uid, member.server_version, change, results)
+            if not answer.is_due(now):
+                return answer.results
+            pause = min(2 * answer.pause, LONGEST_RETRY)
+        results = await attempt.run(member, change)
+        self._answers[observed.key] = Answer(member.uid, member.server_version, change, results, now, pause)
         return results
 
     def evict(self, key: Key) -> None:
         """The cluster is gone, or nothing is to be tried."""
         self._answers.pop(key, None)
 
-    def _without_trial(self, key: Key, change: Change, reason: str) -> TrialResults:
-        """Keep the earlier refusals of values that the manifest still has."""
-        untried = dict.fromkeys(change.fields, reason)
-        if (answer := self._answers.get(key)) is None:
-            return TrialResults(untried=untried)
-        same = dict(answer.change.parameters.items() & change.parameters.items())
-        refused = {name: why for name, why in answer.results.parameters.items() if name in same}
-        return replace(answer.results, parameters=refused, untried=untried)
 
-    async def _clients(self, observed: Observed, ctx: Context, superuser: Address) -> Mapping[str, Sequence[str]]:
+@dataclass
+class _Attempt:
+    """One run of all trials of a change. An error leaves only the fields of its own trial untried."""
+
+    kube: Kube
+    observed: Observed
+    ctx: Context
+    superuser: Address | None
+    is_operator: bool
+    results: TrialResults = NO_RESULTS
+
+    async def run(self, member: Instance, change: Change) -> TrialResults:
+        if change.rules:
+            with self._trying([FIELD]):
+                await self._load_rules(member, change.rules)
+                await self._find_clients()
+        if change.parameters:
+            with self._trying(_paths(change.parameters)):
+                await self._start_server(member, change.parameters)
+        return self.results
+
+    async def _load_rules(self, member: Instance, rules: Sequence[str]) -> None:
+        loaded = [without_pam(line) for line in rules] if lacks_pam(member) else rules
+        refused = await refused_rules(partial(self._start, member), loaded)
+        self.results = replace(self.results, rules={rules[position]: why for position, why in refused.items()})
+
+    async def _find_clients(self) -> None:
         """Ask the server, because a service mesh or NAT hides the addresses of pods."""
-        members = [one.name for one in observed.instances]
-        async with connect(superuser) as connection:
-            return dict(await fetch(connection, _CLIENTS, members, pooler_user(ctx), self.is_operator))
+        if self.superuser is not None:
+            members = [one.name for one in self.observed.instances]
+            async with connect(self.superuser) as connection:
+                rows = await fetch(connection, _CLIENTS, members, pooler_user(self.ctx), self.is_operator)
+            self.results = replace(self.results, clients=dict(rows))
+        elif self.observed.leader is None:
+            raise NotTried("no leader can be asked for the addresses of its clients")
+
+    async def _start_server(self, member: Instance, parameters: Parameters) -> None:
+        refused = await refused_parameters(partial(self._start, member), _present(self.observed), parameters)
+        self.results = replace(self.results, parameters=refused)
+
+    async def _start(self, member: Instance, start: Start) -> str:
+        done = await self._execute(member, start.command(), start.stdin)
+        return done.stderr.decode("utf-8", "replace")
+
+    async def _execute(self, member: Instance, argv: Sequence[str], stdin: bytes | None = None) -> Executed:
+        command = Command(argv, DATABASE_CONTAINER, stdin, TIMEOUT, reads=True, keeps_input=True)
+        return await execute(self.kube, PODS.at(self.observed.key.namespace, member.name), command)
+
+    @contextmanager
+    def _trying(self, paths: Sequence[str]) -> Iterator[None]:
+        """Turn an error of the block into the obstacle of these fields."""
+        try:
+            yield
+        except Fenced:
+            raise
+        except (PgherdError, NotTried) as error:
+            logger.info("%s: cannot try %s: %s", self.observed.key, ", ".join(paths), error)
+            obstacle = Obstacle(_kind_of(error) if self.is_operator else ObstacleKind.NOT_ASKED, str(error))
+            self.results = replace(self.results, untried={**dict.fromkeys(paths, obstacle), **self.results.untried})
+
+
+def _kind_of(error: Exception) -> ObstacleKind:
+    is_refusal = isinstance(error, Forbidden | Invalid | DatabaseError | NotTried)
+    return ObstacleKind.LASTING if is_refusal else ObstacleKind.TRANSIENT
+
+
+def _paths(parameters: Iterable[str]) -> list[str]:
+    return [f"{PARAMETERS}.{name}" for name in parameters]
 
 
 def _lowered(observed: Observed, ctx: Context) -> Parameters:
@@ -187,16 +253,3 @@ def _tried(parameters: Parameters) -> Parameters:
         for name, value in parameters.items()
         if (is_tried(name) or name.lower() in CHOICES) and "$(" not in value
     }
-
-
-async def _try(run: Run, present: Parameters, change: Change, member: Instance) -> TrialResults:
-    loaded = [without_pam(line) for line in change.rules] if lacks_pam(member) else change.rules
-    rules = await refused_rules(run, loaded) if loaded else {}
-    parameters = await refused_parameters(run, present, change.parameters) if change.parameters else {}
-    return TrialResults(parameters, {change.rules[position]: why for position, why in rules.items()})
-
-
-async def _run(kube: Kube, key: Key, member: Instance, start: Start) -> str:
-    command = Command(start.command(), DATABASE_CONTAINER, start.stdin, TIMEOUT, reads=True, keeps_input=True)
-    done = await execute(kube, PODS.at(key.namespace, member.name), command)
-    return done.stderr.decode("utf-8", "replace")

@@ -11,7 +11,6 @@ from pgherd.desired.context import Context
 from pgherd.desired.databases.client_certificates import certificate_roles
 from pgherd.desired.poolers.settings import pooler_section
 from pgherd.errors import Fault
-from pgherd.facts import verdicts
 from pgherd.facts.member_settings import knows_settings, lacks_pam
 from pgherd.facts.minor_versions import data_writer, older_members
 from pgherd.facts.observed import Observed
@@ -26,11 +25,6 @@ LACKING = "the image lacks files that the data needs"
 
 def image_notices(observed: Observed, ctx: Context) -> Iterator[Notice]:
     check = ctx.template_check
-    for fault in ctx.verdicts.faults(verdicts.Scope.TEMPLATE, verdicts.Outcome.UNTRIED):
-        yield Notice("CheckIncomplete", fault)
-    if observed.trials.has_failed:
-        for path, reason in observed.trials.untried.items():
-            yield Notice("CheckIncomplete", Fault(path, f"could not be tried: {reason}"))
     if check.outcome is Outcome.ASLEEP:
         problem = "is checked and applied once the cluster runs again"
         fix = f"to start with it at once, set the annotation {OVERRIDE}={SKIP}-{check.record.digest}"

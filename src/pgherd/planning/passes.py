@@ -69,7 +69,7 @@ from pgherd.plan.volumes.class_notices import storage_class_notices
 from pgherd.postgres.connection import Address
 from pgherd.postgres.passwords import draw_password
 
-Trial = Callable[[Observed, Context, Address | None], Awaitable[TrialResults]]
+Trial = Callable[[datetime, Observed, Context, Address | None], Awaitable[TrialResults]]
 """Asks a running server about the parameters and access rules that the manifest changes."""
 
 
@@ -185,7 +185,7 @@ async def plan_pass(
     try:
         await computed(require_usable, manifest, config, created=observed.is_created)
         requested = await computed(requested_context, observed, manifest, config, draw_password)
-        observed = await _with_evidence(observed, requested, trial, has_access=databases.access)
+        observed = await _with_evidence(observed, requested, trial, now, has_access=databases.access)
         context = await computed(effective_context, observed, requested)
     except ManifestError as fault:
         return PlannedPass(replace(observed, manifest=fault), Plan(observed.key))
@@ -201,11 +201,13 @@ async def plan_pass(
     return PlannedPass(observed, await computed(_plan, Cluster(observed, config, context, now)), context)
 
 
-async def _with_evidence(observed: Observed, requested: Context, trial: Trial | None, *, has_access: bool) -> Observed:
+async def _with_evidence(
+    observed: Observed, requested: Context, trial: Trial | None, now: datetime, *, has_access: bool
+) -> Observed:
     """Ask the servers what the checks need to know about an edit. Without an edit, no server is asked."""
     if trial is not None:
         superuser = superuser_address(observed, requested) if has_access else None
-        results = await trial(observed, with_removed_limits(observed, requested), superuser)
+        results = await trial(now, observed, with_removed_limits(observed, requested), superuser)
         observed = replace(observed, trials=results)
     if has_access and (removed := removed_extensions(observed, requested.postgresql)):
         # A parameter that is held back may still load one of their libraries.

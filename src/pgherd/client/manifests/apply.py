@@ -12,6 +12,7 @@ from pgherd.errors import Conflict, Invalid, KubernetesError, NotFound, PgherdEr
 from pgherd.facts.differences import SERVERS_OWN, compare
 from pgherd.facts.redaction import LAST_APPLIED
 from pgherd.facts.rollout_slots import ROLLOUT_SLOT
+from pgherd.facts.stored_refusals import REFUSALS
 from pgherd.facts.template_check import RECORD as CHECK_RESULT
 from pgherd.kube import views
 from pgherd.kube.call import Call
@@ -155,7 +156,9 @@ def as_written(manifest: Mapping[str, Any]) -> dict[str, Any]:
     metadata = {key: value for key, value in manifest["metadata"].items() if key not in UNSENT}
     if isinstance(annotations := metadata.get("annotations"), Mapping):
         metadata["annotations"] = {
-            key: value for key, value in annotations.items() if key not in (LAST_APPLIED, CHECK_RESULT, ROLLOUT_SLOT)
+            key: value
+            for key, value in annotations.items()
+            if key not in (LAST_APPLIED, CHECK_RESULT, REFUSALS, ROLLOUT_SLOT)
         }
         if annotations and not metadata["annotations"]:
             del metadata["annotations"]

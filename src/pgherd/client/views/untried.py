@@ -31,8 +31,7 @@ _ANY_ADDRESS = "192.0.2.1"
 
 
 def untried(observed: Observed, ctx: Context) -> Iterator[str]:
-    for path, reason in observed.trials.untried.items():
-        yield f"{path}: {reason}"
+    yield from _without_result(observed, ctx)
     if observed.is_created and ctx.access_rules != current_rules(observed) and _restricts_the_operator(ctx):
         yield f"{FIELD}: whether it admits the operator's address, which the operator checks itself"
     if _raises_shared_buffers(observed, ctx):
@@ -43,6 +42,18 @@ def untried(observed: Observed, ctx: Context) -> Iterator[str]:
         yield f"whether the image has the extensions {', '.join(names)}"
     if versions := raised_version(ctx):
         yield f"this configuration on PostgreSQL {versions[1]}; with pgherd's image, the upgrade's checks try it"
+
+
+def _without_result(observed: Observed, ctx: Context) -> Iterator[str]:
+    """Name the fields that share an obstacle in one sentence. A refused field has its result."""
+    refused = {fault.path.partition("[")[0] for fault in ctx.verdicts.refused_settings}
+    by_reason: dict[str, list[str]] = {}
+    for path, obstacle in observed.trials.untried.items():
+        if path not in refused:
+            by_reason.setdefault(obstacle.reason, []).append(path)
+    for reason, paths in by_reason.items():
+        sections = dict.fromkeys(FIELD if path == FIELD else PARAMETERS for path in paths)
+        yield f"{' and '.join(sections if len(paths) > 1 else paths)}: {reason}"
 
 
 def _overcommitted(observed: Observed, ctx: Context) -> Iterator[str]:

@@ -9,6 +9,7 @@ from collections.abc import Iterator, Mapping
 
 from pgherd.api.manifest.server import Patroni
 from pgherd.desired.advice.notice import Notice
+from pgherd.desired.advice.verdicts import notice_of
 from pgherd.desired.context import Context
 from pgherd.desired.patroni.dynamic_configuration import QUORUM, QUORUM_SINCE
 from pgherd.desired.patroni.image_defaults import IMAGE_SETTINGS
@@ -17,7 +18,6 @@ from pgherd.desired.patroni.unusable_parameters import LEAST_CONNECTIONS, costly
 from pgherd.desired.patroni.unusable_rules import lockouts, malformed
 from pgherd.errors import Fault
 from pgherd.facts.members import patroni_major
-from pgherd.facts.verdicts import Outcome, Scope
 from pgherd.fields.paths import shown
 
 OFF, ON = frozenset({"off", "false", "no", "0"}), frozenset({"on", "true", "yes", "1"})
@@ -70,9 +70,7 @@ def parameters(ctx: Context) -> Iterator[Notice]:
             yield Notice("ParameterDangerous", Fault(path, problem, "remove it", shown(value)))
         elif ctx.statefulset_exists and (fault := costly_logins(name, value)):
             yield Notice("ParameterDangerous", fault)
-    refused = ctx.verdicts.select(Scope.SETTING, Outcome.REFUSED)
-    for fault, verdict in {one.fault: one for one in refused}.items():
-        yield Notice("ParameterHeldBack" if verdict.delays_rollout else "ParameterIgnored", fault)
+    yield from dict.fromkeys(filter(None, map(notice_of, ctx.verdicts)))
 
 
 def access_rules(ctx: Context) -> Iterator[Notice]:

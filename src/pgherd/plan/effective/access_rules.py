@@ -14,9 +14,11 @@ from pgherd.desired.context import Context
 from pgherd.desired.patroni.current_rules import current_rules
 from pgherd.desired.patroni.unusable_rules import lockouts, malformed
 from pgherd.errors import Fault
+from pgherd.facts import fingerprint
 from pgherd.facts.no_data import never_started
 from pgherd.facts.observed import Observed
 from pgherd.facts.verdicts import FieldVerdict, Outcome, RunningValues
+from pgherd.plan.effective.policy import without_trial
 from pgjobs.access_rules import FIELD
 
 KEPT = "the cluster keeps its current rules"
@@ -30,14 +32,22 @@ def check_access_rules(observed: Observed, ctx: Context) -> Iterator[FieldVerdic
         return
     section = ctx.postgresql.spec.patroni or Patroni()
     running: RunningValues = {("patroni",): section, ("patroni", "pg_hba"): current or None}
-    for fault in _faults(observed, ctx, current):
-        yield FieldVerdict(Outcome.REFUSED, replace(fault, fix=f"{KEPT}; {fault.fix}"), running)
+    if ctx.failed_change is not None:
+        fault = Fault(FIELD, "came with a change with which a member did not start", f"{KEPT}; correct that change")
+        yield FieldVerdict(Outcome.REFUSED, fault, running)
+        return
+    digest = fingerprint.intent({FIELD: ctx.access_rules})
+    faults = [replace(fault, fix=f"{KEPT}; {fault.fix}") for fault in _faults(observed, ctx, current)]
+    if faults:
+        is_tried = bool(observed.trials.rules or observed.trials.clients)
+        yield from (
+            FieldVerdict(Outcome.REFUSED, fault, running, digest=digest if is_tried else "") for fault in faults
+        )
+    elif obstacle := observed.trials.untried.get(FIELD):
+        yield from without_trial(observed, obstacle, FIELD, digest, running)
 
 
 def _faults(observed: Observed, ctx: Context, current: Sequence[str]) -> Iterator[Fault]:
-    if ctx.failed_change is not None:
-        yield Fault(FIELD, "came with a change with which a member did not start", "correct that change")
-        return
     lines, results, known = ctx.access_rules, observed.trials, set(current)
     faults = dict(malformed(lines))
     for position, line in enumerate(lines):

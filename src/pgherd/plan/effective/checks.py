@@ -4,6 +4,7 @@ A check compares the requested values with the running ones and with observation
 nothing. It sees the manifest as the checks before it have left it, and a comment explains each such dependency.
 
 Invariant: a pending or refused field keeps its running value, and the rest of the manifest applies.
+:mod:`pgherd.plan.effective.policy` decides if a trial cannot run.
 """
 
 from __future__ import annotations

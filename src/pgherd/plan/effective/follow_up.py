@@ -1,16 +1,54 @@
-"""Plans what the verdicts need from the operator."""
+"""Stores the refusals of trials, and asks for another pass if a verdict can change without an event."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import dataclass
 
+from pgherd.facts.observed import Observed
+from pgherd.facts.stored_refusals import REFUSALS, StoredRefusal, StoredRefusals, stored_refusals
+from pgherd.facts.trials import ObstacleKind
+from pgherd.facts.verdicts import Outcome, Verdicts
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.steps import Step, Wait
+from pgherd.plan.steps import PatchObject, Step, Wait
 
 RECHECK = 10.0
+MOST_STORED = 100
+"""The annotations of an object share 256 KiB."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class StoreRefusals(PatchObject):
+    """Write the annotation with the refusals."""
+
+    kind: str = "postgresql"
+    what: str = f"note {REFUSALS}"
+
+    @property
+    def is_routine(self) -> bool:
+        return True
 
 
 def plan_verdicts(cluster: Cluster) -> Iterator[Step]:
-    """Ask for another pass if a verdict can change without an event."""
-    for reason in dict.fromkeys(one.waits_for for one in cluster.context.verdicts if one.waits_for):
+    observed, verdicts = cluster.observed, cluster.context.verdicts
+    text = _to_store(observed, verdicts).text
+    if observed.resource is not None and observed.resource.metadata.annotations.get(REFUSALS, "") != text:
+        yield StoreRefusals(
+            reason="the results of trials changed",
+            namespace=observed.key.namespace,
+            name=observed.key.name,
+            patch={"metadata": {"annotations": {REFUSALS: text or None}}},
+        )
+    for reason in dict.fromkeys(one.waits_for for one in verdicts if one.waits_for):
         yield Wait(reason=reason, seconds=RECHECK)
+
+
+def _to_store(observed: Observed, verdicts: Verdicts) -> StoredRefusals:
+    """Keep the earlier refusals while a trial cannot run. A parameter has no verdict while Patroni is unreachable."""
+    stored = stored_refusals(observed.resource)
+    refused = dict(stored.refused) if observed.trials.untried else {}
+    for one in verdicts:
+        if one.outcome is Outcome.REFUSED and one.digest and len(refused) < MOST_STORED:
+            refused[one.fault.path] = StoredRefusal(one.digest, one.fault.problem, one.fault.fix)
+    failures = [one.obstacle for one in verdicts if one.obstacle and one.obstacle.kind is ObstacleKind.TRANSIENT]
+    return StoredRefusals(refused, (stored.failing_since or failures[0].seen_at) if failures else 0)

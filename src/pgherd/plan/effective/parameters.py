@@ -14,35 +14,51 @@ from pgherd.desired.context import Context
 from pgherd.desired.patroni.current_parameters import current_parameters
 from pgherd.desired.patroni.needed_parameters import DEFAULT_LIMITS
 from pgherd.desired.patroni.server_parameters import CHOICES, value_fault
+from pgherd.desired.patroni.tuned_parameters import tuned_for_trial
 from pgherd.desired.patroni.unusable_parameters import PARAMETERS, Unusable, unusable_parameters
 from pgherd.errors import Fault, ManifestError
+from pgherd.facts import fingerprint
 from pgherd.facts.observed import Observed
-from pgherd.facts.verdicts import FieldVerdict, Outcome, Scope
+from pgherd.facts.verdicts import FieldVerdict, Outcome, RunningValues, Scope
 from pgherd.fields.paths import shown
 from pgherd.plan.comparison.managed_keys import recorded
 from pgherd.plan.effective.manifest import parameter_place, with_values
+from pgherd.plan.effective.policy import without_trial
 
 KEPT = "the cluster keeps its current value"
+_CORRECT = f"{KEPT}; correct or remove the parameter"
 
 
 def check_parameters(observed: Observed, ctx: Context) -> Iterator[FieldVerdict]:
-    written, trials = ctx.postgresql.spec.postgresql.parameters or {}, observed.trials
-    for name, reason in trials.parameters.items():
-        if name not in written:
-            yield FieldVerdict(Outcome.REFUSED, Fault(f"{PARAMETERS}.{name}", reason), scope=Scope.TUNING)
     present = current_parameters(observed)
-    if present is None or not (written or trials.needed):
+    if present is None:
         return
-    for name, fault in _faults(observed, ctx).items():
+    written = ctx.postgresql.spec.postgresql.parameters or {}
+    faults = _faults(observed, ctx) if written or observed.trials.needed else {}
+    for name in {**written, **faults}:
         if present.is_known(name) and written.get(name) != present.values.get(name):
-            yield FieldVerdict(
-                Outcome.REFUSED,
-                fault,
-                {parameter_place(name): present.values.get(name)},
-                waits_for="waiting until a parameter can be lowered" if name in trials.needed else "",
+            running = {parameter_place(name): present.values.get(name)}
+            for verdict in _judge(observed, name, written.get(name, ""), running, faults.get(name)):
                 # Patroni has always ignored a wrong word, so that must not begin to fail deployments.
-                delays_rollout=name.lower() not in CHOICES,
-            )
+                yield replace(verdict, delays_rollout=name.lower() not in CHOICES)
+    for name, value in tuned_for_trial(observed, ctx).items():
+        yield from (replace(verdict, scope=Scope.TUNING) for verdict in _judge(observed, name, value, {}, None))
+
+
+def _judge(
+    observed: Observed, name: str, value: str, running: RunningValues, fault: Fault | None
+) -> Iterator[FieldVerdict]:
+    """Judge one new value. A ``fault`` that is known without a trial comes first, because it has the better fix."""
+    trials, path = observed.trials, f"{PARAMETERS}.{name}"
+    digest = fingerprint.intent({path: value})
+    if fault is not None:
+        waits_for = "waiting until a parameter can be lowered" if name in trials.needed else ""
+        yield FieldVerdict(Outcome.REFUSED, fault, running, waits_for=waits_for)
+    elif reason := trials.parameters.get(name):
+        fault = Fault(path, f"is refused by PostgreSQL: {reason}", _CORRECT, shown(value))
+        yield FieldVerdict(Outcome.REFUSED, fault, running, digest=digest)
+    elif obstacle := trials.untried.get(path):
+        yield from without_trial(observed, obstacle, path, digest, running)
 
 
 def with_removed_limits(observed: Observed, ctx: Context) -> Context:
@@ -54,14 +70,8 @@ def with_removed_limits(observed: Observed, ctx: Context) -> Context:
 
 
 def _faults(observed: Observed, ctx: Context) -> Mapping[str, Fault]:
-    """Return the problems by parameter name, spelled as in the manifest."""
-    written = ctx.postgresql.spec.postgresql.parameters or {}
-    fix = f"{KEPT}; correct or remove the parameter"
-    faults = {
-        name: Fault(f"{PARAMETERS}.{name}", f"is refused by PostgreSQL: {reason}", fix, shown(written[name]))
-        for name, reason in observed.trials.parameters.items()
-        if name in written
-    }
+    """Return the problems that each pass finds again, by parameter name as the manifest spells it."""
+    faults: dict[str, Fault] = {}
     needed = (Unusable(frozenset({name}), fault) for name, fault in observed.trials.needed.items())
     for one in (*needed, *_unusable(ctx)):
         fault = Fault(one.fault.path, one.fault.problem, f"{KEPT}; {one.fault.fix}", one.fault.value)

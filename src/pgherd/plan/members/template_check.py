@@ -19,6 +19,7 @@ from pgherd.facts.minor_versions import data_writer
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.pods import Pod
 from pgherd.facts.template_check import OVERRIDE, RECORD, REQUIRE, SKIP, Outcome, Record
+from pgherd.facts.trials import PATIENCE
 from pgherd.facts.verdicts import Scope
 from pgherd.plan.check_steps import CheckTemplate, DeleteCheck
 from pgherd.plan.cluster import Cluster
@@ -31,8 +32,6 @@ from pgjobs import older_servers, sort_order
 from pgjobs.image_needs import Needs
 
 RECHECK = 30.0
-PATIENCE = timedelta(minutes=3)
-"""Time for a leader to answer, for a node to have room, and for a kubelet to mount an image volume."""
 LONGEST = timedelta(minutes=15)
 """Time for the whole pod, which includes pulling the image."""
 NEW_TEMPLATE = "the new pod template"

@@ -1,0 +1,41 @@
+"""The annotation in which the refusals of trials outlive the operator's process.
+
+Invariant: a value is identified only by its digest, because an access rule can hold a password. The texts are those
+that the status shows.
+"""
+
+from __future__ import annotations
+
+import msgspec
+
+from pgherd.facts.view import View
+
+REFUSALS = "pgherd.io/refusals"
+"""Annotation of the ``postgresql`` resource with the :class:`StoredRefusals`, as JSON."""
+
+
+class StoredRefusal(msgspec.Struct, frozen=True):
+    digest: str
+    problem: str
+    fix: str
+
+
+class StoredRefusals(msgspec.Struct, frozen=True, omit_defaults=True):
+    """``refused`` is keyed by field. ``failing_since`` is the Unix time since which a trial cannot run, or 0."""
+
+    refused: dict[str, StoredRefusal] = msgspec.field(default_factory=dict)
+    failing_since: int = 0
+
+    @property
+    def text(self) -> str:
+        """The value of the annotation; empty if there is nothing to store."""
+        return msgspec.json.encode(self, order="sorted").decode() if self.refused or self.failing_since else ""
+
+
+def stored_refusals(resource: View | None) -> StoredRefusals:
+    """Read the annotation. One that is missing or invalid is empty."""
+    annotations = resource.metadata.annotations if resource is not None else {}
+    try:
+        return msgspec.json.decode(annotations.get(REFUSALS, "{}"), type=StoredRefusals)
+    except msgspec.MsgspecError:
+        return StoredRefusals()

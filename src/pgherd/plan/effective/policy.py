@@ -1,0 +1,40 @@
+"""Decides about a value whose trial cannot run. The first row that matches applies.
+
+===============================================  =========================================================
+Situation                                        Verdict
+===============================================  =========================================================
+An earlier trial has refused the same value      refused; only a trial that passes ends a refusal
+The error is transient, and younger than 3 min   pending; the trial is repeated
+A permission is missing, or the error has lasted untried: the value applies with a warning
+No member is healthy, or the trial fails anyway  untried, because the change may be the repair
+===============================================  =========================================================
+
+A lower limit and the removal of an extension never go ahead unread, because the data may need them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from pgherd.errors import Fault
+from pgherd.facts.observed import Observed
+from pgherd.facts.stored_refusals import stored_refusals
+from pgherd.facts.trials import PATIENCE, Obstacle, ObstacleKind
+from pgherd.facts.verdicts import FieldVerdict, Outcome, RunningValues
+
+
+def without_trial(
+    observed: Observed, obstacle: Obstacle, field: str, digest: str, running: RunningValues
+) -> Iterator[FieldVerdict]:
+    """Yield the verdicts for the value with this ``digest``."""
+    stored = stored_refusals(observed.resource)
+    refusals = [Fault(path, one.problem, one.fix) for path, one in stored.refused.items() if one.digest == digest]
+    untried = FieldVerdict(Outcome.UNTRIED, Fault(field, obstacle.reason), running, digest=digest, obstacle=obstacle)
+    waited = obstacle.seen_at - (stored.failing_since or obstacle.seen_at)
+    if refusals:
+        yield from (FieldVerdict(Outcome.REFUSED, fault, running, digest=digest) for fault in refusals)
+    elif obstacle.kind is ObstacleKind.TRANSIENT and waited < PATIENCE.total_seconds():
+        yield replace(untried, outcome=Outcome.PENDING, waits_for=f"{field} waits for its trial: {obstacle.reason}")
+    else:
+        yield untried
