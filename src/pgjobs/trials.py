@@ -18,6 +18,7 @@ from __future__ import annotations
 import re
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 
 from pgjobs.access_rules import without_credentials
 
@@ -87,6 +88,8 @@ _BAD_LINE = re.compile(
 )
 
 Parameters = Mapping[str, str]
+Trial = Callable[[Parameters], Awaitable[str]]
+"""Returns why the parameters fail; empty if they work."""
 
 
 class NotTried(Exception):
@@ -147,32 +150,38 @@ async def _rules_that_fail_alone(run: Run, rules: Sequence[str], log: str) -> di
 
 
 async def refused_parameters(run: Run, present: Parameters, changes: Parameters) -> dict[str, str]:
-    """Return the ``changes`` that prevent a start, with PostgreSQL's complaints. Raises NotTried.
-
-    A ``present`` value that fails is left out, so that it hides nothing.
-    """
-    if not await _failure(run, {**present, **changes}):
-        return {}
-    if failure := await _failure(run, {}):
-        raise NotTried(failure)
-    accepted: dict[str, str] = {}
-    await _accept(run, accepted, list(present.items()))
-    refused = await _accept(run, accepted, list(changes.items()))
-    if len(refused) < len(changes):  # a value may have needed one that came after it
-        refused = await _accept(run, accepted, [(name, changes[name]) for name in refused])
+    """Return the ``changes`` that prevent a start, with PostgreSQL's complaints. Raises NotTried."""
+    refused = await failing_changes(partial(_failure, run), present, changes)
     return {name: why for name, why in refused.items() if not any(words in why for words in _LEFT_TO_PATRONI)}
 
 
-async def _accept(run: Run, accepted: dict[str, str], values: Sequence[tuple[str, str]]) -> dict[str, str]:
+async def failing_changes(trial: Trial, present: Parameters, changes: Parameters) -> dict[str, str]:
+    """Return the ``changes`` with which the trial fails, and its complaints. Raises NotTried if it always fails.
+
+    A ``present`` value that fails is left out, so that it hides nothing.
+    """
+    if not await trial({**present, **changes}):
+        return {}
+    if failure := await trial({}):
+        raise NotTried(failure)
+    accepted: dict[str, str] = {}
+    await _accept(trial, accepted, list(present.items()))
+    refused = await _accept(trial, accepted, list(changes.items()))
+    if len(refused) < len(changes):  # a value may have needed one that came after it
+        refused = await _accept(trial, accepted, [(name, changes[name]) for name in refused])
+    return refused
+
+
+async def _accept(trial: Trial, accepted: dict[str, str], values: Sequence[tuple[str, str]]) -> dict[str, str]:
     """Add the values that work to ``accepted``, by bisection. Return the complaints about the others."""
-    failure = await _failure(run, accepted | dict(values)) if values else ""
+    failure = await trial(accepted | dict(values)) if values else ""
     if not failure:
         accepted.update(values)
         return {}
     if len(values) == 1:
         return {values[0][0]: failure}
     middle = len(values) // 2
-    return await _accept(run, accepted, values[:middle]) | await _accept(run, accepted, values[middle:])
+    return await _accept(trial, accepted, values[:middle]) | await _accept(trial, accepted, values[middle:])
 
 
 async def _failure(run: Run, parameters: Parameters) -> str:

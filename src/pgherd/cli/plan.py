@@ -183,7 +183,7 @@ def _noticed(facts: Mapping[str, Any]) -> str:
     """Summarize client impact and duration in one sentence."""
     counts = {**facts["impacts"], "revoked privileges": facts["revocations"]}
     noticed = ", ".join(f"{impact} ({count})" for impact, count in counts.items() if count)
-    ends = facts["writePause"] and {Impact.AWAY, Impact.NO_STANDBY}.isdisjoint(facts["impacts"])
+    ends = facts["writePause"] and {Impact.AWAY, Impact.NO_STANDBY, Impact.READ_ONLY}.isdisjoint(facts["impacts"])
     pause = f"; writes pause for about {in_words(facts['writePause'])}" if ends else ""
     length = f"all steps together take about {in_words(facts['seconds'])}"
     return f"clients notice{f': {noticed}{pause}' if noticed else ' nothing'}; {length}"

@@ -18,6 +18,7 @@ class StoredRefusal(msgspec.Struct, frozen=True):
     digest: str
     problem: str
     fix: str
+    delays_rollout: bool
 
 
 class StoredRefusals(msgspec.Struct, frozen=True, omit_defaults=True):

@@ -1,7 +1,9 @@
 """Tries changed parameters and access rules in the pod of a healthy member, before any server gets them.
 
-:mod:`pgjobs.trials` describes a trial. Results are cached, so each change is tried once. An error is no result: it
-becomes an obstacle, and the trial is repeated. :mod:`pgherd.plan.effective.policy` decides what applies meanwhile.
+:mod:`pgjobs.trials` starts a server with them, and :mod:`pgjobs.client_trials` a client. Results are cached, so each
+change is tried once. An error is no result: it becomes an obstacle, and the trial is repeated.
+:mod:`pgherd.plan.effective.policy` decides what applies meanwhile.
+
 Slots and prepared transactions come and go, so they are read in each pass that would lower their parameters.
 """
 
@@ -18,15 +20,18 @@ from pgherd.api.manifest.checks import DATABASE_CONTAINER
 from pgherd.desired.context import Context
 from pgherd.desired.patroni.current_parameters import current_parameters
 from pgherd.desired.patroni.current_rules import current_rules
+from pgherd.desired.patroni.dynamic_configuration import same_value
 from pgherd.desired.patroni.needed_parameters import WAL_LEVEL, InUse, lowered, still_needed
-from pgherd.desired.patroni.server_parameters import CHOICES
+from pgherd.desired.patroni.server_parameters import CHOICES, parameter_fault
 from pgherd.desired.patroni.tuned_parameters import tuned_for_trial
 from pgherd.desired.patroni.unusable_parameters import PARAMETERS
 from pgherd.desired.poolers.settings import pooler_user
+from pgherd.desired.replicas import replica_count
 from pgherd.errors import DatabaseError, Fenced, Forbidden, Invalid, PgherdError, Unreachable
 from pgherd.facts.instances import Instance
 from pgherd.facts.key import Key
 from pgherd.facts.member_settings import lacks_pam
+from pgherd.facts.members import MemberRole
 from pgherd.facts.observed import Observed
 from pgherd.facts.trials import NO_RESULTS, Obstacle, ObstacleKind, TrialResults
 from pgherd.kube.client import Kube
@@ -34,6 +39,7 @@ from pgherd.kube.execute import Command, Executed, execute
 from pgherd.kube.resources import PODS
 from pgherd.postgres.connection import Address, connect, fetch
 from pgjobs.access_rules import FIELD, without_pam
+from pgjobs.client_trials import Findings, Session, judge_values, read_definitions, session_defaults, try_sessions
 from pgjobs.trials import NotTried, Parameters, Start, is_tried, refused_parameters, refused_rules
 
 logger = logging.getLogger(__name__)
@@ -60,14 +66,19 @@ class Change:
 
     parameters: Parameters = field(repr=False)
     rules: Sequence[str] = field(repr=False)
+    has_replicas: bool = False
 
     @staticmethod
     def of(observed: Observed, ctx: Context) -> Change:
         written = ctx.postgresql.spec.postgresql.parameters or {}
-        present, desired = _present(observed), _tried(tuned_for_trial(observed, ctx) | written)
-        parameters = {name: value for name, value in desired.items() if present.get(name) != value}
+        present, desired = _present(observed), tuned_for_trial(observed, ctx) | written
+        parameters = {
+            name: value
+            for name, value in desired.items()
+            if not (name in present and same_value(present[name], value)) and _reaches_server(name, value)
+        }
         is_new = bool(ctx.access_rules) and ctx.access_rules != current_rules(observed)
-        return Change(parameters, ctx.access_rules if is_new else ())
+        return Change(parameters, ctx.access_rules if is_new else (), replica_count(ctx) > 1)
 
     @property
     def fields(self) -> list[str]:
@@ -158,9 +169,12 @@ class _Attempt:
             with self._trying([FIELD]):
                 await self._load_rules(member, change.rules)
                 await self._find_clients()
-        if change.parameters:
-            with self._trying(_paths(change.parameters)):
-                await self._start_server(member, change.parameters)
+        if of_starts := _of_starts(change.parameters):
+            with self._trying(_paths(of_starts)):
+                await self._start_server(member, of_starts)
+        if others := {name: value for name, value in change.parameters.items() if name not in self.results.parameters}:
+            with self._trying(_paths(others)):
+                await self._run_clients(member, others)
         return self.results
 
     async def _load_rules(self, member: Instance, rules: Sequence[str]) -> None:
@@ -179,8 +193,37 @@ class _Attempt:
             raise NotTried("no leader can be asked for the addresses of its clients")
 
     async def _start_server(self, member: Instance, parameters: Parameters) -> None:
-        refused = await refused_parameters(partial(self._start, member), _present(self.observed), parameters)
+        refused = await refused_parameters(
+            partial(self._start, member), _of_starts(_present(self.observed)), parameters
+        )
         self.results = replace(self.results, parameters=refused)
+
+    async def _run_clients(self, member: Instance, parameters: Parameters) -> None:
+        definitions = await read_definitions(partial(self._log_in, member))
+        self._note(judge_values(definitions, parameters))
+        if defaults := session_defaults(definitions, parameters):
+            with self._trying(_paths(defaults)):
+                await self._try_defaults(member, defaults)
+
+    async def _try_defaults(self, member: Instance, defaults: Parameters) -> None:
+        is_primary = (
+            member.is_leader and member.member is not None and member.member.role is not MemberRole.STANDBY_LEADER
+        )
+        self._note(await try_sessions(partial(self._log_in, member), defaults, on_primary=is_primary))
+        if is_primary and replica_count(self.ctx) > 1:
+            replica = next((one for one in self.observed.instances if one.is_healthy and not one.is_leader), None)
+            if replica is None:
+                raise NotTried("no replica is healthy")
+            self._note(await try_sessions(partial(self._log_in, replica), defaults, on_primary=False))
+
+    def _note(self, found: Findings) -> None:
+        """Keep the first finding about each parameter."""
+        sessions, remarks = {**found.refused, **self.results.sessions}, {**found.remarks, **self.results.remarks}
+        self.results = replace(self.results, sessions=sessions, remarks=remarks)
+
+    async def _log_in(self, member: Instance, session: Session) -> tuple[int, str, str]:
+        done = await self._execute(member, session.command(self.ctx.config.users.super_username))
+        return done.exit_code, done.stdout.decode("utf-8", "replace"), done.stderr.decode("utf-8", "replace")
 
     async def _start(self, member: Instance, start: Start) -> str:
         done = await self._execute(member, start.command(), start.stdin)
@@ -243,11 +286,16 @@ def _member(observed: Observed) -> Instance | None:
 
 def _present(observed: Observed) -> Parameters:
     present = current_parameters(observed)
-    return _tried(present.values) if present is not None else {}
+    return present.values if present is not None else {}
 
 
-def _tried(parameters: Parameters) -> Parameters:
-    """Select the parameters to try. Patroni would drop a wrong word, which resets the parameter."""
+def _reaches_server(name: str, value: str) -> bool:
+    """False if Patroni drops the value, or if Kubernetes or the operator may put another in its place."""
+    return "$(" not in value and name.lower() != WAL_LEVEL and parameter_fault("", name, value) is None
+
+
+def _of_starts(parameters: Parameters) -> Parameters:
+    """Select the parameters to start a server with. Patroni would drop a wrong word, which resets the parameter."""
     return {
         name: value
         for name, value in parameters.items()

@@ -33,6 +33,7 @@ class Impact(StrEnum):
     AWAY = "the database is away until it has members again"
     STOP_WRITES = "restart of the only standby: writes wait for it (synchronous_mode_strict)"
     NO_STANDBY = "an outage: synchronous_mode_strict stops all writes until there is a second member"
+    READ_ONLY = "read-only mode: default_transaction_read_only stops all writes of ordinary sessions"
     RESTART_PRIMARY = "restart of the primary"
     SWITCHOVER = "switchover"
     POOLER = "connections through the pooler end"
@@ -267,12 +268,15 @@ class PatchDynamicConfiguration(Step):
     addresses: tuple[str, ...]
     stops_writes: bool = False
     """Commits begin to wait for a standby that the cluster does not have."""
+    makes_read_only: bool = False
 
     @property
     def impact(self) -> Impact:
         """A standby leader restarts by itself for a new end of its replay."""
         if self.stops_writes:
             return Impact.NO_STANDBY
+        if self.makes_read_only:
+            return Impact.READ_ONLY
         own = (self.patch.get("postgresql") or {}).get(SECTION) or {}
         return Impact.RESTART_REPLICA if own.get(STOP_AT) else Impact.RELOAD
 

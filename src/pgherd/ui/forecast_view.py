@@ -7,6 +7,7 @@ from typing import Any
 
 from pgherd.client.views.preview import ClusterPreview
 from pgherd.facts.key import Key
+from pgherd.facts.verdicts import Outcome, Scope, Verdicts
 from pgherd.forecast.durations import in_words
 from pgherd.forecast.forecast import Forecast
 from pgherd.plan.steps import Impact
@@ -33,7 +34,9 @@ def forecast_view(key: Key, ahead: ClusterPreview) -> dict[str, Any]:
 
 def _caveats(ahead: ClusterPreview) -> Iterator[str]:
     context = ahead.planned.context
-    yield from (f"held back: {fault}" for fault in (context.verdicts.refused_settings if context else ()))
+    verdicts = context.verdicts if context is not None else Verdicts()
+    yield from (f"held back: {fault}" for fault in verdicts.refused_settings)
+    yield from (f"warning: {fault}" for fault in verdicts.faults(Scope.SETTING, Outcome.PASSED))
     yield from (f"not tried: {sentence}" for sentence in ahead.untried)
     yield from (f"not seen: {sentence}" for sentence in (*ahead.blind, *ahead.forecast.unforeseen))
 
@@ -46,6 +49,8 @@ def promise(forecast: Forecast) -> str:
     if not forecast.steps:
         return "Nothing to do." if not forecast.blocked else "Nothing can be done now."
     first = writes if pauses else "Writes will not pause."
+    if any(item.step.impact is Impact.READ_ONLY for item in forecast.steps):
+        first = "The database becomes read-only."
     return f"{first} {'Data is deleted.' if lost else 'Nothing is deleted.'}"
 
 

@@ -64,6 +64,12 @@ def test_strict_mode_is_an_outage_of_a_single_member(count: int) -> None:
     assert ready.startswith("False NoStandby") is (count == 1)
 
 
+@pytest.mark.parametrize(("value", "impact"), [("on", Impact.READ_ONLY), ("off", Impact.RELOAD)])
+def test_read_only_mode_applies_and_is_forecast(value: str, impact: Impact) -> None:
+    made = plan([LEADER, REPLICA], spec=server(default_transaction_read_only=value), was={})
+    assert {step.impact for step in made.steps} == {Impact.NONE, impact}
+
+
 @pytest.mark.parametrize(("size", "count"), [("112GB", 1), ("1GB", 0)])
 def test_larger_shared_buffers_are_not_tried(size: str, count: int) -> None:
     roomy = {"resources": {"limits": {"memory": "200Gi"}}}

@@ -46,13 +46,14 @@ DANGEROUS: Mapping[str, tuple[frozenset[str], str]] = {
 """Name → values, and what they do."""
 ARCHIVING = ("archive_command", "archive_library")
 SET_BY_PATRONI = frozenset({"cluster_name", "hot_standby", "listen_addresses", "port"})
-LEAST: Mapping[str, tuple[int, str]] = {
-    "max_connections": (LEAST_CONNECTIONS, "100"),
-    "max_locks_per_transaction": (32, "64"),
-    "max_replication_slots": (4, "10"),
-    "max_wal_senders": (3, "10"),
-    "max_worker_processes": (2, "8"),
-    "wal_keep_segments": (1, "8"),
+LEAST: Mapping[str, tuple[str, str]] = {
+    "max_connections": (str(LEAST_CONNECTIONS), "100"),
+    "max_locks_per_transaction": ("32", "64"),
+    "max_replication_slots": ("4", "10"),
+    "max_wal_senders": ("3", "10"),
+    "max_worker_processes": ("2", "8"),
+    "wal_keep_segments": ("1", "8"),
+    "wal_keep_size": ("16MB", "128MB"),
 }
 """Name → the smallest value that Patroni accepts, and what it takes instead of a smaller one."""
 FAILSAFE_SINCE = 3
@@ -78,15 +79,20 @@ def access_rules(ctx: Context) -> Iterator[Notice]:
     yield from (Notice("AccessRule", fault) for fault in faults.values())
 
 
+def is_controlled_by_patroni(name: str) -> bool:
+    """True if Patroni applies its own rules to the value, and not PostgreSQL's range."""
+    return name.lower() in (*SET_BY_PATRONI, *LEAST)
+
+
 def _replaced(path: str, name: str, value: str) -> Fault | None:
     """Report a parameter that Patroni sets itself or replaces with its default."""
     if name in SET_BY_PATRONI:
         return Fault(path, "has no effect: Patroni sets it", "remove it", shown(value))
     if name == "wal_level" and value.strip().lower() not in ("hot_standby", "replica", "logical"):
         return Fault(path, "is replaced by replica: Patroni needs it", "write replica or logical", shown(value))
-    least, default = LEAST.get(name, (0, ""))
+    least, default = LEAST.get(name, ("", ""))
     number = amount(name, value) if least else None
-    if number is not None and number < least:
+    if number is not None and number < (amount(name, least) or 0):
         return Fault(path, f"is replaced by {default}: Patroni accepts no less than {least}", "", shown(value))
     return None
 

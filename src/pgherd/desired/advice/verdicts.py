@@ -14,6 +14,8 @@ def notice_of(verdict: FieldVerdict) -> Notice | None:
     match verdict.scope, verdict.outcome:
         case Scope.SETTING, Outcome.REFUSED:
             return Notice("ParameterHeldBack" if verdict.delays_rollout else "ParameterIgnored", fault)
+        case Scope.SETTING, Outcome.PASSED:
+            return Notice("ParameterAdjusted", fault)
         case Scope.TEMPLATE, Outcome.UNTRIED:
             return Notice("CheckIncomplete", fault)
         case _, Outcome.UNTRIED if obstacle is not None and obstacle.kind is not ObstacleKind.NOT_ASKED:

@@ -43,7 +43,7 @@ CHECKS = (
     # A member did not start with this change. It is recognized by the manifest as written, so no check before this one
     # keeps a value. A template that lacks an object is no correction.
     Check(check_failed_change, inputs=(with_last_working,)),
-    # A server would not start with a parameter, or would ignore it.
+    # A server would not start with a parameter, or a client could not work with it, or Patroni would drop it.
     Check(check_parameters),
     # The data may still need an entry that was removed from spec.extensions.
     Check(check_removed_extensions),

@@ -49,6 +49,6 @@ def _to_store(observed: Observed, verdicts: Verdicts) -> StoredRefusals:
     refused = dict(stored.refused) if observed.trials.untried else {}
     for one in verdicts:
         if one.outcome is Outcome.REFUSED and one.digest and len(refused) < MOST_STORED:
-            refused[one.fault.path] = StoredRefusal(one.digest, one.fault.problem, one.fault.fix)
+            refused[one.fault.path] = StoredRefusal(one.digest, one.fault.problem, one.fault.fix, one.delays_rollout)
     failures = [one.obstacle for one in verdicts if one.obstacle and one.obstacle.kind is ObstacleKind.TRANSIENT]
     return StoredRefusals(refused, (stored.failing_since or failures[0].seen_at) if failures else 0)

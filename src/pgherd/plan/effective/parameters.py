@@ -1,4 +1,4 @@
-"""Holds back parameter values with which the servers of an existing cluster would not start, or that they ignore.
+"""Holds back parameter values with which a server would not start or a client could not work, or that are ignored.
 
 Invariant: the rest of the manifest still applies. A held parameter keeps its current value or stays unset, so it
 changes neither the pods nor Patroni's configuration. A cluster that already runs with such a value keeps it.
@@ -10,6 +10,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
 
+from pgherd.desired.advice.parameters import is_controlled_by_patroni
 from pgherd.desired.context import Context
 from pgherd.desired.patroni.current_parameters import current_parameters
 from pgherd.desired.patroni.needed_parameters import DEFAULT_LIMITS
@@ -27,6 +28,7 @@ from pgherd.plan.effective.policy import without_trial
 
 KEPT = "the cluster keeps its current value"
 _CORRECT = f"{KEPT}; correct or remove the parameter"
+_NARROW = f"{KEPT}; correct it, or set it only for a role or a database"
 
 
 def check_parameters(observed: Observed, ctx: Context) -> Iterator[FieldVerdict]:
@@ -38,9 +40,7 @@ def check_parameters(observed: Observed, ctx: Context) -> Iterator[FieldVerdict]
     for name in {**written, **faults}:
         if present.is_known(name) and written.get(name) != present.values.get(name):
             running = {parameter_place(name): present.values.get(name)}
-            for verdict in _judge(observed, name, written.get(name, ""), running, faults.get(name)):
-                # Patroni has always ignored a wrong word, so that must not begin to fail deployments.
-                yield replace(verdict, delays_rollout=name.lower() not in CHOICES)
+            yield from _judge(observed, name, written.get(name, ""), running, faults.get(name))
     for name, value in tuned_for_trial(observed, ctx).items():
         yield from (replace(verdict, scope=Scope.TUNING) for verdict in _judge(observed, name, value, {}, None))
 
@@ -56,9 +56,14 @@ def _judge(
         yield FieldVerdict(Outcome.REFUSED, fault, running, waits_for=waits_for)
     elif reason := trials.parameters.get(name):
         fault = Fault(path, f"is refused by PostgreSQL: {reason}", _CORRECT, shown(value))
-        yield FieldVerdict(Outcome.REFUSED, fault, running, digest=digest)
+        # Patroni has always ignored a wrong word, so that must not begin to fail deployments.
+        yield FieldVerdict(Outcome.REFUSED, fault, running, digest=digest, delays_rollout=name.lower() not in CHOICES)
+    elif problem := trials.sessions.get(name):
+        yield FieldVerdict(Outcome.REFUSED, Fault(path, problem, _NARROW, shown(value)), running, digest=digest)
     elif obstacle := trials.untried.get(path):
         yield from without_trial(observed, obstacle, path, digest, running)
+    elif (remark := trials.remarks.get(name)) and not is_controlled_by_patroni(name):
+        yield FieldVerdict(Outcome.PASSED, Fault(path, remark, value=shown(value)))
 
 
 def with_removed_limits(observed: Observed, ctx: Context) -> Context:

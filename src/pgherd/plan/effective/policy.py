@@ -29,11 +29,13 @@ def without_trial(
 ) -> Iterator[FieldVerdict]:
     """Yield the verdicts for the value with this ``digest``."""
     stored = stored_refusals(observed.resource)
-    refusals = [Fault(path, one.problem, one.fix) for path, one in stored.refused.items() if one.digest == digest]
+    refusals = {path: one for path, one in stored.refused.items() if one.digest == digest}
     untried = FieldVerdict(Outcome.UNTRIED, Fault(field, obstacle.reason), running, digest=digest, obstacle=obstacle)
     waited = obstacle.seen_at - (stored.failing_since or obstacle.seen_at)
     if refusals:
-        yield from (FieldVerdict(Outcome.REFUSED, fault, running, digest=digest) for fault in refusals)
+        for path, one in refusals.items():
+            fault = Fault(path, one.problem, one.fix)
+            yield FieldVerdict(Outcome.REFUSED, fault, running, digest=digest, delays_rollout=one.delays_rollout)
     elif obstacle.kind is ObstacleKind.TRANSIENT and waited < PATIENCE.total_seconds():
         yield replace(untried, outcome=Outcome.PENDING, waits_for=f"{field} waits for its trial: {obstacle.reason}")
     else:

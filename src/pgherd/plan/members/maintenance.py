@@ -18,6 +18,7 @@ from pgherd.desired.replicas import replica_count
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import Member
 from pgherd.facts.merge_patch import merged
+from pgherd.facts.read_only import is_read_only_mode
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.managed_keys import dropped_keys
 from pgherd.plan.databases.publications import in_time
@@ -50,6 +51,7 @@ def plan_configuration(cluster: Cluster, dynamic: Mapping[str, Any], *, changes_
         cluster=cluster.observed.key.name,
         patch=patch,
         stops_writes=_stops_writes(cluster, dynamic, patch),
+        makes_read_only=is_read_only_mode(patch) and not (is_read_only_mode(dynamic) or cluster.context.is_standby),
         addresses=tuple(instance.address for instance in sorted(running, key=lambda instance: not instance.is_leader)),
     )
     pause = dynamic.get("loop_wait", DEFAULT_LOOP_WAIT)

@@ -33,6 +33,7 @@ def server(**parameters: str) -> dict[str, Any]:
 
 REFUSED = {
     "parameter": (server(timezone="Europe/Berln"), TrialResults(parameters={"timezone": "invalid value"})),
+    "client": (server(statement_timeout="5"), TrialResults(sessions={"statement_timeout": "keeps clients from it"})),
     "library": (server(shared_preload_libraries="x"), TrialResults(parameters={"shared_preload_libraries": "absent"})),
     "tuning": ({"postgresql": {"version": "18", "tuning": "auto"}}, TrialResults(parameters={"wal_compression": "no"})),
     "rule": ({"patroni": {"pg_hba": [LDAP, ANY]}}, TrialResults(rules={LDAP: "ldapserver is missing"})),

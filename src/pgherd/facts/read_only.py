@@ -1,0 +1,15 @@
+"""Read-only mode: ``default_transaction_read_only`` for a whole server."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from pgjobs.inspection import READ_ONLY
+
+
+def is_read_only_mode(dynamic: Mapping[str, Any]) -> bool:
+    """True if this configuration of Patroni, or this patch of it, turns the mode on."""
+    parameters = (dynamic.get("postgresql") or {}).get("parameters") or {}
+    values = (str(value).strip().lower() for name, value in parameters.items() if name.lower() == READ_ONLY)
+    return any(value in ("on", "true", "yes", "1") for value in values)

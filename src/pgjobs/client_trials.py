@@ -1,0 +1,130 @@
+"""Tries new defaults for sessions as a client would meet them: it logs in, commits, and reads on a replica.
+
+A session on a running member gets the values as startup options, so no other session is affected. It changes no data.
+It needs only ``psql``, so it also runs in Spilo. The caller provides :data:`Run`.
+
+Invariant: a value is refused only if a session fails with it repeatedly, and the same session has worked without it.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass, field
+from functools import partial
+
+from pgjobs.parameter_ranges import Definition
+from pgjobs.session_options import OWN_SETTINGS, startup_options
+from pgjobs.trials import LIBRARIES, NotTried, Parameters, failing_changes
+
+_DEFINITIONS = """
+SELECT json_object_agg(lower(name), json_build_array(context, vartype, coalesce(unit, ''), min_val, max_val))
+  FROM pg_settings
+"""
+_PAUSE = r"\! sleep 0.01"
+_QUERY = "SELECT pg_catalog.pg_sleep(0.01), pg_catalog.count(*) FROM pg_catalog.pg_database"
+READ = (_PAUSE, "BEGIN", _QUERY, _PAUSE, "COMMIT")
+"""The query and each pause take 10 ms, so a timeout that was meant in seconds fails on a fast machine too."""
+COMMIT = (*READ[:-1], "SELECT pg_catalog.txid_current()", "COMMIT")
+"""The transaction gets an ID, and so a commit record. Read-only mode allows that."""
+
+_NOT_IN_SESSIONS = frozenset(
+    (*LIBRARIES, "ignore_checksum_failure", "zero_damaged_pages", "post_auth_delay", "lc_messages")
+)
+"""These could harm the running server, hold a connection for minutes, or translate the errors."""
+_LOGIN_DELAYS = ("pre_auth_delay", "post_auth_delay")
+LOGIN_TIMEOUT = 3
+"""Seconds after which Patroni gives up a login."""
+_UNKNOWN_VALUE = re.compile(r"invalid value for parameter|does not exist")
+_COMPLAINT = re.compile(r"(?:FATAL|ERROR): +(.*)(?:\nDETAIL: +(.*))?")
+
+
+@dataclass(frozen=True)
+class Session:
+    """One run of ``psql``."""
+
+    settings: Parameters = field(repr=False)
+    statements: Sequence[str]
+
+    def command(self, user: str) -> list[str]:
+        options = startup_options({"lc_messages": "C", **self.settings})
+        variables = [f"PGOPTIONS={options}", "PGAPPNAME=pgherd trial", "PGCONNECT_TIMEOUT=10"]
+        statements = (word for statement in self.statements for word in ("-c", statement))
+        return ["env", *variables, "psql", "-XAtqw", "-v", "ON_ERROR_STOP=1", "-U", user, "-d", "postgres", *statements]
+
+
+Run = Callable[[Session], Awaitable[tuple[int, str, str]]]
+"""Runs the command of a session on one member, and returns its exit code, output and standard error."""
+
+
+@dataclass(frozen=True)
+class Findings:
+    """Problems by parameter name. A value with one of the ``remarks`` applies nevertheless."""
+
+    refused: Parameters
+    remarks: Parameters
+
+
+async def read_definitions(run: Run) -> dict[str, Definition]:
+    """Return the server's parameters by their names in lower case. Raises NotTried."""
+    code, output, errors = await run(Session(OWN_SETTINGS, [_DEFINITIONS]))
+    if code:
+        raise NotTried(_complaint(errors))
+    try:
+        return {name: Definition(*row) for name, row in json.loads(output).items()}
+    except (ValueError, TypeError, AttributeError):
+        raise NotTried("psql did not print the server's parameters") from None
+
+
+def judge_values(definitions: dict[str, Definition], changes: Parameters) -> Findings:
+    """Return what the definitions alone say about the new values."""
+    refused, remarks = {}, {}
+    for name, value in changes.items():
+        definition = definitions.get(name.lower())
+        if definition is None:
+            if "." not in name:
+                remarks[name] = "is ignored: this version of PostgreSQL has no such parameter"
+        elif name.lower() in _LOGIN_DELAYS and (definition.number(value) or 0) >= LOGIN_TIMEOUT:
+            refused[name] = f"delays each login, and Patroni gives up after {LOGIN_TIMEOUT} seconds"
+        elif adjustment := definition.adjustment(value):
+            remarks[name] = adjustment
+    return Findings(refused, remarks)
+
+
+def session_defaults(definitions: dict[str, Definition], changes: Parameters) -> Parameters:
+    """Select the changes that a session can try, with the values that the server would get."""
+    known = {name: definitions[name.lower()] for name in changes if name.lower() in definitions}
+    return {
+        name: definition.within_range(changes[name])
+        for name, definition in known.items()
+        if definition.is_of_sessions and name.lower() not in _NOT_IN_SESSIONS
+    }
+
+
+async def try_sessions(run: Run, defaults: Parameters, *, on_primary: bool) -> Findings:
+    """Try the :func:`session_defaults` on one member. Raises NotTried.
+
+    A startup option must name an existing object, such as a text search configuration. A default need not, and the
+    object may exist in the application's database. So that error is only a remark.
+    """
+    failure = partial(_failure, run, COMMIT if on_primary else READ)
+    work = "committing" if on_primary else "reading on a replica"
+    refused, remarks = {}, {}
+    for name, complaint in (await failing_changes(failure, {}, defaults)).items():
+        if _UNKNOWN_VALUE.search(complaint):
+            remarks[name] = f"cannot be used in the database postgres: {complaint}"
+        else:
+            refused[name] = f"keeps clients from {work}: {complaint}"
+    return Findings(refused, remarks)
+
+
+async def _failure(run: Run, statements: Sequence[str], settings: Parameters) -> str:
+    code, _, errors = await run(Session(settings, statements))
+    return _complaint(errors) if code else ""
+
+
+def _complaint(errors: str) -> str:
+    match = _COMPLAINT.search(errors)
+    sentence = ": ".join(filter(None, match.groups())) if match else errors.strip().partition("\n")[0]
+    return sentence.rstrip(".")[:300] or "psql ended without a message"
