@@ -15,6 +15,7 @@ import psycopg
 from pgarchive.errors import ArchiveError
 from pgarchive.names import Segment, Timeline, history_file, parse_lsn
 from pgarchive.sentinel import Tablespace
+from pgjobs.session_options import USUAL_DEFAULTS
 
 _LABEL_TIMELINE = re.compile(r"^START TIMELINE: (\d+)$", re.MULTILINE)
 _RENAMED_IN = 150000
@@ -69,8 +70,7 @@ def connect(conninfo: str) -> psycopg.Connection[tuple[object, ...]]:
     """Connect with a libpq conninfo string. The ``PG*`` variables supply defaults. Raises ServerError."""
     connection = psycopg.connect(conninfo, autocommit=True, client_encoding="UTF8", application_name="pgarchive")
     connection.execute("SET statement_timeout = 0; SET default_transaction_isolation = 'read committed'")
-    # PostgreSQL 12 and 13 lack this parameter.
-    connection.execute("SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'idle_session_timeout'")
+    connection.execute(USUAL_DEFAULTS)
     return connection
 
 

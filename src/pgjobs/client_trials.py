@@ -15,13 +15,14 @@ from dataclasses import dataclass, field
 from functools import partial
 
 from pgjobs.parameter_ranges import Definition
-from pgjobs.session_options import OWN_SETTINGS, startup_options
+from pgjobs.session_options import startup_options
 from pgjobs.trials import LIBRARIES, NotTried, Parameters, failing_changes
 
 _DEFINITIONS = """
 SELECT json_object_agg(lower(name), json_build_array(context, vartype, coalesce(unit, ''), min_val, max_val))
   FROM pg_settings
 """
+_UNAFFECTED = {"default_transaction_isolation": "read committed", "statement_timeout": "0"}
 _PAUSE = r"\! sleep 0.01"
 _QUERY = "SELECT pg_catalog.pg_sleep(0.01), pg_catalog.count(*) FROM pg_catalog.pg_database"
 READ = (_PAUSE, "BEGIN", _QUERY, _PAUSE, "COMMIT")
@@ -68,7 +69,7 @@ class Findings:
 
 async def read_definitions(run: Run) -> dict[str, Definition]:
     """Return the server's parameters by their names in lower case. Raises NotTried."""
-    code, output, errors = await run(Session(OWN_SETTINGS, [_DEFINITIONS]))
+    code, output, errors = await run(Session(_UNAFFECTED, [_DEFINITIONS]))
     if code:
         raise NotTried(_complaint(errors))
     try:

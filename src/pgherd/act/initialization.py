@@ -60,6 +60,7 @@ async def run(kube: Kube, address: Address | None, step: InstallHelpers | Initia
     loaded = [await _load(kube, step.namespace, index, script) for index, script in enumerate(step.scripts)]
     try:
         async with asyncio.timeout(TIMEOUT), connect(replace(address, database=step.database), writable=True) as conn:
+            await conn.execute("RESET ALL")  # the scripts expect the database's defaults; startup options stay
             await _initialize(conn, step, loaded)
     except TimeoutError:
         raise DatabaseError(f"initSql takes more than {TIMEOUT} seconds; load large data with pgherd load") from None

@@ -10,6 +10,7 @@ There is no pool, because it would hold idle sessions in thousands of databases.
 * is abandoned after ``ANSWER_WITHIN`` without a response, because a hung pod or lost node never responds;
 * applies ``STATEMENT_TIMEOUT`` and ``LOCK_TIMEOUT``, so that it does not block users while it waits for a lock. The
   next pass retries;
+* ignores defaults that end sessions or change formats (:mod:`pgjobs.session_options`);
 * gives libpq finished SCRAM keys (:mod:`pgherd.postgres.login_keys`), so that it never hashes in the event loop.
 
 TLS is required (spec lifecycle 4.1). The certificate is verified if its CA is known
@@ -35,6 +36,7 @@ from pgherd.facts.certificates import ServerIdentity
 from pgherd.facts.secret import Secret
 from pgherd.postgres.challenge import Challenge, ask_challenge
 from pgherd.postgres.login_keys import KEYS, Login
+from pgjobs.session_options import USUAL_DEFAULTS
 
 CONNECT_TIMEOUT = 15
 LOGIN_ATTEMPTS = 3
@@ -94,6 +96,7 @@ async def connect(
         conn = await _logged_in(address, _server(address, files), writable, timeout)
         try:
             async with conn:
+                await conn.execute(USUAL_DEFAULTS)
                 yield conn
         except psycopg.Error as caught:
             raise as_pgherd_error(caught, f"database {address}") from None

@@ -11,6 +11,7 @@ import psycopg
 from psycopg.conninfo import make_conninfo
 
 from pgherd_instance.postgres import connection
+from pgjobs.session_options import USUAL_DEFAULTS
 
 Session = psycopg.Connection[tuple[Any, ...]]
 
@@ -27,7 +28,14 @@ def local() -> str:
 
 def connect(conninfo: str, database: str | None = None, **keywords: Any) -> Session:
     """Connect in autocommit mode. Without an encoding, a SQL_ASCII database would return names as bytes."""
-    return psycopg.connect(conninfo, dbname=database, client_encoding="UTF8", autocommit=True, **keywords)
+    with contextlib.ExitStack() as on_error:
+        session = psycopg.connect(conninfo, dbname=database, client_encoding="UTF8", autocommit=True, **keywords)
+        on_error.callback(session.close)
+        # A caller's own options replace the pod's PGOPTIONS, which has the isolation.
+        session.execute("SET default_transaction_isolation = 'read committed'")
+        session.execute(USUAL_DEFAULTS)
+        on_error.pop_all()
+    return session
 
 
 def value(session: Session, query: LiteralString, *parameters: object) -> Any:

@@ -11,6 +11,8 @@ from typing import Any, TypeVar
 import msgspec
 import psycopg
 
+from pgjobs.session_options import USUAL_DEFAULTS
+
 logger = logging.getLogger(__name__)
 T = TypeVar("T")
 
@@ -96,7 +98,7 @@ class Connection:
         try:
             self._connection = connect(self._login, "-c search_path=pg_catalog")
             self.major = self._connection.info.server_version // 10000
-            self._connection.execute(_SESSION)
+            prepare(self._connection)
             if self._connection.execute(_FREE_SLOTS).fetchall()[0][0] > 0:
                 return
             self._complain("the last free connection is left to Patroni and administrators")
@@ -117,3 +119,10 @@ def connect(login: Mapping[str, str], options: str) -> psycopg.Connection[Any]:
     """Connect in autocommit mode, so that no lock or snapshot outlasts a statement."""
     settings = {"application_name": APPLICATION, "client_encoding": "UTF8", "connect_timeout": "2", "options": options}
     return psycopg.connect(psycopg.conninfo.make_conninfo(**login, **settings), autocommit=True)
+
+
+def prepare(connection: psycopg.Connection[Any]) -> psycopg.Connection[Any]:
+    """Give the lasting session its settings, and return it."""
+    connection.execute(_SESSION)
+    connection.execute(USUAL_DEFAULTS)
+    return connection

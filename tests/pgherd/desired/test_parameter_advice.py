@@ -51,7 +51,7 @@ def test_the_limits_are_those_of_patroni() -> None:
     for name, (least, default) in LEAST.items():
         assert str(options[name][0]) == default
         assert options[name][1](least)
-        assert not options[name][1](least - 1)
+        assert not options[name][1](int(least.removesuffix("MB")) - 1)
 
 
 @pytest.mark.parametrize(
