@@ -132,7 +132,7 @@ def on_slots(slots: Iterable[Slot], owners: Owners) -> Iterator[Advice]:
             else:
                 cost = "only if its consumer is gone for good: it would miss changes, and must copy its data again"
                 yield Advice("slots", f"{sentence}, and is not connected.", _removal(slot, owners, cost))
-        elif slot.database and slot.unread >= NOTABLE and not slot.active and not slot.name.startswith(TRANSFER):
+        elif slot.unread >= NOTABLE and not slot.active and not slot.name.startswith(TRANSFER):
             how = f"remove {path}" if (path := _field(slot, owners)) else "drop the slot"
             note = f"start its consumer, unless it is restarting or making its first copy. If there is none, {how}"
             yield Advice("slots", f"{named} {keeps}, and no consumer is reading it.", Fix("", note))

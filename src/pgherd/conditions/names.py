@@ -123,6 +123,7 @@ class Reason(StrEnum):
     SLOT_PENDING = "SlotPending"
     SLOT_LOST = "SlotLost"
     SLOT_MISSING = "SlotMissing"
+    SLOT_UNUSED = "SlotUnused"
     SLOT_UNDECLARED = "SlotUndeclared"
     OTHER_ZONE = "OtherZone"
     SAME_ZONE = "SameZone"

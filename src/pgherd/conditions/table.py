@@ -83,7 +83,9 @@ CONDITIONS: Mapping[str, Description] = {
         "runbooks/PostgresTakesNoWrites.md",
         Evidence(Witness.LOCK_HOLDER, "The leader's own answer, or the renewal of its lock"),
         {
-            Reason.PRIMARY_UP: Meaning(NOTE, "a member accepts writes or is the standby leader"),
+            Reason.PRIMARY_UP: Meaning(
+                NOTE, "a member is the primary or the standby leader; the message names read-only mode"
+            ),
             Reason.NO_PRIMARY: Meaning(ACTION, "no member accepts writes or is the standby leader"),
             Reason.NO_ADDRESS: Meaning(
                 ACTION, "a member accepts writes, but the primary Service does not lead to it", "etcd.md"
@@ -305,6 +307,9 @@ CONDITIONS: Mapping[str, Description] = {
         Evidence(Witness.LEADER, "The primary's `pg_replication_slots`"),
         {
             Reason.SLOTS_EXIST: Meaning(ROUTINE, "every slot of spec.patroni.slots and spec.streams exists"),
+            Reason.SLOT_UNUSED: Meaning(
+                NOTE, "no slot is missing, but a client's physical slot keeps WAL that nothing reads"
+            ),
             Reason.SLOT_PENDING: Meaning(
                 PASSING, "PostgreSQL allows a missing slot, and Patroni has not created it yet"
             ),

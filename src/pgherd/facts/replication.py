@@ -19,6 +19,8 @@ class Slot:
     invalidated: bool = False
     synchronized: bool = False
     """True if PostgreSQL itself copies the slot to the replicas (``sync_replication_slots``)."""
+    has_unread_wal: bool = False
+    """True if it keeps at least 64 MB of WAL, and no consumer is connected."""
 
 
 @dataclass(frozen=True)

@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from pgherd.api.conditions import ConditionType
+from pgherd.api.conditions import ConditionType, Reason
 from pgherd.desired.context import Context
 from pgherd.desired.streams.slots import DesiredSlot, desired_slots
 from pgherd.errors import DatabaseError, Unreachable
@@ -52,7 +52,7 @@ async def observe_replication(observed: Observed, context: Context, address: Add
 
 def _is_needed(observed: Observed, context: Context) -> bool:
     conditions = (read_status(observed.resource).get("conditions") if observed.resource else None) or ()
-    if any(condition.get("type") == ConditionType.ISOLATED for condition in conditions):
+    if any(one.get("type") == ConditionType.ISOLATED or one.get("reason") == Reason.SLOT_UNUSED for one in conditions):
         return True
     # A dump is restored into a running cluster, which has this field.
     if isinstance(observed.catalogs, Catalogs) or context.postgresql.spec.enable_scheduled_jobs is False:

@@ -66,15 +66,28 @@ def slot_conditions(observed: Observed) -> Sequence[DerivedCondition]:
             f"a switchover, a failover or a restart loses {_named(names)}, and consumers then miss changes. "
             "To fix: add each to spec.patroni.slots, with type: logical, its database and its plugin"
         )
+    unused = _unused_physical_slots(found, manifest)
     if problems:
-        return (DerivedCondition(kind, False, reason, "; ".join(problems)),)
+        return (DerivedCondition(kind, False, reason, "; ".join([*problems, *unused])),)
     if absent:
         paths = ", ".join(_first([slot.path for slot in absent]))
         message = (
             f"Patroni has not created the slots of {paths} yet. If this persists, see pgherd logs {observed.key.name}"
         )
         return (DerivedCondition(kind, None, Reason.SLOT_PENDING, message),)
-    return (DerivedCondition(kind, True, Reason.SLOTS_EXIST),) if desired else ()
+    good = DerivedCondition(kind, True, Reason.SLOT_UNUSED if unused else Reason.SLOTS_EXIST, "; ".join(unused))
+    return (good,) if desired or unused else ()
+
+
+def _unused_physical_slots(found: Replication, manifest: Postgresql) -> list[str]:
+    """Describe them without an alarm, because a standby reads no WAL while it copies its data."""
+    declared = {slot.name for slot in desired_slots(manifest)}
+    sentences = [
+        f"the physical slot {name} keeps WAL that no consumer is reading; see pgherd advise {manifest.name}"
+        for name, slot in sorted(found.slots.items())
+        if slot.has_unread_wal and not slot.plugin and name not in declared and not is_of_member(manifest, name)
+    ]
+    return _first(sentences)
 
 
 def _losses(observed: Observed, desired: Sequence[DesiredSlot]) -> list[str]:

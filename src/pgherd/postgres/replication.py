@@ -13,7 +13,8 @@ SCHEDULERS = ("pg_cron", "timescaledb", "pg_partman_bgw")
 # Columns that older versions lack are read from the row's JSON. A subscriber's table copies have slots with "_sync_".
 _SLOTS = """
 SELECT slot_name, coalesce(database, ''), coalesce(plugin, ''), coalesce(to_json(s) ->> 'wal_status' = 'lost', false),
-       coalesce((to_json(s) ->> 'failover')::bool AND current_setting('sync_replication_slots', true) = 'on', false)
+       coalesce((to_json(s) ->> 'failover')::bool AND current_setting('sync_replication_slots', true) = 'on', false),
+       coalesce(NOT active AND pg_current_wal_lsn() - restart_lsn >= pg_size_bytes('64MB'), false)
   FROM pg_replication_slots s
  WHERE NOT temporary AND slot_name !~ '^pgherd_(upgrade|transfer)_|_[0-9]+_sync_[0-9]+'
 """

@@ -46,9 +46,9 @@ def test_an_abandoned_slot(database: Database) -> None:
     age_wal(database, 24)
     assert names(database) == {}, "an idle server's slots keep nothing"
     write_wal(database)
-    assert names(database) == {"cdc": False}, "the standby is briefly away"
+    assert names(database) == {"cdc": False, "standby": False}, "their consumers may be briefly away"
     age_wal(database, 2)
-    assert names(database) == {"cdc": True}
+    assert names(database) == {"cdc": True, "standby": False}
     age_wal(database, 7.5)
     cdc, standby = database.fix(lambda: advice(database))
     assert cdc.sentence.startswith(f"The slot cdc of database {database.name} keeps ")

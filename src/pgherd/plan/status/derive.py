@@ -23,6 +23,7 @@ from pgherd.facts.jobs import switches_data
 from pgherd.facts.members import MemberRole, PatroniCluster
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.postgresql import ROLLED_OUT
+from pgherd.facts.read_only import defaults_to_read_only
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.databases.initialization import InitializeDatabase
 from pgherd.plan.databases.sql_steps import SqlStep
@@ -236,7 +237,12 @@ def _writable(facts: StatusFacts, primary: Instance) -> DerivedCondition:
     if volume is not None and volume.read_only:
         message = f"{primary.name} is read-only: {why_read_only(observed, primary)}"
         return DerivedCondition(kind, False, Reason.READ_ONLY, message)
-    role = f"is the standby leader{replay_state(observed)}" if _is_standby(facts, primary) else "accepts writes"
+    if _is_standby(facts, primary):
+        role = f"is the standby leader{replay_state(observed)}"
+    elif defaults_to_read_only(primary, observed.patroni):
+        role = "is the primary, in read-only mode: default_transaction_read_only is on"
+    else:
+        role = "accepts writes"
     return DerivedCondition(kind, True, Reason.PRIMARY_UP, f"{primary.name} {role}")
 
 

@@ -31,7 +31,8 @@ class Inspector:
         with contextlib.suppress(Unavailable, OSError):
             desired, confirmed_at = exchange.read_desired(self._directory)
             digest = self._catalogs.read(self._server)
-            differences = self._differences(desired)
+            settings = self._server.read_as_superuser(parameters.QUERY, parameters.Parameters)
+            differences = self._differences(desired, settings)
             found = Inspection(
                 differences=_shortened([str(one) for one in differences]),
                 unread=_shortened(self._catalogs.unread),
@@ -40,10 +41,9 @@ class Inspector:
             if found != self._found:
                 self._found, self._found_since = found, time.time()
             if found == Inspection() or confirmed_at > self._found_since:
-                exchange.write_report(self._directory, found._replace(catalogs=digest))
+                exchange.write_report(self._directory, found._replace(catalogs=digest, read_only=settings.is_read_only))
 
-    def _differences(self, desired: exchange.Desired) -> list[str | StartObstacle]:
-        found = self._server.read_as_superuser(parameters.QUERY, parameters.Parameters)
+    def _differences(self, desired: exchange.Desired, found: parameters.Parameters) -> list[str | StartObstacle]:
         values = {name: running.value for name, running in found.running.items()}
         return [
             *server_files.data_directory(self._data),

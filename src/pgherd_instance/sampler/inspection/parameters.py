@@ -13,7 +13,7 @@ from typing import NamedTuple
 from patroni.utils import compare_values
 
 from pgherd_instance.sampler import settings
-from pgjobs.inspection import StartObstacle
+from pgjobs.inspection import READ_ONLY, StartObstacle
 
 # A session sees the server's value unless it has its own, or the parameter is fixed when a session starts.
 QUERY = """
@@ -82,6 +82,12 @@ class Line(NamedTuple):
 class Parameters(NamedTuple):
     running: dict[str, Running]
     lines: list[Line]
+
+    @property
+    def is_read_only(self) -> bool:
+        """True if that is the server's default, and not only that of this session's role or database."""
+        default = self.running[READ_ONLY]
+        return default.is_visible and default.value == "on"
 
 
 def differences(desired: Mapping[str, str], found: Parameters) -> Iterator[str | StartObstacle]:
