@@ -13,11 +13,12 @@ from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
 from pgherd.client.objects import Object, age, at_path, conditions_of
 from pgherd.client.recovery.expiry import describe_clone
-from pgherd.client.released_conditions import rollout_wait
 from pgherd.client.session import ReadingSession
 from pgherd.client.views.overview import find
 from pgherd.columns import POSTGRESQL_COLUMNS
+from pgherd.conditions.details import details_of
 from pgherd.conditions.problems import problems
+from pgherd.facts.rollout_slots import skip_advice
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import POSTGRESQLS
 
@@ -61,8 +62,11 @@ def _table(headers: list[str], rows: list[list[object]], form: Format) -> None:
 
 def _waiting(clusters: list[dict[str, Any]]) -> Counter[str]:
     """Count the clusters that wait for a rollout slot, by reason."""
-    waits = (rollout_wait(conditions_of(cluster).values()) for cluster in clusters)
-    return Counter(wait.shared_reason for wait in waits if wait)
+    reasons: Counter[str] = Counter()
+    for cluster in clusters:
+        if reason := details_of(conditions_of(cluster).values(), "Progressing").rollout_wait:
+            reasons[reason.removesuffix(skip_advice(cluster["metadata"]["name"]))] += 1
+    return reasons
 
 
 async def _find(session: ReadingSession, names: list[str], everywhere: bool) -> list[dict[str, Any]]:

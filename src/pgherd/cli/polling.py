@@ -18,8 +18,8 @@ from pgherd.client.objects import Object, conditions_of
 from pgherd.client.session import Session
 from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
+from pgherd.conditions.details import details_of
 from pgherd.errors import Overloaded, PgherdError, Unreachable
-from pgherd.plan.image_notices import LACKING
 
 T = TypeVar("T")
 
@@ -73,9 +73,8 @@ async def _report_until(session: Session, cluster: str, reached: Callable[[], Aw
 
 def _warn_of_missing_files(resource: Object) -> None:
     """Repeat the status's warning if restored data needs an extension or a library that the image lacks."""
-    message = str(conditions_of(resource).get("ConfigurationValid", {}).get("message") or "")
-    if LACKING in message:
-        note(f"warning: {message[message.index(LACKING) :]}", style="yellow")
+    if warning := details_of(conditions_of(resource).values(), "ConfigurationValid").missing_files:
+        note(f"warning: {warning}", style="yellow")
 
 
 async def is_ready(session: Session, cluster: str) -> bool:

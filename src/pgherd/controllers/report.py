@@ -9,12 +9,13 @@ from __future__ import annotations
 import logging
 import time
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from itertools import islice
 
 from pgherd.act.outcome import Outcome
 from pgherd.api.conditions import FAILED, ClusterStatus, Reason
+from pgherd.conditions.details import details_of
 from pgherd.conditions.problems import is_problem
 from pgherd.controllers.events import EventMessage, event_of, failover_event, failure_reason
 from pgherd.errors import Conflict, NotFound, Overloaded, PgherdError, Unreachable
@@ -30,7 +31,6 @@ from pgherd.lanes import computed
 from pgherd.observe.manifest import read_status
 from pgherd.plan.status.derive import Status, derive_status, same
 from pgherd.plan.status.evidence import Gaps, bridged
-from pgherd.plan.status.replica_service import LEFT_OUT
 from pgherd.plan.steps import Step
 from pgherd.planning.passes import PlannedPass, is_deleting
 
@@ -116,18 +116,20 @@ def _news(
     planned: PlannedPass, resource: PostgresqlResource, outcome: Outcome, failures_before: int, gaps: Gaps
 ) -> tuple[Status | None, list[EventMessage], Gaps]:
     """Return the status if it has changed, as many of its events as the recorder would accept, and its gaps."""
-    failures = [
-        str(failure)
+    failed_steps = [
+        (failure.step, str(failure))
         for failures in outcome.failed.values()
         for failure in failures
         if failures_before >= PATIENCE or not is_transient(failure.error)
     ]
+    failures = [message for _, message in failed_steps]
     if failures:
         failures += outcome.waiting
     if is_deleting(planned.observed) and not planned.plan.blocked and not failures:
         return None, [], {}  # it will be gone in a moment
     previous = read_status(resource)
-    status = derive_status(planned.account(failures), datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ"))
+    facts = replace(planned.account(failures), failed_steps=failed_steps)
+    status = derive_status(facts, datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ"))
     only_waits = not planned.plan.effects and not planned.plan.blocked
     status, gaps = bridged(status, previous, gaps, time.monotonic(), only_waits=only_waits)
     if same(previous, status):
@@ -179,7 +181,7 @@ def _is_alarm(status: Status, kind: str) -> bool:
     problem = _condition(status, "Stalled")
     if problem.get("status") == "True" or problem.get("reason") == Reason.FAILING:
         return True
-    return not _condition(status, "Reconciling") and LEFT_OUT in condition.get("message", "")
+    return not _condition(status, "Reconciling") and details_of(status["conditions"], kind).replicas_lag
 
 
 def _condition(status: Status, kind: str) -> Mapping[str, str]:

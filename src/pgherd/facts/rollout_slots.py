@@ -44,8 +44,13 @@ class RolloutSlots:
                 f"kubectl annotate postgresql -n {first.namespace} {first.name} {ROLLOUT_SLOT}-"
             )
         if len(self.under_way) >= limit:
-            return f"other clusters roll out the operator change first; pgherd now {key.name} skips the wait"
+            return f"other clusters roll out the operator change first{skip_advice(key.name)}"
         return ""
+
+
+def skip_advice(cluster: str) -> str:
+    """Return the only part of a reason to wait that differs between clusters."""
+    return f"; pgherd now {cluster} skips the wait"
 
 
 def rollout_slots(resources: Iterable[PostgresqlResource], now: datetime) -> RolloutSlots:

@@ -20,6 +20,7 @@ from pgjobs.access_rules import FIELD, without_pam
 from pgjobs.image_needs import MISSING_FILES
 from pgjobs.older_servers import first_with_column_versions
 
+FILES_MISSING = "FilesMissing"
 LACKING = "the image lacks files that the data needs"
 
 
@@ -35,7 +36,7 @@ def image_notices(observed: Observed, ctx: Context) -> Iterator[Notice]:
         yield Notice("UnknownAnnotationValue", fault)
     if missing := _missing_files(observed):
         fix = "use an image that has them, or add them with spec.extensions"
-        yield Notice("FilesMissing", Fault(LACKING, missing, fix))
+        yield Notice(FILES_MISSING, Fault(LACKING, missing, fix))
     yield from _older_leader(observed)
     yield from upkeep_notices(observed)
 

@@ -10,10 +10,11 @@ skipped, and the others run (spec lifecycle 9.7, rule 4).
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property
 
 from pgherd.api.conditions import ConditionType, Reason
+from pgherd.conditions.details import Details
 from pgherd.errors import ManifestError
 from pgherd.facts.key import Key
 from pgherd.plan.steps import Step, Wait
@@ -33,6 +34,11 @@ class Blocked:
     seconds: float | None = None
     alarm: bool = False
     read_again: bool = False
+
+    @property
+    def needs_user(self) -> bool:
+        """True if the reason ends with a fix. Some reasons come from the pods, whose older images call it a cure."""
+        return "To fix: " in self.because or "Cure: " in self.because
 
     def __str__(self) -> str:
         return f"{self.what} is held back: {self.because}"
@@ -117,3 +123,4 @@ class DerivedCondition:
     since: str = ""
     symptom: str = ""
     """The message without the causes that another condition also gives, if it has any. It is not stored."""
+    details: Details = field(default_factory=Details)

@@ -16,8 +16,8 @@ from typing import Any
 import msgspec
 
 from pgherd.api.conditions import Reason
-from pgherd.client import released_conditions
 from pgherd.client.objects import age, at_path
+from pgherd.conditions.details import details_of
 from pgherd.conditions.problems import meaning_of, problems
 from pgherd.conditions.table import Severity
 from pgherd.facts.postgresql import PostgresqlResource
@@ -151,9 +151,10 @@ def _health(conditions: Mapping[str, Mapping[str, Any]], *, deleting: bool) -> t
     else:
         health = Health.FAILED if ready.get("status") == "False" and worst is ready else Health.DEGRADED
     message = str(worst.get("message") or worst.get("reason"))
-    if released_conditions.is_stuck(worst):
+    details = details_of(conditions.values(), worst["type"])
+    if details.stuck:
         return min(health, Health.DEGRADED), message, True
-    if is_starting and released_conditions.lacks_primary_without_cause(worst):
+    if is_starting and details.without_cause:
         message = "is being created"
     return health, message, meaning_of(worst).severity is Severity.ACTION and health is not Health.CHANGING
 

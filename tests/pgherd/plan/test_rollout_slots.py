@@ -9,7 +9,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from pgherd.client.released_conditions import rollout_wait
+from pgherd.conditions.details import details_of
 from pgherd.facts import decoding
 from pgherd.facts.key import Key
 from pgherd.facts.postgresql import PostgresqlResource
@@ -98,7 +98,7 @@ def test_a_cluster_that_waits_stays_as_it_is(change: str) -> None:
     )
     [progressing] = [condition for condition in status["conditions"] if condition["type"] == "Progressing"]
     assert progressing["reason"] == "OthersFirst"
-    assert rollout_wait(status["conditions"]) == (FIRST, "other clusters roll out the operator change first")
+    assert details_of(status["conditions"], "Progressing").rollout_wait == FIRST
     assert status["PostgresClusterStatus"] == "Running"
 
 

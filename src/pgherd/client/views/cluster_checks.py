@@ -13,12 +13,12 @@ from pgherd.api.types import KUBERNETES_VERSIONS
 from pgherd.client.objects import conditions_of
 from pgherd.client.permissions import Right, is_served, may
 from pgherd.client.refusals import USER_ROLES
-from pgherd.client.released_conditions import quoted_refusals
 from pgherd.client.session import Session, Unread
 from pgherd.client.settings import UnclearSettings, UnknownSettings, of_cluster
 from pgherd.client.views.checks import Check, CheckState
 from pgherd.client.views.members import read_members
 from pgherd.client.views.server_age import on_age, read_versions
+from pgherd.conditions.details import details_of
 from pgherd.errors import Forbidden, KubernetesError, NotFound, PgherdError
 from pgherd.facts import fingerprint
 from pgherd.kube.reader import Selection
@@ -154,9 +154,12 @@ async def refused_objects(session: Session) -> list[Check]:
         return []  # the other checks name a missing definition or permission
     fix = "change the quota, policy or StorageClass that it names, or the manifest"
     return [
-        Check(f"cluster {cluster['metadata']['name']}", CheckState.WARNING, message, fix)
+        Check(
+            f"cluster {cluster['metadata']['name']}", CheckState.WARNING, conditions_of(cluster)[kind]["message"], fix
+        )
         for cluster in clusters
-        for message in quoted_refusals(conditions_of(cluster).values())
+        for kind in ("Degraded", "BackupProved", "Dumped")
+        if details_of(conditions_of(cluster).values(), kind).refused_by_kubernetes
     ]
 
 

@@ -20,12 +20,12 @@ from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.client.manifests.apply import send
 from pgherd.client.permissions import is_served
 from pgherd.client.refusals import explained
-from pgherd.client.released_conditions import rollout_wait
 from pgherd.client.session import Session
 from pgherd.client.settings import ASSUMED, UnknownSettings, defaults, of_cluster
 from pgherd.client.views.outside import NamedOrPublished, Outside, SurroundingsOrPublished, TeamsOrPublished
 from pgherd.client.views.overview import find
 from pgherd.client.views.untried import untried
+from pgherd.conditions.details import details_of
 from pgherd.desired.databases.secrets import role_secrets
 from pgherd.errors import Forbidden, NotFound
 from pgherd.facts import decoding
@@ -243,8 +243,7 @@ async def _others_first(
     try:
         resources = await session.kube.list(POSTGRESQLS)
     except Forbidden:
-        wait = rollout_wait(read_status(resource)["conditions"])
-        return wait.reason if wait else ""
+        return details_of(read_status(resource)["conditions"], "Progressing").rollout_wait
     return rollout_slots(resources, now).before(resource.key, config.max_updating_clusters)
 
 

@@ -17,6 +17,7 @@ from pgherd.facts.unknown import Unknown
 from pgherd.facts.volume_kinds import DATA, WAL
 from pgherd.facts.workloads import CronJob
 from pgherd.plan.plan import DerivedCondition
+from pgherd.plan.status.failures import REFUSED
 from pgherd.plan.volumes.disk_space import is_shared
 from pgjobs.wal_volume import Stage
 
@@ -153,7 +154,7 @@ def proof_conditions(observed: Observed, previous: StoredStatus) -> Sequence[Der
     if not isinstance(job, CronJob):
         return ()
     if refusal := observed.refusal_of(job):
-        return (DerivedCondition(kind, False, Reason.NOT_PROVED, refusal),)
+        return (DerivedCondition(kind, False, Reason.NOT_PROVED, refusal, details=REFUSED),)
     archive = archive_of(observed.patroni.members) if isinstance(observed.patroni, PatroniCluster) else None
     tried, succeeded = job.status.last_schedule_time, job.status.last_successful_time
     if archive and archive.backup and tried >= archive.backup:
@@ -183,7 +184,9 @@ def dump_conditions(observed: Observed) -> Iterator[DerivedCondition]:
         made = f"the last logical backup was finished at {last}" if last else ""
         failures = _failed_dumps(observed, since=last)
         if refusal := observed.refusal_of(job):
-            yield DerivedCondition(kind, False, Reason.DUMP_FAILED, "; ".join(filter(None, (refusal, made))))
+            yield DerivedCondition(
+                kind, False, Reason.DUMP_FAILED, "; ".join(filter(None, (refusal, made))), details=REFUSED
+            )
         elif began > last and (failures or not job.status.active):
             log = next(filter(None, failures), "")
             log = log or f"kubectl logs -n {job.metadata.namespace} -l job-name --prefix names the reason"

@@ -16,6 +16,7 @@ import msgspec
 from pgherd.api.conditions import ClusterStatus, ConditionType, Reason
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.api.types import END_OF_LIFE_VERSIONS
+from pgherd.conditions.details import DETAILS, Details, has_details
 from pgherd.errors import ManifestError, Misnamed
 from pgherd.facts.data_volume import data_volume
 from pgherd.facts.instances import Instance
@@ -28,6 +29,7 @@ from pgherd.facts.unknown import Unknown
 from pgherd.plan.databases.initialization import InitializeDatabase
 from pgherd.plan.databases.sql_steps import SqlStep
 from pgherd.plan.diagnosis import cause, causes_of_all, state, why_missing, why_no_leader
+from pgherd.plan.image_notices import FILES_MISSING
 from pgherd.plan.leadership.only_standby import commits_need_standby
 from pgherd.plan.leadership.replay_stop import replay_state
 from pgherd.plan.leadership.stale_primaries import stale_primaries
@@ -37,6 +39,7 @@ from pgherd.plan.status.backups import archive_conditions, dump_conditions, proo
 from pgherd.plan.status.data_loss import DATA_VOLUMES, data_volumes, describe_loss, describe_risk
 from pgherd.plan.status.evidence import proved
 from pgherd.plan.status.facts import NOT_CREATED, StatusFacts
+from pgherd.plan.status.failures import member_failures, pod_failures
 from pgherd.plan.status.health import Conditions, reconciling, stalled
 from pgherd.plan.status.in_sync import in_sync_conditions
 from pgherd.plan.status.isolation import isolation_conditions
@@ -70,6 +73,7 @@ _MANAGED = (
     "conditions",
 )
 
+_NO_WRITES = "no member accepts writes"
 _IN_DATABASES = (SqlStep, InitializeDatabase)
 LISTED_STEPS = 30
 """Steps that ``Progressing`` names. The others are counted."""
@@ -140,15 +144,22 @@ def _selector(observed: Observed) -> str:
 
 def same(status: Mapping[str, Any], previous: Mapping[str, Any]) -> bool:
     """True if two statuses are equal in the fields that pgherd manages."""
-    # An older CRD drops the volumes, which must not cause a write in every pass.
+    # An older CRD drops the volumes and the details, which must not cause a write in every pass.
     keys = (*_MANAGED, DATA_VOLUMES) if DATA_VOLUMES in status and DATA_VOLUMES in previous else _MANAGED
+    if has_details(status.get("conditions") or ()) != has_details(previous.get("conditions") or ()):
+        status, previous = _without_details(status), _without_details(previous)
     return all(status.get(key) == previous.get(key) for key in keys)
+
+
+def _without_details(status: Mapping[str, Any]) -> Mapping[str, Any]:
+    return {**status, "conditions": [{**one, DETAILS: None} for one in status.get("conditions") or ()]}
 
 
 def _condition(verdict: DerivedCondition, facts: StatusFacts, now: str) -> dict[str, Any]:
     status = {True: "True", False: "False", None: "Unknown"}[verdict.status]
     previous = facts.stored(verdict.type)
     since = previous.get("lastTransitionTime") if previous.get("status") == status else None
+    details = msgspec.to_builtins(verdict.details)
     return {
         "type": str(verdict.type),
         "status": status,
@@ -156,6 +167,7 @@ def _condition(verdict: DerivedCondition, facts: StatusFacts, now: str) -> dict[
         "message": verdict.message,
         "lastTransitionTime": verdict.since or since or now,
         "observedGeneration": facts.generation,
+        **({DETAILS: details} if details or verdict.type is ConditionType.READY else {}),
     }
 
 
@@ -167,9 +179,10 @@ def _validity(facts: StatusFacts) -> DerivedCondition:
         sentences = dict.fromkeys(str(sentence) for fault in faults for sentence in fault.faults)
         return DerivedCondition(kind, False, Reason.INVALID, "; ".join(sentences))
     advice = "; ".join(notice.message for notice in facts.advice)
+    details = Details(missing_files="; ".join(one.message for one in facts.advice if one.reason == FILES_MISSING))
     if isinstance(manifest, Postgresql) and manifest.spec.postgresql.version in END_OF_LIFE_VERSIONS:
-        return DerivedCondition(kind, True, Reason.VERSION_PAST_END_OF_LIFE, advice)
-    return DerivedCondition(kind, True, Reason.WARNINGS if advice else Reason.VALID, advice)
+        return DerivedCondition(kind, True, Reason.VERSION_PAST_END_OF_LIFE, advice, details=details)
+    return DerivedCondition(kind, True, Reason.WARNINGS if advice else Reason.VALID, advice, details=details)
 
 
 def _primary(observed: Observed) -> Instance | None:
@@ -199,7 +212,7 @@ def _ready(facts: StatusFacts, now: datetime) -> DerivedCondition:
         missing = observed.named.missing or observed.named.unloadable
         if missing and not any(instance.running for instance in observed.instances):
             return DerivedCondition(kind, False, Reason.OBJECT_MISSING, str(missing))
-        lacking = "the standby cluster has no leader" if _is_standby(facts) else "no member accepts writes"
+        lacking = "the standby cluster has no leader" if _is_standby(facts) else _NO_WRITES
         if copying := _copying(facts):
             return DerivedCondition(kind, False, Reason.NO_PRIMARY, f"{lacking} yet: {copying}")
         if switching := _switching(observed):
@@ -214,7 +227,9 @@ def _ready(facts: StatusFacts, now: datetime) -> DerivedCondition:
         if observed.leader is not None and observed.leader.refuses_writes:
             lacking = f"{observed.leader.name} was promoted, but its server is still in recovery and refuses writes"
             symptom = lacking
-        return DerivedCondition(kind, False, Reason.NO_PRIMARY, lacking, symptom=symptom)
+        is_bare = lacking == _NO_WRITES
+        details = Details(without_cause=True) if is_bare else member_failures(observed)
+        return DerivedCondition(kind, False, Reason.NO_PRIMARY, lacking, symptom=symptom, details=details)
     if no_address := why_no_address(observed, primary):
         return DerivedCondition(kind, False, Reason.NO_ADDRESS, no_address)
     pending = isinstance(observed.catalogs, Unknown) and observed.catalogs is not NOT_ASKED
@@ -255,8 +270,7 @@ def _lacks_standby(facts: StatusFacts, primary: Instance) -> bool:
 
 def _missing_databases(facts: StatusFacts) -> str:
     """Name the statements that fail. The others have run, unless they depend on one of these."""
-    statements = tuple(f"{step.describe()}: " for step in facts.plan.steps if isinstance(step, _IN_DATABASES))
-    if failed := [failure for failure in facts.failures if failure.startswith(statements)]:
+    if failed := [message for step, message in facts.failed_steps if isinstance(step, _IN_DATABASES)]:
         return f"roles and databases are incomplete: {'; '.join(failed)}"
     return "roles and databases have not been created yet"
 
@@ -292,9 +306,7 @@ def _progressing(facts: StatusFacts) -> DerivedCondition:
     if facts.desired is None and not plan.blocked and not facts.deleting:
         return DerivedCondition(kind, False, Reason.INVALID, "nothing is changed until the manifest can be used")
     if plan.blocked:
-        rollout_wait_reason = all(item.because == facts.observed.rollout_wait_reason for item in plan.blocked)
-        reason = Reason.OTHERS_FIRST if rollout_wait_reason else Reason.BLOCKED
-        return DerivedCondition(kind, True, reason, describe_blocked(plan.blocked))
+        return _blocked(facts)
     if effects := plan.effects:
         steps = list(dict.fromkeys(step.describe() for step in effects))
         more = [f"and {len(steps) - LISTED_STEPS} more steps"] if len(steps) > LISTED_STEPS else []
@@ -315,6 +327,17 @@ def _progressing(facts: StatusFacts) -> DerivedCondition:
     return DerivedCondition(kind, False, Reason.AS_WANTED)
 
 
+def _blocked(facts: StatusFacts) -> DerivedCondition:
+    """Return ``Progressing`` for a plan that holds something back."""
+    blocked, rollout_wait = facts.plan.blocked, facts.observed.rollout_wait_reason
+    if all(item.because == rollout_wait for item in blocked):
+        reason, details = Reason.OTHERS_FIRST, Details(rollout_wait=rollout_wait)
+    else:
+        is_stuck = any(item.needs_user for item in blocked) or member_failures(facts.observed).stuck
+        reason, details = Reason.BLOCKED, Details(stuck=is_stuck)
+    return DerivedCondition(ConditionType.PROGRESSING, True, reason, describe_blocked(blocked), details=details)
+
+
 def _degraded(facts: StatusFacts) -> DerivedCondition:
     """Report lost or endangered data before all other problems. A failed step keeps its reason."""
     others, loss = _malfunctions(facts), describe_loss(facts)
@@ -324,7 +347,9 @@ def _degraded(facts: StatusFacts) -> DerivedCondition:
     reason = Reason.DATA_LOST if loss else Reason.CLAIM_DELETED
     if others.status:
         message += f"; {others.message}"
-    return DerivedCondition(others.type, True, others.reason if facts.failures else reason, message)
+    return DerivedCondition(
+        others.type, True, others.reason if facts.failures else reason, message, details=others.details
+    )
 
 
 def _malfunctions(facts: StatusFacts) -> DerivedCondition:
@@ -351,9 +376,17 @@ def _malfunctions(facts: StatusFacts) -> DerivedCondition:
         unhealthy += filter(None, (why_missing(facts.observed),))
     poolers = [pooler.problem for pooler in facts.observed.poolers if pooler.problem]
     if unhealthy and (facts.created or troubled):
-        return DerivedCondition(kind, True, Reason.MEMBERS_UNHEALTHY, "; ".join([*unhealthy, *poolers]))
+        return DerivedCondition(
+            kind,
+            True,
+            Reason.MEMBERS_UNHEALTHY,
+            "; ".join([*unhealthy, *poolers]),
+            details=pod_failures(facts.observed),
+        )
     if poolers:
-        return DerivedCondition(kind, True, Reason.POOLERS_UNHEALTHY, "; ".join(poolers))
+        return DerivedCondition(
+            kind, True, Reason.POOLERS_UNHEALTHY, "; ".join(poolers), details=pod_failures(facts.observed)
+        )
     if fault := misordered_indexes(facts.observed):
         return DerivedCondition(kind, True, Reason.INDEXES_OUT_OF_ORDER, str(fault))
     return DerivedCondition(kind, False, Reason.AS_WANTED)

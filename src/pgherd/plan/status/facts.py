@@ -13,6 +13,7 @@ from pgherd.facts.observed import Observed
 from pgherd.facts.postgresql import ROLLED_OUT
 from pgherd.facts.verdicts import Verdicts
 from pgherd.plan.plan import Plan
+from pgherd.plan.steps import Step
 
 NOT_CREATED = ("", ClusterStatus.CREATING, ClusterStatus.CREATE_FAILED, ClusterStatus.INVALID)
 
@@ -32,6 +33,8 @@ class StatusFacts:
     previous: Mapping[str, Any] = field(default_factory=dict)
     advice: Sequence[Notice] = ()
     context: Context | None = field(default=None, repr=False)
+    failed_steps: Sequence[tuple[Step, str]] = ()
+    """Those of the ``failures`` that are a step's own error, each with its step."""
 
     @property
     def verdicts(self) -> Verdicts:

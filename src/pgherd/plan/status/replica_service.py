@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from pgherd.api.conditions import ConditionType, Reason
 from pgherd.api.manifest.postgresql import Postgresql
+from pgherd.conditions.details import Details
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.observed import Observed
@@ -14,7 +15,6 @@ from pgherd.facts.services import Service
 from pgherd.plan.plan import DerivedCondition
 
 _KIND = ConditionType.REPLICA_SERVICE
-LEFT_OUT = "left out by spec.maxReplicaLag"
 
 
 def _is_up(pod: Instance) -> bool:
@@ -36,7 +36,7 @@ def replica_service_conditions(observed: Observed, members: int | None) -> Seque
     failing = [pod.name for pod in selected if is_known and (pod.is_unresponsive or not _is_up(pod))]
     targets = [pod for pod in selected if pod.name not in failing]
     lagging = [pod.name for pod in observed.instances if is_limited and pod.reads == LAGGING]
-    left_out = f"; {LEFT_OUT}: {', '.join(lagging)}" if lagging else ""
+    left_out = f"; left out by spec.maxReplicaLag: {', '.join(lagging)}" if lagging else ""
     left_out += f"; selected, but not serving: {', '.join(failing)}" if failing else ""
     if any(pod.role != "master" for pod in targets):
         message = f"Service {name} leads to {', '.join(pod.name for pod in targets)}{left_out}"
@@ -48,4 +48,5 @@ def replica_service_conditions(observed: Observed, members: int | None) -> Seque
     if members == 1:
         return (DerivedCondition(_KIND, False, Reason.SINGLE_MEMBER, f"{message}, because the cluster has one member"),)
     fix = "" if is_limited else ". With spec.maxReplicaLag, it would fall back to the primary"
-    return (DerivedCondition(_KIND, False, reason, f"{message}, because no replica is available{left_out}{fix}"),)
+    message += f", because no replica is available{left_out}{fix}"
+    return (DerivedCondition(_KIND, False, reason, message, details=Details(replicas_lag=bool(lagging))),)

@@ -237,6 +237,7 @@ def test_the_status_has_the_facts_for_the_columns(life: Life) -> None:
 def test_a_partial_failure_is_not_described_as_work_that_has_not_begun() -> None:
     facts = Life().facts(LEADER, catalogs=Catalogs(server_version=180000))
     failure = f"{facts.plan.effects[-1].describe()}: not available"
+    facts = replace(facts, failed_steps=[(facts.plan.effects[-1], failure)])
     status = derive_status(replace(facts, failures=["apply Service/acid-demo: refused", failure]), NOW)
     assert told(status)["Ready"] == f"False DatabasesPending: roles and databases are incomplete: {failure}"
 
