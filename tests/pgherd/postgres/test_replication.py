@@ -134,3 +134,14 @@ async def test_a_disabled_subscription_is_listed_until_it_is_enabled(logical: Se
     observed = await read(logical, status=status)
     assert observed.replication is not NOT_ASKED
     assert isolation_conditions(observed, status) == ()
+
+
+async def test_an_unused_physical_slot_is_named_without_an_alarm(logical: Server, client: Connection) -> None:
+    await client.execute(
+        "SELECT pg_create_physical_replication_slot(n, true) FROM unnest('{old,acid_demo_1}'::name[]) n"
+    )
+    for _ in range(5):
+        await client.execute("SELECT pg_logical_emit_message(false, '', ''), pg_switch_wal()")
+    (found,) = slot_conditions(await read(logical, dynamic=LOGICAL))
+    assert (found.status, found.reason) == (True, "SlotUnused")
+    assert found.message == "the physical slot old keeps WAL that no consumer is reading; see pgherd advise acid-demo"
