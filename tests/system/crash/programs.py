@@ -58,7 +58,7 @@ class Programs:
         self, namespace: str, pod: str, container: str, command: Sequence[str], *, tty: bool, stdin: bool
     ) -> Exec:
         """Start an upgrade or a restore. A trial of parameters ends without a result."""
-        if "trial" in command:
+        if "trial" in command or "PGAPPNAME=pgherd trial" in command:
             return Done()
 
         def run(line: bytes) -> None:

@@ -9,6 +9,7 @@ import contextlib
 import json
 import logging
 import re
+import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
@@ -30,6 +31,8 @@ TOLERANCE = 5.0
 """Seconds that a busy machine may add to a pause. A failover takes longer, because the leader lock lasts 20 s."""
 QUIET_WRITES = WRITES_PER_LOGIN + 2
 """Writes for which a result must last. They span a login and a cycle of Patroni."""
+POLL_PAUSE = 0.7
+"""Extra seconds between two checks. Each makes about ten requests, and the client sees the pauses by itself."""
 INTERRUPTING = ("switchover", "restart of the primary", "connections through the pooler end")
 OUTAGE = re.compile(r"the database is away|stops all writes")
 _EDITED = re.compile(r"the last change edited .*")
@@ -198,7 +201,7 @@ class Judge:
 
     def _wait(self, check: Callable[[], object], what: str) -> None:
         try:
-            eventually(check, what)
+            eventually(lambda: check() or time.sleep(POLL_PAUSE), what)
         except AssertionError as failure:
             failure.add_note(f"the application's error: {self.client.error or 'none'}")
             for kind, one in self._conditions().items():
