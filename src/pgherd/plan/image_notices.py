@@ -11,6 +11,7 @@ from pgherd.desired.context import Context
 from pgherd.desired.databases.client_certificates import certificate_roles
 from pgherd.desired.poolers.settings import pooler_section
 from pgherd.errors import Fault
+from pgherd.facts import verdicts
 from pgherd.facts.member_settings import knows_settings, lacks_pam
 from pgherd.facts.minor_versions import data_writer, older_members
 from pgherd.facts.observed import Observed
@@ -26,6 +27,8 @@ LACKING = "the image lacks files that the data needs"
 
 def image_notices(observed: Observed, ctx: Context) -> Iterator[Notice]:
     check = ctx.template_check
+    for fault in ctx.verdicts.faults(verdicts.Scope.TEMPLATE, verdicts.Outcome.UNTRIED):
+        yield Notice("CheckIncomplete", fault)
     if check.outcome is Outcome.ASLEEP:
         problem = "is checked and applied once the cluster runs again"
         fix = f"to start with it at once, set the annotation {OVERRIDE}={SKIP}-{check.record.digest}"

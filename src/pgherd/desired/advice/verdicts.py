@@ -1,4 +1,4 @@
-"""Words verdicts as warnings for ``ConfigurationValid``, events and previews."""
+"""Words the verdicts on settings as warnings for ``ConfigurationValid``, events and previews."""
 
 from __future__ import annotations
 
@@ -16,8 +16,6 @@ def notice_of(verdict: FieldVerdict) -> Notice | None:
             return Notice("ParameterHeldBack" if verdict.delays_rollout else "ParameterIgnored", fault)
         case Scope.SETTING, Outcome.PASSED:
             return Notice("ParameterAdjusted", fault)
-        case Scope.TEMPLATE, Outcome.UNTRIED:
-            return Notice("CheckIncomplete", fault)
         case _, Outcome.UNTRIED if obstacle is not None and obstacle.kind is not ObstacleKind.NOT_ASKED:
             return Notice("CheckIncomplete", Fault(fault.path, f"could not be tried: {fault.problem}"))
     return None
