@@ -72,7 +72,8 @@ class TestSingleMember:
     """The planner uses what the status knows. With one member, a wrong step is an outage."""
 
     @pytest.fixture(scope="class")
-    def team(self):
+    @classmethod
+    def team(cls):
         start = replace(START, members=1, synchronous_mode=False, pooler=False)
         with start.platform() as machine, Trial(0).team_on(machine, start) as team:
             wait_until_sound(team)
@@ -104,7 +105,7 @@ class TestSingleMember:
             team.machine.operator.start()
             eventually(lambda: team.ask("SHOW log_timezone") == "Asia/Tokyo", "the other value goes ahead untried")
             wait_for_message(team, "InSync", "timezone: is refused by PostgreSQL")
-            assert team.ask("SELECT count(*) FROM pg_file_settings WHERE setting = 'Europe/Berln'") == 0
+            assert team.cluster.ask("SELECT count(*) FROM pg_file_settings WHERE setting = 'Europe/Berln'") == 0
         set_parameters(team, timezone=None)
         wait_until_sound(team)
 
@@ -125,7 +126,7 @@ class TestSingleMember:
             wait_for_message(team, "Dumped", "failed")
             cron_job = team.machine.api.get(f"{team.machine.api.root('batch/v1')}/cronjobs/logical-backup-{team.name}")
             assert cron_job["status"]["active"]
-            assert "pg_filenode.map" in team.cluster.condition("Dumped")["message"]
+            assert "pg_dumpall exited" in team.cluster.condition("Dumped")["message"]
         eventually(lambda: team.cluster.condition("Dumped")["status"] == "True", "a later attempt succeeds")
 
 

@@ -183,11 +183,13 @@ def dump_conditions(observed: Observed) -> Iterator[DerivedCondition]:
         began, last = job.status.last_schedule_time, job.status.last_successful_time
         made = f"the last logical backup was finished at {last}" if last else ""
         failures = _failed_dumps(observed, since=last)
+        # A Job that had to wait for the previous one was scheduled before that one's success.
+        has_failed = bool(failures) if job.status.active else began > last
         if refusal := observed.refusal_of(job):
             yield DerivedCondition(
                 kind, False, Reason.DUMP_FAILED, "; ".join(filter(None, (refusal, made))), details=REFUSED
             )
-        elif began > last and (failures or not job.status.active):
+        elif has_failed:
             log = next(filter(None, failures), "")
             log = log or f"kubectl logs -n {job.metadata.namespace} -l job-name --prefix names the reason"
             message = "; ".join(filter(None, (f"the logical backup of {began} failed", made, log)))

@@ -6,6 +6,8 @@ import json
 from dataclasses import replace
 from typing import Any
 
+import pytest
+
 from pgherd.facts.decoding import decode
 from pgherd.facts.pods import Pod
 from pgherd.facts.unknown import Unknown
@@ -216,9 +218,10 @@ def test_only_the_cron_job_of_dumps_says_whether_there_are_dumps() -> None:
     assert dumped(own, dumps) == "True DumpComplete: the last logical backup was finished at 2026-03-02T05:04:00Z"
 
 
-def test_a_dump_is_not_good_while_it_is_retried() -> None:
+@pytest.mark.parametrize("scheduled", ["05:00", "04:00"], ids=["on time", "after a slow dump"])
+def test_a_dump_is_not_good_while_it_is_retried(scheduled: str) -> None:
     metadata = {"name": "dump", "labels": {"application": "spilo-logical-backup"}}
-    times = {"lastSuccessfulTime": "2026-03-02T04:01:00Z", "lastScheduleTime": "2026-03-02T05:00:00Z"}
+    times = {"lastSuccessfulTime": "2026-03-02T04:01:00Z", "lastScheduleTime": f"2026-03-02T{scheduled}:00Z"}
     job = decode(CronJob, json.dumps({"metadata": metadata, "status": {**times, "active": [{"name": "a"}]}}).encode())
 
     def dumped(failed_at: str) -> str:
