@@ -25,6 +25,7 @@ from pgherd.kube.resources import resource_of
 from pgherd.plan.databases.access_steps import RevokePrivileges
 from pgherd.plan.plan import Plan
 from pgherd.plan.steps import Apply, Impact, PatchDynamicConfiguration, Step, Wait, leaves
+from pgherd.plan.tenants.notices import DESTROYS_TENANT
 
 
 @dataclass(frozen=True)
@@ -123,6 +124,8 @@ async def facts_of(session: Session, result: ClusterPreview, options: PlanOption
     plan, ahead = result.planned.plan, result.forecast
     steps = ahead.changes or tuple(ForecastStep(1, "", step) for step in plan.effects)
     first_alike = {index + 1: group[0] + 1 for group in similar_steps(steps) for index in group}
+    advice, context = result.planned.advice, result.planned.context
+    dropped_tenants = sum(notice.reason == DESTROYS_TENANT for notice in advice)
     return {
         "cluster": str(plan.cluster),
         "configuration": result.configuration,
@@ -143,7 +146,9 @@ async def facts_of(session: Session, result: ClusterPreview, options: PlanOption
             }
             for number, forecast in enumerate(steps, 1)
         ],
-        **_totals(replace(ahead, steps=steps)),
+        **_totals(replace(ahead, steps=steps), dropped_tenants),
+        "hasTenants": context is not None and context.postgresql.spec.tenants is not None,
+        "dangerous": [notice.fault.path for notice in advice if notice.reason == "ParameterDangerous"],
         "notes": list(ahead.notes),
         "atOnce": _totals(result.at_once) if result.at_once is not None else None,
         "heldBack": [
@@ -153,21 +158,19 @@ async def facts_of(session: Session, result: ClusterPreview, options: PlanOption
         "waitsFor": list(dict.fromkeys(step.reason for step in plan.steps if isinstance(step, Wait))),
         "refused": isinstance(result.planned.observed.manifest, ManifestError),
         "faults": _faults(result, plan),
-        "notices": [notice.message for notice in result.planned.advice],
-        "heldParameters": {
-            fault.path: str(fault)
-            for fault in (result.planned.context.verdicts.refused_settings if result.planned.context else ())
-        },
+        "notices": [notice.message for notice in advice],
+        "heldParameters": {fault.path: str(fault) for fault in (context.verdicts.refused_settings if context else ())},
         "notTried": result.untried,
         "notHandled": [],  # every field is handled; released scripts may read the key
         "notSeen": [*session.unread.sentences, *result.blind, *result.forecast.unforeseen],
     }
 
 
-def _totals(forecast: Forecast) -> dict[str, Any]:
+def _totals(forecast: Forecast, dropped_tenants: int = 0) -> dict[str, Any]:
     """Total client impact, duration and write pause of all steps."""
+    impacts = Counter(_impacts([item.step for item in forecast.steps]))
     return {
-        "impacts": _impacts([item.step for item in forecast.steps]),
+        "impacts": dict(impacts + Counter({str(Impact.DESTROY): dropped_tenants})),
         "seconds": forecast.seconds,
         "writePause": forecast.write_pause,
         "revocations": sum(isinstance(item.step, RevokePrivileges) for item in forecast.steps),
@@ -186,7 +189,8 @@ def _noticed(facts: Mapping[str, Any]) -> str:
     ends = facts["writePause"] and {Impact.AWAY, Impact.NO_STANDBY, Impact.READ_ONLY}.isdisjoint(facts["impacts"])
     pause = f"; writes pause for about {in_words(facts['writePause'])}" if ends else ""
     length = f"all steps together take about {in_words(facts['seconds'])}"
-    return f"clients notice{f': {noticed}{pause}' if noticed else ' nothing'}; {length}"
+    nothing = " nothing of the steps, but see the warnings" if facts.get("dangerous") else " nothing"
+    return f"clients notice{f': {noticed}{pause}' if noticed else nothing}; {length}"
 
 
 def _faults(result: ClusterPreview, plan: Plan) -> list[str]:
@@ -258,7 +262,9 @@ def print_plan(facts: dict[str, Any], options: PlanOptions) -> None:
     steps = facts["steps"]
     if steps and facts["intent"]:
         output.verbatim(f"{facts['cluster']}: {'; '.join(facts['intent'])}", style="bold")
-    if not steps:
+    if not steps and facts["hasTenants"]:
+        output.say(f"{facts['cluster']}: no steps, except any for its tenants")
+    elif not steps:
         output.say(f"{facts['cluster']}: nothing to do")
     elif options.reasons:
         for step in steps:
@@ -272,7 +278,7 @@ def print_plan(facts: dict[str, Any], options: PlanOptions) -> None:
         _print_table(steps, everything=options.form is Format.WIDE)
     for sentence in _waits(steps):
         output.say(sentence, style="yellow")
-    if steps:
+    if steps or facts["impacts"]:
         output.say(_noticed(facts))
     for note in facts["notes"]:
         output.say(f"note        {note}")

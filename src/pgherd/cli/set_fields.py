@@ -6,6 +6,7 @@ need the same edit: GitOps would revert the field, and ``pgherd apply`` would re
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
@@ -84,7 +85,9 @@ async def _preview(session: Session, name: str, patch: Mapping[str, Any], *, dry
     held = [text for path, text in facts["heldParameters"].items() if path.partition("[")[0] in changed]
     if faults := [*facts["faults"], *held]:
         raise PgherdError(f"postgresql {session.namespace}/{name} was not changed: {'; '.join(faults)}")
-    return bool(facts["impacts"] or facts["heldBack"])
+    # Scripts have always been able to set such a parameter without --yes.
+    is_dangerous = sys.stdin.isatty() and not changed.isdisjoint(facts["dangerous"])
+    return bool(facts["impacts"] or facts["heldBack"] or is_dangerous)
 
 
 async def _warn_of_lost_rollback(session: Session, name: str, members: int) -> None:

@@ -118,3 +118,20 @@ async def test_writes_do_not_go_to_the_standby_of_another_cluster_of_that_name(s
     with pytest.raises(PgherdError, match="acid-b is not a standby cluster of"):
         await exchange(server.invocation, NAME, "acid-b", yes=True)
     assert "standby" not in (await server.kube.get(CLUSTER))["spec"]
+
+
+async def test_dropping_a_tenant_needs_a_confirmation(server, capsys):
+    released = {"namespace": "wiki", "name": "main", "database": "wiki_main", "state": "Released"}
+    await server.kube.patch(CLUSTER, {"spec": {"tenants": {"namespaces": ["wiki"]}}})
+    await server.kube.patch(CLUSTER, {"status": {"tenants": [released]}}, subresource="status")
+    removal = {"databases": "drop", "destroyDataOf": ["wiki_main"]}
+    with pytest.raises(PgherdError, match="--yes"):
+        await change(server.invocation, NAME, {"spec": {"removal": removal}}, ChangeOptions())
+    assert "data is removed (1)" in capsys.readouterr().out
+    assert "removal" not in (await server.kube.get(CLUSTER))["spec"]
+
+
+async def test_a_dangerous_parameter_is_not_forecast_as_harmless(server, capsys):
+    patch = {"spec": {"postgresql": {"parameters": {"synchronous_standby_names": "absent"}}}}
+    await change(server.invocation, NAME, patch, ChangeOptions(dry_run=True))
+    assert "but see the warnings" in capsys.readouterr().out

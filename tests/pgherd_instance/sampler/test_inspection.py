@@ -129,6 +129,13 @@ def test_an_edit_is_named_before_any_reload(member: Member, file: str, line: str
     member.names(said)
 
 
+def test_an_invalid_value_of_the_manifest_is_not_blamed_on_a_file(member: Member) -> None:
+    with (member.shop.data / "postgresql.conf").open("a") as stream:
+        stream.write("default_table_access_method = nope\n")
+    said = member.names("correct it in spec.postgresql.parameters", default_table_access_method="nope")
+    assert "would not start" not in said
+
+
 def test_values_that_did_not_reach_the_server_are_named(member: Member) -> None:
     member.names("(now read committed) is not as configured", default_transaction_isolation="repeatable_read")
     member.names("checkpoint_segments does not exist in this version", checkpoint_segments="9")

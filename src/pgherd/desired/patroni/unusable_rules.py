@@ -23,6 +23,8 @@ _WITHOUT_TLS = ("host", "hostnossl", "hostnogssenc")
 _OWN_METHODS = ("trust", "scram-sha-256", "md5", "password", "peer", "ident")
 _METHODS = (*_OWN_METHODS, "reject", "cert", "gss", "sspi", "ldap", "radius", "pam", "bsd", "oauth")
 _NAME = re.compile(r'(?:"[^"]*"|[^\s,"])+')
+_SIMPLE_PATTERN = re.compile(r"/[-\w^$|]*(?:\.[*+]?[-\w^$|]*){0,3}")
+"""The regular expressions that mean the same in Python as in PostgreSQL, and that cannot take long."""
 _REPLICATION = "replication"
 
 
@@ -131,6 +133,8 @@ def _names(field: str, name: str) -> bool | None:
     entries = _NAME.findall(field)
     plain = [entry.replace('"', "") for entry in entries]
     if "all" in entries or name in plain:
+        return True
+    if name and any(_SIMPLE_PATTERN.fullmatch(entry) and re.search(entry[1:], name) for entry in plain):
         return True
     return None if not name or any(entry.startswith(("+", "@", "/", "same")) for entry in plain) else False
 

@@ -17,6 +17,7 @@ from pgherd.fields.suggestions import nearest
 
 OLDEST_MAJOR = 15
 """Earlier versions let every role create objects in the schema ``public``."""
+_SECRET_PART = r"[a-z0-9]([-a-z0-9]*[a-z0-9])?"
 _NAME = re.compile(r"[-._a-zA-Z0-9]+")
 
 
@@ -34,6 +35,8 @@ def name_problem(name: str) -> str:
 def request_faults(manifest: PostgresDatabase) -> Iterator[Fault]:
     """Yield the errors of an object that its schema cannot express."""
     spec = manifest.spec
+    if not all(re.fullmatch(_SECRET_PART, part) for part in manifest.secret_name.split(".")):
+        yield Fault("spec.secretName", "is not the name of a Secret", "begin and end it with a letter or a digit")
     if spec.password_from and spec.password_from.name == manifest.secret_name:
         yield Fault("spec.passwordFrom.name", "is the Secret that pgherd writes", "choose another spec.secretName")
     for key, source in (spec.secret_keys or {}).items():

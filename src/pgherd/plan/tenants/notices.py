@@ -8,22 +8,39 @@ from pgherd.desired.advice.notice import Notice
 from pgherd.desired.context import Context
 from pgherd.desired.databases.removal import DROP
 from pgherd.errors import Fault
+from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.observed import Observed
+from pgherd.facts.tenants import listed_tenants
 
+DESTROYS_TENANT = "DestroysTenant"
 _SHOWN = 5
 
 
 def tenant_notices(observed: Observed, ctx: Context) -> Iterator[Notice]:
-    spec, catalogs = ctx.postgresql.spec, observed.last_catalogs
-    if spec.tenants is None or catalogs is None:
+    if ctx.postgresql.spec.tenants is None:
         return
+    if observed.last_catalogs is not None:
+        yield from _open_databases(observed.last_catalogs)
+    yield from _destructions(observed, ctx)
+
+
+def _open_databases(catalogs: Catalogs) -> Iterator[Notice]:
     public = {name for name, database in catalogs.databases.items() if database.is_entered and database.is_public}
     if names := sorted(public - catalogs.tenant_databases.keys() - {"postgres"}):
         more = f" and {len(names) - _SHOWN} more" if len(names) > _SHOWN else ""
         problem = f"tenants can also connect to {', '.join(names[:_SHOWN])}{more}"
         fix = "grant CONNECT to the roles that need it, including the pooler's, and revoke it from PUBLIC"
         yield Notice("OpenToTenants", Fault("spec.tenants", problem, fix))
-    destroyed = spec.removal.destroy_data_of if spec.removal and spec.removal.databases == DROP else None
-    for record in filter(None, map(catalogs.tenant_databases.get, destroyed or ())):
-        problem = f"drops {record.database} with all its data as soon as PostgresDatabase {record.owner} is released"
-        yield Notice("DestroysTenant", Fault("spec.removal.destroyDataOf", problem, "remove the entry to keep it"))
+
+
+def _destructions(observed: Observed, ctx: Context) -> Iterator[Notice]:
+    """A preview may be unable to read the catalogs. The status then names the tenants."""
+    removal, catalogs = ctx.postgresql.spec.removal, observed.last_catalogs
+    if removal is None or removal.databases != DROP:
+        return
+    owners = {one.database: f"{one.namespace}/{one.name}" for one in listed_tenants(observed.resource)}
+    if catalogs is not None:
+        owners = {name: str(record.owner) for name, record in catalogs.tenant_databases.items()}
+    for name in sorted(owners.keys() & (removal.destroy_data_of or ())):
+        problem = f"drops {name} with all its data, at once unless PostgresDatabase {owners[name]} still holds it"
+        yield Notice(DESTROYS_TENANT, Fault("spec.removal.destroyDataOf", problem, "remove the entry to keep it"))

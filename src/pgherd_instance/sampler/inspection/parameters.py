@@ -94,6 +94,9 @@ def differences(desired: Mapping[str, str], found: Parameters) -> Iterator[str |
     """Describe each parameter that is not as desired, or that something else than Patroni has set."""
     if errors := [line for line in found.lines if _is_fatal(line, found.running.get(line.name))]:
         for line in errors:
+            if line.file_name == OF_PATRONI and desired.get(line.name) == line.value and line.name:
+                yield f"{line.name} is not valid: {line.error}. To fix: correct it in spec.postgresql.parameters"
+                continue
             subject = f"{line.name} in {line.place}" if line.name else line.place
             obstacle = StartObstacle(f"{subject}: {line.error}", "correct or restore the file", outlives_pod=True)
             # Patroni writes its own file before each start.

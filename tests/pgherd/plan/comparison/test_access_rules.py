@@ -112,6 +112,8 @@ def test_a_malformed_line_is_held_back_without_a_trial() -> None:
             "has no line that admits the replicas (role standby from 10.1.0.2)",
         ),
         (["host all postgres all reject", ANY], "locks out the operator (role postgres from 10.2.0.1)"),
+        (["host all /^post.* all reject", ANY], "locks out the operator (role postgres from 10.2.0.1)"),
+        (["host all /^guest all reject", "host all /(a*)*b all reject", ANY], None),
         (["hostssl all all all cert"], "locks out the operator (role postgres from 10.2.0.1)"),
         (
             ["host all +people all pam", "host all postgres,app all md5"],

@@ -55,6 +55,7 @@ def answers(*requests: DatabaseRequest, major: int = 16, **consent: Any) -> list
         (request("pg/monitor"), {}, "Invalid", "is reserved"),
         (request(f"wiki/{'a' * 59}"), {}, "Invalid", "longer than 63 bytes"),
         (request("foo/user261217"), {}, "Invalid", "rotated login"),
+        (request(secretName="bad-"), {}, "Invalid", "spec.secretName"),
         (request(secretKeys={"URL": "url"}), {}, "Invalid", "spec.secretKeys.URL"),
         (request(secretKeys={"password": "uri"}), {}, "Invalid", "one of the usual keys"),
         (request(passwordFrom={"name": "main-postgres", "key": "uri"}), {}, "Invalid", "spec.passwordFrom.name"),
