@@ -34,6 +34,7 @@ NOT_RUN = {
     ("object-stores.md", '"Rules"'): "run by tests/pgarchive/test_bucket_rules.py",
     ("object-stores.md", "rclone copy"): "run by tests/pgarchive/test_bucket_rules.py",
     ("platforms.md", "is held back"): "needs a webhook; tests/pgherd/plan/members/test_repetition.py has the message",
+    ("minor-updates.md", "TRUNCATE parts"): "needs old locales; the tests of the repair have these steps",
     ("schema-changes.md", "initContainers"): PART_OF_A_POD,
     ("updating.md", ""): "needs real Kubernetes with an earlier release",
 }

@@ -194,9 +194,11 @@ async def _tell_loss(session: Session, leader: str, superuser: str, previous: Pr
     for database in await rows(session, leader, superuser, DATABASES):
         written += await rows(session, leader, superuser, WRITTEN, json.loads(database))
     (since,) = await rows(session, leader, superuser, COUNTED_SINCE)
+    lost = "all writes since the switch"
     if previous is not None and previous.state:
         output.say(f"The previous version has every row up to this event: {previous.state}.")
-    output.say(f"The rollback loses all writes since the switch. {leader} counted these, in each database's top 20:")
+        lost = "all writes after that event. The counts also include earlier ones"
+    output.say(f"The rollback loses {lost}. {leader} counted these, in each database's top 20:")
     for line in written or ["none"]:
         output.say(f"  {line}")
     output.say(f"Counting began at {since} UTC. Uncounted writes, before then or on another primary, are lost too.")

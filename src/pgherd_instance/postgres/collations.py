@@ -10,7 +10,7 @@ import logging
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from pgherd_instance.postgres import sessions
+from pgherd_instance.postgres import sessions, text_partitions
 from pgherd_instance.postgres.sessions import Session
 from pgjobs.sort_order import COLLATIONS, INDEX_KEYS
 
@@ -80,8 +80,17 @@ def unique_indexes(server: Session, doubted: Sequence[str]) -> list[Index]:
     return [index for index in _indexes(server, [], doubted) if index.guarded_table]
 
 
+def partitioned_tables(server: Session, doubted: Sequence[str]) -> list[str]:
+    """Return the tables whose rows would be in wrong partitions if one of these collations had another order."""
+    return text_partitions.tables(server, _oids(server, doubted)) if doubted else []
+
+
+def _oids(server: Session, doubted: Sequence[str]) -> list[int]:
+    return [oid for oid, name, *_ in server.execute(COLLATIONS) if name in doubted] if doubted else []
+
+
 def _indexes(server: Session, changed: list[int], doubted: Sequence[str]) -> list[Index]:
-    unknown = [oid for oid, name, *_ in server.execute(COLLATIONS) if name in doubted] if doubted else []
+    unknown = _oids(server, doubted)
     return [Index(*row) for row in server.execute(_INDEXES, (changed, unknown))] if changed or unknown else []
 
 
@@ -103,7 +112,11 @@ def fenced_tables(server: Session) -> list[str]:
 
 def fence(server: Session, index: Index) -> None:
     """Make the index's table refuse inserts and updates. That holds for every role, and after any failover."""
-    if (table := index.guarded_table) not in fenced_tables(server):
+    fence_table(server, index.guarded_table)
+
+
+def fence_table(server: Session, table: str) -> None:
+    if table not in fenced_tables(server):
         server.execute(f"ALTER TABLE ONLY {table} ADD CONSTRAINT {FENCE} CHECK (false) NO INHERIT NOT VALID".encode())
 
 

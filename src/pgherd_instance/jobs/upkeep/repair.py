@@ -3,6 +3,7 @@
 B-trees are checked first. One that is out of order is rebuilt under a lock, because a write in the meantime could add a
 duplicate and make the repair impossible. If a unique one cannot be rebuilt, its table is fenced: it refuses new rows
 until a later repair succeeds. Other indexes cannot be checked, so they are rebuilt concurrently.
+A table with rows in the wrong partitions is fenced too. Moving them would fire its triggers, so the user does that.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from dataclasses import replace
 import psycopg
 from psycopg import errors
 
-from pgherd_instance.postgres import collations, order_record, sessions, statistics
+from pgherd_instance.postgres import collations, order_record, sessions, statistics, text_partitions
 from pgherd_instance.postgres.collations import Index
 from pgherd_instance.postgres.sessions import Session
 from pgherd_instance.replication.event_triggers import QuietSession, login_options
@@ -56,6 +57,7 @@ class Repair:
         self._unproven: dict[str, list[str]] = {}
         self._done: set[tuple[str, Index]] = set()
         self._fenced: set[tuple[str, str]] = set()
+        self._searched: set[tuple[str, str]] = set()
         self._found_disorder = False
         with self._connect() as server:
             self._comparison = order_record.Comparison(server, is_foreign=is_foreign)
@@ -104,6 +106,8 @@ class Repair:
             self._unproven[database] = collations.names(server)
         if unique := collations.unique_indexes(server, self._unproven[database]):
             self.at_risk[database] = [f"index {index.name}: not checked" for index in unique]
+        for table in collations.partitioned_tables(server, self._unproven[database]):
+            self.at_risk.setdefault(database, []).append(f"table {table}: not checked")
 
     def _guard(self, server: Session) -> None:
         database = server.info.dbname
@@ -115,10 +119,37 @@ class Repair:
             if not index.is_b_tree or _attempt(self._check, server, index):
                 self._rebuild_or_fence(server, index, remaining)
             self._done.add((database, index))
+        self._search_partitions(server, self._unproven[database], remaining)
         self.at_risk.pop(database, None)
         self.at_risk |= remaining
 
+    def _search_partitions(self, server: Session, doubted: list[str], unfenced: Problems) -> None:
+        database = server.info.dbname
+        for table in collations.partitioned_tables(server, doubted):
+            try:
+                if (database, table) not in self._searched and text_partitions.has_misplaced_rows(server, table):
+                    self._fence_partitions(server, table, unfenced)
+            except psycopg.Error as error:
+                if server.broken:
+                    raise
+                self.unchecked.setdefault(database, []).append(f"table {table}: {_reason(error)}")
+            self._searched.add((database, table))
+
+    def _fence_partitions(self, server: Session, table: str, unfenced: Problems) -> None:
+        database, problem = server.info.dbname, f"table {table}: it has rows in the wrong partitions"
+        self._found_disorder = True
+        leaves = text_partitions.leaves(server, table)
+        self._fenced |= {(database, leaf) for leaf in leaves}
+        try:
+            for leaf in leaves:
+                collations.fence_table(server, leaf)
+            problem += ", so it refuses new rows"
+        except psycopg.Error as error:
+            unfenced.setdefault(database, []).append(f"{problem}, and {_reason(error)}")
+        self.misordered.setdefault(database, []).append(problem)
+
     def _repair_b_trees(self, server: Session) -> None:
+        self._search_partitions(server, self._doubted(server), self.at_risk)
         for index in self._suspects(server):
             if not index.is_b_tree:
                 continue
@@ -156,11 +187,13 @@ class Repair:
             for statement in collations.outdated(server).values():
                 server.execute(statement.encode())
 
-    def _suspects(self, server: Session) -> list[Index]:
-        database = server.info.dbname
+    def _doubted(self, server: Session) -> list[str]:
         checks_all = self._checks_all or collations.fenced_tables(server)  # a fence outlives the record in an upgrade
-        doubted = collations.names(server) if checks_all else self._unproven.get(database, [])
-        return [index for index in collations.suspects(server, doubted) if (database, index) not in self._done]
+        return collations.names(server) if checks_all else self._unproven.get(server.info.dbname, [])
+
+    def _suspects(self, server: Session) -> list[Index]:
+        suspects = collations.suspects(server, self._doubted(server))
+        return [index for index in suspects if (server.info.dbname, index) not in self._done]
 
     def _check(self, server: Session, index: Index) -> None:
         try:

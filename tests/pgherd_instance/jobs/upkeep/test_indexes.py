@@ -108,3 +108,42 @@ def test_a_rebuild_waits_for_analyze_and_is_repeated_after_a_conflict(spilo: Ser
             assert rows(server, INVALID, "shop")
         assert (repair.result().succeeded, repair.result().rebuilt) == (True, 1)
         assert rows(server, INVALID, "shop") == []
+
+
+PARTITIONS = """
+CREATE ROLE keeper; GRANT ALL ON SCHEMA public TO keeper; GRANT ALL ON codes TO keeper; SET ROLE keeper;
+CREATE TABLE parts (code text PRIMARY KEY) PARTITION BY RANGE (code);
+CREATE TABLE low PARTITION OF parts FOR VALUES FROM (MINVALUE) TO ('3030');
+CREATE TABLE high PARTITION OF parts DEFAULT;
+INSERT INTO parts SELECT code FROM codes;
+CREATE FUNCTION initial(text) RETURNS text IMMUTABLE LANGUAGE plpgsql
+    AS $$BEGIN ASSERT current_user = 'keeper'; RETURN left($1, 1); END$$;
+CREATE TABLE sound (code text) PARTITION BY RANGE (code COLLATE "C");
+CREATE TABLE capitals PARTITION OF sound FOR VALUES FROM ('%') TO ('a') PARTITION BY RANGE (initial(code));
+CREATE TABLE early PARTITION OF capitals FOR VALUES FROM ('A') TO ('M');
+INSERT INTO sound VALUES ('B');
+"""
+MOVE_ROWS = """
+CREATE TEMP TABLE saved AS TABLE parts; TRUNCATE parts;
+ALTER TABLE low DROP CONSTRAINT pgherd_unique_index_out_of_order;
+ALTER TABLE high DROP CONSTRAINT pgherd_unique_index_out_of_order;
+INSERT INTO parts TABLE saved;
+"""
+
+
+def test_rows_in_the_wrong_partition_fence_their_table(spilo: Server, tmp_path: Path) -> None:
+    repeat = "INSERT INTO parts TABLE parts ON CONFLICT DO NOTHING RETURNING code"
+    with promoted_copy(spilo, old_locales=True) as source:
+        rows(source, f"ALTER EVENT TRIGGER frozen DISABLE; {PARTITIONS}", "shop")
+        rows(source, "ALTER EVENT TRIGGER frozen ENABLE ALWAYS", "shop")
+        with promoted_copy(source) as moved:
+            restored_data.prepare(conninfo(moved), tmp_path / "data")
+            for _ in ("after the restore", "after the primary's attempt"):
+                with pytest.raises(psycopg.errors.CheckViolation, match="pgherd_unique_index_out_of_order"):
+                    rows(moved, repeat, "shop")
+                repair = repaired(moved)
+                problem = "table public.parts: it has rows in the wrong partitions, so it refuses new rows"
+                assert (repair.misordered, repair.unchecked) == ({"shop": [problem]}, {})
+            rows(moved, MOVE_ROWS, "shop")
+            assert repaired(moved).succeeded
+            assert rows(moved, repeat, "shop") == []
