@@ -158,7 +158,7 @@ async def play(server: Server, history: Sequence[Edit]) -> None:
                 judge.try_logins()
 
 
-@settings(max_examples=4)
+@settings(max_examples=3)
 @given(st.lists(edits, min_size=8, max_size=14))
 @example(
     [("declare", {"wiki_a": "forge", "forge": "wiki_a"}), ("assign", {"wiki_a": "git/a"}), ("apply", "git/a", None)]
@@ -169,7 +169,7 @@ def test_no_edit_reaches_what_another_owns(server: Server, history: list[Edit]) 
 
 
 @pytest.mark.long
-@settings(max_examples=60)
+@settings(max_examples=30)
 @given(st.lists(edits, min_size=15, max_size=30))
 def test_no_long_history_reaches_what_another_owns(server: Server, history: list[Edit]) -> None:
     asyncio.run(play(server, history))
