@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import contextlib
+import json
+import os
+import subprocess
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -14,15 +17,21 @@ import pytest
 from tests.support.kube.argo_cd import assess
 from tests.support.kube.operation_objects import ask
 from tests.support.kube.tenant_objects import database_request, requests_path, secret_keys, wait_for_reason
+from tests.support.permissions.namespace_user import people
+from tests.support.permissions.operator_account import helm
 from tests.support.platform.clusters import Cluster
+from tests.support.platform.kubernetes_platform import image
 from tests.support.platform.platforms import Api, ApiRefusal, Platform, eventually, platform
-from tests.system.e2e.commands import command
+from tests.system.e2e.commands import command, done
 
 pytestmark = pytest.mark.cluster
 
 CONFIGURATION = {"aws_or_gcp": {"wal_s3_bucket": "on-this-machine"}, "kubernetes": {"enable_finalizers": True}}
 TABLE = "CREATE TABLE IF NOT EXISTS notes (id uuid PRIMARY KEY DEFAULT gen_random_uuid())"
+MIGRATE, WRITE = (f'psql "$DATABASE_URL" -c "{text}"' for text in (TABLE, "INSERT INTO notes DEFAULT VALUES"))
 BEFORE_UPGRADE = {"version": "17", "parameters": {"wal_level": "logical"}}
+OLDER_TARGET = [{"name": "PGHERD_ALLOW_OLDER_SERVER", "value": "18.6"}]
+"""An image can have 17.12 beside 18.6. Only a logical upgrade connects them, as ``docs/upgrades.md`` describes."""
 SECRET = "main-postgres"
 
 
@@ -122,6 +131,7 @@ def test_tenants_pass_a_handover_a_switchover_and_a_logical_upgrade(place: Platf
     with applications(place, cluster) as (wiki, git):
         cluster.create(
             postgresql=BEFORE_UPGRADE,
+            env=OLDER_TARGET,
             users={"forge": []},
             databases={"forge": "forge"},
             removal={"roles": "disable", "databases": "disable"},
@@ -158,3 +168,109 @@ def test_tenants_pass_a_handover_a_switchover_and_a_logical_upgrade(place: Platf
             wait_for_reason(app.api, "main")
         assert [wiki.rows("-pooler"), git.rows("-pooler")] == written
         assert states(cluster) == {wiki.database: "Served", "forge": "Served"}
+
+
+@pytest.mark.long
+@pytest.mark.needs("folders")
+def test_an_object_finds_its_data_after_an_upgrade_in_place(place: Platform) -> None:
+    cluster = Cluster(place.api, "acid-shared")
+    with applications(place, cluster) as (wiki, _):
+        cluster.create(numberOfInstances=1, postgresql={"version": "17"}, tenants={"namespaces": ["*"]})
+        wiki.apply()
+        wiki.write()
+        written = wiki.rows()
+        wiki.api.call("DELETE", f"{requests_path(wiki.api)}/main")
+        command(place, "upgrade", cluster.name, "--to", "18")
+        wiki.apply()
+        wait_for_reason(wiki.api, "main")
+        assert wiki.rows() == written
+
+
+@dataclass
+class Release:
+    """A chart with the object and a pod that keeps writing, installed by a user with the role ``edit``."""
+
+    app: Application
+    kubeconfig: Path
+
+    def install(self) -> None:
+        chart, labels = self.kubeconfig.parent / "chart", {"app": "writer"}
+        url = {"name": "DATABASE_URL", "valueFrom": {"secretKeyRef": {"name": SECRET, "key": "libpq-uri"}}}
+        container = {"image": image("postgres"), "imagePullPolicy": "IfNotPresent", "env": [url]}
+        pod = {
+            "initContainers": [{**container, "name": "first", "command": ["sh", "-c", MIGRATE]}],
+            "containers": [{**container, "name": "app", "command": ["sh", "-c", f"while sleep 3; do {WRITE}; done"]}],
+            "terminationGracePeriodSeconds": 1,
+        }
+        spec = {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod}}
+        deployment = {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "app"}, "spec": spec}
+        (chart / "templates").mkdir(parents=True, exist_ok=True)
+        (chart / "Chart.yaml").write_text("apiVersion: v2\nname: app\nversion: 1.0.0\n")
+        (chart / "templates/deployment.yaml").write_text(json.dumps(deployment))
+        (chart / "templates/database.yaml").write_text(json.dumps(self.app.manifest(extensions=["pg_trgm"])))
+        self.helm("install", "app", str(chart))
+
+    def helm(self, *words: str) -> None:
+        place = [f"--kubeconfig={self.kubeconfig}", f"--namespace={self.app.api.namespace}"]
+        environment = {**os.environ, "HELM_CACHE_HOME": str(self.kubeconfig.parent)}
+        subprocess.run([str(helm()), *words, "--wait", "--timeout=3m", *place], env=environment, check=True)
+
+
+def more_rows(app: Application, before: set[Any]) -> set[Any]:
+    """Require that no row is lost, and that the application's pod writes."""
+    assert assess(wait_for_reason(app.api, "main"))[0] == "Healthy"
+    kept = app.rows()
+    assert kept >= before
+    eventually(lambda: app.rows() > kept, f"the pod in {app.api.namespace} writes")
+    return app.rows()
+
+
+@pytest.mark.long
+@pytest.mark.needs("nodes", "processes")
+def test_two_editors_keep_their_data_through_reinstallation_upgrade_and_loss(place: Platform, tmp_path: Path) -> None:
+    cluster = Cluster(place.api, "acid-shared")
+    with applications(place, cluster) as apps, contextlib.ExitStack() as roles:
+        consent = {"namespaces": [app.api.namespace for app in apps], "extensions": ["pg_trgm"]}
+        spec = {"numberOfInstances": 1, "backup": {"recover": True}, "tenants": consent, "env": OLDER_TARGET}
+        cluster.create(**spec, postgresql=BEFORE_UPGRADE)
+        releases = []
+        for app in apps:
+            (folder := tmp_path / app.api.namespace).mkdir()
+            editor = roles.enter_context(people(app.api, place.kubeconfig, folder, aggregates=True)).user
+            releases.append(Release(app, editor.kubeconfig))
+        cluster.wait_settled(members=1)
+        for release in releases:
+            release.install()
+        rows = [more_rows(app, set()) for app in apps]
+        for app, other in (apps, reversed(apps)):
+            with pytest.raises(psycopg.OperationalError, match="permission denied for database"):
+                app.connect(dbname=other.database)
+
+        for release in releases:
+            release.helm("uninstall", "app")
+        eventually(lambda: states(cluster) == {app.database: "Released" for app in apps}, "both are released")
+        assert "its object was deleted" in done(place, "status", cluster.name)
+        for app in apps:
+            eventually(lambda api=app.api: not api.find(f"{api.root()}/secrets/{SECRET}"), "the Secret is deleted")
+        for release in releases:
+            release.install()
+        rows = list(map(more_rows, apps, rows))
+
+        command(place, "upgrade", cluster.name, "--to", "18", "--strategy", "logical")
+        cluster.wait_settled(members=1)
+        assert cluster.ask("SHOW server_version").startswith("18")
+        rows = list(map(more_rows, apps, rows))
+
+        command(place, "backup", cluster.name)
+        place.kill_pod(f"{cluster.name}-0")
+        delete_cluster(cluster)
+        for app in apps:
+            wait_for_reason(app.api, "main", "WaitingForCluster")
+        cluster.create(**spec, postgresql={**BEFORE_UPGRADE, "version": "18"}).wait_settled(members=1)
+        assert all(map(more_rows, apps, rows))
+
+        place.operator.stop()
+        namespace = f"/api/v1/namespaces/{apps[0].api.namespace}"
+        place.api.call("DELETE", namespace)
+        eventually(lambda: place.api.find(namespace) is None, "the namespace is deleted without the operator")
+        assert cluster.ask("SELECT count(*) FROM notes", database=apps[0].database) > len(rows[0])
