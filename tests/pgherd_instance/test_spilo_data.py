@@ -215,6 +215,24 @@ def test_a_finding_is_published_after_the_api_server_has_missed_it(pods: Pods) -
     assert not annotation(pods, pod, OUTDATED_EXTENSIONS)
 
 
+@pytest.mark.cluster
+@pytest.mark.long
+def test_the_update_of_an_extension_is_repeated_after_a_conflict(pods: Pods) -> None:
+    pod = pods.make("retried-0", 18)
+    pod.start()
+    wait("the pod leads", lambda: pod.patroni("leader"), pod)
+    fail_once = "BEGIN IF nextval('public.attempts') = 1 THEN RAISE deadlock_detected; END IF; END"
+    pod.sql(
+        "CREATE EXTENSION citext VERSION '1.6'; CREATE SEQUENCE attempts",
+        f"CREATE FUNCTION conflict() RETURNS event_trigger LANGUAGE plpgsql AS $${fail_once}$$",
+        "CREATE EVENT TRIGGER conflict ON ddl_command_start WHEN TAG IN ('ALTER EXTENSION')"
+        " EXECUTE FUNCTION conflict(); ALTER EVENT TRIGGER conflict ENABLE ALWAYS",
+    )
+    pod.run(f"{pod.root}/scripts/update_extensions.sh")
+    assert pod.sql("SELECT last_value FROM attempts") == "2"
+    assert pod.sql("SELECT extversion FROM pg_extension WHERE extname = 'citext'") != "1.6"
+
+
 def clone_of(spilo: Server, pods: Pods, name: str, **variables: str) -> Pod:
     pod = pods.make(name, 18, **clone_variables(spilo), **variables)
     pod.start()
