@@ -13,7 +13,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 
-from pgherd.api.conditions import ConditionType
+from pgherd.conditions.names import ConditionType
 from pgherd.facts.key import Key
 from pgherd.facts.postgresql import PostgresqlResource
 
