@@ -139,7 +139,7 @@ def measure(version: Version, cluster: Cluster, times: int) -> None:
         "Restart for a parameter": partial(change_parameter, cluster),
     }
     writers = {"direct": writer(cluster, ""), "pooled": writer(cluster, "-pooler")}
-    with writing(writers, process_of("node-1")) as clients:
+    with writing(writers, process_of("control-plane")) as clients:
         for title, event in events.items():
             for _ in range(times):
                 measure_pause(version, cluster, clients, title, event)
