@@ -119,25 +119,30 @@ class Repair:
             if not index.is_b_tree or _attempt(self._check, server, index):
                 self._rebuild_or_fence(server, index, remaining)
             self._done.add((database, index))
-        self._search_partitions(server, self._unproven[database], remaining)
+        self._search_partitions(server, self._unproven[database], remaining, must_prove=True)
         self.at_risk.pop(database, None)
         self.at_risk |= remaining
 
-    def _search_partitions(self, server: Session, doubted: list[str], unfenced: Problems) -> None:
+    def _search_partitions(
+        self, server: Session, doubted: list[str], unfenced: Problems, *, must_prove: bool = False
+    ) -> None:
+        """With ``must_prove``, a table that cannot be read is fenced like one with misplaced rows."""
         database = server.info.dbname
         for table in collations.partitioned_tables(server, doubted):
             try:
                 if (database, table) not in self._searched and text_partitions.has_misplaced_rows(server, table):
-                    self._fence_partitions(server, table, unfenced)
+                    self._found_disorder = True
+                    self._fence_partitions(server, table, "it has rows in the wrong partitions", unfenced)
             except psycopg.Error as error:
                 if server.broken:
                     raise
                 self.unchecked.setdefault(database, []).append(f"table {table}: {_reason(error)}")
+                if must_prove:
+                    self._fence_partitions(server, table, "its partitions cannot be read", unfenced)
             self._searched.add((database, table))
 
-    def _fence_partitions(self, server: Session, table: str, unfenced: Problems) -> None:
-        database, problem = server.info.dbname, f"table {table}: it has rows in the wrong partitions"
-        self._found_disorder = True
+    def _fence_partitions(self, server: Session, table: str, reason: str, unfenced: Problems) -> None:
+        database, problem = server.info.dbname, f"table {table}: {reason}"
         leaves = text_partitions.leaves(server, table)
         self._fenced |= {(database, leaf) for leaf in leaves}
         try:

@@ -147,3 +147,16 @@ def test_rows_in_the_wrong_partition_fence_their_table(spilo: Server, tmp_path: 
             rows(moved, MOVE_ROWS, "shop")
             assert repaired(moved).succeeded
             assert rows(moved, repeat, "shop") == []
+
+
+def test_partitions_that_cannot_be_read_fence_their_table(moved: Server, tmp_path: Path) -> None:
+    rows(moved, f"ALTER EVENT TRIGGER frozen DISABLE; {PARTITIONS}", "shop")
+    rows(moved, "ALTER TABLE low ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY", "shop")
+    restored_data.prepare(conninfo(moved), tmp_path / "data")
+    assert not gate.is_closed(tmp_path / "data")
+    assert "row-level security" in repaired(moved).unchecked["shop"][0]
+    with pytest.raises(psycopg.errors.CheckViolation, match="pgherd_unique_index_out_of_order"):
+        rows(moved, "INSERT INTO parts VALUES ('new')", "shop")
+    rows(moved, "ALTER TABLE low NO FORCE ROW LEVEL SECURITY", "shop")
+    assert repaired(moved).succeeded
+    rows(moved, "INSERT INTO parts VALUES ('new')", "shop")
