@@ -89,13 +89,16 @@ def test_the_heartbeat_continues_where_nothing_may_be_overwritten(scripted: Scri
     assert heartbeat.silence(root) < heartbeat.SILENT_AFTER
 
 
-def test_a_known_heartbeat_never_hides_a_newer_one(tmp_path):
+def test_a_reader_reaches_the_newest_heartbeat_from_any_known_one(tmp_path):
     root, sent = open_store({"WALG_FILE_PREFIX": str(tmp_path)}), None
     for sequence in range(3 * heartbeat.PER_OBJECT + 2):
-        sent = heartbeat.send(root, None, known=sent)
+        sent = heartbeat.send(root, None, previous=sent)
         heartbeat.delete_older(root)
         assert sent == sequence
-        assert {heartbeat.read(root, known).sequence for known in (0, sequence // 2, sequence)} == {sequence}
+        assert heartbeat.read_after(root, sequence - 1).sequence == sequence
+        for known in (None, 0, sequence // 2, sequence):
+            later = heartbeat.read_after(root, known).sequence
+            assert heartbeat.read_after(root, later).sequence == sequence
 
 
 @pytest.mark.system
@@ -109,7 +112,26 @@ def test_an_idle_primary_lists_only_now_and_then(scripted):
         for _ in range(LISTS_EVERY):
             service.check()
     kinds = Counter("LIST" if "prefix" in call.query else call.method for call in proxy.calls[before:])
-    assert kinds == {"LIST": 1, "PUT": 20, "GET": 59, "HEAD": 38}
+    assert kinds == {"LIST": 1, "PUT": 20, "GET": 21}
+
+
+@pytest.mark.parametrize("interruption", ["standby.signal", "postmaster.pid"])
+def test_a_returning_primary_continues_after_the_heartbeats_of_another(tmp_path, interruption):
+    for directory in (data := tmp_path / "data", tmp_path / "archive"):
+        directory.mkdir()
+    variables = {"WALG_FILE_PREFIX": str(tmp_path / "archive"), "PGARCHIVE_CLUSTER": "prod/acid-shop"}
+    root, service = open_store(variables), Service.of(data, variables)
+    ready = str(os.getpid()) + "\n" * 7 + "ready"
+    (data / "postmaster.pid").write_text(ready)
+    service.check()
+    service.check()
+    (data / "postmaster.pid").unlink() if interruption == "postmaster.pid" else (data / interruption).touch()
+    service.check()
+    other = heartbeat.send(root, None, previous=2 * heartbeat.PER_OBJECT)
+    (data / "standby.signal").unlink(missing_ok=True)
+    (data / "postmaster.pid").write_text(ready)
+    service.check()
+    assert heartbeat.read(root).sequence == other + 1
 
 
 @pytest.mark.system

@@ -9,7 +9,7 @@ import pytest
 
 from pgarchive import damage, inventory, renewal
 from pgarchive.archive import Archive, open_archive, read_contents
-from pgarchive.archiver.chain_watch import SEGMENTS, ChainWatch
+from pgarchive.archiver.chain_watch import PAGE, SEGMENTS, ChainWatch
 from pgarchive.archiver.wal_directory import WalDirectory
 from pgarchive.inventory import Inventory
 from pgarchive.names import SEGMENT_SIZE, BackupName, Segment
@@ -72,6 +72,14 @@ def test_a_lost_object_causes_one_check(leader: Leader, lost: str) -> None:
     assert not leader.requests_check()
 
 
+def test_a_loss_is_noticed_among_more_objects_than_one_request_lists(leader: Leader) -> None:
+    older = BackupName(str(Segment(1, 1)))
+    leader.store(*(f"{older.directory}/tar_partitions/part_{number}.tar.lz4" for number in range(PAGE)))
+    assert not leader.requests_check()
+    (leader.folder / PART).unlink()
+    assert leader.requests_check()
+
+
 def test_a_timeline_without_a_complete_segment_gets_its_history_file_back(leader: Leader) -> None:
     archive, pg_wal = leader.archive, leader.data / "pg_wal"
     (pg_wal / "00000003.history").write_text("1\t0/6000100\n2\t0/9000100")
@@ -98,7 +106,8 @@ def test_uploads_in_progress_cause_no_check(leader: Leader) -> None:
 
 
 def test_a_backup_history_file_does_not_hide_its_segment(leader: Leader) -> None:
-    leader.store(f"wal_005/{Segment(2, 8)}.00000028.backup.lz4")
+    leader.store(*map(wal, range(9, 31)), f"wal_005/{Segment(2, 30)}.00000028.backup.lz4")
+    leader.complete(30, "done")
     assert not leader.requests_check()
 
 

@@ -1,13 +1,14 @@
 """Notices that the newest chain or its WAL has changed in the store, and requests a check, which judges the change.
 
-It only lists, and each step has a fixed limit. A longer chain, or more WAL, takes several steps.
+It downloads nothing, and each step has a fixed limit. A longer chain, or more WAL, takes several steps. A small archive
+that does not change costs one listing for each step.
 """
 
 from __future__ import annotations
 
 import logging
 import time
-from itertools import takewhile
+from itertools import islice, takewhile
 from pathlib import Path
 from typing import NoReturn
 
@@ -15,7 +16,7 @@ from pgarchive import inventory
 from pgarchive.archiver.wal_directory import WalDirectory
 from pgarchive.errors import ArchiveError
 from pgarchive.inventory import Inventory
-from pgarchive.names import STATE_DIRECTORY, BackupName, Segment, Timeline, history_file
+from pgarchive.names import BACKUP_DIRECTORY, STATE_DIRECTORY, BackupName, Segment, Timeline, history_file
 from pgarchive.wal import WalArchive
 
 logger = logging.getLogger(__name__)
@@ -23,7 +24,11 @@ logger = logging.getLogger(__name__)
 INTERVAL = 60.0
 """Seconds between two steps."""
 BACKUPS, SEGMENTS = 7, 4000
-"""The most that one step lists. Stores return 1,000 names for a request."""
+"""The most that one step lists."""
+PAGE = 1000
+"""Names that stores return for a request."""
+FEW_SEGMENTS = 10
+"""So many files are cheaper to look up one by one than to list."""
 CHECK_REQUEST = "check-wanted"
 
 
@@ -37,6 +42,9 @@ class ChainWatch:
         self._reported: set[str] = set()
         self._backups_left: list[str] = []
         self._segments_left = range(0)
+        self._fits_one_page = True
+        self._compared = ""
+        """The digest of all backups when their last comparison with the inventory began."""
 
     def run(self) -> NoReturn:
         while True:
@@ -53,6 +61,7 @@ class ChainWatch:
         if known != self._known:
             self._known, self._reported = known, set()
             self._backups_left, self._segments_left = [], range(0)
+            self._fits_one_page, self._compared = True, ""
         if known is None:
             return
         change = self._changed_backup(known) or self._missing_wal(known)
@@ -62,6 +71,24 @@ class ChainWatch:
             self._reported.add(change)
 
     def _changed_backup(self, known: Inventory) -> str:
+        if self._backups_left:
+            return self._compare_backups(known)
+        present = self._digest_of_all_backups()
+        if present and present == self._compared:
+            return ""
+        change = self._compare_backups(known)
+        self._compared = present
+        return change
+
+    def _digest_of_all_backups(self) -> str:
+        """Return '' if one request cannot list them."""
+        if not self._fits_one_page:
+            return ""
+        objects = list(islice(self._archive.store.tree(BACKUP_DIRECTORY), PAGE))
+        self._fits_one_page = len(objects) < PAGE
+        return inventory.digest(objects) if self._fits_one_page else ""
+
+    def _compare_backups(self, known: Inventory) -> str:
         if inventory.digest_of_sentinels(self._archive.store) != known.sentinels:
             return "the list of backups has changed"
         names = self._backups_left or list(known.chain)
@@ -87,13 +114,16 @@ class ChainWatch:
             needed = [str(Segment(own, number, start.size)) for number in numbers if number in span]
             if own > start.timeline and self._is_lost(history_file(own)):
                 return history_file(own)
-            if needed and (missing := set(needed) - self._listed(needed[0], needed[-1])):
+            if missing := set(needed) - self._stored(needed):
                 return min(missing)
         return ""
 
     def _is_lost(self, name: str) -> bool:
         return not self._directory.waits_since(name) and not self._archive.has(name)
 
-    def _listed(self, first: str, last: str) -> set[str]:
+    def _stored(self, needed: list[str]) -> set[str]:
+        if len(needed) <= FEW_SEGMENTS:
+            return set(filter(self._archive.has, needed))
+        first, last = needed[0], needed[-1]
         # Without compression, the object has exactly the name, and a listing after it would skip it.
         return set(takewhile(lambda name: name[: len(last)] <= last, self._archive.names(after=first[:-1])))

@@ -40,7 +40,7 @@ promoted.
 PROBE_INTERVAL = 10.0
 """Seconds for which a standby caches the store's availability."""
 LISTS_EVERY = 20
-"""Heartbeats between two listings. The others read known names, which is cheaper."""
+"""Heartbeats after which a primary looks for a newer one than its own."""
 
 
 def patient(load: Callable[[], None], seconds: float) -> None:
@@ -98,7 +98,8 @@ class Service:
         self._asked = -PROBE_INTERVAL
         self._silence: Unavailable | None = None
         self._sequence: int | None = None
-        self._exchanges = 0
+        """The heartbeat that the previous check has sent or read."""
+        self._sent_at = 0.0
 
     @classmethod
     def of(cls, data: Path, variables: Mapping[str, str]) -> Service:
@@ -126,6 +127,7 @@ class Service:
 
         An idle server may write no WAL for half an hour, so an outage would otherwise go unnoticed.
         """
+        known, self._sequence = self._sequence, None
         if time.monotonic() > self._fetched + IDLE:
             self._loader.clear()
         if not (self._data / "postmaster.pid").exists():
@@ -134,28 +136,33 @@ class Service:
         report = reporting(self._data) if is_idle_primary else contextlib.nullcontext()
         with contextlib.suppress(ArchiveError, OSError), report:
             guard = self._archive.guard
-            if not (guard and self._exchange_heartbeat(guard)):
+            if not (guard and self._exchange_heartbeat(guard, known)):
                 self._archive.has_backups()
             note_answer(self._data)
 
-    def _exchange_heartbeat(self, guard: OwnershipGuard) -> bool:
+    def _exchange_heartbeat(self, guard: OwnershipGuard, known: int | None) -> bool:
         """Send it on a primary, and read it on a standby. Return False if the bucket's policy denies that."""
-        lists = self._exchanges % LISTS_EVERY == 0
-        self._exchanges += 1
         guard.require(fresh=True)
-        # After a failure, the last known heartbeat can be far behind.
-        known, self._sequence = None if lists else self._sequence, None
+        exchange = self._send_heartbeat if self._directory.accepts_writes() else self._read_heartbeat
         try:
-            if self._directory.accepts_writes():
-                until = archived_until(self._data)
-                self._sequence = heartbeat.send(guard.root, until, guard.cluster.incarnation, known)
-            elif last := heartbeat.read(guard.root, known):
-                self._sequence = last.sequence
-                if last.archived_until:
-                    note_end_of_primary(self._data, last.archived_until)
+            self._sequence = exchange(guard, known)
         except Refused:
             return False
         return True
+
+    def _send_heartbeat(self, guard: OwnershipGuard, known: int | None) -> int:
+        # After any interruption, another primary may have sent heartbeats.
+        is_uninterrupted = time.time() < self._sent_at + 2 * heartbeat.INTERVAL
+        previous = known if is_uninterrupted and known and known % LISTS_EVERY else None
+        self._sent_at = time.time()
+        return heartbeat.send(guard.root, archived_until(self._data), guard.cluster.incarnation, previous)
+
+    def _read_heartbeat(self, guard: OwnershipGuard, known: int | None) -> int | None:
+        self._sent_at = 0
+        last = heartbeat.read_after(guard.root, known)
+        if last and last.archived_until:
+            note_end_of_primary(self._data, last.archived_until)
+        return last.sequence if last else None
 
     def server_state(self) -> object:
         """Return a value that changes when the server starts, stops or is promoted."""

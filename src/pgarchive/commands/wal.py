@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import gc
 import logging
 import signal
 import sys
@@ -77,10 +78,13 @@ def archiver(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
     forget_other_archives(options.data, str(archive))
     service = Service(options.data, archive, Volume.of(options.data, variables))
     tails = TailSender(options.data, archive, interval_of(variables))
+    # The periodic collections then skip the modules.
+    gc.collect()
+    gc.freeze()
     with Server(options.socket, service) as server:
         logger.info("archiving for %s", options.data)
         watch(service)
         threading.Thread(target=tails.run, daemon=True, name="tails").start()
         threading.Thread(target=ChainWatch(options.data, archive).run, daemon=True, name="chain").start()
-        server.serve_forever()
+        server.serve_forever(poll_interval=3600)  # it polls only for shutdown(), which is never called
     return 0

@@ -16,6 +16,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime
 from itertools import islice
+from typing import NamedTuple
 
 from pgarchive import tails
 from pgarchive.errors import Missing, Refused, Unavailable
@@ -44,33 +45,49 @@ class Heartbeat:
     sender: str = ""
 
 
-def read(root: Store, known: int | None = None) -> Heartbeat | None:
-    """Return the newest heartbeat, or None. ``root`` is the place of the owner's record. Raises Unavailable.
+class Content(NamedTuple):
+    """A :class:`Heartbeat` without the store's time."""
 
-    ``known`` is a recent ``sequence``. It usually saves a listing, which costs as much as twelve reads.
-    """
-    newest = _object_if_newest(root, known) or next(_objects(root), None)
+    sequence: int
+    archived_until: float | None
+    sender: str
+
+
+def read(root: Store) -> Heartbeat | None:
+    """Return the newest heartbeat, or None. ``root`` is the place of the owner's record. Raises Unavailable."""
+    newest = next(_objects(root), None)
     if newest is None:
         return None
-    try:
-        document = json.loads(b"".join(root.read(newest.name)))
-        until = None if document["archivedUntil"] is None else float(document["archivedUntil"])
-        return Heartbeat(newest.modified, int(document["sequence"]), until, str(document["sender"]))
-    except (Missing, ValueError, KeyError, TypeError):
-        # It was just replaced, or is damaged. Its name and time still count.
-        return Heartbeat(newest.modified, (_FIRST_NAME - int(newest.name.rpartition("/")[2])) * PER_OBJECT)
+    if content := _content(root, newest.name):
+        return Heartbeat(newest.modified, *content)
+    # It was just replaced, or is damaged. Its name and time still count.
+    return Heartbeat(newest.modified, (_FIRST_NAME - int(newest.name.rpartition("/")[2])) * PER_OBJECT)
 
 
-def send(root: Store, archived_until: float | None, sender: str = "", known: int | None = None) -> int:
-    """Store the next heartbeat, and return its ``sequence``. The caller must be the owner. Raises Unavailable."""
+def read_after(root: Store, known: int | None) -> Content | Heartbeat | None:
+    """Return a heartbeat after the sequence ``known``, or else the newest. Raises Unavailable.
+
+    It usually needs no listing, which costs as much as twelve reads.
+    """
+    if known is not None and (content := _content(root, _name(known + 1))) and content.sequence > known:
+        return content
+    return read(root)
+
+
+def send(root: Store, archived_until: float | None, sender: str = "", previous: int | None = None) -> int:
+    """Store the next heartbeat, and return its ``sequence``. The caller must be the owner. Raises Unavailable.
+
+    A caller that has sent the newest heartbeat saves two requests by passing its sequence as ``previous``.
+    """
 
     def write(sequence: int) -> int:
         document = {"sequence": sequence, "archivedUntil": archived_until, "sender": sender}
         root.write(_name(sequence), [json.dumps(document).encode()])
         return sequence
 
-    last = read(root, known)
-    sequence = last.sequence + 1 if last else 0
+    if previous is None:
+        previous = last.sequence if (last := read(root)) else -1
+    sequence = previous + 1
     try:
         return write(sequence)
     except Refused:
@@ -123,11 +140,13 @@ def _name(sequence: int) -> str:
     return f"{DIRECTORY}/{_FIRST_NAME - sequence // PER_OBJECT}"
 
 
-def _object_if_newest(root: Store, sequence: int | None) -> StoredObject | None:
-    """Return the object of this heartbeat if it has no successor. Objects are deleted oldest first."""
-    if sequence is None or root.stat(_name(sequence + PER_OBJECT)):
+def _content(root: Store, name: str) -> Content | None:
+    try:
+        document = json.loads(b"".join(root.read(name)))
+        until = None if document["archivedUntil"] is None else float(document["archivedUntil"])
+        return Content(int(document["sequence"]), until, str(document["sender"]))
+    except (Missing, ValueError, KeyError, TypeError):
         return None
-    return root.stat(_name(sequence))
 
 
 def _objects(root: Store) -> Iterator[StoredObject]:
