@@ -5,6 +5,7 @@ The program has three names: ``pgherd``, ``kubectl pgherd``, and ``kubectl pg`` 
 
 from __future__ import annotations
 
+import copy
 import sys
 from collections.abc import Sequence
 from pathlib import Path
@@ -113,6 +114,24 @@ def without_synonyms(words: Sequence[str]) -> list[str]:
     return list(words)
 
 
+def narrowed(words: Sequence[str]) -> typer.Typer:
+    """Return the program with only the command that these words call. Typer would build the options of all."""
+    match words:
+        case [option, _, *rest] if option in GLOBAL_OPTIONS:
+            return narrowed(rest)
+        case [option, *rest] if option.partition("=")[0] in GLOBAL_OPTIONS:
+            return narrowed(rest)
+        case [word, *_] if called := [command for command in app.registered_commands if _name_of(command) == word]:
+            program = copy.copy(app)
+            program.registered_commands, program.registered_groups = called, []
+            return program
+    return app
+
+
+def _name_of(command: typer.models.CommandInfo) -> str:
+    return command.name or getattr(command.callback, "__name__", "").replace("_", "-")
+
+
 def application() -> None:
     """Run the command. The program's name determines which commands exist."""
     program = Path(sys.argv[0]).name
@@ -126,4 +145,4 @@ def application() -> None:
         answer_kubectl(app, sys.argv[1:])
         return
     words = without_synonyms(hoisted(unix_flags(sys.argv[1:])))
-    app(words, prog_name=program.replace("-", " ") if "-" in program else "pgherd")
+    narrowed(words)(words, prog_name=program.replace("-", " ") if "-" in program else "pgherd")

@@ -25,7 +25,7 @@ class GroupedCommands(TyperGroup):
     def __init__(self, **settings: Any) -> None:
         super().__init__(**settings)
         commands: dict[str, Any] = dict(self.commands)
-        grouped = {name: commands[name] for name in GROUP_OF if not commands[name].rich_help_panel}
+        grouped = {name: commands[name] for name in GROUP_OF if name in commands and not commands[name].rich_help_panel}
         for name, command in grouped.items():
             command.rich_help_panel = GROUP_OF[name]
         self.commands = grouped | commands

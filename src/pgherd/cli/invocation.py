@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import AsyncIterator, Coroutine, Iterator, Mapping, Sequence
-from contextlib import asynccontextmanager, contextmanager
+from contextlib import AbstractAsyncContextManager, asynccontextmanager, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypeVar
@@ -20,7 +20,7 @@ from pgherd.cli.failures import INTERRUPTED
 from pgherd.cli.output import called_with, not_seen
 from pgherd.cli.printed_commands import PrintedCommands
 from pgherd.client.refusals import with_fix
-from pgherd.client.session import ReadingSession, Session, Unread
+from pgherd.client.session import LightSession, ReadingSession, Session, Unread
 from pgherd.errors import Forbidden, PgherdError, Unreachable
 
 T = TypeVar("T")
@@ -121,13 +121,17 @@ class Invocation:
             await kube.close()
 
     @asynccontextmanager
-    async def reading(self) -> AsyncIterator[ReadingSession]:
-        """Connect for a read-only command, which avoids importing the full client."""
-        from pgherd.kube.plain_connection import reader
+    async def light_session(self) -> AsyncIterator[LightSession]:
+        """Connect without importing the full client, if the kubeconfig allows that."""
+        from pgherd.kube.plain_connection import connect_lightly
 
-        async with reader(self.chosen, self.context) as (kube, namespace):
+        async with connect_lightly(self.chosen, self.context) as (kube, namespace):
             with self._with_fix():
-                yield ReadingSession(kube, self.namespace or namespace, unread=Unread(not_seen))
+                yield LightSession(kube, self.namespace or namespace, unread=Unread(not_seen))
+
+    def reading(self) -> AbstractAsyncContextManager[ReadingSession]:
+        """Connect for a read-only command."""
+        return self.light_session()
 
     @contextmanager
     def _with_fix(self) -> Iterator[None]:

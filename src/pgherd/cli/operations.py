@@ -16,7 +16,7 @@ from pgherd.cli.polling import on_interrupt
 from pgherd.client.objects import conditions_of
 from pgherd.client.operations import requests
 from pgherd.client.operations.long_transactions import long_transactions
-from pgherd.client.session import Session
+from pgherd.client.session import LightSession
 from pgherd.client.views.members import Members, read_members, readable
 from pgherd.client.views.overview import find
 from pgherd.conditions.names import ConditionType
@@ -50,9 +50,10 @@ class OperationRequest:
 async def ask(invocation: Invocation, name: str, request: OperationRequest) -> None:
     """Request the operation and wait for it. Raises PgherdError with the reason if it fails."""
     kind = KINDS[request.action]
-    async with invocation.session() as session:
+    async with invocation.light_session() as session:
         resource = await find(session, name)
-        members = await read_members(session, name)
+        # Outside Kubernetes, asking Patroni ends in a timeout. Only the warnings need more than the members' names.
+        members = await read_members(session, name, ask_patroni=request.dry_run or not request.yes)
         to = members.find(request.to).name if request.to else ""
         member = members.find(request.member).name if request.member else ""
         part = f"member {member} of" if member else f"role {request.role} of" if request.role else ""
@@ -72,7 +73,7 @@ async def ask(invocation: Invocation, name: str, request: OperationRequest) -> N
             arguments["maxLag"] = "" if lag is None or request.yes else str(lag)
         manifest = await requests.operation_manifest(session, name, request.action, arguments)
         if request.dry_run:
-            is_possible = await _preview(session, name, manifest)
+            is_possible = await _preview(invocation, name, manifest)
             if request.action == "Failover" and is_possible:
                 output.say(consequence)
             return
@@ -85,14 +86,15 @@ async def ask(invocation: Invocation, name: str, request: OperationRequest) -> N
             await follow(session, operation)
 
 
-async def _preview(session: Session, name: str, manifest: Mapping[str, Any]) -> bool:
+async def _preview(invocation: Invocation, name: str, manifest: Mapping[str, Any]) -> bool:
     """Print the operation's steps without requesting it. Returns False if it would do nothing."""
     from pgherd.client.views.preview import Scenario, preview_cluster
     from pgherd.plan.operations.steps import ForOperation
     from pgherd.plan.steps import Impact
 
     operation = requests.as_operation(manifest)
-    preview = await preview_cluster(session, name, "", Scenario(operation=operation))
+    async with invocation.session() as session:
+        preview = await preview_cluster(session, name, "", Scenario(operation=operation))
     for sentence in preview.blind:
         output.not_seen(sentence)
     ahead = preview.forecast
@@ -120,13 +122,13 @@ def _loss(members: Members, to: str) -> tuple[str, int | None]:
     return f"{to} is {readable(ahead[1] - chosen)} behind {ahead[0]}. That data will be lost.", ahead[1] - chosen
 
 
-async def perform(session: Session, name: str, action: str, arguments: Mapping[str, str]) -> PostgresOperation:
+async def perform(session: LightSession, name: str, action: str, arguments: Mapping[str, str]) -> PostgresOperation:
     """Request an operation without asking, and :func:`follow` it."""
     manifest = await requests.operation_manifest(session, name, action, arguments)
     return await follow(session, await requests.request(session, name, manifest))
 
 
-async def follow(session: Session, operation: PostgresOperation) -> PostgresOperation:
+async def follow(session: LightSession, operation: PostgresOperation) -> PostgresOperation:
     """Print the progress and return the finished operation. Raises PgherdError with the reason if it fails."""
     what = "the check" if operation.spec.arguments.get("check") else operation.spec.action
     shown = f"pgherd status {operation.spec.cluster} -n {session.namespace} shows the progress"
@@ -134,7 +136,7 @@ async def follow(session: Session, operation: PostgresOperation) -> PostgresOper
         return await _follow(session, operation)
 
 
-async def _follow(session: Session, operation: PostgresOperation) -> PostgresOperation:
+async def _follow(session: LightSession, operation: PostgresOperation) -> PostgresOperation:
     loop = asyncio.get_running_loop()
     message, begin, warned = "", loop.time(), False
     while True:

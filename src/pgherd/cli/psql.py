@@ -10,7 +10,7 @@ from pathlib import Path
 
 from pgherd.cli.invocation import Invocation
 from pgherd.client.queries import application_name, ending
-from pgherd.client.session import Session
+from pgherd.client.session import LightSession
 from pgherd.client.views.members import CONTAINER, Members, read_members
 from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
@@ -88,7 +88,7 @@ def _read(file: str) -> bytes:
 
 async def run(invocation: Invocation, name: str, call: Psql) -> int:
     """Run psql in the primary's pod. Returns its exit code."""
-    async with invocation.session() as session:
+    async with invocation.light_session() as session:
         members = await read_members(session, name)
         leader = await primary(session, name, members)
         pod = PODS.at(session.namespace, leader)
@@ -108,7 +108,7 @@ async def run(invocation: Invocation, name: str, call: Psql) -> int:
     return done.exit_code
 
 
-async def primary(session: Session, name: str, members: Members) -> str:
+async def primary(session: LightSession, name: str, members: Members) -> str:
     """Name of the leader's pod. Without a leader, raises PgherdError with the members' states."""
     if members.leader is not None:
         return members.leader.name

@@ -16,18 +16,17 @@ import tty
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-import aiohttp
-
 from pgherd.errors import Unreachable
-from pgherd.kube.client import Kube
 from pgherd.kube.execute import OUTCOME, STDERR, STDIN, STDOUT, exit_code
+from pgherd.kube.light_client import LightClient
 from pgherd.kube.resources import Ref
+from pgherd.kube.websocket import WebSocket
 
 RESIZE = 4
 BLOCK = 65536
 
 
-async def attach(kube: Kube, pod: Ref[Any], container: str, argv: Sequence[str]) -> int:
+async def attach(kube: LightClient, pod: Ref[Any], container: str, argv: Sequence[str]) -> int:
     """Run the command and return its exit code. Raises Unreachable if the connection breaks first."""
     action = f"exec {argv[0]} in {pod}"
     parameters = [("command", word) for word in argv]
@@ -40,7 +39,7 @@ async def attach(kube: Kube, pod: Ref[Any], container: str, argv: Sequence[str])
     return exit_code(outcome, action)
 
 
-async def _converse(socket: aiohttp.ClientWebSocketResponse) -> bytes:
+async def _converse(socket: WebSocket) -> bytes:
     loop = asyncio.get_running_loop()
     typed: asyncio.Queue[bytes] = asyncio.Queue()
     resized = asyncio.Event()
@@ -66,12 +65,12 @@ async def _converse(socket: aiohttp.ClientWebSocketResponse) -> bytes:
     return outcome
 
 
-async def _type(socket: aiohttp.ClientWebSocketResponse, typed: asyncio.Queue[bytes]) -> None:
+async def _type(socket: WebSocket, typed: asyncio.Queue[bytes]) -> None:
     while data := await typed.get():
         await socket.send_bytes(bytes((STDIN,)) + data)
 
 
-async def _tell_size(socket: aiohttp.ClientWebSocketResponse, resized: asyncio.Event) -> None:
+async def _tell_size(socket: WebSocket, resized: asyncio.Event) -> None:
     while True:
         await resized.wait()
         resized.clear()

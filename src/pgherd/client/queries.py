@@ -5,7 +5,7 @@ from __future__ import annotations
 import secrets
 from collections.abc import Sequence
 
-from pgherd.client.session import Session
+from pgherd.client.session import LightSession
 from pgherd.client.views.members import CONTAINER
 from pgherd.errors import PgherdError
 from pgherd.kube.execute import Command, attended, execute
@@ -35,7 +35,7 @@ def ending(superuser: str, name: str) -> list[str]:
 
 
 async def rows(
-    session: Session, pod: str, user: str, query: str, database: str = "postgres", timeout: float = 60.0
+    session: LightSession, pod: str, user: str, query: str, database: str = "postgres", timeout: float = 60.0
 ) -> list[str]:
     """Return the non-empty result lines, with ``|`` between columns. Raises PgherdError with psql's message."""
     name = application_name()
@@ -47,7 +47,7 @@ async def rows(
     return [line for line in done.stdout.decode().split("\n") if line]
 
 
-async def json_values(session: Session, pod: str, user: str, queries: Sequence[str], database: str) -> list[bytes]:
+async def json_values(session: LightSession, pod: str, user: str, queries: Sequence[str], database: str) -> list[bytes]:
     """Run queries that only read, each in its own transaction, and return the JSON that they print, one value each.
 
     Names resolve only in ``pg_catalog``, and a lock makes a query fail instead of wait. ``user`` is a superuser,
@@ -60,7 +60,9 @@ async def json_values(session: Session, pod: str, user: str, queries: Sequence[s
     return await json_script(session, pod, (user, database), "".join(f"{query};\n" for query in queries), settings)
 
 
-async def json_script(session: Session, pod: str, login: tuple[str, str], script: str, options: str) -> list[bytes]:
+async def json_script(
+    session: LightSession, pod: str, login: tuple[str, str], script: str, options: str
+) -> list[bytes]:
     """Run a psql script that only reads, as (role, database), and return its values. Raises PgherdError."""
     user, database = login
     variables = [f"PGOPTIONS={options} {USUAL_ISOLATION}", "PGAPPNAME=pgherd", "PGCLIENTENCODING=UTF8"]

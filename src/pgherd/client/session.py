@@ -10,6 +10,7 @@ from pgherd.client.refusals import explained
 
 if TYPE_CHECKING:
     from pgherd.kube.client import Kube
+    from pgherd.kube.light_client import LightClient
     from pgherd.kube.reader import Reader
 
 
@@ -48,8 +49,15 @@ class ReadingSession:
 
 
 @dataclass(frozen=True)
-class Session(ReadingSession):
-    """A session that can also write.
+class LightSession(ReadingSession):
+    """A session that can also create objects and run commands in pods."""
+
+    kube: LightClient
+
+
+@dataclass(frozen=True)
+class Session(LightSession):
+    """A session with all verbs.
 
     ``operator`` is a second session that reads the operator's configuration if the user may not. ``configuration``
     selects one of several configurations.

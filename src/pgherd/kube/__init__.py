@@ -7,7 +7,7 @@ Client:
 * ``connection.py``: the HTTP pool; ``call.py``: one request; ``budget.py``: the rate limit
 * ``credentials.py``: authentication; ``official.py``: imports from the official client; ``identity.py``: requests on
   behalf of a console user
-* ``plain_connection.py``, ``kubeconfig.py``: a lightweight connection for read-only commands
+* ``light_client.py``, ``plain_connection.py``, ``websocket.py``, ``kubeconfig.py``: for commands that start quickly
 * ``execute.py``: commands in a container; ``attended_command.py``: kills such a command if its caller disconnects;
   ``receipt.py``: keeps its connection until all output has arrived; ``exec_pipe.py``: a pipe between two pods
 * ``port_forward.py``: connections to a pod's port

@@ -11,10 +11,9 @@ Invariants:
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Mapping
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
-from enum import StrEnum
 from pathlib import Path
 from typing import Any, Protocol, TypeVar
 
@@ -28,13 +27,13 @@ from pgherd.kube.call import Call, TimeLimits
 from pgherd.kube.connection import Connection
 from pgherd.kube.fence import Fence
 from pgherd.kube.identity import Identity
-from pgherd.kube.reader import LONG, Reader, Selection
+from pgherd.kube.light_client import LightClient, Manifest, PatchType, dry_run_if
+from pgherd.kube.reader import LONG, Selection
 from pgherd.kube.resources import Ref, Resource
 
 __all__ = ["Kube", "LogOptions", "Manifest", "PatchType", "Preconditions", "Selection", "connect"]
 
 T = TypeVar("T")
-Manifest = Mapping[str, Any]
 Operations = list[Any]
 
 NO_VERSION = "1"
@@ -42,13 +41,6 @@ NO_VERSION = "1"
 
 An apply with this version either creates the object or fails with a conflict.
 """
-
-
-class PatchType(StrEnum):
-    """Content types of a patch."""
-
-    MERGE = "application/merge-patch+json"
-    JSON = "application/json-patch+json"
 
 
 @dataclass(frozen=True)
@@ -89,14 +81,15 @@ class WriteListener(Protocol):
         """Record that the object with this UID was deleted."""
 
 
-class Kube(Reader):
+class Kube(LightClient):
     """Client for one API server. For the exceptions of all methods, see :meth:`Connection.fetch`."""
+
+    connection: Connection
 
     def __init__(
         self, connection: Connection, fence: Fence | None = None, listener: WriteListener | None = None
     ) -> None:
         super().__init__(connection)
-        self.connection = connection
         self.fence = fence
         self._listener = listener
         self.learned: dict[fingerprint.Learned, None] = {}
@@ -119,30 +112,6 @@ class Kube(Reader):
         """Return a client that sends requests on behalf of ``identity``."""
         return Kube(self.connection.acting_as(identity))
 
-    async def create(
-        self,
-        resource: Resource[T],
-        manifest: Manifest,
-        *,
-        dry_run: bool = False,
-        urgent: bool = False,
-        manager: str = fingerprint.MANAGER,
-    ) -> T:
-        """Create an object that must never be overwritten. For all others, use :meth:`apply`.
-
-        ``manager`` becomes the owner of the fields. Raises :class:`~pgherd.errors.AlreadyExists`.
-        """
-        ref = resource.of(manifest)
-        call = Call(
-            "POST",
-            resource.path(ref.namespace),
-            f"create {ref}",
-            {"fieldManager": manager} | _dry(dry_run),
-            decoding.plain(manifest),
-            urgent=urgent,
-        )
-        return await self._write(ref, call)
-
     async def apply(
         self, resource: Resource[T], manifest: Manifest, *, dry_run: bool = False, absent: bool = False
     ) -> T:
@@ -159,7 +128,7 @@ class Kube(Reader):
             "PATCH",
             ref.path,
             f"apply {ref}",
-            {"fieldManager": fingerprint.MANAGER, "force": "true"} | _dry(dry_run),
+            {"fieldManager": fingerprint.MANAGER, "force": "true"} | dry_run_if(dry_run),
             decoding.plain(body),
             "application/apply-patch+yaml",
         )
@@ -196,11 +165,6 @@ class Kube(Reader):
         )
         return await self._write(ref, call)
 
-    async def try_patch(self, ref: Ref[T], body: Manifest) -> T:
-        """Return the result of a merge patch without storing it (a dry run)."""
-        call = Call("PATCH", ref.path, f"check a patch of {ref}", _dry(True), decoding.plain(body), PatchType.MERGE)
-        return await self._read(ref.resource, call)
-
     async def delete(
         self,
         ref: Ref[Any],
@@ -223,7 +187,7 @@ class Kube(Reader):
             options["gracePeriodSeconds"] = grace
         if dry_run:
             options["dryRun"] = ["All"]  # the server ignores the query if there is a body
-        call = Call("DELETE", ref.path, f"delete {ref}", _dry(dry_run), options, fence=self.fence)
+        call = Call("DELETE", ref.path, f"delete {ref}", dry_run_if(dry_run), options, fence=self.fence)
         try:
             answer = await self.connection.fetch(call)
         except NotFound:
@@ -288,10 +252,6 @@ async def connect(
 ) -> Kube:
     """Load credentials (:func:`pgherd.kube.credentials.load`) and prepare a connection; nothing is sent yet."""
     return Kube(Connection(await credentials.load(kubeconfig, context), budget or Budget()))
-
-
-def _dry(dry_run: bool) -> dict[str, str]:
-    return {"dryRun": "All"} if dry_run else {}
 
 
 def _only_if(body: Manifest | Operations, version: str) -> Manifest | Operations:

@@ -14,7 +14,6 @@ the internals of the client that pgherd relies on.
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import copy
 from collections import Counter
 from collections.abc import AsyncIterator
@@ -33,8 +32,8 @@ from pgherd.kube.call import Call, TimeLimits
 from pgherd.kube.credentials import Credentials
 from pgherd.kube.identity import OURSELVES, Identity
 from pgherd.kube.official import ApiClient
+from pgherd.kube.websocket import PROTOCOLS, pinging
 
-PING_SECONDS = 10.0
 _LOST = (aiohttp.ClientError, asyncio.TimeoutError, OSError)
 
 
@@ -132,11 +131,8 @@ class Connection:
         await self.budget.take()
         try:
             async with await self._open_socket(URL(self.server + path).with_query(parameters)) as socket:
-                pinging = asyncio.create_task(_ping(socket))
-                try:
+                with pinging(socket):
                     yield socket
-                finally:
-                    pinging.cancel()
         except aiohttp.WSServerHandshakeError as error:
             raise refusal(f"connect {path}", error.status, error.message.encode(), {}) from None
         except _LOST as error:
@@ -158,7 +154,7 @@ class Connection:
         return await rest_client.pool_manager.ws_connect(
             url,
             headers=CIMultiDict(self.identity.headers(authorization)),
-            protocols=("v5.channel.k8s.io", "v4.channel.k8s.io"),
+            protocols=PROTOCOLS,
             max_msg_size=0,
             # The official client adds these to each request, not to its pool.
             proxy=rest_client.proxy or None,
@@ -174,17 +170,6 @@ class Connection:
     async def close(self) -> None:
         """Close the pool. Requests in flight fail with Unreachable."""
         await self._api.close()  # type: ignore[no-untyped-call]
-
-
-async def _ping(socket: aiohttp.ClientWebSocketResponse) -> None:
-    """Send pings, because proxies close a connection that is idle for a minute.
-
-    aiohttp's own heartbeat closes the connection if a pong is late, which would abort a long copy.
-    """
-    with contextlib.suppress(*_LOST):
-        while not socket.closed:
-            await asyncio.sleep(PING_SECONDS)
-            await socket.ping()
 
 
 @cache

@@ -17,14 +17,14 @@ from dataclasses import dataclass, field, replace
 from importlib import resources
 from typing import Any
 
-import aiohttp
 import msgspec
 
 from pgherd.errors import Forbidden, KubernetesError, Unreachable
 from pgherd.kube import views
-from pgherd.kube.client import Kube
+from pgherd.kube.light_client import LightClient
 from pgherd.kube.receipt import NO_PROGRAM, Receipt
 from pgherd.kube.resources import Ref
+from pgherd.kube.websocket import WebSocket
 
 STDIN, STDOUT, STDERR, OUTCOME = 0, 1, 2, 3
 _CLOSE_STDIN = b"\xff\x00"
@@ -70,7 +70,7 @@ def attended(command: Command, cleanup: Sequence[str] = ()) -> Command:
     return replace(command, argv=argv, stdin=stdin + b"\n", keeps_input=True)
 
 
-async def execute(kube: Kube, pod: Ref[Any], command: Command) -> Executed:
+async def execute(kube: LightClient, pod: Ref[Any], command: Command) -> Executed:
     """Run a command to completion. A non-zero exit code is returned, not raised.
 
     Raises :class:`~pgherd.errors.Forbidden` if a permission is missing, and :class:`~pgherd.errors.KubernetesError` if
@@ -101,7 +101,7 @@ async def _feed(process: Process, command: Command) -> None:
 
 
 @asynccontextmanager
-async def started(kube: Kube, pod: Ref[Any], command: Command) -> AsyncIterator[Process]:
+async def started(kube: LightClient, pod: Ref[Any], command: Command) -> AsyncIterator[Process]:
     """Start a command. The caller writes its input, and limits the time. Raises Forbidden with the missing right."""
     receipt = Receipt(STDOUT, STDERR)
     parameters = [("command", part) for part in receipt.wrap(command.argv, has_input=command.stdin is not None)]
@@ -120,7 +120,7 @@ async def started(kube: Kube, pod: Ref[Any], command: Command) -> AsyncIterator[
 class Process:
     """A running command. ``exit_code`` is None until :meth:`read` has reached the end."""
 
-    def __init__(self, socket: aiohttp.ClientWebSocketResponse, receipt: Receipt, action: str) -> None:
+    def __init__(self, socket: WebSocket, receipt: Receipt, action: str) -> None:
         self._socket, self._receipt, self._action = socket, receipt, action
         self._is_input_open = True
         self._writing = asyncio.Lock()

@@ -1,6 +1,6 @@
 """Kubeconfig lookup, and a fast parser for simple contexts.
 
-Importing the official client (:mod:`pgherd.kube.credentials`) takes longer than running a read-only command. A context
+Importing the official client (:mod:`pgherd.kube.credentials`) takes longer than running a short command. A context
 with only a server, CA, client certificate or token is therefore parsed here. Everything else is left to the official
 client: exec plugins, OIDC, proxies, merged files, service accounts and invalid files.
 """
@@ -28,12 +28,18 @@ _PROXIES = {"http_proxy", "https_proxy", "all_proxy"}
 
 @dataclass(frozen=True)
 class Access:
-    """Server address and credentials. ``authorization`` is the header value, empty if there is no token."""
+    """Server address and credentials. ``token`` is the token itself, or its file."""
 
     server: str
     namespace: str
-    authorization: str = field(default="", repr=False)
+    token: str | Path = field(default="", repr=False)
     tls: ssl.SSLContext | None = field(default=None, repr=False)
+
+    @property
+    def authorization(self) -> str:
+        """The header's value, or ''. A file is read each time, because its token is rotated. Raises OSError."""
+        token = self.token.read_text() if isinstance(self.token, Path) else self.token
+        return f"Bearer {token.strip()}" if token else ""
 
 
 def kubeconfig_path(given: str | Path | None) -> str | None:
@@ -79,10 +85,12 @@ def _entry(content: Any, kind: str, name: str, known: set[str]) -> Mapping[str, 
 
 def _access(directory: Path, cluster: Mapping[str, Any], user: Mapping[str, Any], namespace: str) -> Access:
     server = cluster["server"].rstrip("/")
-    token = user.get("token") or ((directory / user["tokenFile"]).read_text() if "tokenFile" in user else "")
-    authorization = f"Bearer {token.strip()}" if token else ""
+    token = (user.get("token") or "").strip()
+    if not token and "tokenFile" in user:
+        token = directory / user["tokenFile"]
+        token.read_text()  # the official client explains an unreadable file
     if not server.startswith("https://"):
-        return Access(server, namespace, authorization)
+        return Access(server, namespace, token)
     authority = _content(directory, cluster, "certificate-authority")
     tls = ssl.create_default_context(cadata=authority.decode() if authority else None)
     # Certificates of many distributions lack the key identifiers that Python 3.13 demands; client-go never did.
@@ -93,7 +101,7 @@ def _access(directory: Path, cluster: Mapping[str, Any], user: Mapping[str, Any]
             file.write(certificate + b"\n" + key)
             file.flush()
             tls.load_cert_chain(file.name)
-    return Access(server, namespace, authorization, tls)
+    return Access(server, namespace, token, tls)
 
 
 def _content(directory: Path, entry: Mapping[str, Any], name: str) -> bytes:

@@ -1,6 +1,6 @@
 """The read-only API verbs.
 
-:class:`Reader` needs only a :class:`~pgherd.kube.call.Fetcher`. It works with the lightweight connection of read-only
+:class:`Reader` needs only a :class:`~pgherd.kube.call.Fetcher`. It works with the lightweight connection of short
 commands (:mod:`pgherd.kube.plain_connection`) and with the pool that the operator and other commands use.
 """
 

@@ -11,8 +11,8 @@ from typing import Any
 from pgherd.errors import PatroniError, Unreachable
 from pgherd.facts.members import MemberStatus, PatroniCluster
 from pgherd.facts.unknown import Unknown
-from pgherd.http_get import http_get
 from pgherd.patroni.answers import cluster_view, member_status
+from pgherd.plain_http import http_get
 
 PORT = 8008
 

@@ -15,15 +15,12 @@ from tests.support.kube.local_machine import local_machine
 PROGRAM = """
 import asyncio, sys
 from pgherd.cli.terminal import attach
-from pgherd.kube.client import connect
+from pgherd.kube.plain_connection import connect_lightly
 from pgherd.kube.resources import PODS
 
 async def main():
-    kube = await connect(sys.argv[1])
-    try:
+    async with connect_lightly(sys.argv[1], None) as (kube, _):
         return await attach(kube, PODS.at("default", "shell"), "c", ["sh", "-i"])
-    finally:
-        await kube.close()
 
 sys.exit(asyncio.run(main()))
 """

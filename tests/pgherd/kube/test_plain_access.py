@@ -18,7 +18,7 @@ from pgherd.errors import Forbidden, NotFound, Unreachable
 from pgherd.kube import credentials
 from pgherd.kube.client import connect
 from pgherd.kube.kubeconfig import plain_access
-from pgherd.kube.plain_connection import reader
+from pgherd.kube.plain_connection import connect_lightly
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import CONFIG_MAPS, NAMESPACES
 from tests.pgherd.kube.conftest import Server
@@ -52,7 +52,7 @@ async def test_the_result_matches_the_official_client(local: Server, tmp_path: P
         assert (access.server, access.namespace) == (official.server, official.namespace)
         assert access.authorization == await official.authorization()
         kube = await connect(path)
-        async with reader(path, None) as (light, _):
+        async with connect_lightly(path, None) as (light, _):
             assert await light.list(NAMESPACES) == await kube.list(NAMESPACES)
             assert await light.list(CONFIG_MAPS, Selection("default", "a=b, c")) == []
             assert await light.server_version() == await kube.server_version()
@@ -92,7 +92,7 @@ def test_proxies_several_files_and_wrong_contexts_are_left_to_the_official_clien
 async def test_a_wrong_token_is_refused_and_not_shown(local: Server, tmp_path: Path) -> None:
     path = changed(local, tmp_path / "wrong", lambda _, user: user.update(token="unknown-token"))
     assert "unknown-token" not in repr(plain_access(path, None))
-    async with reader(path, None) as (light, _):
+    async with connect_lightly(path, None) as (light, _):
         with pytest.raises(Forbidden) as caught:
             await light.list(NAMESPACES)
     assert "unknown-token" not in str(caught.value)
@@ -140,7 +140,7 @@ async def test_certificates_are_verified_and_a_truncated_response_is_an_error(
 
         path = changed(local, tmp_path / "certificates", change)
         assert plain_access(path, None) is not None
-        async with reader(path, None) as (light, _):
+        async with connect_lightly(path, None) as (light, _):
             if whole:
                 assert await light.server_version() == "v1.37"
                 return

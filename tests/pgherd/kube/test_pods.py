@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import tempfile
 from collections.abc import AsyncIterator, Iterator
 from dataclasses import dataclass
@@ -13,7 +14,8 @@ import pytest
 
 from pgherd.errors import KubernetesError, NotFound, PgherdError, Unreachable
 from pgherd.kube.client import Kube, LogOptions, connect
-from pgherd.kube.execute import Command, attended, execute
+from pgherd.kube.execute import Command, Executed, attended, execute, started
+from pgherd.kube.plain_connection import PlainConnection, connect_lightly
 from pgherd.kube.resources import PODS, Ref
 from tests.support.kube.local_machine import LocalMachine, local_machine
 
@@ -92,6 +94,21 @@ async def test_a_command_answers_while_its_input_is_still_being_sent(running: Ru
     assert (code, len(echoed)) == (0, len(more_than_all_buffers))
 
 
+async def test_commands_on_a_plain_connection(running: Running, tmp_path: Path, shared: Path) -> None:
+    async with connect_lightly(tmp_path / "kubeconfig", None) as (light, _):
+        assert isinstance(light.connection, PlainConnection)
+        content, word = os.urandom(20 << 20), "a b+c;&?#%ä"
+        command = Command(["sh", "-c", 'cat; printf %s "$0" >&2; exit 7', word], stdin=content)
+        assert await execute(light, running.pod, command) == Executed(7, content, word.encode())
+        with pytest.raises(NotFound, match="no-such-pod"):
+            await execute(light, PODS.at("default", "no-such-pod"), Command(["true"]))
+        endless = attended(Command(["sh", "-c", "echo up; exec sleep 600"]), ["touch", str(shared / "cleaned")])
+        async with started(light, running.pod, endless) as process:
+            while await process.read() == (b"", b""):
+                pass
+        await running.machine.until("the command is cleaned up", (shared / "cleaned").exists)
+
+
 async def test_an_attended_command_ends_with_its_caller(running: Running, shared: Path) -> None:
     async def run(*argv: str, stdin: bytes | None = None, timeout: float = 60.0) -> tuple[int, bytes, bytes]:
         command = attended(Command(argv, stdin=stdin, timeout=timeout), ["touch", str(shared / "cleaned")])
@@ -120,7 +137,7 @@ async def test_an_idle_connection_is_kept_open(monkeypatch: pytest.MonkeyPatch, 
         await ping(self, message)
 
     monkeypatch.setattr(aiohttp.ClientWebSocketResponse, "ping", counting)
-    monkeypatch.setattr("pgherd.kube.connection.PING_SECONDS", 0.01)
+    monkeypatch.setattr("pgherd.kube.websocket.PING_SECONDS", 0.01)
     assert await running.run("sleep", "1") == (0, b"", b"")
     assert len(pings) > 1
 

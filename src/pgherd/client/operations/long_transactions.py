@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 
 from pgherd.client.queries import rows
-from pgherd.client.session import Session
+from pgherd.client.session import LightSession
 from pgherd.client.views.members import Members
 from pgherd.errors import PgherdError
 
@@ -18,7 +18,7 @@ ORDER BY xact_start LIMIT 20
 """
 
 
-async def long_transactions(session: Session, members: Members) -> list[str]:
+async def long_transactions(session: LightSession, members: Members) -> list[str]:
     """One warning per transaction, oldest first. If the query fails, one warning with the reason."""
     leader = members.leader
     if leader is None:

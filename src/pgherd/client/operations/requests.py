@@ -9,7 +9,7 @@ from typing import Any
 import msgspec
 
 from pgherd.client.refusals import USER_ROLES
-from pgherd.client.session import ReadingSession, Session
+from pgherd.client.session import LightSession, ReadingSession
 from pgherd.errors import Forbidden, NotFound, PgherdError, ReadOnly
 from pgherd.facts import decoding
 from pgherd.facts.operations import PostgresOperation
@@ -21,7 +21,11 @@ BEGINS_WITHIN = 600
 
 
 async def operation_manifest(
-    session: Session, cluster: str, action: str, arguments: Mapping[str, str], after: Mapping[str, Any] | None = None
+    session: LightSession,
+    cluster: str,
+    action: str,
+    arguments: Mapping[str, str],
+    after: Mapping[str, Any] | None = None,
 ) -> dict[str, Any]:
     """Build the manifest of an operation, which waits for the cluster's current manifest.
 
@@ -49,7 +53,7 @@ def as_operation(manifest: Mapping[str, Any]) -> PostgresOperation:
     return decoding.decode(PostgresOperation, msgspec.json.encode(manifest))
 
 
-async def request(session: Session, cluster: str, manifest: Mapping[str, Any]) -> PostgresOperation:
+async def request(session: LightSession, cluster: str, manifest: Mapping[str, Any]) -> PostgresOperation:
     """Create the operation. If the CRD or the permission is missing, raises PgherdError with a workaround."""
     around = f"or use Patroni's own tool in a pod: kubectl exec {cluster}-0 -- patronictl"
     try:
@@ -63,7 +67,7 @@ async def request(session: Session, cluster: str, manifest: Mapping[str, Any]) -
         raise Forbidden(f"{error}. To fix: {right}; {around}", code=error.code) from None
 
 
-async def progress(session: Session, operation: PostgresOperation) -> AsyncIterator[PostgresOperation]:
+async def progress(session: LightSession, operation: PostgresOperation) -> AsyncIterator[PostgresOperation]:
     """Yield the operation's current state until it finishes. Raises PgherdError if it is deleted."""
     ref = POSTGRES_OPERATIONS.at(session.namespace, operation.metadata.name)
     while True:

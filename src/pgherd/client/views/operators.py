@@ -10,10 +10,10 @@ from datetime import datetime
 from typing import Any
 
 from pgherd.client.session import ReadingSession
-from pgherd.http_get import http_get
 from pgherd.kube.lock import ADDRESS
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import LEASES
+from pgherd.plain_http import http_get
 
 WITHIN = 3.0
 """Timeout in seconds. The API is often unreachable from outside Kubernetes."""

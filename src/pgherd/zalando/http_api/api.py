@@ -22,9 +22,9 @@ from pgherd.errors import Forbidden, NotFound, PgherdError
 from pgherd.facts.key import Key
 from pgherd.facts.redaction import redacted
 from pgherd.facts.view import fields
-from pgherd.http_get import http_get
 from pgherd.lanes import computed
 from pgherd.observe.manifest import read_status
+from pgherd.plain_http import http_get
 from pgherd.zalando.http_api import configuration
 from pgherd.zalando.http_api.clusters import Clusters, error_of, team_of
 from pgherd.zalando.http_api.configuration import Start

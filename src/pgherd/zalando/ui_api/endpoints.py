@@ -21,9 +21,9 @@ from pgherd.client.settings import of_cluster
 from pgherd.client.views.operators import operators
 from pgherd.errors import Forbidden, KubernetesError, ManifestError, NotFound, PgherdError
 from pgherd.facts.key import Key
-from pgherd.http_get import http_get
 from pgherd.kube.client import Selection
 from pgherd.kube.resources import DEPLOYMENTS, PODS, POSTGRESQLS, SERVICES, STATEFUL_SETS, Resource
+from pgherd.plain_http import http_get
 from pgherd.ui.fleet import Row
 from pgherd.ui.page_request import PageRequest, failure
 from pgherd.zalando.ui_api.settings import teams, ui_configuration
