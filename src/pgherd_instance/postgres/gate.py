@@ -1,8 +1,8 @@
 """Keeps clients out of a server whose unique indexes may be out of order.
 
 While the gate is closed, the server rejects all clients on the network. Replicas still stream. Sessions inside the pod,
-such as those of scheduled jobs, are read-only by default. A file in the data directory holds the state, so the gate
-stays closed through restarts.
+such as those of scheduled jobs, are read-only by default. Subscriptions wait (:mod:`.subscription_hold`). A file in the
+data directory holds the state, so the gate stays closed through restarts.
 """
 
 from __future__ import annotations
@@ -10,12 +10,15 @@ from __future__ import annotations
 import contextlib
 import fcntl
 import os
+import re
 import time
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import Any, LiteralString
 
+from pgherd_instance.postgres import subscription_hold
 from pgherd_instance.system import whole_files
+from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.volume import GATE_FILE
 from pgjobs.upkeep import GATE_SETTING
 
@@ -27,6 +30,7 @@ RELOAD = 5.0
 _REASON = "# until pgherd has checked the unique indexes"
 _REJECT = f"host all all all reject {_REASON}\n"
 _READ_ONLY = f"default_transaction_read_only = on {_REASON}\n{GATE_SETTING} = on\n"
+_OWN_LINES = re.compile(f"^(.* {_REASON}|{re.escape(GATE_SETTING)} = on)\n", re.MULTILINE)
 _LOADED = "SELECT pg_catalog.pg_conf_load_time()"
 _END_CLIENTS = """
 SELECT pg_catalog.pg_terminate_backend(pid) FROM pg_catalog.pg_stat_activity
@@ -43,14 +47,27 @@ def mark(data: Path, *, closed: bool) -> None:
     if closed:
         whole_files.write_durably(data / GATE_FILE, "")
     else:
+        subscription_hold.end(data)
         (data / GATE_FILE).unlink(missing_ok=True)
 
 
+def prepare_start(data: Path) -> None:
+    """Hold the subscriptions of a stopped primary. A replica must stream, and gets :func:`shut` before a promotion."""
+    if is_closed(data) and not (data / "standby.signal").exists():
+        subscription_hold.begin(data)
+    else:
+        subscription_hold.end(data)
+
+
 def shut(data: Path, query: Query) -> None:
-    """Close the gate of a running server, and end the sessions of its clients."""
+    """Close the gate of a replica before its promotion, and end the sessions of its clients. Raises InstanceError."""
     with editing(data):
         mark(data, closed=True)
+        subscription_hold.begin(data)
     _reload(query)
+    if list(query(subscription_hold.IS_BYPASSED)):
+        fix = "run ALTER SYSTEM RESET dynamic_library_path, and correct the errors in pg_file_settings"
+        raise InstanceError(f"cannot hold the subscriptions. To fix: {fix}")
     end_clients(query)
 
 
@@ -81,16 +98,22 @@ def editing(data: Path, *, read_only: bool = True) -> Iterator[None]:
     try:
         fcntl.flock(directory, fcntl.LOCK_EX)
         yield
-        _edit(data / "pg_hba.conf", first=_REJECT if is_closed(data) else "")
-        _edit(data / "postgresql.conf", last=_READ_ONLY if is_closed(data) and read_only else "")
+        _edit(data / "pg_hba.conf", lambda rules: _REJECT + rules)
+        _edit(data / "postgresql.conf", lambda settings: _closed_settings(data, settings, read_only=read_only))
     finally:
         os.close(directory)
 
 
-def _edit(file: Path, *, first: str = "", last: str = "") -> None:
+def _closed_settings(data: Path, settings: str, *, read_only: bool) -> str:
+    hold = f"{subscription_hold.setting(data, settings)} {_REASON}\n"
+    return settings.removesuffix("\n") + "\n" + hold + (_READ_ONLY if read_only else "")
+
+
+def _edit(file: Path, close: Callable[[str], str]) -> None:
     with contextlib.suppress(FileNotFoundError):
         present = os.fsdecode(file.read_bytes())
-        desired = first + present.replace(_REJECT, "").replace(_READ_ONLY, "") + last
+        opened = _OWN_LINES.sub("", present)
+        desired = close(opened) if is_closed(file.parent) else opened
         if desired != present:
             whole_files.replace(file, desired)
 

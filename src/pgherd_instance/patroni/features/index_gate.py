@@ -20,6 +20,8 @@ from pgherd_instance.system.volume import VolumeLayout
 
 logger = logging.getLogger(__name__)
 
+_COMPARE = [sys.executable, "-m", "pgherd_instance", "compare-order"]
+
 
 def install() -> None:
     wrap("patroni.postgresql.config.ConfigHandler.replace_pg_hba", _keep_closed)
@@ -31,7 +33,7 @@ def close_if_unproven(prepare: Original, server: Any) -> bool:
     if not prepare(server):
         return False
     try:
-        if _may_differ(server) and server.cancellable.call([sys.executable, "-m", "pgherd_instance", "compare-order"]):
+        if (_may_differ(server) and server.cancellable.call(_COMPARE)) or gate.is_closed(Path(server.data_dir)):
             logger.warning("the data may have another sort order; rejecting clients until its indexes are checked")
             gate.shut(Path(server.data_dir), partial(server.query, retry=False))
     except Exception as error:
@@ -73,8 +75,11 @@ def follow_role(ha: Any) -> None:
 
 def _keep_closed(write: Original, config: Any, *arguments: Any) -> Any:
     server = config._postgresql
-    if not Path(server.data_dir).is_dir():
+    data = Path(server.data_dir)
+    if not data.is_dir():
         return write(config, *arguments)
     # Patroni discards restored data if a write of its bootstrap fails.
-    with gate.editing(Path(server.data_dir), read_only=not server.bootstrapping):
+    with gate.editing(data, read_only=not server.bootstrapping):
+        if gate.is_closed(data) and not server.is_running():
+            gate.prepare_start(data)
         return write(config, *arguments)
