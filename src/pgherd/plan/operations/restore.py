@@ -27,6 +27,7 @@ from pgherd.api.operation import Phase
 from pgherd.facts.instances import Instance
 from pgherd.facts.jobs import job_report
 from pgherd.facts.operations import OperationStep, PostgresOperation
+from pgherd.facts.unknown import Unknown
 from pgherd.facts.upgrades import PreviousData, previous_data
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.diagnosis import causes_of_all
@@ -256,9 +257,17 @@ def _begin_rollback(cluster: Cluster, operation: PostgresOperation) -> Progress:
     before = {"member": instance.name, "version": previous.version, "identifier": previous.identifier}
     if is_lossless or (previous.follow and instance.is_leader):
         before["follow"] = "true"
+    elif leader is not None and _is_paused(cluster):
+        problem = "Patroni is paused, so the primary would keep accepting writes that the rollback discards"
+        return failed(f"{problem}. Nothing has changed. To fix: pgherd resume {cluster.observed.key.name}")
     step = OperationStep(name=ROLL_BACK, before=before)
     message = f"{instance.name} is rolling back to its previous data, PostgreSQL {previous.version}"
     return running(message, step, *_rollback_steps(cluster, operation, instance, step))
+
+
+def _is_paused(cluster: Cluster) -> bool:
+    patroni = cluster.observed.patroni
+    return not isinstance(patroni, Unknown) and patroni.paused
 
 
 def _would_lose_writes(cluster: Cluster, previous: PreviousData) -> Progress:

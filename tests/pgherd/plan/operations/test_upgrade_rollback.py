@@ -172,3 +172,9 @@ def test_the_mark_stays_during_a_rollback() -> None:
     assert lines(plan(members, extra=[operation("Revert", status=running)], **around), "version") == []
     (removed,) = lines(plan(members, extra=[ANY], **around), "version")
     assert "no upgrade is pending" in removed
+
+
+def test_no_rollback_begins_while_patroni_would_not_stop_the_primary() -> None:
+    members = [LEADER, keeps(REPLICA, "17")]
+    (refused,) = lines(plan(members, paused=True, extra=[operation("Revert", NAME)]), "operations")
+    assert f"Failed on PostgresOperation/{NAME} (Patroni is paused" in refused
