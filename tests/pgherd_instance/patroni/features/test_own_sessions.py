@@ -1,9 +1,8 @@
 """A default for sessions does not break Patroni's."""
 
-from concurrent.futures import ThreadPoolExecutor
-
 import pytest
 
+from pgherd_instance.postgres import sessions
 from tests.pgherd_instance.members import two_members
 from tests.pgherd_instance.pods import wait
 
@@ -27,18 +26,13 @@ def test_a_serializable_replica_takes_the_parameter_back_and_is_promoted(pods):
 
 def test_a_parameter_that_refuses_every_login_is_taken_back(pods):
     primary, replica = two_members(pods, "no-login", 18, KUBERNETES_USE_CONFIGMAPS="true")
+    primary.sql("CREATE ROLE admin_user SUPERUSER LOGIN PASSWORD 'admin'")
+    wait("the role arrives", lambda: replica.sql("SELECT to_regrole('admin_user')") == "admin_user", replica)
     # A session from before the reload ends Patroni's, which would otherwise keep working.
-    end_sessions = """DO $$ BEGIN
-        WHILE NOT EXISTS (SELECT FROM pg_file_settings WHERE setting = 'absent') LOOP PERFORM pg_sleep(0.2); END LOOP;
-        PERFORM pg_reload_conf(), pg_sleep(2);
-        PERFORM pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name LIKE 'Patroni%';
-    END $$"""
-    with ThreadPoolExecutor() as pool:
-        ended = pool.submit(replica.sql, end_sessions)
-        sleepers = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
-        wait("the session is open", lambda: replica.sql(sleepers) == "1", replica)
+    with sessions.connect(f"host={replica.address} user=admin_user password=admin", "postgres") as session:
         primary.configure({"postgresql": {"parameters": {"session_preload_libraries": "absent"}}})
-        ended.result()
+        wait("it reloads", lambda: sessions.value(session, "SHOW session_preload_libraries") == "absent", replica)
+        session.execute("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name ~ '^Patroni'")
     primary.configure({"postgresql": {"parameters": {"session_preload_libraries": None}}})
     wait("Patroni does without SQL", lambda: "without a comparison" in replica.log(), replica)
     wait("the replica accepts logins", lambda: replica.sql("SELECT 1") == "1", replica)
