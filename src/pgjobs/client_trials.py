@@ -116,8 +116,14 @@ async def try_sessions(run: Run, defaults: Parameters, *, on_primary: bool) -> F
         if _UNKNOWN_VALUE.search(complaint):
             remarks[name] = f"cannot be used in the database postgres: {complaint}"
         else:
-            refused[name] = f"keeps clients from {work}: {complaint}"
+            refused[name] = f"keeps clients from {work}: {complaint}{_unit_hint(name, defaults[name])}"
     return Findings(refused, remarks)
+
+
+def _unit_hint(name: str, value: str) -> str:
+    """All timeouts that a session can set count in milliseconds."""
+    lacks_unit = name.lower().endswith("_timeout") and re.fullmatch(r"[\d.]+", value)
+    return f". A number without a unit means milliseconds, so write {value}s for seconds" if lacks_unit else ""
 
 
 async def _failure(run: Run, statements: Sequence[str], settings: Parameters) -> str:

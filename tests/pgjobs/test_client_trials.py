@@ -26,6 +26,7 @@ def pair(request: pytest.FixtureRequest) -> Iterator[Pair]:
 @pytest.mark.parametrize("name", ["statement_timeout", "idle_in_transaction_session_timeout"])
 async def test_only_the_timeout_without_a_unit_is_refused(pair: Pair, name: str) -> None:
     found = await try_sessions(psql_on(pair.primary), DELIBERATE | {name: "1"}, on_primary=True)
+    assert "means milliseconds, so write 1s" in found.refused[name]
     assert list(found.refused) == [name]
     assert found.remarks == {}
 
