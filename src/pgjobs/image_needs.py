@@ -35,9 +35,11 @@ class Needs:
     """Each need once. ``unchecked`` has a sentence for each part that could not be read or cannot be tried.
 
     ``writer`` is the newest minor version that is known to have written the data. ``orders`` are those of its indexes.
+    ``is_complete`` is false if a database was not read.
     """
 
     entries: tuple[Need, ...] = ()
     unchecked: tuple[str, ...] = ()
     writer: ServerVersion | None = None
     orders: tuple[SortOrder, ...] = ()
+    is_complete: bool = True

@@ -42,6 +42,10 @@ WHERE oid = ANY (ARRAY(
 )) ORDER BY 1
 """  # noqa: S608
 """Returns each :class:`Collation` on whose order an index or a partitioning depends."""
+RECORD: LiteralString = """
+SELECT pg_catalog.shobj_description(oid, 'pg_tablespace') FROM pg_catalog.pg_tablespace WHERE spcname = 'pg_global'
+"""
+"""Returns the order that a primary has recorded: a prefix, then JSON with a digest for each :attr:`Collation.key`."""
 
 _ASCII = "(32, 126)"
 _SCRIPTS = {
@@ -86,8 +90,12 @@ class Collation:
     def is_icu(self) -> bool:
         return self.provider == "i"
 
+    @property
+    def key(self) -> str:
+        return f"{self.provider} {self.locale} {'UTF8' if self.is_utf8 else 'ASCII'} {self.rules}"
+
     def sorting(self, name: str = "") -> str:
-        """Return the query for the last two fields of :class:`SortOrder`."""
+        """Return the query for ``digest`` and ``is_new`` of :class:`SortOrder`."""
         ranges = [_ASCII, *map(str, _SCRIPTS.values())] if self.is_utf8 else [_ASCII]
         return _SORT.format(name=name or self.name, ranges=", ".join(ranges))
 
@@ -100,6 +108,7 @@ class SortOrder:
     collation: Collation
     digest: str
     is_new: bool
+    is_recorded: bool = False
 
     def __str__(self) -> str:
         return f"{self.collation} of database {self.database}"

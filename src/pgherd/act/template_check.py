@@ -6,7 +6,7 @@ from contextlib import suppress
 
 from pgherd.act.objects import LONGEST_REFUSAL, UNAUTHORIZED
 from pgherd.errors import AlreadyExists, Forbidden, Invalid
-from pgherd.facts.template_check import RECORD, Record
+from pgherd.facts.template_check import RECORD, without_result
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import PODS, POSTGRESQLS
 from pgherd.plan.check_steps import CheckTemplate
@@ -27,6 +27,7 @@ async def check_template(kube: Kube, step: CheckTemplate) -> None:
                 continue
             if not step.digest or refusal.code == UNAUTHORIZED:
                 raise
-            record = Record(step.digest, unchecked=f"its pod was refused: {str(refusal)[:LONGEST_REFUSAL]}")
+            reason = f"its pod was refused: {str(refusal)[:LONGEST_REFUSAL]}"
+            record = without_result(step.digest, reason, is_needed=step.is_needed)
             patch = {"metadata": {"annotations": {RECORD: record.text}}}
             await kube.patch(POSTGRESQLS.at(step.namespace, step.cluster), patch)

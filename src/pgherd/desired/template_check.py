@@ -26,7 +26,7 @@ from pgherd.desired.pods.security import container_security, pod_security
 from pgherd.desired.pods.store import FILE_VARIABLES
 from pgherd.desired.version import desired_version, may_upgrade, upgrade_target
 from pgherd.facts.extensions import VARIABLE
-from pgherd.facts.template_check import UNCHECKED
+from pgherd.facts.template_check import NEEDED, UNCHECKED
 from pgherd.facts.volume_layout import VolumeLayout
 from pgjobs.image_needs import NEEDS_VARIABLE, Needs
 from pgjobs.older_servers import OVERRIDE, refusal, step_back
@@ -210,7 +210,7 @@ def _order_variables(orders: Sequence[SortOrder]) -> Environment:
     return [variable("PGHERD_SORTING", "\n".join(lines)), variable("PGHERD_NEW_LOCALES", ", ".join(new))]
 
 
-def desired_check(ctx: Context, needs: Needs) -> Manifest:
+def desired_check(ctx: Context, needs: Needs, *, is_needed: bool = False) -> Manifest:
     """Return the pod for the delivery that ``ctx.image_volumes`` selects. Raises ManifestError."""
     scratch = [({"name": name, "emptyDir": {}}, {"name": name, "mountPath": path}) for name, path in _SCRATCH.items()]
     volumes, mounts = zip(*scratch, *extension_volumes(ctx), strict=True)
@@ -239,11 +239,12 @@ def desired_check(ctx: Context, needs: Needs) -> Manifest:
         "volumes": list(volumes),
         "securityContext": pod_security(ctx),
     }
+    notes = {UNCHECKED: "; ".join(needs.unchecked[:5]), NEEDED: "true" if is_needed else ""}
     metadata = child_metadata(
         ctx,
         check_name(ctx, image_volumes=ctx.image_volumes),
         labels={**full_labels(ctx), "application": "pgherd-check"},
-        annotations={**shared_pod_annotations(ctx), **present({UNCHECKED: "; ".join(needs.unchecked[:5])})},
+        annotations={**shared_pod_annotations(ctx), **present(notes)},
     )
     # Whatever enable_owner_references says: kubectl drain refuses a node with a pod that has no controller.
     metadata["ownerReferences"] = [controller_reference(ctx)]

@@ -22,6 +22,8 @@ RECORD = "pgherd.io/check-result"
 """Annotation with the :class:`Record`, as JSON."""
 UNCHECKED = "pgherd.io/unchecked"
 """Annotation of the check's pod: what it was not given to try."""
+NEEDED = "pgherd.io/guards-sort-order"
+"""Annotation of a check's pod without whose result the change must not go ahead."""
 
 
 class Record(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -29,7 +31,7 @@ class Record(msgspec.Struct, frozen=True, omit_defaults=True):
 
     ``since``: when the check began to wait for a leader. ``refused``: why members would not work. ``unchecked``: why
     the change goes ahead without a complete check. ``kept_image``: the members' image after a refusal, which copies
-    of the cluster need too.
+    of the cluster need too. ``is_untried``: the change is refused only for the lack of a result.
     """
 
     digest: str = ""
@@ -37,11 +39,22 @@ class Record(msgspec.Struct, frozen=True, omit_defaults=True):
     refused: str = ""
     unchecked: str = ""
     kept_image: str = ""
+    is_untried: bool = False
+
+    @property
+    def has_failed(self) -> bool:
+        """True if a check has found something against the change."""
+        return bool(self.refused) and not self.is_untried
 
     @property
     def text(self) -> str:
         """The value of the annotation; empty if there is nothing to record."""
         return msgspec.json.encode(self).decode() if self.since or self.refused or self.unchecked else ""
+
+
+def without_result(digest: str, reason: str, *, is_needed: bool) -> Record:
+    """Return the record of a check that cannot run. If it ``is_needed`` for the sort order, the change waits."""
+    return Record(digest, refused=reason, is_untried=True) if is_needed else Record(digest, unchecked=reason)
 
 
 def recorded(resource: View | None, digest: str) -> Record:

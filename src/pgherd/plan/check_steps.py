@@ -11,14 +11,15 @@ from pgherd.plan.steps import Delete, Manifest, Step
 class CheckTemplate(Step):
     """Create the first of ``pods`` that the API server accepts.
 
-    If it refuses all, that is recorded for the change ``digest``, which then goes ahead. Without ``digest`` the step
-    fails instead.
+    If it refuses all, that is recorded for the change ``digest``, which then goes ahead unless the result
+    ``is_needed``. Without ``digest`` the step fails instead.
     """
 
     cluster: str
     namespace: str
     pods: tuple[Manifest, ...] = field(repr=False)
     digest: str = ""
+    is_needed: bool = False
 
     @property
     def subject(self) -> str:

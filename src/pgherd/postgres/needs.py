@@ -6,6 +6,7 @@ lacks it too, if it is an extension without a library, or if the image created t
 
 from __future__ import annotations
 
+import json
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 from itertools import starmap
@@ -16,7 +17,7 @@ from pgherd.postgres.extension_uses import DATABASES, LOADED, RUNNING
 from pgjobs.image_needs import Need, Needs
 from pgjobs.older_servers import VERSIONED_COLUMN, first_with_column_versions
 from pgjobs.server_versions import ServerVersion
-from pgjobs.sort_order import IN_USE, Collation, SortOrder
+from pgjobs.sort_order import IN_USE, RECORD, Collation, SortOrder
 from pgjobs.spilo_objects import ONLY_SPILO_USES_PYTHON, PYTHON
 
 OF_THE_IMAGE = frozenset(
@@ -60,9 +61,10 @@ async def read_needs(address: Address) -> Needs:
                 orders |= await _sort_orders(connection, known=orders)
         except DatabaseError as error:
             unchecked.append(f"database {database} was not read: {error}")
+    is_complete = not unchecked
     unchecked += [f"{need}, which is not part of the image" for need in needs if need.name.startswith("/")]
     entries = _distinct(need for need in needs if not need.name.startswith("/"))
-    return Needs(entries, tuple(unchecked), writer, tuple(orders.values()))
+    return Needs(entries, tuple(unchecked), writer, tuple(orders.values()), is_complete)
 
 
 async def _without_timescale(connection: Connection) -> None:
@@ -94,8 +96,10 @@ async def _sort_orders(connection: Connection, known: Collection[Collation]) -> 
     for collation in starmap(Collation, await in_use.fetchall()):
         if collation not in known:
             sorting = await connection.execute(collation.sorting().encode())
-            (result,) = await sorting.fetchall()
-            orders[collation] = SortOrder(connection.info.dbname, collation, *result)
+            ((digest, is_new),) = await sorting.fetchall()
+            ((record,),) = await fetch(connection, RECORD)
+            is_recorded = json.dumps(collation.key) in (record or "")
+            orders[collation] = SortOrder(connection.info.dbname, collation, digest, is_new, is_recorded)
     return orders
 
 

@@ -15,12 +15,9 @@ from psycopg import sql
 
 from pgherd_instance.postgres.gate import Query
 from pgherd_instance.postgres.sessions import Session
-from pgjobs.sort_order import COLLATIONS, IN_USE, Collation
+from pgjobs.sort_order import COLLATIONS, IN_USE, RECORD, Collation
 
 _PREFIX = "pgherd's record of the sort order: "
-_COMMENT = """
-SELECT pg_catalog.shobj_description(oid, 'pg_tablespace') FROM pg_catalog.pg_tablespace WHERE spcname = 'pg_global'
-"""
 _ICU = """
 SELECT pg_catalog.max(pg_catalog.pg_collation_actual_version(oid)) FROM pg_catalog.pg_collation
 WHERE collname = 'und-x-icu'
@@ -48,7 +45,7 @@ MIXED = Record()
 
 def read(query: Query) -> Record | None:
     """Return the record; None if there is none, or if a user has replaced the comment."""
-    ((comment,),) = query(_COMMENT)
+    ((comment,),) = query(RECORD)
     try:
         return Record(**json.loads((comment or "").removeprefix(_PREFIX)))
     except (ValueError, TypeError):
@@ -96,15 +93,11 @@ class Comparison:
 
     def _is_proven(self, database: Session, collation: Collation) -> bool:
         own = self._digest(database, collation)
-        recorded = self.recorded.digests.get(_key(collation)) if self.recorded else None
+        recorded = self.recorded.digests.get(collation.key) if self.recorded else None
         return own == recorded if recorded else not self._needs_digest
 
     def _digest(self, database: Session, collation: Collation) -> str:
-        if (key := _key(collation)) not in self._digests:
+        if (key := collation.key) not in self._digests:
             ((digest, _),) = database.execute(collation.sorting().encode())
             self._digests[key] = digest[:16]
         return self._digests[key]
-
-
-def _key(collation: Collation) -> str:
-    return f"{collation.provider} {collation.locale} {'UTF8' if collation.is_utf8 else 'ASCII'} {collation.rules}"

@@ -3,8 +3,8 @@
 Invariant: until the check has cleared a change, the pod template keeps what the members have, so a pod that is evicted
 comes back unchanged. The context then has the present image and extensions, and the rest of the manifest still applies.
 
-A check that cannot run clears the change with a warning, unless it is strict. So does a cluster whose members fail to
-start, because the change may be their repair.
+A check that cannot run clears the change with a warning, unless it is strict or nothing else would compare the sort
+order (:mod:`.order_guard`). A cluster whose members fail to start gets the change too, because it may be their repair.
 """
 
 from __future__ import annotations
@@ -97,16 +97,19 @@ def _checked(
 ) -> Context:
     ctx = replace(ctx, rollback_version=_rollback_version(observed, ctx, present))
     pods, record = CheckPods.of(observed, ctx), recorded(observed.resource, change_digest(ctx))
+    is_required = record.has_failed or _override(observed) == REQUIRE
     has_data = present is not None and not never_started(observed)
+    if difference.image and _is_stopped(observed) and not (difference.extensions or is_required):
+        difference = replace(difference, separable=True)  # it must wake before its sort order can be read
     is_risky = difference.extensions or (difference.image and _has_old_locales(observed) and not _is_broken(observed))
     check = TemplateCheck(
         changes=changes,
         image=postgres_image(ctx),
         extensions=tuple(ctx.postgresql.spec.extensions or ()),
-        strict=is_risky or bool(record.refused) or _override(observed) == REQUIRE,
+        strict=is_risky or is_required,
         needs_data=(difference.image or difference.extensions)
         and has_data
-        and bool(record.refused or not (_is_stopped(observed) or _is_broken(observed))),
+        and (record.has_failed or not (_is_stopped(observed) or _is_broken(observed))),
         record=record,
     )
     outcome, record = _verdict(observed, check, pods, difference)
@@ -127,8 +130,10 @@ def _verdict(
         return Outcome.CLEAR, Record(digest, unchecked=f"the annotation {OVERRIDE} is {override}")
     if pods.passed is not None:
         return Outcome.CLEAR, Record(digest, unchecked=warnings(pods.passed))
-    if refusal := pods.refusal(strict=check.strict) or record.refused:
+    if refusal := pods.refusal(strict=check.strict):
         return Outcome.REFUSED, record if is_same_refusal(record.refused, refusal) else Record(digest, refused=refusal)
+    if record.has_failed:
+        return Outcome.REFUSED, record
     if record.unchecked and not check.strict:
         return Outcome.CLEAR, record
     if _is_broken(observed) and not difference.extensions:
@@ -138,6 +143,8 @@ def _verdict(
             return Outcome.ASLEEP, Record(digest)
         if not check.strict:
             return Outcome.CLEAR, Record(digest, unchecked="the cluster had no members")
+    if record.is_untried:
+        return Outcome.REFUSED, record
     return Outcome.PENDING, Record(digest, since=record.since)
 
 

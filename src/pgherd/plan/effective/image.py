@@ -25,7 +25,8 @@ def check_image(observed: Observed, ctx: Context) -> Iterator[FieldVerdict]:
         fault = Fault("the last check of the pod template", check.record.unchecked, _DISMISS)
         yield FieldVerdict(Outcome.UNTRIED, fault, scope=Scope.TEMPLATE)
     if check.outcome is template_check.Outcome.REFUSED:
-        fault = Fault(changes, f"failed the check: {check.record.refused.rstrip('.')}")
+        problem = "may sort text differently, and cannot be checked" if check.record.is_untried else "failed the check"
+        fault = Fault(changes, f"{problem}: {check.record.refused.rstrip('.')}")
         yield FieldVerdict(Outcome.REFUSED, fault, _running_software(observed, ctx), Scope.TEMPLATE)
     elif check.outcome is not template_check.Outcome.CLEAR:
         fault = Fault(changes, "waits for its check")

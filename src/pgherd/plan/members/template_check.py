@@ -14,16 +14,17 @@ from dataclasses import replace
 from datetime import datetime, timedelta
 
 from pgherd.desired.context import Context
-from pgherd.desired.template_check import NAME_SUFFIX, desired_check
+from pgherd.desired.template_check import NAME_SUFFIX, desired_check, postgres_image
 from pgherd.facts.minor_versions import data_writer
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.pods import Pod
-from pgherd.facts.template_check import OVERRIDE, RECORD, REQUIRE, SKIP, Outcome, Record
+from pgherd.facts.template_check import NEEDED, OVERRIDE, RECORD, REQUIRE, SKIP, Outcome, Record, without_result
 from pgherd.facts.trials import PATIENCE
 from pgherd.facts.verdicts import Scope
 from pgherd.plan.check_steps import CheckTemplate, DeleteCheck
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.check_pods import CheckPods, failure
+from pgherd.plan.comparison.order_guard import depends_on_check
 from pgherd.plan.comparison.template_check import EXTENSIONS, candidate
 from pgherd.plan.members.discovery import refused_moves
 from pgherd.plan.plan import Blocked
@@ -85,6 +86,9 @@ def _advance(cluster: Cluster, pods: CheckPods) -> Iterator[Step]:
         if is_pending or mounts:
             yield Wait(reason="the new pod template is being checked", seconds=RECHECK)
         return
+    if _cannot_compare(cluster, needs):
+        return
+    is_needed = _is_needed(cluster, needs)
     needs = replace(needs, writer=max(filter(None, (needs.writer, data_writer(observed))), default=None))
     may_mount = pods.mounting is None and observed.image_volumes and bool(check.extensions)
     ways = (True, False) if may_mount else (False,)
@@ -92,8 +96,9 @@ def _advance(cluster: Cluster, pods: CheckPods) -> Iterator[Step]:
         reason=f"{' and '.join(check.changes)} changed" if pods.mounting is None else "it failed with image volumes",
         cluster=ctx.name,
         namespace=ctx.namespace,
-        pods=tuple(desired_check(replace(ctx, image_volumes=way), needs) for way in ways),
-        digest="" if check.strict else check.record.digest,
+        pods=tuple(desired_check(replace(ctx, image_volumes=way), needs, is_needed=is_needed) for way in ways),
+        digest="" if check.strict or check.record.refused else check.record.digest,
+        is_needed=is_needed,
     )
 
 
@@ -105,13 +110,26 @@ def _needs(cluster: Cluster) -> Needs | None:
     if isinstance(observed.needs, Needs):
         return observed.needs
     if cluster.config.debug.enable_database_access is False:
-        return Needs(unchecked=("the databases were not read, because enable_database_access is off",))
+        return Needs(
+            unchecked=("the databases were not read, because enable_database_access is off",), is_complete=False
+        )
     if observed.needs is NOT_ASKED and observed.leader is not None and observed.leader.is_healthy:
         return Needs()  # a forecast, in which every check passes
     is_required = observed.resource is not None and observed.resource.metadata.annotations.get(OVERRIDE) == REQUIRE
     if is_required or not _is_older(check.record.since, PATIENCE, cluster.now):
         return None
-    return Needs(unchecked=(f"the databases were not read: {observed.needs.reason}",))
+    return Needs(unchecked=(f"the databases were not read: {observed.needs.reason}",), is_complete=False)
+
+
+def _is_needed(cluster: Cluster, needs: Needs) -> bool:
+    """True if the image changes, and only the check would notice another sort order."""
+    image = cluster.context.template_check.image
+    return image != postgres_image(cluster.context) and depends_on_check(cluster.observed, needs, image)
+
+
+def _cannot_compare(cluster: Cluster, needs: Needs) -> bool:
+    """True if a pod would pass without the comparison that the data depends on."""
+    return not needs.is_complete and _is_needed(cluster, needs)
 
 
 def _next_record(cluster: Cluster, pods: CheckPods) -> Record:
@@ -121,12 +139,16 @@ def _next_record(cluster: Cluster, pods: CheckPods) -> Record:
         return check.record
     if pod is None and not check.record.since and _needs(cluster) is None:
         return Record(check.record.digest, since=cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ"))
+    if pod is None and (needs := _needs(cluster)) and _cannot_compare(cluster, needs):
+        return without_result(check.record.digest, needs.unchecked[0], is_needed=True)
     if pod is None:
         return check.record
     problem, created = failure(pod), pod.metadata.creation_timestamp
     is_over = pod.status.phase == "Failed" or _is_older(created, PATIENCE if problem else LONGEST, cluster.now)
-    unchecked = f"its pod gave no result: {problem or 'it took too long'}" if is_over and not check.strict else ""
-    return Record(check.record.digest, unchecked=unchecked)
+    if check.strict or not is_over:
+        return Record(check.record.digest)
+    reason = f"its pod gave no result: {problem or 'it took too long'}"
+    return without_result(check.record.digest, reason, is_needed=NEEDED in pod.metadata.annotations)
 
 
 def _held(cluster: Cluster, pods: CheckPods) -> Blocked:
@@ -146,6 +168,9 @@ def _held(cluster: Cluster, pods: CheckPods) -> Blocked:
     repeat = f", or repeat the check with kubectl delete pod -n {ctx.namespace} {names}" if names else ""
     skip = f"{OVERRIDE}={SKIP}-{check.record.digest}"
     anyway = f"kubectl annotate --overwrite postgresql -n {ctx.namespace} {ctx.name} {skip}"
+    if check.record.is_untried:
+        fix = f"To fix: remove that obstacle{repeat}. If both images have the same glibc, ICU and locales: {anyway}"
+        return Blocked(NEW_TEMPLATE, f"{failed}. {fix}", alarm=True)
     if sort_order.DIFFERS in failed:
         return Blocked(NEW_TEMPLATE, f"{failed}. {OTHER_ORDER.format(skip=anyway)}", alarm=True)
     fix = f"To fix: correct {source}{repeat}. To apply it anyway: {anyway}"

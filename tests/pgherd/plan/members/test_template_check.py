@@ -22,6 +22,8 @@ from pgherd.plan.image_notices import image_notices
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import PatchObject
 from pgjobs.image_needs import MISSING_FILES, Need, Needs
+from pgjobs.older_servers import TAG
+from pgjobs.sort_order import Collation, SortOrder
 from tests.pgherd.desired.contexts import manifest
 from tests.pgherd.plan.template_checks import (
     CHECK,
@@ -52,6 +54,11 @@ OLD: dict[str, Any] = {"dockerImage": "old:1"}
 APPLY, NOTE = "apply StatefulSet/acid-demo", f"note {RECORD} on postgresql/acid-demo"
 LACKS = {"terminated": {"exitCode": 1, "message": "the image has no PostgreSQL 18, only 19"}}
 UNREAD = f"{HELD}its check waits until the databases can be read"
+UNCOMPARED = "may sort text differently, and cannot be checked"
+KILLED = {"terminated": {"exitCode": 137}}
+RECORDING = LEADER.but(tags={TAG: "18.6"})
+UNRECORDED = SortOrder("shop", Collation("default", "c", "en_US.utf8", "", is_utf8=True), "0a", is_new=True)
+RECORDED = replace(UNRECORDED, is_recorded=True)
 
 
 def image(made: World) -> str:
@@ -193,14 +200,14 @@ def test_a_hibernated_cluster_wakes_with_its_image_and_is_then_checked() -> None
 
 
 def test_the_check_waits_for_the_databases_and_then_says_that_they_were_not_read() -> None:
-    made = world(NEW, was=OLD)
+    made = world({"dockerImage": "old:2"}, RECORDING, was=OLD)
     made.observed = replace(made.observed, needs=Unknown("login refused"))
     assert told(made) == [NOTE, "wait", UNREAD]
     note(made)
     made.now += timedelta(minutes=4)
     check(made, {"terminated": {"exitCode": 0, "message": "only files were compared"}})
     until_settled(made)
-    assert image(made) == "new:2"
+    assert image(made) == "old:2"
     assert "the databases were not read: login refused; only files were compared" in notices(made)
 
 
@@ -288,3 +295,63 @@ def test_the_refusal_of_another_sort_order_says_to_stop_the_writes() -> None:
     check(made, {"terminated": {"exitCode": 1, "message": "the image sorts text differently with the locale a"}})
     note(made)
     assert "stop all writes, run kubectl annotate" in told(made)[0]
+
+
+def without_a_result(leader: One, order: SortOrder, new: str) -> World:
+    made = world({"dockerImage": new}, leader, was={"dockerImage": "pgherd/postgres:0.3.0"})
+    made.observed = replace(made.observed, needs=Needs(orders=(order,)))
+    check(made, KILLED, "Failed")
+    note(made)
+    return made
+
+
+@pytest.mark.parametrize(
+    ("leader", "order", "new", "goes_ahead"),
+    [
+        (RECORDING, RECORDED, "pgherd/postgres:0.3.0-r2", True),
+        (RECORDING, RECORDED, "registry.example:5000/pgherd/postgres:0.10.0@sha256:0a", True),
+        (RECORDING, UNRECORDED, "pgherd/postgres:0.3.0-r2", False),
+        (RECORDING, RECORDED, "pgherd/postgres:0.2.0", False),
+        (RECORDING, RECORDED, "zalando/spilo-18:4.1-p1", False),
+        (LEADER, RECORDED, "pgherd/postgres:0.3.0-r2", False),
+    ],
+)
+def test_an_unchecked_image_needs_members_that_compare_the_order(
+    leader: One, order: SortOrder, new: str, goes_ahead: bool
+) -> None:
+    made = without_a_result(leader, order, new)
+    assert (image(made) == new) is goes_ahead
+    assert any(UNCOMPARED in line for line in told(made)) is not goes_ahead
+
+
+@pytest.mark.parametrize("event", ["result", "skip", "no member starts"])
+def test_the_wait_for_a_comparison_ends(event: str) -> None:
+    made = without_a_result(LEADER, UNRECORDED, "new:2")
+    if event == "skip":
+        annotate(made, told(made)[-1].rpartition(f"{OVERRIDE}=")[2])
+    elif event == "result":
+        become(made, LEADER)
+        check(made, PASSED)
+    else:
+        become(made, CRASHING)
+    assert image(made) == "new:2"
+
+
+@pytest.mark.parametrize("needs", [Unknown("no login"), Needs(unchecked=("shop was not read",), is_complete=False)])
+def test_an_order_that_cannot_be_read_holds_only_the_image(needs: Needs | Unknown) -> None:
+    made = world(NEW | {"env": [{"name": "A"}]}, was=OLD)
+    made.observed = replace(made.observed, needs=needs)
+    note(made)
+    made.now += timedelta(minutes=4)
+    note(made)
+    assert (CHECK in told(made), APPLY in told(made), image(made)) == (False, True, "old:1")
+    made.observed = replace(made.observed, needs=Needs())
+    check(made, PASSED)
+    assert image(made) == "new:2"
+
+
+def test_a_new_option_takes_no_unchecked_image_into_a_hibernated_cluster() -> None:
+    asleep = {"hibernated": True, "numberOfInstances": 1}
+    cluster = make_cluster([], spec=NEW | asleep, was=OLD | asleep, options={"pam_configuration": "new"}, had={})
+    made = World(cluster.observed, written_manifest(cluster), cluster.config, cluster.now)
+    assert (told(made), image(made)) == ([APPLY], "old:1")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -9,6 +10,7 @@ from pathlib import Path
 import psycopg
 import pytest
 
+from pgherd.postgres.needs import read_needs
 from pgherd_instance.jobs.copy import restored_data
 from pgherd_instance.jobs.upkeep.repair import Repair
 from pgherd_instance.postgres import gate, sessions, statistics
@@ -66,7 +68,9 @@ def test_a_restore_rebuilds_only_what_is_out_of_order(moved: Server, tmp_path: P
 
 def test_a_restore_in_the_same_order_only_records_it(spilo: Server, tmp_path: Path) -> None:
     with promoted_copy(spilo, old_locales=True) as server:
+        assert {order.is_recorded for order in asyncio.run(read_needs(server.address())).orders} == {False}
         restored_data.prepare(conninfo(server), tmp_path / "data")
+        assert {order.is_recorded for order in asyncio.run(read_needs(server.address())).orders} == {True}
         assert not Repair(conninfo(server), is_foreign=True).at_risk
         assert repaired(server).succeeded
         assert rows(server, REBUILT, "shop") == []
