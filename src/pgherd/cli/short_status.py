@@ -5,7 +5,7 @@ Only what is known to be routine is left out. A condition with any other reason 
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from typing import Any
 
 from pgherd.conditions.problems import Condition, is_problem, meaning_of, topic_of
@@ -57,9 +57,27 @@ def by_topic(conditions: Collection[Condition]) -> list[tuple[str, str, str]]:
 
 def _new_parts(message: str, said: set[str]) -> list[str]:
     """Give each cause and fix its own row, and add it to ``said``. Conditions repeat each other's."""
-    parts = [part for part in message.split("; ") if part not in said]
+    parts = [part for part in message.split("; ") if not any(_is_same(part, one) for one in said)]
     said.update(parts)
     return parts
+
+
+def _is_same(one: str, other: str) -> bool:
+    """True if they differ at most by an introduction, such as "a setting is held back: "."""
+    short, long = sorted((one, other), key=len)
+    return short == long or (": " in short and long.endswith(f": {short}"))
+
+
+def without_repeats(events: Iterable[dict[str, str]], rows: Iterable[tuple[str, str, str]]) -> list[dict[str, str]]:
+    """Replace the message of each warning that the ``rows`` of :func:`by_topic` show completely."""
+    said = {message for *_, message in rows}
+    said |= {message.partition(": ")[2] for message in said}
+    return [
+        event | {"message": "see above"}
+        if event["type"] != "Normal" and not _new_parts(event["message"], set(said))
+        else event
+        for event in events
+    ]
 
 
 def _is_good(condition: Condition) -> bool:

@@ -34,6 +34,7 @@ async def show(invocation: Invocation, name: str, form: Format) -> None:
     if has_topics:
         topics = short_status.by_topic(seen.facts["conditions"])
         _section("conditions", ["TOPIC", "STATE", "MESSAGE"], [list(row) for row in topics])
+        facts = {**facts, "events": short_status.without_repeats(facts["events"], topics)}
     else:
         _conditions(facts["conditions"])
     if seen.unprocessed:

@@ -60,3 +60,19 @@ def test_each_cause_has_one_row():
     stalled = {**failed, "type": "Stalled", "reason": "Failing"}
     messages = [message for *_, message in short_status.by_topic([failed, stalled]) if message]
     assert messages == ["Degraded: one", "two", "Stalled"]
+
+
+def test_a_refusal_is_shown_once():
+    refusal = "spec.postgresql.parameters.ssl: would lock pgherd out; remove it"
+    held = f"a setting is held back: {refusal}"
+    rows = short_status.by_topic(
+        [
+            {"type": "ConfigurationValid", "status": "True", "reason": "Warnings", "message": refusal},
+            {"type": "Stalled", "status": "Unknown", "reason": "Blocked", "message": held},
+            {"type": "Reconciling", "status": "True", "reason": "Updating", "message": held},
+        ]
+    )
+    events = [{"type": "Warning", "message": message} for message in (refusal, held, "another; remove it")]
+    shown = short_status.without_repeats(events, rows)
+    assert str([rows, shown]).count("would lock") == 1
+    assert shown[-1] == events[-1]
