@@ -94,7 +94,10 @@ class Pass(Cluster):
         if scale.replicas < current:
             release = released_by_scaling(self.observed, self.statefulset, scale.replicas)
             if reason := why_not_release(self.observed, release):
-                return Scale(current, (Blocked(f"scale from {current} to {scale.replicas}", reason, alarm=True),))
+                return Scale(
+                    current,
+                    (Blocked(f"scale from {current} to {scale.replicas}", reason, alarm=True, needs_user=True),),
+                )
         return scale
 
     @cached_property

@@ -26,7 +26,7 @@ class Blocked:
 
     ``because`` gives the reason, and must not contain values that keep changing. ``seconds`` is the time until the next
     check, if no event announces the end. ``alarm`` raises a warning event. ``read_again`` marks an obstacle inside the
-    database, which has to be polled.
+    database, which has to be polled. ``needs_user`` marks one that stays until the user fixes it.
     """
 
     what: str
@@ -34,11 +34,7 @@ class Blocked:
     seconds: float | None = None
     alarm: bool = False
     read_again: bool = False
-
-    @property
-    def needs_user(self) -> bool:
-        """True if the reason ends with a fix. Some reasons come from the pods, whose older images call it a cure."""
-        return "To fix: " in self.because or "Cure: " in self.because
+    needs_user: bool = False
 
     def __str__(self) -> str:
         return f"{self.what} is held back: {self.because}"

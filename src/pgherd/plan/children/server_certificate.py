@@ -62,7 +62,7 @@ def plan_certificate(
     if current is not None and HOSTS not in current.metadata.annotations:
         fix = "delete it" if role else "name it in spec.tls.secretName, or delete it"
         what = f"issue a certificate in Secret/{current.metadata.name}"
-        yield Blocked(what, f"pgherd did not create that Secret. To fix: {fix}")
+        yield Blocked(what, f"pgherd did not create that Secret. To fix: {fix}", needs_user=True)
         return
     reason = due(current.metadata.annotations, hosts, cluster.now) if current is not None else MISSING
     if reason:

@@ -44,7 +44,9 @@ def not_in_image(step: CreateExtension, desired: DesiredSchemas, available: froz
     near = nearest(step.extension, available)
     fix = f"{f'write {near}, ' if near else ''}add it with spec.extensions, or use an image that has it"
     because = f'the extension "{step.extension}" is not available in this image. To fix: {fix}'
-    return Blocked(_source(step.database, desired, step.extension), because, alarm=True, read_again=True)
+    return Blocked(
+        _source(step.database, desired, step.extension), because, alarm=True, read_again=True, needs_user=True
+    )
 
 
 def _source(database: str, desired: DesiredSchemas, name: str) -> str:

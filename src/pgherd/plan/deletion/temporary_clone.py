@@ -30,13 +30,14 @@ def plan_clone_expiry(cluster: Cluster) -> Iterator[Step | Blocked]:
     # Every member has a volume. If none is visible, the cluster's origin cannot be verified.
     if not observed.is_temporary_clone or (observed.instances and not observed.claims):
         doubt = "its volumes were not created for a temporary clone, or cannot be read"
-        yield Blocked(subject, f"{doubt}. To fix: remove the annotation {UNTIL}")
+        yield Blocked(subject, f"{doubt}. To fix: remove the annotation {UNTIL}", needs_user=True)
     elif awaits_refresh(resource):
         yield _end(cluster, "pgherd clone --refresh replaces the temporary clone")
     elif until is None:
         yield Blocked(
             subject,
             f"the annotation {UNTIL} must be a time with a time zone. To fix: write it like 2026-12-31T14:05:00Z",
+            needs_user=True,
         )
     elif lifetime is not None and observed.leader is not None and observed.leader.is_confirmed_leader:
         yield _begin_lifetime(cluster, max(until, cluster.now + lifetime))

@@ -67,7 +67,7 @@ def plan_cluster_role(cluster: Cluster, change: RoleChange) -> Iterator[Step | B
     objection = _promotion(cluster, change) if change.promotes else _demotion(cluster, change)
     if objection:
         what = "the promotion" if change.promotes else f"following {_name(cluster, change)}"
-        yield Blocked(what, objection, seconds=RECHECK)
+        yield Blocked(what, objection, seconds=RECHECK, needs_user=_needs_user(cluster, change))
         return
     reason = "spec.standby was removed from the manifest" if change.promotes else "spec.standby asks for it"
     yield change_step(cluster, change, reason)
@@ -88,6 +88,15 @@ def change_step(cluster: Cluster, change: RoleChange, reason: str) -> ChangeClus
 def _name(cluster: Cluster, change: RoleChange) -> str:
     """Return the source's cluster name, or else its host."""
     return cluster.observed.source_cluster.name or change.host
+
+
+def _needs_user(cluster: Cluster, change: RoleChange) -> bool:
+    """True if the change would be refused even after the other cluster has taken its new role."""
+    observed = cluster.observed
+    if not change.promotes:
+        return bool(cannot_follow(cluster, change))
+    is_older = observed.leader is not None and observed.leader.name in older_members(observed)
+    return is_older or bool(lacks_promised_data(observed))
 
 
 def _promotion(cluster: Cluster, change: RoleChange) -> str:

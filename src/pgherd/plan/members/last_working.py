@@ -110,6 +110,7 @@ def _held(cluster: Cluster, fault: Fault) -> Blocked:
         f"operator's configuration. To try the same change again: kubectl delete secret -n {key.namespace} "
         f"{record_name(key.name)}",
         alarm=True,
+        needs_user=True,
     )
 
 

@@ -116,7 +116,7 @@ def _before_shrinking(cluster: Cluster, current: int, desired: int) -> Iterator[
     elif current == 2 and not cluster.postgresql.spec.hibernated and (why := _needs_standby(observed)):
         yield Blocked(subject, why, seconds=RECHECK)
     elif not cluster.postgresql.spec.hibernated and (why := _has_unique_rows(cluster, current - 1)):
-        yield Blocked(subject, why)
+        yield Blocked(subject, why, needs_user=True)
     elif leader.ordinal >= (staying := _staying(observed, current, desired)):
         yield from _hand_over(cluster, staying)
     elif reason := _is_needed(observed, current - 1, desired):

@@ -47,7 +47,7 @@ def plan_template_check(cluster: Cluster) -> Iterator[Step | Blocked]:
     """Report held removals, advance the check, and delete the pods of other checks."""
     observed, ctx, check = cluster.observed, cluster.context, cluster.context.template_check
     for fault in ctx.verdicts.refused(Scope.REMOVAL):
-        yield Blocked(f"the removal of {fault.path}", fault.problem, seconds=RECHECK, alarm=True)
+        yield Blocked(f"the removal of {fault.path}", fault.problem, seconds=RECHECK, alarm=True, needs_user=True)
     pods = CheckPods.of(observed, candidate(ctx)) if check.changes else CheckPods()
     for name, pod in observed.children.get("Pod", {}).items():
         is_check = name.startswith(ctx.name) and re.fullmatch(NAME_SUFFIX, name.removeprefix(ctx.name))
@@ -161,7 +161,9 @@ def _held(cluster: Cluster, pods: CheckPods) -> Blocked:
     (fault,) = ctx.verdicts.refused(Scope.TEMPLATE)
     failed = f"{fault.path} {fault.problem}"
     if older_servers.OVERRIDE in failed:
-        return Blocked(NEW_TEMPLATE, failed, alarm=True)  # it has its own fix, and members would refuse after a skip
+        return Blocked(
+            NEW_TEMPLATE, failed, alarm=True, needs_user=True
+        )  # it has its own fix, and members would refuse after a skip
     kept = f" PostgreSQL {ctx.rollback_version} is needed until pgherd upgrade {ctx.name} --confirm."
     source = "the manifest" if check.changes == (EXTENSIONS,) else "the manifest or the operator's configuration"
     names = " ".join(pod.metadata.name for pod in pods.existing)
@@ -170,11 +172,11 @@ def _held(cluster: Cluster, pods: CheckPods) -> Blocked:
     anyway = f"kubectl annotate --overwrite postgresql -n {ctx.namespace} {ctx.name} {skip}"
     if check.record.is_untried:
         fix = f"To fix: remove that obstacle{repeat}. If both images have the same glibc, ICU and locales: {anyway}"
-        return Blocked(NEW_TEMPLATE, f"{failed}. {fix}", alarm=True)
+        return Blocked(NEW_TEMPLATE, f"{failed}. {fix}", alarm=True, needs_user=True)
     if sort_order.DIFFERS in failed:
-        return Blocked(NEW_TEMPLATE, f"{failed}. {OTHER_ORDER.format(skip=anyway)}", alarm=True)
+        return Blocked(NEW_TEMPLATE, f"{failed}. {OTHER_ORDER.format(skip=anyway)}", alarm=True, needs_user=True)
     fix = f"To fix: correct {source}{repeat}. To apply it anyway: {anyway}"
-    return Blocked(NEW_TEMPLATE, f"{failed}.{kept if ctx.rollback_version else ''} {fix}", alarm=True)
+    return Blocked(NEW_TEMPLATE, f"{failed}.{kept if ctx.rollback_version else ''} {fix}", alarm=True, needs_user=True)
 
 
 def _write(observed: Observed, record: Record) -> Iterator[PatchObject]:

@@ -132,9 +132,9 @@ def plan_transfers(cluster: Cluster) -> Iterator[Step | Blocked]:
         elif section is None or action in open_actions:
             continue
         elif operations is None:
-            yield Blocked(field, no_operations(cluster, f"an {action.lower()}"))
+            yield Blocked(field, no_operations(cluster, f"an {action.lower()}"), needs_user=True)
         elif cluster.context.is_standby:
-            yield Blocked(field, "a standby cluster is read-only. To fix: promote it first")
+            yield Blocked(field, "a standby cluster is read-only. To fix: promote it first", needs_user=True)
         elif is_busy:
             yield Blocked(field, "another import or export has not ended")
         else:
@@ -159,7 +159,11 @@ def _after_completion(cluster: Cluster, action: str, section: Transfer | None) -
         yield annotate(cluster, notes, f"{field} was removed")
     elif _annotations(cluster).get(MOVED.format(direction)) not in (None, _subject(section)):
         fix = "remove the section, then add it again"
-        yield Blocked(field, f"it was changed after the {direction} was complete, so nothing moves. To fix: {fix}")
+        yield Blocked(
+            field,
+            f"it was changed after the {direction} was complete, so nothing moves. To fix: {fix}",
+            needs_user=True,
+        )
 
 
 def transfer(cluster: Cluster, operation: PostgresOperation) -> Progress:

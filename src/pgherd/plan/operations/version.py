@@ -46,10 +46,10 @@ def plan_version(cluster: Cluster) -> Iterator[Step | Blocked]:
             yield _waiting(cluster, subject, unfinished[0].status.message)
         return
     if reason := _refusal(cluster, annotations.get(FAILED_AT, "")):
-        yield Blocked(subject, f"{reason}; the members keep {present}")
+        yield Blocked(subject, f"{reason}; the members keep {present}", needs_user=FAILED_AT in annotations)
         return
     if operations is None:
-        yield Blocked(subject, no_operations(cluster, "an upgrade"))
+        yield Blocked(subject, no_operations(cluster, "an upgrade"), needs_user=True)
         return
     name = upgrade_name(cluster.observed.key.name, target, operations)
     manifest = operation_manifest(cluster, name, "Upgrade", {"from": present, "to": target})
@@ -109,7 +109,7 @@ def operation_manifest(cluster: Cluster, name: str, action: str, arguments: dict
 def _waiting(cluster: Cluster, subject: str, message: str) -> Blocked:
     """Report why the upgrade waits. A required user action takes precedence over the maintenance window."""
     if kept := kept_already(cluster, "upgrade", unique_only=True):
-        return Blocked(subject, kept)
+        return Blocked(subject, kept, needs_user=True)
     return held_until_window(cluster, "upgrade", subject) or Blocked(subject, message or "it begins in the next pass")
 
 

@@ -32,4 +32,4 @@ def sparing_tenants(item: Step | Blocked, catalogs: Catalogs | Unknown) -> Step 
         return item
     problem = f"role {record.role} and database {record.database} belong to PostgresDatabase {record.owner}"
     fix = f'use another name. To take them over, delete that object and run COMMENT ON ROLE "{record.role}" IS NULL'
-    return Blocked(item.describe(), f"{problem}. To fix: {fix}", alarm=True, read_again=True)
+    return Blocked(item.describe(), f"{problem}. To fix: {fix}", alarm=True, read_again=True, needs_user=True)

@@ -64,9 +64,11 @@ def _lower(cluster: Cluster, kind: VolumeKind, claim: PersistentVolumeClaim, des
         return Blocked(
             f"lower the request of {name} from {requested} to {desired.text}",
             f"the request must exceed the current capacity ({present}). To fix: set {kind.field}.size to {least}",
+            needs_user=True,
         )
     return Blocked(
         f"shrink {name} from {requested} to {desired.text}",
         f"Kubernetes cannot shrink a volume. To fix: pgherd move {cluster.observed.key.name} copies the data to "
         f"new ones; or set {kind.field}.size back",
+        needs_user=True,
     )

@@ -76,6 +76,11 @@ def lacks_volume(observed: Observed, instance: Instance) -> bool:
     return observed.wal_stage_of(instance.name) is Stage.ABSENT
 
 
+def lacks_support(observed: Observed) -> bool:
+    """True if the image of a healthy member knows no WAL volumes."""
+    return any(one.is_healthy and wal_report(one.member) is None for one in observed.instances)
+
+
 def _adding(observed: Observed, ctx: Context, present: Stage) -> WalSetup:
     live = observed.statefulset
     is_stopped = not observed.instances and (live is None or not live.spec.replicas)

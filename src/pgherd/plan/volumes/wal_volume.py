@@ -18,7 +18,7 @@ from pgherd.plan.plan import Blocked
 from pgherd.plan.rollout_slots import held_back
 from pgherd.plan.steps import Delete, Step, Wait
 from pgherd.plan.volumes.last_copy import CLAIM
-from pgherd.plan.volumes.wal_stages import NOT_IN_IMAGE, lacks_volume, own_claims, present_stage
+from pgherd.plan.volumes.wal_stages import NOT_IN_IMAGE, lacks_support, lacks_volume, own_claims, present_stage
 from pgjobs.wal_volume import Stage
 
 ADD, REMOVE = "add the WAL volume", "remove the WAL volume"
@@ -37,7 +37,11 @@ def plan_wal_volume(cluster: Cluster) -> Iterator[Step | Blocked]:
     if held := _held(cluster):
         yield held
     elif setup.obstacle:
-        yield Blocked(ADD if cluster.postgresql.spec.wal_volume else REMOVE, setup.obstacle)
+        yield Blocked(
+            ADD if cluster.postgresql.spec.wal_volume else REMOVE,
+            setup.obstacle,
+            needs_user=lacks_support(cluster.observed),
+        )
     if (setup.obstacle or setup.stage in (Stage.PREPARE, Stage.VACATE)) and cluster.observed.instances:
         yield Wait(reason="the WAL volume needs two rounds of new pods", seconds=RECHECK)
     if setup.stage.may_hold_wal:
@@ -52,9 +56,14 @@ def _misplaced(cluster: Cluster) -> Iterator[Blocked]:
     for instance in (one for one in cluster.observed.instances if one.is_healthy):
         report, what = wal_report(instance.member), f"move the WAL of {instance.name}"
         if report is None and cluster.context.wal.stage is Stage.USE:
-            yield Blocked(what, NOT_IN_IMAGE.format(instance.name), alarm=True)
+            yield Blocked(what, NOT_IN_IMAGE.format(instance.name), alarm=True, needs_user=True)
         elif report is not None and report.problem:
-            yield Blocked(what, f"{report.problem}. To try again: pgherd restart {cluster.context.name}", alarm=True)
+            yield Blocked(
+                what,
+                f"{report.problem}. To try again: pgherd restart {cluster.context.name}",
+                alarm=True,
+                needs_user=True,
+            )
 
 
 def _delete_unused_claims(cluster: Cluster) -> Iterator[Step]:

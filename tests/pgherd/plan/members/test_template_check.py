@@ -127,6 +127,7 @@ def test_a_refused_image_changes_nothing(state: dict[str, Any], reason: str) -> 
     (held,) = told(made)
     assert held.startswith(f"{HELD}the image new:2 failed the check: {reason}")
     assert plan_cluster(made.cluster).blocked[0].alarm
+    assert plan_cluster(made.cluster).blocked[0].needs_user
     assert image(made) == "old:1"
     made.manifest = world(OLD).manifest
     assert told(made) == [DELETE, NOTE]
