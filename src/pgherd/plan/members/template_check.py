@@ -172,7 +172,7 @@ def _held(cluster: Cluster, pods: CheckPods) -> Blocked:
     anyway = f"kubectl annotate --overwrite postgresql -n {ctx.namespace} {ctx.name} {skip}"
     if check.record.is_untried:
         fix = f"To fix: remove that obstacle{repeat}. If both images have the same glibc, ICU and locales: {anyway}"
-        return Blocked(NEW_TEMPLATE, f"{failed}. {fix}", alarm=True, needs_user=True)
+        return Blocked(NEW_TEMPLATE, f"{failed}. {fix}", seconds=PATIENCE.total_seconds(), alarm=True, needs_user=True)
     if sort_order.DIFFERS in failed:
         return Blocked(NEW_TEMPLATE, f"{failed}. {OTHER_ORDER.format(skip=anyway)}", alarm=True, needs_user=True)
     fix = f"To fix: correct {source}{repeat}. To apply it anyway: {anyway}"
