@@ -84,18 +84,22 @@ class _ImpatientConnection(psycopg.AsyncConnection[TupleRow]):
 
 @asynccontextmanager
 async def connect(
-    address: Address, *, writable: bool = False, timeout: int = CONNECT_TIMEOUT
+    address: Address, *, writable: bool = False, timeout: int = CONNECT_TIMEOUT, without_timescale: bool = False
 ) -> AsyncIterator[Connection]:
     """A connection in autocommit mode, closed at the end of the block.
 
     ``writable`` refuses a standby, so that a stale address of a previous primary fails early. ``timeout`` is seconds
     for the connection to be made. Raises Unreachable (no answer, starting up, shutting down, not writable) or
     DatabaseError (login refused); errors of statements inside the block come out as DatabaseError or Unreachable too.
+
+    ``without_timescale`` keeps TimescaleDB from loading its library, which may be missing, at the first statement.
     """
     with ExitStack() as files:
         conn = await _logged_in(address, _server(address, files), writable, timeout)
         try:
             async with conn:
+                if without_timescale:
+                    await conn.execute("SET timescaledb.disable_load = on")
                 await conn.execute(USUAL_DEFAULTS)
                 yield conn
         except psycopg.Error as caught:

@@ -42,8 +42,7 @@ WHERE probin IS NOT NULL ORDER BY 1, 2
 
 async def read_needs(address: Address) -> Needs:
     """Read every database. One that refuses is reported as unchecked. Raises Unreachable or DatabaseError."""
-    async with connect(address) as connection:
-        await _without_timescale(connection)
+    async with connect(address, without_timescale=True) as connection:
         installed = {name.removesuffix(".so") for (name,) in await fetch(connection, _INSTALLED)}
         needs = list(_locales(await fetch(connection, _LOCALES)))
         for user, names in await fetch(connection, LOADED):
@@ -55,7 +54,7 @@ async def read_needs(address: Address) -> Needs:
     orders: dict[Collation, SortOrder] = {}
     for database in databases:
         try:
-            async with connect(replace(address, database=database)) as connection:
+            async with connect(replace(address, database=database), without_timescale=True) as connection:
                 needs += await _inside(connection, f"database {database}", installed)
                 writer = writer or await _writer(connection)
                 orders |= await _sort_orders(connection, known=orders)
@@ -67,13 +66,7 @@ async def read_needs(address: Address) -> Needs:
     return Needs(entries, tuple(unchecked), writer, tuple(orders.values()), is_complete)
 
 
-async def _without_timescale(connection: Connection) -> None:
-    """Keep TimescaleDB from loading its library, which may be missing. This must be the session's first statement."""
-    await connection.execute("SET timescaledb.disable_load = on")
-
-
 async def _inside(connection: Connection, user: str, installed: Collection[str]) -> list[Need]:
-    await _without_timescale(connection)
     extensions, libraries = await fetch(connection, _EXTENSIONS), await fetch(connection, _LIBRARIES)
     unused = set(OF_THE_IMAGE)
     if any(name == "pg_cron" for name, _, _ in extensions) and await fetch(connection, "SELECT FROM cron.job LIMIT 1"):

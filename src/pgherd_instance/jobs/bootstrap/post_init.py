@@ -190,7 +190,7 @@ def _options(more: Mapping[str, str]) -> str:
 
 def _connect(conninfo: str, more: Mapping[str, str]) -> Session:
     """Connect without sending a statement."""
-    return sessions.connect(conninfo, options=_options(more))
+    return Session.connect(conninfo, client_encoding="UTF8", autocommit=True, options=_options(more))
 
 
 def _with_connection(
