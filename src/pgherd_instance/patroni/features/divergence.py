@@ -25,6 +25,7 @@ from pgarchive.names import Segment, history_file, parse_lsn
 
 RECORD_HEADER = 24
 """Size in bytes. The last four are the checksum of the whole record."""
+LONGEST_HISTORY = 1 << 20
 READ = "SELECT pg_catalog.pg_read_binary_file(%s, %s, %s, true)"
 POSITION = "SELECT pg_catalog.pg_walfile_name(lsn), lsn FROM pg_catalog.pg_current_wal_flush_lsn() AS lsn"
 
@@ -35,11 +36,11 @@ def divergence(control: dict[str, str], wal: Path, leader: Any) -> str:
     ``control`` is the local pg_controldata output, ``wal`` is ``pg_wal``, and ``leader`` is a cursor on the leader.
     """
     timeline = int(control["Latest checkpoint's TimeLineID"])
-    own_history = parents(_local(wal / history_file(timeline)))
+    own_history = parents(_local(wal / history_file(timeline), 0, LONGEST_HISTORY))
     leader.execute(POSITION)
     leader_segment, leader_position = leader.fetchone()
     leader_timeline = int(leader_segment[:8], 16)
-    leader_history = parents(_at(leader, history_file(leader_timeline), 0, 1 << 20))
+    leader_history = parents(_at(leader, history_file(leader_timeline), 0, LONGEST_HISTORY))
     # Timeline 1 has no file, and a file that is missing proves nothing.
     if own_history and leader_history and own_history != leader_history[: len(own_history)]:
         return f"timeline {timeline} has a different parent on the leader"
@@ -48,7 +49,7 @@ def divergence(control: dict[str, str], wal: Path, leader: Any) -> str:
         return "the last local checkpoint is ahead of the leader's WAL"
     segment = Segment.at(checkpoint, timeline, int(control["Bytes per WAL segment"]))
     offset = checkpoint - segment.start
-    ours = _local(wal / str(segment))[offset : offset + RECORD_HEADER]
+    ours = _local(wal / str(segment), offset, RECORD_HEADER)
     theirs = _at(leader, str(segment), offset, RECORD_HEADER)
     return "the leader's WAL lacks the last local checkpoint" if ours and theirs and ours != theirs else ""
 
@@ -59,9 +60,12 @@ def parents(history: bytes) -> Sequence[tuple[str, str]]:
     return [(words[0], words[1]) for words in lines if len(words) > 1 and words[0].isdigit()]
 
 
-def _local(file: Path) -> bytes:
+def _local(file: Path, offset: int, length: int) -> bytes:
+    """Read only this part. The memory of a whole segment would stay with Patroni."""
     try:
-        return file.read_bytes()
+        with file.open("rb") as stream:
+            stream.seek(offset)
+            return stream.read(length)
     except FileNotFoundError:
         return b""
 
