@@ -15,9 +15,9 @@ import logging
 import os
 import threading
 from collections.abc import Iterable, Iterator, Mapping
-from concurrent.futures import Future
+from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import replace
-from itertools import groupby, takewhile
+from itertools import compress, groupby, takewhile
 from pathlib import Path
 from typing import BinaryIO
 
@@ -238,10 +238,17 @@ class WalArchive:
             yield split_name(stored.name.removeprefix(f"{WAL_DIRECTORY}/"))[0]
 
     def _open(self, name: str) -> tuple[str, Iterator[bytes]]:
-        """The object that holds this file, whatever its compression, and its stored bytes."""
-        for candidate in self._codec.names(f"{WAL_DIRECTORY}/{name}"):
-            with contextlib.suppress(Missing):
-                return candidate, self._store.read(candidate)
+        """Return the object that holds this file, whatever its compression, and its stored bytes.
+
+        The unlikely names are tried at once, because a promotion waits for several files that do not exist.
+        """
+        likely, *others = self._codec.names(f"{WAL_DIRECTORY}/{name}")
+        with contextlib.suppress(Missing):
+            return likely, self._store.read(likely)
+        with ThreadPoolExecutor(len(others), "find") as threads:
+            found = next(compress(others, threads.map(self._store.stat, others)), None)
+        if found:
+            return found, self._store.read(found)
         raise Missing(f"{name} is not in {self}")
 
 

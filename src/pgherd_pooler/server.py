@@ -6,6 +6,8 @@ already dead or shutting down.
 
 from __future__ import annotations
 
+import contextlib
+import select
 import socket
 import subprocess
 from collections.abc import Mapping
@@ -14,6 +16,8 @@ from enum import Enum
 
 CONNECT_TIMEOUT = 0.5
 """Seconds for the TCP handshake, which even an overloaded machine completes at once."""
+HANDSHAKES = 10
+"""Handshakes that begin within that time, until one is answered."""
 TIMEOUTS = "connect_timeout=10 tcp_user_timeout=2000 keepalives_idle=1 keepalives_interval=1"
 """A slow server gets ten seconds. A machine that vanishes during the login is given up after two."""
 START_TIME = "extract(epoch FROM pg_catalog.pg_postmaster_start_time())"
@@ -74,12 +78,11 @@ class Server:
         """Try the known address first, so that a failure of the cluster's DNS stops no client."""
         port = int(self.environment.get("PGPORT") or 5432)
         for host in dict.fromkeys(filter(None, (self.address, self.environment["PGHOST"]))):
-            try:
-                with socket.create_connection((host, port), CONNECT_TIMEOUT) as connection:
-                    self.address = connection.getpeername()[0]
-            except OSError:
-                continue
-            return True
+            with contextlib.suppress(OSError):
+                for family, _, _, _, address in socket.getaddrinfo(host, port, type=socket.SOCK_STREAM):
+                    if _accepts(family, address):
+                        self.address = str(address[0])
+                        return True
         return False
 
     def _log_in(self, expression: str) -> Answer | None:
@@ -96,3 +99,21 @@ class Server:
     def _run(self, *command: str) -> subprocess.CompletedProcess[bytes]:
         command = (*command, "-d", f"hostaddr={self.address} dbname=postgres sslmode=prefer {TIMEOUTS}")
         return subprocess.run(command, env=self.environment, stdin=subprocess.DEVNULL, capture_output=True, check=False)
+
+
+def _accepts(family: socket.AddressFamily, address: tuple[object, ...]) -> bool:
+    """Return the result of the first handshake that is answered.
+
+    A Service without endpoints refuses a few handshakes, and drops the others. The kernel repeats one only after 1 s.
+    """
+    with contextlib.suppress(OSError), contextlib.ExitStack() as sockets:
+        pending = select.poll()
+        for _ in range(HANDSHAKES):
+            connection = sockets.enter_context(socket.socket(family))
+            connection.settimeout(0)
+            with contextlib.suppress(BlockingIOError):
+                connection.connect(address)
+            pending.register(connection, select.POLLOUT)
+            if answered := pending.poll(1000 * CONNECT_TIMEOUT / HANDSHAKES):
+                return any(events == select.POLLOUT for _, events in answered)
+    return False

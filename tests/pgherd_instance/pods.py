@@ -106,6 +106,16 @@ class Pod:
                 start_new_session=True,
             )
 
+    def wait_for_cycles(self, count: int) -> None:
+        """Wait until Patroni has begun and completed that many cycles, each in another second."""
+        times: set[int] = set()
+
+        def has_seen_all() -> bool:
+            times.add(self.patroni()["dcs_last_seen"])
+            return len(times) > count + 1
+
+        wait(f"{count} more cycles", has_seen_all, self)
+
     def signal(self, number: int) -> None:
         assert self.process is not None
         self.process.send_signal(number)

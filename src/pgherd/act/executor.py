@@ -210,10 +210,12 @@ async def interrupt(clients: Clients, target: Target, step: Interruption) -> Non
         case RestartMember():
             if step.primary:
                 await members.wait_for_synchronous_standby(patroni, step.address)
+                await _shorten_pause(clients, target)
             async with _clients_wait(clients, target) if step.primary else nullcontext():
                 await members.restart(patroni, step)
             await members.record_futile_restart(kube, patroni, step)
         case Switchover():
+            await _shorten_pause(clients, target)
             await members.switchover_in_pause(patroni, step, _clients_wait(clients, target))
         case Failover():
             async with _clients_wait(clients, target, at_once=True):
@@ -226,6 +228,12 @@ async def interrupt(clients: Clients, target: Target, step: Interruption) -> Non
             await upgrades.name_data(kube, patroni, step, pause)
         case RecreatePod():
             await members.recreate(kube, patroni, step, pause)
+
+
+async def _shorten_pause(clients: Clients, target: Target) -> None:
+    if target.poolers is not None and target.database is not None:
+        await members.write_checkpoint(target.database)
+        clients.check_leadership()
 
 
 def _clients_wait(clients: Clients, target: Target, *, at_once: bool = False) -> AbstractAsyncContextManager[None]:

@@ -12,7 +12,7 @@ from contextlib import AbstractAsyncContextManager, AsyncExitStack, suppress
 from pgherd.act import objects
 from pgherd.act.poolers import PauseFor, Replacement
 from pgherd.act.waiting import becomes_true, note_server, wait_for_promotion
-from pgherd.errors import NotFound, PatroniError, Unreachable
+from pgherd.errors import NotFound, PatroniError, PgherdError, Unreachable
 from pgherd.facts.members import Member, MemberRole
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import PODS
@@ -20,12 +20,14 @@ from pgherd.patroni.client import UNAUTHORIZED, Members
 from pgherd.plan.members.repetition import restart_record
 from pgherd.plan.operations.steps import COPYING, Failover, RebuildMember, ReloadMember
 from pgherd.plan.steps import PatchDynamicConfiguration, RecreatePod, RestartMember, Switchover
+from pgherd.postgres.connection import Address, connect
 
 _UNAVAILABLE = 503
 ALIVE_WITHIN = 3.0
 """Seconds to wait for a leader that may be dead."""
 SYNCHRONOUS_WITHIN = 15.0
 """Seconds for one of Patroni's default cycles, and for its check of a new synchronous standby."""
+CHECKPOINT_WITHIN = 10.0
 
 
 async def patch_configuration(patroni: Members, step: PatchDynamicConfiguration) -> None:
@@ -56,6 +58,22 @@ async def wait_for_synchronous_standby(patroni: Members, address: str) -> None:
     with suppress(PatroniError, Unreachable):
         if (await client.config()).get("synchronous_mode"):
             await becomes_true(SYNCHRONOUS_WITHIN, is_settled)
+
+
+async def write_checkpoint(primary: Address) -> None:
+    """Write a checkpoint while pooled clients still work. It leaves little for Patroni's, during which they wait."""
+
+    async def write() -> None:
+        with suppress(PgherdError):
+            async with connect(primary, writable=True, timeout=round(ALIVE_WITHIN)) as connection:
+                await connection.execute("CHECKPOINT")
+
+    # A timeout around the statement would wait for the answer to its cancellation.
+    writing = asyncio.create_task(write())
+    try:
+        await asyncio.wait([writing], timeout=CHECKPOINT_WITHIN)
+    finally:
+        writing.cancel()
 
 
 async def restart(patroni: Members, step: RestartMember) -> None:

@@ -7,6 +7,10 @@ Patroni's own.
 
 The new primary sleeps for two seconds after it has chosen a synchronous standby, and labels its pod only afterwards. A
 Service that selects by this label would have no endpoint in that time.
+
+kube-proxy applies changes at most once a second, so the new primary is reachable a second after the old one has left
+the Service. So in a switchover, the old one gives up its label when its shutdown begins, not when that has ended. It
+refuses all logins from then on.
 """
 
 from __future__ import annotations
@@ -15,11 +19,11 @@ import functools
 import time
 from typing import Any
 
-from patroni.postgresql.misc import PostgresqlRole
+from patroni.postgresql.misc import PostgresqlRole, PostgresqlState
 
 from pgherd_instance.system.patching import Original, replace, wrap
 
-POLL_INTERVAL = 0.1
+POLL_INTERVAL = 0.05
 EXIT_WAIT = 1.0
 """Seconds. A postmaster exits when its connected replicas and its archive have all WAL."""
 
@@ -28,6 +32,25 @@ def install() -> None:
     replace("patroni.postgresql.STOP_POLLING_INTERVAL", POLL_INTERVAL)
     wrap("patroni.ha.Ha.process_sync_replication", _label_first)
     wrap("patroni.postgresql.Postgresql.stop", _stop_quickly)
+    wrap("patroni.dcs.kubernetes.Kubernetes.touch_member", _without_label_if_leaving)
+    wrap("patroni.ha.Ha.notify_mpp_coordinator", _publish_shutdown)
+
+
+def _publish_shutdown(notify: Original, ha: Any, event: str) -> None:
+    """Start a cycle, which publishes the state. A request from this thread could delay the shutdown."""
+    notify(ha, event)
+    if event == "before_demote":
+        ha.wakeup()
+
+
+def _without_label_if_leaving(publish: Original, dcs: Any, member: dict[str, Any]) -> Any:
+    cluster, label = dcs.cluster, dcs._leader_label_value
+    if cluster and cluster.failover and member["state"] in (PostgresqlState.STOPPING, PostgresqlState.STOPPED):
+        dcs._leader_label_value = None
+    try:
+        return publish(dcs, member)
+    finally:
+        dcs._leader_label_value = label
 
 
 def _label_first(synchronize: Original, ha: Any) -> None:
@@ -50,4 +73,4 @@ def _unless_it_exits(server: Any, on_shutdown: Original, *positions: int) -> Non
         if time.monotonic() > deadline:
             on_shutdown(*positions)
             return
-        time.sleep(POLL_INTERVAL / 10)
+        time.sleep(POLL_INTERVAL / 5)
