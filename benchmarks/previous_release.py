@@ -4,7 +4,7 @@
 
 Needs root, ``make images`` and idle cores. In each round, each version gets a new real Kubernetes, its own chart, and
 its production example with two members and one pooler. The order of the versions alternates. A pause is a session's
-longest time between two acknowledged rows; it writes or reconnects every 0.1 s. The table has the medians.
+longest time between two acknowledged rows; it writes or reconnects every 0.2 s. The table has the medians.
 ``--events 50`` shows whether Patroni's memory stays flat. The exit status is 1 if a row is lost.
 """
 
@@ -124,7 +124,7 @@ def writer(cluster: Cluster, suffix: str) -> tuple[list[str], int]:
     cluster.wait_routed(suffix)
     login = {"user": OWNER["user"], "dbname": OWNER["database"], "password": cluster.password(OWNER["user"])}
     address = make_conninfo(host=cluster.service_address(suffix), sslmode="require", connect_timeout=2, **login)
-    return ["env", "WRITER_PAUSE=0.1", sys.executable, str(PROGRAMS / "writer.py"), address, "1", "0"], 1
+    return ["env", "WRITER_PAUSE=0.2", sys.executable, str(PROGRAMS / "writer.py"), address, "1", "0"], 1
 
 
 def measure(version: Version, cluster: Cluster, times: int) -> None:

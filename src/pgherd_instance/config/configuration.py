@@ -64,6 +64,7 @@ def configure(environment: Environment, machine: Machine) -> Configured:
     generated = {
         **_membership(environment),
         "bootstrap": _bootstrap(environment, machine, major),
+        "log": {"deduplicate_heartbeat_logs": True},
         "watchdog": {"safety_margin": SAFETY_MARGIN},
         "postgresql": _postgresql(environment, machine, major, libraries),
     }

@@ -66,7 +66,7 @@ AFTER_CYCLE = (
     idle_slots.IDLE_SLOTS.advance,
     lost_slots.LOSSES.record,
     replay_stop.REPLAY_STOP.apply,
-    inspection.share_configuration,
+    inspection.SHARED_CONFIGURATION.write,
     data_writer.DATA_WRITER.record,
     index_gate.follow_role,
 )

@@ -26,7 +26,7 @@ def find(data: Path) -> int | None:
     """
     try:
         pid = int((data / "postmaster.pid").read_text().split("\n", 1)[0])
-        return pid if Path(os.readlink(f"/proc/{pid}/cwd")) == data.resolve() else None
+        return pid if data.samefile(f"/proc/{pid}/cwd") else None
     except (OSError, ValueError):
         return None
 

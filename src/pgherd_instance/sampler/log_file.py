@@ -8,6 +8,7 @@ from __future__ import annotations
 import contextlib
 import csv
 import io
+import os
 import re
 from pathlib import Path
 
@@ -95,7 +96,8 @@ class LogFile:
 
     def _advance(self) -> bool:
         """Go to the next file, or to the newest one on the first start. Return False if there is none."""
-        written = {file.name: file.stat() for file in self._directory.glob("*.csv")}
+        with os.scandir(self._directory) as files:
+            written = {file.name: file.stat() for file in files if file.name.endswith(".csv")}
         names = sorted(written, key=lambda name: written[name].st_mtime_ns)
         if not names or names[-1] == self._name:
             return False

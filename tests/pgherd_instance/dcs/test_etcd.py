@@ -160,12 +160,11 @@ def test_the_labels_follow_the_role_through_outages(pods: Pods, etcd: Etcd) -> N
     pod.start()
     has_label(pods, pod, "master")
     wait("it leads", pod.is_primary, pod)
-    started, cycle = pod.sql("SELECT pg_postmaster_start_time()"), "the leader with the lock"
+    started = pod.sql("SELECT pg_postmaster_start_time()")
     with pods.api.away():
-        before = pod.log().count(cycle)
         pods.api.call("PATCH", "pods/labels-0", {"metadata": {"labels": {"spilo-role": None}}})
         pods.api.call("DELETE", "configmaps/labels-config")
-        wait("Patroni needs no API server", lambda: pod.log().count(cycle) > before + SHORT["ttl"], pod)
+        pod.wait_for_cycles(SHORT["ttl"])
     has_label(pods, pod, "master")
     wait("the copy is back", lambda: config(pods, pod), pod)
     assert pod.sql("SELECT pg_postmaster_start_time()") == started

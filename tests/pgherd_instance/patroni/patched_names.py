@@ -12,6 +12,7 @@ import json
 import os
 import sys
 import tempfile
+from collections.abc import Iterator
 from importlib import import_module, metadata
 from pathlib import Path
 from typing import Any
@@ -60,10 +61,17 @@ def _defined(node: Any) -> list[str]:
 def _attributes() -> dict[str, object]:
     """Return all attributes of Patroni's modules and of their classes."""
     owners = {name: module for name, module in sys.modules.items() if name.partition(".")[0] == "patroni"}
-    for module, attributes in [(name, vars(module)) for name, module in owners.items()]:
-        classes = {name: value for name, value in attributes.items() if isinstance(value, type)}
-        owners.update({f"{module}.{name}": value for name, value in classes.items() if value.__module__ == module})
+    for module in list(owners):
+        owners.update(_classes(module, owners[module]))
     return {f"{owner}.{name}": value for owner, names in owners.items() for name, value in vars(names).items()}
+
+
+def _classes(path: str, owner: object) -> Iterator[tuple[str, type]]:
+    """Yield the classes that are defined in a module or class, with those inside them."""
+    for name, value in vars(owner).items():
+        if isinstance(value, type) and f"{value.__module__}.{value.__qualname__}" == f"{path}.{name}":
+            yield f"{path}.{name}", value
+            yield from _classes(f"{path}.{name}", value)
 
 
 def _file(module: str) -> str:

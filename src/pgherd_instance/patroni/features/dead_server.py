@@ -39,12 +39,13 @@ OWN_TIMEOUT = ("primary_start_timeout", "master_start_timeout")
 
 
 class Disk:
-    """Overwrites one block next to the WAL and one next to the data, in the background."""
+    """Overwrites one block on the disk of the WAL and on that of the data, in the background."""
 
     def __init__(self) -> None:
         self._thread = ThreadPoolExecutor(1, "disk")
         self._write: Future[None] | None = None
-        self._files: dict[Path, IO[bytes]] = {}
+        self._files: dict[int, IO[bytes]] = {}
+        """One nameless file on each device."""
 
     def is_busy(self, data: Path) -> bool:
         """Return True if the previous write has not finished. Otherwise start the next one."""
@@ -54,13 +55,17 @@ class Disk:
         return False
 
     def _overwrite(self, data: Path) -> None:
-        for directory in {(data / "pg_wal").resolve().parent, data.resolve()}:
-            # An error, such as a full volume, is no hang.
+        # An error, such as a full volume, is no hang.
+        directories = {}
+        for directory in (f"{data}/pg_wal/..", str(data)):
             with contextlib.suppress(OSError):
-                if directory not in self._files:
-                    self._files[directory] = tempfile.TemporaryFile(dir=directory)  # noqa: SIM115
-                os.pwrite(self._files[directory].fileno(), bytes(4096), 0)
-                os.fdatasync(self._files[directory].fileno())
+                directories[os.stat(directory).st_dev] = directory
+        for device, directory in directories.items():
+            with contextlib.suppress(OSError):
+                if device not in self._files:
+                    self._files[device] = tempfile.TemporaryFile(dir=os.path.realpath(directory))  # noqa: SIM115
+                os.pwrite(self._files[device].fileno(), bytes(4096), 0)
+                os.fdatasync(self._files[device].fileno())
 
 
 class Watcher:
@@ -138,7 +143,8 @@ def _has_ended(pid: int) -> bool:
     with contextlib.suppress(OSError), os.fdopen(os.pidfd_open(pid), "rb", buffering=0) as process:
         waiting = select.poll()
         waiting.register(process, select.POLLIN)
-        waiting.poll(INTERVAL * 1000)
+        if not waiting.poll(INTERVAL * 1000):
+            return False
     while postmaster.state(pid):
         if time.monotonic() >= deadline:
             return False

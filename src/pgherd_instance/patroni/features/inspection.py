@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import time
 from pathlib import Path
 from typing import Any
 
@@ -11,16 +12,27 @@ from pgherd_instance.sampler import files
 from pgherd_instance.sampler.inspection import exchange
 from pgjobs.inspection import TAG
 
+INTERVAL = 5.0
+"""Least seconds between two writes. The sampler reads every ten."""
+
 
 def tags(_ha: Any) -> dict[str, Any]:
     return {TAG: exchange.read_tag(_directory())} if files.is_enabled("SAMPLER") else {}
 
 
-def share_configuration(ha: Any) -> None:
-    """Write the desired configuration. An invalid one must not end Patroni."""
-    if files.is_enabled("SAMPLER"):
-        with contextlib.suppress(OSError, AttributeError, TypeError):
-            exchange.write_desired(_directory(), _desired(ha))
+class SharedConfiguration:
+    def __init__(self) -> None:
+        self._next = 0.0
+
+    def write(self, ha: Any) -> None:
+        """Write the desired configuration. An invalid one must not end Patroni."""
+        if time.monotonic() >= self._next and files.is_enabled("SAMPLER"):
+            self._next = time.monotonic() + INTERVAL
+            with contextlib.suppress(OSError, AttributeError, TypeError):
+                exchange.write_desired(_directory(), _desired(ha))
+
+
+SHARED_CONFIGURATION = SharedConfiguration()
 
 
 def _desired(ha: Any) -> exchange.Desired:

@@ -40,7 +40,9 @@ NORMAL = 2.0
 """Seconds that a promotion may wait for a summarizer that reads nothing."""
 LONGEST = 10.0
 """Seconds that it may wait for one that reads."""
-POLL = 0.1
+POLL = 0.05
+INTERVAL = 10.0
+"""Seconds between two checks of a primary whose summarizer works."""
 STATE = """
 SELECT (SELECT wait_event FROM pg_catalog.pg_stat_activity WHERE backend_type = 'walsummarizer'),
        (SELECT wait_event FROM pg_catalog.pg_stat_activity WHERE backend_type = 'startup'),
@@ -70,6 +72,7 @@ class Summaries:
     def __init__(self) -> None:
         self.unreadable = 0
         self._failures = 0
+        self._next_check = 0.0
         self._ha: Any = None
 
     def observe(self, ha: Any) -> None:
@@ -78,9 +81,13 @@ class Summaries:
         server = ha.state_handler
         if server.state != PostgresqlState.RUNNING or server.major_version < SINCE or ha._async_executor.busy:
             return
+        is_calm = server.role == PostgresqlRole.PRIMARY and not (self._failures or self.unreadable)
+        if is_calm and time.monotonic() < self._next_check:
+            return
         try:
             # A retry would delay the next cycle, in which Patroni renews the lock.
             summarizer, startup, begin, end = server.query(STATE, retry=False)[0]
+            self._next_check = 0.0 if startup else time.monotonic() + INTERVAL
             if startup == WAITING or (server.role == PostgresqlRole.PROMOTED and ha.is_leader()):
                 # The promotion takes longer than Patroni watches it.
                 ha._async_executor.try_run_async("promote", server._wait_promote, args=(ha.dcs.loop_wait,))

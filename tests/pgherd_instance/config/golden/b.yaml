@@ -66,6 +66,7 @@ bootstrap:
   - data-checksums
   - auth-host: scram-sha-256
   - auth-local: trust
+log: {deduplicate_heartbeat_logs: true}  # ours: an idle member logs nothing
 watchdog: {safety_margin: 3}  # ours: pgherd_instance/system/watchdog.py
 restapi:
   listen: ':8008'

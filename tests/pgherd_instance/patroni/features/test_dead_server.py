@@ -31,8 +31,7 @@ def synchronous(primary: Pod, replica: Pod) -> tuple[Pod, Pod]:
     primary.configure({"synchronous_mode": True, "ttl": 1000})
     wait("the replica is synchronous", lambda: replica.patroni().get("sync_standby"), primary, replica)
     # Two loops, so that the primary has read its own change and has checked its server since.
-    loops = primary.log().count("the leader with the lock")
-    wait("two more loops", lambda: primary.log().count("the leader with the lock") >= loops + 2, primary)
+    primary.wait_for_cycles(2)
     primary.sql("CREATE TABLE written ()")
     return primary, replica
 

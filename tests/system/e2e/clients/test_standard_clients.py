@@ -87,13 +87,19 @@ def test_kubectl_scales_it(judged: Cluster, kubectl: Kubectl) -> None:
 
 def test_kubectl_reaches_the_pods(judged: Cluster, kubectl: Kubectl, tmp_path: Path) -> None:
     primary = judged.primary()
-    eventually(lambda: "the leader with the lock" in kubectl("logs", primary, "--tail=200"), "the log says who leads")
+    eventually(lambda: "the leader with the lock" in kubectl("logs", primary, "--tail=20000"), "the log says who leads")
     with (tmp_path / "followed").open("wb") as out:
         follower = subprocess.Popen(
             kubectl.command("logs", "-f", "--tail=0", primary), stdout=out, stderr=out, env=kubectl.environment
         )
+
+        def shows_a_new_line() -> bool:
+            with judged.connect() as session:
+                session.execute("DO $$ BEGIN RAISE LOG 'written now'; END $$")
+            return b"written now" in (tmp_path / "followed").read_bytes()
+
         try:
-            eventually(lambda: b"the lock" in (tmp_path / "followed").read_bytes(), "a line that is written now")
+            eventually(shows_a_new_line, "a line that is written now")
         finally:
             follower.kill()
             follower.wait()
