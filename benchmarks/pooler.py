@@ -34,9 +34,15 @@ SECONDS = 4
 TWO = {"CONNECTION_POOLER_PROCESSES": "2"}
 PLAIN_SERVER = {"CONNECTION_POOLER_EXTRA_SERVER_TLS_SSLMODE": "disable"}
 PLAIN = {**PLAIN_SERVER, "CONNECTION_POOLER_CLIENT_TLS_MODE": "disable"}
+DEFAULTS: Mapping[str, str] = {}
+"""Stands for a configuration with only the :data:`ESSENTIAL` lines."""
+ESSENTIAL = re.compile(
+    r"^(?:\[|postgres |listen_|unix_|auth_|pool_mode|default_pool|\w+_tls_(?:sslmode|\w+_file)).*\n", re.M
+)
 KINDS: Mapping[str, Mapping[str, Mapping[str, str]]] = {
     "require": {
         "one process": {},
+        "one process, with PgBouncer's own defaults": DEFAULTS,
         "two processes": TWO,
         "one process, not encrypted towards PostgreSQL": PLAIN_SERVER,
         "two processes, not encrypted towards PostgreSQL": {**TWO, **PLAIN_SERVER},
@@ -69,7 +75,8 @@ def pooler(server: Server, more: Mapping[str, str]) -> Iterator[int]:
         processes = []
         for process in range(1, int(environment["CONNECTION_POOLER_PROCESSES"]) + 1):
             settings = folder / f"{process}.ini"
-            settings.write_text(configuration(environment, files, process))
+            text = configuration(environment, files, process)
+            settings.write_text("".join(ESSENTIAL.findall(text)) if more is DEFAULTS else text)
             command = [str(program()), "-q", str(settings)]
             processes.append(subprocess.Popen(command, cwd="/", **unprivileged()))  # type: ignore[call-overload]
         try:

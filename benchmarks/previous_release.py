@@ -11,12 +11,14 @@ longest time between two acknowledged rows; it writes or reconnects every 0.2 s.
 from __future__ import annotations
 
 import argparse
+import itertools
 import json
+import math
 import os
 import statistics
 import sys
 import time
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial
@@ -37,6 +39,8 @@ from tests.system.update_trial import OWNER, PREVIOUS, previous_checkout, rows
 HOME = STATE / "benchmark"
 REST, IDLE = 15, 60
 """Seconds before the idle time, and of it."""
+CALM = 3
+"""Seconds after an event, in which the new primary refreshes its statistics."""
 
 
 @dataclass
@@ -78,18 +82,22 @@ def anonymous_mebibytes(folders: list[Path], command: str = "") -> float:
     return sum(int(line.split()[1]) for line in lines if line.startswith("Pss_Anon:")) / 1024
 
 
-def count_writes_of_members() -> int:
+def requests_of_members() -> Counter[str]:
+    """Count the reads and the writes so far."""
     *lines, _unfinished = (HOME / "control-plane/log/audit.log").read_text().split("\n")
-    writes = (event for event in map(json.loads, lines) if event["verb"] not in ("get", "list", "watch"))
-    return sum(event["user"]["username"].startswith("system:serviceaccount:default:") for event in writes)
+    own = (
+        one for one in map(json.loads, lines) if one["user"]["username"].startswith("system:serviceaccount:default:")
+    )
+    return Counter("reads" if one["verb"] in ("get", "list", "watch") else "writes" for one in own)
 
 
 def measure_idle(version: Version, cluster: Cluster) -> None:
     primary = partial(processes, cluster, cluster.primary())
     time.sleep(REST)
-    writes, seconds = count_writes_of_members(), cpu_seconds(primary())
+    before, seconds = requests_of_members(), cpu_seconds(primary())
     time.sleep(IDLE)
-    version.note("Idle members' API writes in a minute", count_writes_of_members() - writes)
+    for kind, count in requests_of_members().items():
+        version.note(f"Idle members' API {kind} in a minute", count - before[kind])
     version.note("Idle primary, millicores", (cpu_seconds(primary()) - seconds) / IDLE * 1000)
     version.note("Idle primary, MiB", anonymous_mebibytes(primary()))
     for _ in range(3):
@@ -116,8 +124,13 @@ def measure_pause(version: Version, cluster: Cluster, clients: Clients, title: s
     clients.wait_for_rows(time.monotonic())
     for name, client in clients.each.items():
         version.note(f"{title}, {name} pause, s", max(client.pauses(began)))
+    (written,) = clients.each["direct"].rows.values()
+    gaps = itertools.pairwise([began, *(at for _, at in written if at > began)])
+    paused_at, _ = max(gaps, key=lambda gap: gap[1] - gap[0])
+    version.note(f"{title}, until the pause begins, s", paused_at - began)
     cluster.wait_settled(members=2)
     eventually(cluster.synchronous, "the replica is synchronous")
+    time.sleep(CALM)
 
 
 def writer(cluster: Cluster, suffix: str) -> tuple[list[str], int]:
@@ -168,7 +181,7 @@ def main() -> None:
     print(f"| | {PREVIOUS} | Now | Ratio |\n|---|---|---|---|")
     for name in present.figures:
         before, now = (statistics.median(version.figures[name]) for version in (previous, present))
-        print(f"| {name} | {before:.1f} | {now:.1f} | {now / before:.2f} |")
+        print(f"| {name} | {before:.2f} | {now:.2f} | {now / (before or math.nan):.2f} |")
 
 
 if __name__ == "__main__":
