@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 
 from pgherd.api.conditions import Reason
+from pgherd.api.manifest.clone import LATEST
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.polling import on_interrupt, until
@@ -77,7 +78,7 @@ async def _archive(session: Session, name: str, resource: Object) -> str:
     version = str(running.major) if running else resource["spec"]["postgresql"]["version"]
     uid, end = resource["metadata"]["uid"], await _end_of_archive(session, name, resource)
     location = await archive_location(session, name) or Location.of_manifest(resource)
-    sections = clone_sections(name, uid, f'"{end.isoformat()}"', location)
+    sections = clone_sections(name, uid, f'"{end}"', location)
     clone = ", ".join(f"{key}: {value}" for key, value in sections["clone"].items())
     env = "".join(f"{entry['name']}={entry['value']} in spec.env and " for entry in sections.get("env", ()))
     return (
@@ -85,13 +86,17 @@ async def _archive(session: Session, name: str, resource: Object) -> str:
     )
 
 
-async def _end_of_archive(session: Session, name: str, resource: Object) -> datetime:
-    """A primary archives all its WAL when it stops. A standby archives only the files that its source has completed."""
+async def _end_of_archive(session: Session, name: str, resource: Object) -> str:
+    """Return the ``spec.clone.timestamp`` that loses least.
+
+    A primary commits until it stops, and then archives all its WAL, so the present time would omit commits. A standby
+    archives only the files that its source has completed.
+    """
     if resource["spec"].get("standby"):
         with contextlib.suppress(PgherdError):
             if windows := await restorable(session, name):
-                return windows[-1].end
-    return datetime.now(UTC).replace(microsecond=0)
+                return windows[-1].end.isoformat()
+    return LATEST
 
 
 async def _question(session: Session, name: str) -> str:

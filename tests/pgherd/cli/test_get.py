@@ -83,6 +83,20 @@ async def test_delete_without_a_terminal_needs_yes(server: Server) -> None:
 
 
 @pytest.mark.system
+async def test_delete_advises_a_restore_that_includes_the_last_commits(server: Server) -> None:
+    manifest = yaml.safe_load((ROOT / "examples/minimal.yaml").read_text())
+    manifest["metadata"]["namespace"] = "default"
+    await server.kube.create(POSTGRESQLS, manifest)
+    cluster = POSTGRESQLS.at("default", "acid-minimal-cluster")
+    status = {"conditions": [{"type": "Archiving", "status": "True", "reason": "Archived"}]}
+    await server.kube.patch(cluster, {"status": status}, subresource="status")
+    uid = (await server.kube.get(cluster)).metadata.uid
+    done = await server.pgherd("delete", cluster.name, "--yes")
+    advice = yaml.safe_load(done.out.partition("spec.clone:")[2])
+    assert advice == {"cluster": cluster.name, "uid": uid, "timestamp": "latest"}, done.err
+
+
+@pytest.mark.system
 async def test_an_unreachable_server_exits_with_code_3_and_a_fix(server: Server) -> None:
     server.home.mkdir()
     config = yaml.safe_load(server.kubeconfig.read_text())

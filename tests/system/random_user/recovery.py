@@ -218,7 +218,7 @@ def recreate_on_kept_volumes(team: Team) -> None:
 def recreate_from_archive(team: Team) -> None:
     """Delete the cluster with its volumes, then follow the instructions that ``pgherd delete`` prints."""
     spec, ledger, begin = team.spec, team.application.ledger, time.time()
-    team.application.wait_for_write(after=begin + 1)  # the printed time has whole seconds
+    team.application.wait_for_write(after=begin + 1)  # release 0.2.0 prints a time with whole seconds
     said = team.pgherd("delete", team.name, "--yes")
     content = ledger.snapshot(begin, time.time())
     team.transcript.add(f"kubectl delete pvc -l cluster-name={team.name}")
