@@ -73,7 +73,7 @@ async def _metered(content: AsyncIterator[bytes], meter: Meter) -> AsyncIterator
 
 def _show_notes(cluster: Object, database: str, result: LoadState) -> None:
     if role := result.stands_in_for:
-        output.note(f"{role} could run programs in the pod, so it uses the new objects as a member of {result.owner}")
+        output.note(f"the file ran without the privileges of {role}, which is now a member of {result.owner}")
     for reason, count in result.skipped.items():
         output.note(f"skipped {_counted(count, 'statement')}: {reason}")
     if result.unsearched:

@@ -28,7 +28,6 @@ ADMINISTRATOR = "admin"
 
 _DEFAULT_SCHEMA = "data"
 _LONGEST_NAME = 63
-_NAME_FIX = "use letters, digits and _, with a letter or _ first"
 
 
 @dataclass(frozen=True)
@@ -191,7 +190,8 @@ def _schema_sections(options: Section) -> Iterator[tuple[str, SchemaSection, tup
 
 def _name_fault(path: str, name: str, pattern: re.Pattern[str], meaning: str) -> Fault | None:
     if not pattern.fullmatch(name):
-        return Fault(path, f"is skipped: not {meaning}", _NAME_FIX)
+        characters = "letters, digits, _ and -" if pattern is DATABASE_NAME else "letters, digits and _"
+        return Fault(path, f"is skipped: not {meaning}", f"use {characters}, with a letter or _ first")
     if len(name) > _LONGEST_NAME:
         return Fault(path, f"is skipped: longer than {_LONGEST_NAME} characters", "choose a shorter name")
     return None

@@ -98,6 +98,14 @@ def test_an_impossible_item_skips_only_itself(prepared: dict[str, Any], path: st
     assert found.databases[-1].name == "good"
 
 
+def test_a_hyphen_is_offered_only_where_it_is_allowed() -> None:
+    found = prepared_databases(context({"preparedDatabases": {"1b": {}, "a-b": {"schemas": {"c-d": {}}}}}))
+    assert {fault.path: "-" in fault.fix for fault in found.faults} == {
+        "spec.preparedDatabases.1b": True,
+        "spec.preparedDatabases.a-b.schemas.c-d": False,
+    }
+
+
 # --- from the current state
 
 MINIMAL = {"d": {"schemas": {"s": {"defaultRoles": False}}}}
