@@ -15,6 +15,7 @@ from pgherd.plan.children.pooler_annotations import RECORD
 from pgherd.plan.comparison.declared import DECLARED
 from pgherd.plan.comparison.managed_keys import MANAGED
 from pgherd.plan.comparison.template import CHANGE
+from pgherd.plan.previous_secrets import FORMS
 from tests.pgherd.api.scripts import ROOT
 
 
@@ -22,5 +23,5 @@ def test_the_zalando_operator_is_configured_to_ignore_all_annotations() -> None:
     """Otherwise it replaces the StatefulSet."""
     page = (ROOT / "docs/zalando/migrate.md").read_text(encoding="utf-8")
     (listed,) = re.findall(r"ignored_annotations: (\[[^]]*\])", page)
-    of_statefulsets = {APPLIED, CHANGE, DECLARED, IMAGES, MANAGED, TAKEN_OVER, TEMPLATE_DIGEST}
+    of_statefulsets = {APPLIED, CHANGE, DECLARED, FORMS, IMAGES, MANAGED, TAKEN_OVER, TEMPLATE_DIGEST}
     assert set(yaml.safe_load(listed)) == {*of_statefulsets, RECORD, REPLACED_BY}

@@ -20,6 +20,12 @@ BEHAVIOUR_DIFFERENCES: tuple[Difference, ...] = (
         "two writable clusters diverge; pgherd promote --force and demote --force skip the check",
     ),
     Difference(
+        r"spec\.databases",
+        "a name with a hyphen is skipped",
+        "a name can have hyphens, also that of a prepared database",
+        "some applications require such a name",
+    ),
+    Difference(
         r"spec\.preparedDatabases",
         "privileges are granted once, when a database or a schema is created",
         "privileges are reconciled: roles added later get them, and missing ones are granted again",
@@ -120,6 +126,13 @@ BEHAVIOUR_DIFFERENCES: tuple[Difference, ...] = (
         "one namespace, or all",
         "several are possible, separated by commas",
         "permissions can be limited to some namespaces",
+    ),
+    Difference(
+        r"configuration\.kubernetes\.persistent_volume_claim_retention_policy",
+        "`when_deleted: delete` always applies",
+        "`when_deleted: delete` is ignored if the StatefulSet has an owner and "
+        "`enable_persistent_volume_claim_deletion` is off",
+        "Kubernetes would delete the volumes that this option keeps",
     ),
     Difference(
         r"configuration\.workers",
