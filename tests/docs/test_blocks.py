@@ -34,7 +34,9 @@ def test_commands_are_valid_shell() -> None:
 
 
 def test_parts_of_pods_are_valid() -> None:
-    for part in (yaml.safe_load(block.text) for block in blocks() if block.reason_not_to_run == PART_OF_A_POD):
+    parts = [yaml.safe_load(block.text) for block in blocks() if block.reason_not_to_run == PART_OF_A_POD]
+    assert parts
+    for part in parts:
         spec = {"containers": [{"name": "shop", "env": part.pop("env", [])}], **part}
         assert schema_errors({"apiVersion": "v1", "kind": "Pod", "spec": spec}, KUBERNETES_VERSIONS[-1]) == []
 

@@ -1,1 +1,1 @@
-"""Follows each task page of the manual under ``pgherd up``. The files are the sections of its navigation."""
+"""Follows each task page of the manual under ``pgherd up``."""

@@ -1,4 +1,4 @@
-"""The pages of the section "Get started"."""
+"""The pages that take a new user to a first application."""
 
 from __future__ import annotations
 

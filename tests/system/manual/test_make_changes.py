@@ -31,6 +31,7 @@ def test_history() -> None:
         shop = reader.create()
         reader.shell("""pgherd set acid-shop 'env=[{"name": "TZ", "value": "UTC"}]' --yes""")
         for _ in range(2):
+            reader.wait_for_rollout()
             shop.wait_settled(members=2)
             reader.shell("pgherd switchover acid-shop --yes")
         reader.wait_for_rollout()
@@ -89,6 +90,7 @@ def operate(reader: Reader) -> None:
 
 
 def make_mistakes(reader: Reader) -> None:
+    reader.reach("did not start with it")  # the earlier steps wait for a rollout, which the mistake would stall
     reader.cluster().annotate("pgherd.io/check", "skip")
     reader.change(maintenanceWindows=None, dockerImage="pgherd/mistyped")
     reader.compare_status("did not start with it")

@@ -1,4 +1,4 @@
-"""The pages of the section "Run clusters", except those on changes."""
+"""The pages on running clusters and the operator, except those on changes."""
 
 from __future__ import annotations
 

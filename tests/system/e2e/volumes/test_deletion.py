@@ -171,7 +171,7 @@ def deleted_with_kept_volumes(machine: Platform, name: str) -> Cluster:
 
 
 def start_without_member_0(machine: Platform, cluster: Cluster) -> None:
-    """Remove the annotation, as docs/changes.md says, and require that the replica takes over."""
+    """Remove the annotation, as docs/reference/change-details.md says, and require that the replica takes over."""
     reason = "member 0 was the last leader, so it starts first"
     eventually(lambda: cluster.pods() and reason in cluster.condition("Progressing").get("message", ""), reason)
     assert set(cluster.pods()) == {f"{cluster.name}-0"}
