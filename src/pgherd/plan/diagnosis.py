@@ -19,8 +19,8 @@ _NO_LOCALE = re.compile(r'invalid locale name "([^"]+)"')
 
 def cause(observed: Observed, instance: Instance) -> str:
     """Return why the member is unhealthy; empty if unknown, which is normal during start-up."""
-    claim, pod = observed.volumes.claim_of(instance.name), observed.child("Pod", instance.name)
-    refusal = observed.refusal_of(claim) or observed.refusal_of(pod)
+    parts = (*observed.claims_of(instance.name).values(), observed.child("Pod", instance.name))
+    refusal = next(filter(None, map(observed.refusal_of, parts)), "")
     error = _with_fix(observed, instance.start_failure or instance.trouble)
     return refusal or _lingering_sidecars(observed, instance) or error or _missing_volume(observed, instance)
 

@@ -12,7 +12,7 @@ def member_failures(observed: Observed) -> Details:
     """Return the details of a condition that reports the members."""
     unhealthy = [one for one in observed.instances if not one.is_healthy]
     pods = (observed.child("Pod", one.name) for one in unhealthy)
-    claims = (observed.volumes.claim_of(one.name) for one in unhealthy)
+    claims = (claim for one in unhealthy for claim in observed.claims_of(one.name).values())
     is_refused = any(map(observed.refusal_of, (observed.statefulset, *pods, *claims)))
     fails = any(one.has_container_error or (one.member is not None and one.member.start_failure) for one in unhealthy)
     return Details(stuck=is_refused or fails, refused_by_kubernetes=is_refused)
