@@ -14,6 +14,7 @@ A command that runs another program (``psql``) exits with that program's code.
 
 from __future__ import annotations
 
+import errno
 import os
 import sys
 from collections.abc import Callable, Iterator
@@ -39,6 +40,8 @@ def guarded(command: Callable[[], object]) -> int:
         for first_expected in expected[:1]:
             return _tell(str(first_expected), NO_ANSWER if isinstance(first_expected, Unreachable) else FAILED)
         first = next(_leaves(error))
+        if isinstance(first, OSError) and first.errno in (errno.ENOSPC, errno.EDQUOT):
+            return _tell(f"cannot write {first.filename or 'the output'}: {first.strerror}", FAILED)
         described = f"{type(first).__name__}: {first}".rstrip(": ")
         return _tell(f"internal error: {described}; PGHERD_DEBUG=1 shows the traceback. Please report it", INTERNAL)
     return 0

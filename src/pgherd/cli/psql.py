@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import getopt
+import re
 import sys
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -29,6 +30,9 @@ LONG_OPTIONS = """
 """.split()  # noqa: SIM905 - a list of 36 lines says no more
 """The options of psql (its manual page, PostgreSQL 18)."""
 WITHOUT_INPUT = frozenset({"-c", "--command", "-l", "--list", "-V", "--version", "-?", "--help"})
+COPIES_INPUT = re.compile(r"\bcopy\b.*\bfrom\s+p?stdin\b", re.IGNORECASE | re.DOTALL)
+"""Only such a command gets the input. Scripts often inherit one that never ends."""
+FILE_COPIES_INPUT = re.compile(rb"^[ \t]*\\copy\b.*\bfrom\s+pstdin\b", re.IGNORECASE | re.MULTILINE)
 END_OF_FILE = b"\n;\n\\q\n"
 """Ends one file of several on the same input, after its last statement."""
 
@@ -73,7 +77,11 @@ def psql_call(words: Sequence[str]) -> Psql:
             arguments.append(f"{option}={value}" if f"{option[2:]}=" in LONG_OPTIONS else option)
         else:
             arguments += [option, value] if f"{option[1]}:" in OPTIONS else [option]
-    reads = not files and not WITHOUT_INPUT & {option for option, _ in options}
+    copies = any(COPIES_INPUT.search(value) for option, value in options if option in ("-c", "--command"))
+    has_local_file = any(value != "-" for option, value in options if option in ("-f", "--file"))
+    if has_local_file and (copies or any(map(FILE_COPIES_INPUT.search, files))):
+        raise PgherdError("psql -f: COPY cannot read the standard input too. To fix: pass all statements with -c")
+    reads = not files and (copies or not WITHOUT_INPUT & {option for option, _ in options})
     return Psql((*arguments, *rest), interactive=reads, input=END_OF_FILE.join(files) if files else None)
 
 

@@ -192,3 +192,12 @@ def test_read_only_commands_change_nothing(words: str) -> None:
     """A command without a preview rejects --dry-run."""
     result = CliRunner().invoke(app, ["--kubeconfig", "/nowhere", *words.split()])
     assert result.exit_code == 2, result.output
+
+
+def test_copy_gets_the_input_or_is_refused(tmp_path):
+    assert psql_call(["-c", "TRUNCATE t", "--command", "\\copy t (a)\nFROM pstdin CSV"]).interactive
+    assert not psql_call(["-c", "COPY t TO STDOUT"]).interactive
+    script = tmp_path / "load.sql"
+    script.write_text("TRUNCATE t;\n\\copy t from pstdin\n")
+    with pytest.raises(PgherdError, match="pass all statements with -c"):
+        psql_call(["-f", str(script)])

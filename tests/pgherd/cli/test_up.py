@@ -187,6 +187,8 @@ async def names_work(machine: Machine) -> None:
     """Check the manifest's users and databases, the status, the plan and the health checks."""
     assert await machine.sql("select datdba::regrole from pg_database where datname = 'foo'") == "zalando"
     assert (await machine.must("psql", NAME, stdin="select 'piped';\n")).count("piped") == 1
+    copy = ("-c", "create temp table t (a int)", "-c", "copy t from stdin")
+    assert "COPY 3" in await machine.must("psql", NAME, *copy, stdin="1\n2\n3\n")
     wrong = await machine.pgherd("psql", NAME, "-c", "selekt")
     assert (wrong.code, "syntax error" in wrong.err) == (1, True)
     assert json.loads(await machine.must("plan", NAME, "-o", "json"))["steps"] == []
