@@ -24,7 +24,7 @@ from tests.support.host.scratch import scratch_folder
 
 __all__ = ["machine"]
 
-pytestmark = [pytest.mark.cluster, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.timeout(1800)]
 
 CHECKOUT = Path(__file__).parents[2]
 UV = Path(sys.executable).with_name("uv")
@@ -82,8 +82,8 @@ def with_the_oldest_dependencies(python: Path) -> None:
     "install",
     [
         from_the_wheel,
-        pytest.param(from_a_git_url, marks=pytest.mark.long),
-        pytest.param(with_the_oldest_dependencies, marks=pytest.mark.long),
+        from_a_git_url,
+        with_the_oldest_dependencies,
     ],
 )
 async def test_it_serves_a_replicated_database(install: Callable[[Path], None], python: Path, machine: Machine) -> None:

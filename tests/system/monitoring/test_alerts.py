@@ -481,7 +481,7 @@ def test_runbooks_name_commands_that_exist() -> None:
             assert set(re.findall(r"(?<= )--?[a-z][a-z-]*", words)) <= options, f"{page.name}: pgherd {verb}{words}"
 
 
-@pytest.mark.system
+@pytest.mark.long
 def test_alerts(tmp_path: Path) -> None:
     """All cases share one run of promtool."""
     promtool = from_debian("prometheus", "promtool")

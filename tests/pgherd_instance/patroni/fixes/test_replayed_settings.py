@@ -11,7 +11,7 @@ import pytest
 from tests.pgherd_instance.members import two_members
 from tests.pgherd_instance.pods import Pod, Pods, wait
 
-pytestmark = pytest.mark.cluster
+pytestmark = [pytest.mark.cluster, pytest.mark.long]
 
 
 def restart_with(parameters: dict[str, int], *members: Pod) -> None:
