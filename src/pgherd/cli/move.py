@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import asyncio
+import time
+
 from pgherd.api.quantity import parse
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.operations import OperationRequest, ask
@@ -10,11 +13,13 @@ from pgherd.client.queries import rows
 from pgherd.client.session import Session
 from pgherd.client.views.members import read_members, readable
 from pgherd.client.views.overview import find
-from pgherd.errors import PgherdError
+from pgherd.errors import Forbidden, PgherdError
 
 BYTES = "SELECT sum(pg_database_size(oid)) || ' ' || (SELECT sum(size) FROM pg_ls_waldir()) FROM pg_database"
 MIN_SIZE_FACTOR = 1.25
 """Minimum size of the new volume, relative to current use."""
+SWITCHOVER = 30.0
+"""Seconds to wait for a primary. A move often follows a change that is still switching over."""
 
 
 async def move(invocation: Invocation, name: str, request: OperationRequest) -> None:
@@ -27,12 +32,26 @@ async def move(invocation: Invocation, name: str, request: OperationRequest) -> 
 async def _require_disk_space(session: Session, name: str) -> None:
     spec = (await find(session, name))["spec"]
     size: str = spec["volume"]["size"]
-    members = await read_members(session, name)
-    (sizes,) = await rows(session, await primary(session, name, members), members.superuser, BYTES)
-    data, wal = map(int, sizes.split())
+    data, wal = await _read_sizes(session, name)
     what, used = ("databases", data) if spec.get("walVolume") else ("databases and WAL", data + wal)
     if used * MIN_SIZE_FACTOR > parse(size):
         raise PgherdError(
             f"{what} use {readable(used)}, but spec.volume.size is {size}. To fix: choose a size at"
             " least 25% above current use"
         )
+
+
+async def _read_sizes(session: Session, name: str) -> list[int]:
+    """Return the bytes of the primary's databases and of its WAL. Raises PgherdError."""
+    deadline = time.monotonic() + SWITCHOVER
+    while True:
+        members = await read_members(session, name)
+        try:
+            (sizes,) = await rows(session, await primary(session, name, members), members.superuser, BYTES)
+        except PgherdError as error:
+            may_switch_over = len(members.rows) > 1 and time.monotonic() < deadline
+            if isinstance(error, Forbidden) or not may_switch_over:
+                raise
+            await asyncio.sleep(0.5)
+        else:
+            return [int(size) for size in sizes.split()]
