@@ -53,6 +53,9 @@ def test_deletion() -> None:
 def change_the_manifest(reader: Reader) -> None:
     reader.turn_to("acid-shop", **PLAIN, numberOfInstances=2)
     shop = reader.create()
+    if shop.primary() != "acid-shop-0":  # either member can win the bootstrap, and the page shows this one
+        reader.shell("pgherd switchover acid-shop --yes")
+        shop.wait_settled(members=2)
     reader.sql(orders(3))
     reader.write("shop.yaml", reader.manifest(env=[{"name": "TZ", "value": "UTC"}]))
     reader.run("pgherd plan", status=2)
