@@ -99,7 +99,7 @@ def _checked(
     pods, record = CheckPods.of(observed, ctx), recorded(observed.resource, change_digest(ctx))
     is_required = record.has_failed or _override(observed) == REQUIRE
     has_data = present is not None and not never_started(observed)
-    if difference.image and _is_stopped(observed) and not (difference.extensions or is_required):
+    if difference.image and _is_stopped(observed) and not record.has_failed:
         difference = replace(difference, separable=True)  # it must wake before its sort order can be read
     is_risky = difference.extensions or (difference.image and _has_old_locales(observed) and not _is_broken(observed))
     check = TemplateCheck(
@@ -138,8 +138,8 @@ def _verdict(
         return Outcome.CLEAR, record
     if _is_broken(observed) and not difference.extensions:
         return Outcome.CLEAR, Record(digest, unchecked="no member started, so the change may be the repair")
-    if _is_stopped(observed) and not difference.extensions:
-        if difference.separable:
+    if _is_stopped(observed):
+        if difference.image:
             return Outcome.ASLEEP, Record(digest)
         if not check.strict:
             return Outcome.CLEAR, Record(digest, unchecked="the cluster had no members")

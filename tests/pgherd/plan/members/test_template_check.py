@@ -356,3 +356,16 @@ def test_a_new_option_takes_no_unchecked_image_into_a_hibernated_cluster() -> No
     cluster = make_cluster([], spec=NEW | asleep, was=OLD | asleep, options={"pam_configuration": "new"}, had={})
     made = World(cluster.observed, written_manifest(cluster), cluster.config, cluster.now)
     assert (told(made), image(made)) == ([APPLY], "old:1")
+
+
+@pytest.mark.parametrize("options", [{}, {"pam_configuration": "new"}])
+def test_a_new_extension_takes_no_unchecked_image_into_a_hibernated_cluster(options) -> None:
+    asleep, new = {"hibernated": True, "numberOfInstances": 1}, NEW | {"extensions": [{"name": "h3", "image": "h3:1"}]}
+    cluster = make_cluster([], spec=new | asleep, was=OLD | asleep, options=options, had={})
+    made = World(cluster.observed, written_manifest(cluster), cluster.config, cluster.now)
+    until_settled(made)
+    assert image(made) == "old:1"
+    made.manifest = world(new).manifest
+    steps = [item.step.describe() for item in until_settled(made).steps]
+    assert "recreate Pod/acid-demo-0" in steps
+    assert made.observed.instances[0].images["postgres"] == "new:2"
