@@ -31,7 +31,7 @@ from tests.support.platform.platforms import merged
 from tests.support.servers.postgresql_server import binaries, package_cache
 from tests.system.manual.terminal import Terminal
 
-MARKS = [pytest.mark.cluster, pytest.mark.long, pytest.mark.xdist_group("manual"), pytest.mark.timeout(1800)]
+MARKS = [pytest.mark.cluster, pytest.mark.long, pytest.mark.timeout(1800)]
 TRANSCRIPTS = ROOT / "build/manual"
 CONFIGURATION = "/apis/acid.zalan.do/v1/namespaces/pgherd/operatorconfigurations/pgherd"
 OUTSIDE = re.compile(r"\b(?:s3|gs|azure|oci|https?)://|\.example\b|_bucket[:=]|\bsudo\b", re.IGNORECASE)
