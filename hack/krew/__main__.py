@@ -82,11 +82,10 @@ def _program(build: Path) -> Path:
     run(UV, "pip", "install", "-q", PYINSTALLER)
     command = [python, "-m", "PyInstaller", "--noconfirm", "--log-level", "ERROR", "--name", PROGRAM]
     command += ["--distpath", build, "--workpath", place / "work", "--specpath", place]
-    for package in ("pgherd", "pgarchive", "pgdiagnosis", "pgjobs"):
+    for package in ("pgarchive", "pgdiagnosis", "pgjobs", "uvicorn"):
         command += ["--collect-submodules", package]
-    command += ["--collect-data", "pgherd", "--copy-metadata", "pgherd", "--collect-submodules", "uvicorn"]
-    # The pods get the text of this module.
-    command += ["--add-data", f"{ROOT}/src/pgherd/kube/attended_command.py:pgherd/kube"]
+    # This includes the source files. The CRDs take descriptions from them, and pods get the text of a module.
+    command += ["--collect-all", "pgherd"]
     command += ["--exclude-module", "localkube"]
     run(*command, ROOT / "hack/krew/entry.py")
     shutil.rmtree(place)

@@ -84,6 +84,10 @@ async def test_installed_plugin_has_commands_and_console(release: Release, serve
     done = await run("kubectl", "pgherd", "get", environment=environment)
     assert "acid-minimal-cluster" in done.out, done.out + done.err
 
+    for words in (["crd"], ["schema", "postgresql"], ["doctor", "--no-machine"]):
+        done = await run("kubectl", "pgherd", *words, environment=environment)
+        assert done.out == (await server.pgherd(*words)).out != "", done.err
+
     port = str(free_port("127.0.0.1"))
     console = await asyncio.create_subprocess_exec(
         *("kubectl", "pgherd", "console", "--no-browser", "--port", port),
