@@ -153,7 +153,9 @@ def _print(content: ArchiveContent, conditions: Mapping[str, Object]) -> None:
         for backup in reversed(content.backups)
     ]
     if rows:
-        output.table(["FINISHED (UTC)", "KIND", "STORED", "DATA", "VERIFIED", "NAME"], rows)
+        output.table(
+            ["FINISHED (UTC)", "KIND", "STORED", "DATA", "VERIFIED", "NAME"], rows, optional=("DATA", "STORED")
+        )
         output.say()
     for remark in remarks(content.backups):
         output.say(remark)

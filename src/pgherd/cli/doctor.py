@@ -9,17 +9,17 @@ from pgherd.cli.extras import install_command
 from pgherd.cli.invocation import Invocation, default_home
 from pgherd.cli.output import Format
 from pgherd.client.views.checks import Check, CheckState
-from pgherd.client.views.cluster_checks import installation, operator_settings, refused_objects, rights, server_ages
+from pgherd.client.views.cluster_checks import database_clusters, installation, operator_settings, rights
 from pgherd.errors import PgherdError
 
 
-async def show(invocation: Invocation, form: Format, *, machine: bool, cluster: bool) -> None:
+async def show(invocation: Invocation, form: Format, *, machine: bool, cluster: bool, everywhere: bool = False) -> None:
     """Print the checks; exit code 1 when something is missing."""
     sections: dict[str, list[Check]] = {}
     if machine:
         sections["this machine"] = _machine()
     if cluster:
-        sections["cluster"] = await _cluster(invocation)
+        sections["cluster"] = await _cluster(invocation, everywhere)
     if form.for_programs:
         output.data({where: [_plain(check) for check in checks] for where, checks in sections.items()}, form)
     else:
@@ -48,11 +48,11 @@ def _machine() -> list[Check]:
     return list(machine.checks(home, home.choose(None), running=running(home)))
 
 
-async def _cluster(invocation: Invocation) -> list[Check]:
+async def _cluster(invocation: Invocation, everywhere: bool) -> list[Check]:
     try:
         async with invocation.session() as session:
             checks = [check async for check in installation(session)]
             checks += [await rights(session), await operator_settings(session)]
-            return [*checks, *await refused_objects(session), *await server_ages(session)]
+            return [*checks, *await database_clusters(session, everywhere=everywhere)]
     except PgherdError as error:
         return [Check("API server", CheckState.MISSING, str(error), "check the kubeconfig, or run pgherd up")]

@@ -24,6 +24,8 @@ from pgherd.kube.resources import POSTGRESQLS
 
 STATUS = ".status.PostgresClusterStatus"
 WIDE_ONLY = ("TEAM", "CPU-REQUEST", "MEMORY-REQUEST", "PRIMARY", "RUNNING-VERSION")
+OPTIONAL = ("VOLUME", "AGE", "VERSION", "READY", "PODS", "READY-MEMBERS")
+"""The order in which columns make room for long names."""
 _CONDITION = re.compile(r'\.status\.conditions\[\?\(@\.type=="(\w+)"\)\]\.status')
 
 
@@ -46,6 +48,8 @@ async def show(invocation: Invocation, names: list[str], everywhere: bool, form:
         ]
         headers += ["MESSAGE"] if form is Format.WIDE else []
         _table(headers, [_row(obj, everywhere, form) for obj in clusters], form)
+        if output.console().is_terminal and form is not Format.WIDE:
+            _name_problems(clusters, everywhere)
         for reason, count in _waiting(clusters).items():
             output.note(f"{count} waiting: {reason}", style="yellow")
         for cluster in clusters:
@@ -57,7 +61,18 @@ def _table(headers: list[str], rows: list[list[object]], form: Format) -> None:
     """Print all columns into a pipe, because scripts count them."""
     is_narrow = output.console().is_terminal and form is not Format.WIDE
     kept = [not (is_narrow and header in WIDE_ONLY) for header in headers]
-    output.table(list(compress(headers, kept)), [list(compress(row, kept)) for row in rows])
+    shown = [list(compress(row, kept)) for row in rows]
+    output.table(list(compress(headers, kept)), shown, optional=OPTIONAL if is_narrow else ())
+
+
+def _name_problems(clusters: list[dict[str, Any]], everywhere: bool) -> None:
+    """Give the most urgent problem of each cluster whose row looks healthy."""
+    for cluster in clusters:
+        found = problems(conditions_of(cluster).values())
+        if found and _status(cluster) == "Running":
+            metadata = cluster["metadata"]
+            name = f"{metadata['namespace']}/{metadata['name']}" if everywhere else metadata["name"]
+            output.note(f"{name}: {found[0].get('message') or found[0]['type']}", style="yellow")
 
 
 def _waiting(clusters: list[dict[str, Any]]) -> Counter[str]:

@@ -13,6 +13,7 @@ import textwrap
 from collections.abc import Mapping, Sequence
 from enum import StrEnum
 from functools import cache
+from itertools import compress, product, zip_longest
 from typing import TYPE_CHECKING, Any
 
 from pgherd.cli.printed_commands import PrintedCommands
@@ -37,8 +38,10 @@ class Format(StrEnum):
 
 GAP = 3
 """Spaces between columns."""
-UNFOLDED = 19
-"""Minimum width of a wrapped column. It keeps a timestamp on one line."""
+MIN_WIDTHS = (19, 10)
+"""Minimum widths of a wrapped column, in order of preference. The first keeps a timestamp on one line."""
+LONG_WORD = 40
+"""A longer word in the last column does not widen it. It moves to the left instead, on its own line."""
 CONTROL = {code: f"\\x{code:02x}" for code in (*range(32), *range(127, 160)) if chr(code) not in "\t\n"}
 """Escapes for terminal control characters.
 
@@ -77,39 +80,68 @@ def data(value: Any, form: Format) -> None:
         sys.stdout.write(dump(value))
 
 
-def table(headers: Sequence[str], rows: Sequence[Sequence[object]]) -> None:
+def table(headers: Sequence[str], rows: Sequence[Sequence[object]], *, optional: Sequence[str] = ()) -> None:
     """Print aligned columns, with a dash for ``None``.
 
-    On a narrow terminal, long cells wrap within their column. Words are never split.
+    On a narrow terminal, long cells wrap within their column. If that is not enough, empty columns are left out, and
+    then the ``optional`` ones in their order. The last resort is a line for each cell. Words are never split, so that
+    names can be copied.
     """
+    lines = [list(headers), *([_cell(value) for value in row] for row in rows)]
+    columns = list(zip(*lines, strict=True))
+    available = console().width if console().is_terminal else sys.maxsize
+    omissible = [*(header for header, *cells in columns if cells and not any(cells)), *optional]
+    for min_width, count in product(MIN_WIDTHS, range(len(omissible) + 1)):
+        kept = [column for column in columns if column[0] not in omissible[:count]]
+        if widths := _fitted(kept, available, min_width):
+            _print_columns(kept, widths, available)
+            return
+    _print_records(headers, lines[1:], available)
+
+
+def _fitted(columns: Sequence[Sequence[str]], available: int, min_width: int) -> list[int] | None:
+    """Shrink the widest columns until the table fits. Return None if their words are too long for that."""
+    widths = [max(map(len, column)) for column in columns]
+    words = [max(map(len, " ".join(column).split()), default=0) for column in columns]
+    words[-1:] = [min(word, LONG_WORD) for word in words[-1:]]
+    while sum(widths) + GAP * (len(widths) - 1) > available:
+        spare = [column for column, width in enumerate(widths) if width > max(words[column], min_width)]
+        if not spare:
+            return None
+        widths[max(spare, key=lambda column: widths[column])] -= 1
+    return widths
+
+
+def _print_columns(columns: Sequence[Sequence[str]], widths: Sequence[int], available: int) -> None:
+    for number, row in enumerate(zip(*columns, strict=True)):
+        style = "bold" if number == 0 else ""
+        for *first, last in zip_longest(*map(_folded, row, widths), fillvalue=""):
+            if len(last) <= widths[-1]:
+                _print_line([*first, last], widths, style)
+                continue
+            if any(first):
+                _print_line(first, widths, style)
+            verbatim(last.rjust(available))
+
+
+def _print_line(cells: Sequence[str], widths: Sequence[int], style: str) -> None:
     from rich.text import Text
 
-    lines = [list(headers), *([_cell(value) for value in row] for row in rows)]
-    widths = [max(len(line[column]) for line in lines) for column in range(len(headers))]
-    if console().is_terminal:
-        widths = _fitted(lines, widths, console().width)
-    for number, line in enumerate(lines):
-        folded = [_folded(cell, width) for cell, width in zip(line, widths, strict=True)]
-        for part in range(max(len(cell) for cell in folded)):
-            cells = [cell[part] if part < len(cell) else "" for cell in folded]
-            text = Text(style="bold" if number == 0 else "")
-            last = max((column for column, cell in enumerate(cells) if cell), default=0)
-            for column, cell in enumerate(cells[: last + 1]):
-                text.append(cell if column == last else cell.ljust(widths[column] + GAP), style=_style(cell))
-            console().print(text)
+    text = Text(style=style)
+    last = max((column for column, cell in enumerate(cells) if cell), default=0)
+    for column, cell in enumerate(cells[: last + 1]):
+        text.append(cell if column == last else cell.ljust(widths[column] + GAP), style=_style(cell))
+    console().print(text)
 
 
-def _fitted(lines: Sequence[Sequence[str]], widths: Sequence[int], available: int) -> list[int]:
-    """Shrink the widest columns until the table fits, but never below their longest word."""
-    words = [max(len(word) for cell in column for word in cell.split() or ("",)) for column in zip(*lines, strict=True)]
-    least = [min(width, max(word, UNFOLDED)) for width, word in zip(widths, words, strict=True)]
-    fitted = list(widths)
-    while sum(fitted) + GAP * (len(fitted) - 1) > available:
-        spare = [column for column, width in enumerate(fitted) if width > least[column]]
-        if not spare:
-            break
-        fitted[max(spare, key=lambda column: fitted[column])] -= 1
-    return fitted
+def _print_records(headers: Sequence[str], rows: Sequence[Sequence[str]], available: int) -> None:
+    """Print each cell beside its header, with an empty line between the rows."""
+    width = max(map(len, headers))
+    widths = [width, max(available - width - GAP, min(MIN_WIDTHS))]
+    for number, row in enumerate(rows):
+        if number:
+            say()
+        _print_columns([list(compress(headers, row)), list(filter(None, row))], widths, available)
 
 
 def _folded(cell: str, width: int) -> list[str]:

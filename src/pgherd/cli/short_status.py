@@ -5,14 +5,19 @@ Only what is known to be routine is left out. A condition with any other reason 
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterable, Mapping
 from typing import Any
 
+from pgherd.conditions.names import Reason
 from pgherd.conditions.problems import Condition, is_problem, meaning_of, topic_of
 from pgherd.conditions.table import CONDITIONS, Severity, Topic
 
 ROUTINE_DETAILS = ("team", "members", "Patroni")
 AT_REST = {"Ready": "True", "Progressing": "False", "Degraded": "False"}
+GOOD_NEWS = (Reason.PRIMARY_UP, Reason.RESTORABLE, Reason.OTHER_ZONE)
+"""Other notable reasons of a good condition are warnings or reservations, so their topic is not called ok."""
+_NEWEST_BACKUP = re.compile(r"; the newest base backup is from \S+$")
 
 
 def is_at_rest(facts: Mapping[str, Any]) -> bool:
@@ -37,21 +42,34 @@ def shortened(facts: Mapping[str, Any]) -> dict[str, Any]:
     }
 
 
-def by_topic(conditions: Collection[Condition]) -> list[tuple[str, str, str]]:
+def by_topic(conditions: Collection[Condition], *, has_replicas: bool = True) -> list[tuple[str, str, str]]:
     """Return rows of topic, state and message: one for a good topic, or else its notable conditions."""
     rows: list[tuple[str, str, str]] = []
     said: set[str] = set()
     for topic in Topic:
         own = [one for one in conditions if topic_of(one) is topic]
         shown = [one for one in own if meaning_of(one).severity > Severity.ROUTINE]
-        if all(map(_is_good, shown)):
-            message = "; ".join(one["message"] for one in shown if one.get("message"))
-            rows.append((topic, "ok" if own else "none", message))
+        if not all(map(_is_good, shown)):
+            rows += _problem_rows(topic, shown, said)
+        elif topic is Topic.REPLICATION and not has_replicas and not shown:
+            rows.append((topic, "none", "the cluster has no replica"))
         else:
-            for one in shown:
-                first, *others = _new_parts(one.get("message", ""), said) or [""]
-                rows.append((topic, one.get("reason", ""), f"{one['type']}: {first}" if first else one["type"]))
-                rows += [("", "", part) for part in others]
+            state = "ok" if all(one.get("reason") in GOOD_NEWS for one in shown) else "note"
+            message = "; ".join(_NEWEST_BACKUP.sub("", one["message"]) for one in shown if one.get("message"))
+            rows.append((topic, state if own else "none", message))
+    return rows
+
+
+def _problem_rows(topic: Topic, conditions: Iterable[Condition], said: set[str]) -> list[tuple[str, str, str]]:
+    """Leave out a condition that only repeats a message, unless its topic would have no row."""
+    rows: list[tuple[str, str, str]] = []
+    for one in sorted(conditions, key=_is_good):
+        message = one.get("message", "")
+        parts = _new_parts(message, said) if message else ["no message"]
+        if parts or not rows:
+            first, *others = parts or ["see above"]
+            rows.append((topic, one.get("reason", ""), f"{one['type']}={one.get('status')}: {first}"))
+            rows += [("", "", part) for part in others]
     return rows
 
 

@@ -105,3 +105,23 @@ async def test_an_unreachable_server_exits_with_code_3_and_a_fix(server: Server)
     done = await server.pgherd("get")
     assert done.code == 3
     assert "no answer from http://127.0.0.1:1" in done.err
+
+
+@pytest.mark.system
+async def test_a_problem_and_an_unread_version_in_another_namespace_are_named(server, monkeypatch):
+    manifest = yaml.safe_load((ROOT / "examples/minimal.yaml").read_text())
+    manifest["metadata"] = {"namespace": "default", "name": "acid-shop"}
+    await server.kube.create(POSTGRESQLS, manifest)
+    paused = {"type": "Paused", "status": "True", "reason": "PatroniPaused", "message": "failover is off"}
+    status = {"PostgresClusterStatus": "Running", "conditions": [paused]}
+    await server.kube.patch(POSTGRESQLS.at("default", "acid-shop"), {"status": status}, subresource="status")
+
+    doctor = ("doctor", "--no-machine", "-n", "other")
+    assert "only other is checked" in (await server.pgherd(*doctor)).out
+    assert "version of acid-shop in default warning unknown" in " ".join(
+        (await server.pgherd(*doctor, "-A")).out.split()
+    )
+
+    assert (await server.pgherd("get", "-A")).err == ""
+    monkeypatch.setenv("FORCE_COLOR", "1")
+    assert "default/acid-shop: failover is off" in (await server.pgherd("get", "-A")).err

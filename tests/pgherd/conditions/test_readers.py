@@ -59,7 +59,7 @@ def test_each_cause_has_one_row():
     failed = {"type": "Degraded", "status": "True", "reason": "StepFailed", "message": "one; two"}
     stalled = {**failed, "type": "Stalled", "reason": "Failing"}
     messages = [message for *_, message in short_status.by_topic([failed, stalled]) if message]
-    assert messages == ["Degraded: one", "two", "Stalled"]
+    assert messages == ["Degraded=True: one", "two", "Stalled=True: see above"]
 
 
 def test_a_refusal_is_shown_once():
@@ -74,5 +74,13 @@ def test_a_refusal_is_shown_once():
     )
     events = [{"type": "Warning", "message": message} for message in (refusal, held, "another; remove it")]
     shown = short_status.without_repeats(events, rows)
+    assert [topic for topic, *_ in rows].count("changes") == 1
     assert str([rows, shown]).count("would lock") == 1
     assert shown[-1] == events[-1]
+
+
+def test_neither_a_warning_nor_a_single_member_is_called_ok():
+    warned = {"type": "ConfigurationValid", "status": "True", "reason": "Warnings", "message": "a typo"}
+    rows = short_status.by_topic([warned], has_replicas=False)
+    assert ("changes", "note", "a typo") in rows
+    assert ("replication", "none", "the cluster has no replica") in rows

@@ -59,11 +59,14 @@ def doctor(
         bool, typer.Option("--machine/--no-machine", help="Check the requirements of pgherd up.")
     ] = True,
     cluster: Annotated[bool, typer.Option("--cluster/--no-cluster", help="Check the operator's requirements.")] = True,
+    everywhere: Annotated[
+        bool, typer.Option("--all-namespaces", "-A", help="Check the clusters of all namespaces.")
+    ] = False,
 ) -> None:
     """Check this machine and the Kubernetes cluster for missing requirements."""
     from pgherd.cli import doctor as doctor_
 
-    run(doctor_.show(context.obj, output, machine=machine, cluster=cluster))
+    run(doctor_.show(context.obj, output, machine=machine, cluster=cluster, everywhere=everywhere))
 
 
 def crd() -> None:

@@ -146,6 +146,23 @@ async def operator_settings(session: Session) -> Check:
     return Check("settings", CheckState.OK, settings.source)
 
 
+async def database_clusters(session: Session, *, everywhere: bool) -> list[Check]:
+    """Check the clusters of the session's namespace, or of all. The first row says which."""
+    if not everywhere:
+        scope = Check("namespaces", CheckState.OK, f"only {session.namespace} is checked; -A checks all")
+        return [scope, *await refused_objects(session), *await server_ages(session)]
+    try:
+        clusters = await session.kube.list(POSTGRESQLS, Selection(""))
+    except KubernetesError as error:
+        return [Check("namespaces", CheckState.MISSING, str(error), "check each namespace with -n")]
+    checks = [Check("namespaces", CheckState.OK, "all are checked")]
+    for namespace in sorted({cluster.metadata.namespace for cluster in clusters}):
+        there = session.in_namespace(namespace)
+        found = [*await refused_objects(there), *await server_ages(there)]
+        checks += [replace(check, title=f"{check.title} in {namespace}") for check in found]
+    return checks
+
+
 async def refused_objects(session: Session) -> list[Check]:
     """Repeat the refusals of pods and volumes that the clusters of the session's namespace report."""
     try:
@@ -180,14 +197,22 @@ async def server_ages(session: Session) -> list[Check]:
 
 
 async def _server_age(session: Session, name: str) -> list[Check]:
-    """Return nothing for a cluster without pods."""
     title = f"version of {name}"
     try:
         members = await read_members(session, name, ask_patroni=False)
     except PgherdError as error:
         return [Check(title, CheckState.WARNING, f"unknown: {error}")]
+    if not members.rows:
+        return [Check(title, CheckState.WARNING, "unknown, because it has no pods", "check again when it runs")]
     versions = (await read_versions(session, members)).of_members
     warnings = [Check(title, CheckState.WARNING, one.sentence, one.fix.note) for one in on_age(versions)]
     if unread := ", ".join(row.name for row in members.rows if row.name not in versions):
-        warnings.append(Check(title, CheckState.WARNING, f"unknown on {unread}", f"see why: pgherd advise {name}"))
+        warnings.append(
+            Check(
+                title,
+                CheckState.WARNING,
+                f"unknown on {unread}",
+                f"see why: pgherd advise {name} -n {session.namespace}",
+            )
+        )
     return warnings or [Check(title, CheckState.OK, f"PostgreSQL {one}") for one in sorted(set(versions.values()))]

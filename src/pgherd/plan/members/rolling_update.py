@@ -138,7 +138,7 @@ def _objection(cluster: Cluster, chosen: Instance, outdated_pods: Mapping[str, s
         if isinstance(observed.patroni, Unknown) and not needs_repair(cluster, chosen):
             return f"the state of the members is {observed.patroni}"
         if isinstance(observed.patroni, PatroniCluster) and observed.patroni.paused:
-            return "Patroni is paused and would not start PostgreSQL again; run patronictl resume"
+            return f"Patroni is paused and would not start PostgreSQL again; run pgherd resume {observed.key.name}"
         if chosen.refuses_writes and not others:
             # The new pod of a former standby cluster could not read the rest of its source's archive.
             return f"{chosen.name} is still being promoted"

@@ -408,7 +408,7 @@ def _paused(facts: StatusFacts) -> DerivedCondition:
     if isinstance(patroni, Unknown):
         return DerivedCondition(ConditionType.PAUSED, None, Reason.UNKNOWN, "Patroni is unreachable")
     if patroni.paused:
-        message = "Patroni is paused: automatic failover is off until you run patronictl resume"
+        message = f"Patroni is paused: automatic failover is off until you run pgherd resume {facts.observed.key.name}"
         if switching := _switching(facts.observed):
             message = f"Patroni is paused {switching}. Do not resume it: that ends the operation"
         return DerivedCondition(ConditionType.PAUSED, True, Reason.MAINTENANCE_MODE, message)

@@ -192,7 +192,7 @@ def test_paused_patroni_would_not_start_postgresql_again() -> None:
     assert rolling(LEADER, REPLICA.but(**OLD), paused=True) == [
         GO_ON,
         "recreate Pod/acid-demo-1 (the pod template changed) is held back: "
-        "Patroni is paused and would not start PostgreSQL again; run patronictl resume",
+        "Patroni is paused and would not start PostgreSQL again; run pgherd resume acid-demo",
     ]
     assert effects(plan([LEADER, CRASHING.but(**OLD)], paused=True)) == ["recreate Pod/acid-demo-1"]
 

@@ -281,4 +281,4 @@ def test_the_pause_of_an_upgrade_is_no_reason_for_a_failover_or_a_resume():
     assert "while acid-demo-0 switches its data" in found["Ready"]
     assert "failover" not in found["Ready"]
     assert "Do not resume it" in found["Paused"]
-    assert "patronictl resume" in conditions(stopped, REPLICA, **paused)["Paused"]
+    assert "pgherd resume" in conditions(stopped, REPLICA, **paused)["Paused"]
