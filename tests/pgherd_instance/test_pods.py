@@ -190,6 +190,7 @@ def test_a_member_takes_the_initialize_key_but_gets_no_answer(pods: Pods, resour
     assert config["metadata"]["annotations"].keys() == {"initialize", "config"}
 
 
+@pytest.mark.long
 def test_the_api_is_unreachable_during_a_bootstrap(pods: Pods) -> None:
     """Without our patch, Patroni would demote the new primary."""
     pod = pods.make("early-0", 18)
@@ -245,6 +246,7 @@ def reused_pid(pod: Pod, lock_file: Path) -> Iterator[None]:
         yield
 
 
+@pytest.mark.long
 def test_a_deep_directory_a_changed_certificate_and_settings_of_the_user(pods: Pods) -> None:
     modes = {"synchronous_mode": True, "failsafe_mode": True}
     user = {

@@ -162,6 +162,7 @@ def test_every_command_is_tested_as_this_user() -> None:
     assert all_commands() - WITHOUT_KUBECONFIG == covered_commands()
 
 
+@pytest.mark.long
 @pytest.mark.system
 @covers("plan")
 def test_the_forecast_is_the_administrators(here: Installation, tmp_path: Path) -> None:
@@ -247,6 +248,7 @@ def test_changing(here: Installation, tmp_path: Path) -> None:
     user.run("delete", "acid-created", "--yes")
 
 
+@pytest.mark.long
 @pytest.mark.system
 @covers("pg create", "pg update", "pg scale", "pg add-user", "pg add-db", "pg ext-volume", "pg delete")
 def test_the_verbs_of_the_zalando_plugin(here: Installation, tmp_path: Path) -> None:
@@ -293,6 +295,7 @@ def test_offline_commands_need_no_permission(here: Installation, tmp_path: Path)
         assert here.people.user.run(*words).text
 
 
+@pytest.mark.long
 @pytest.mark.system
 @covers("console")
 def test_the_console_uses_the_published_settings(here: Installation) -> None:

@@ -80,6 +80,7 @@ async def announce_pod(kube, name, address):
     await kube.connection.fetch(Call("PATCH", path, "patch", {}, status, "application/merge-patch+json"))
 
 
+@pytest.mark.long
 async def test_clients_wait_for_a_step_that_outlasts_the_first_pause(clients, poolers):
     async with clients_wait(clients, poolers, seconds=20):
         client = asyncio.create_task(query(poolers.gates[0].address))

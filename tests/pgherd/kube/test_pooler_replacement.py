@@ -129,6 +129,7 @@ async def begin_rollback(clients, poolers, data):
     return operator
 
 
+@pytest.mark.long
 async def test_clients_wait_for_a_server_that_is_slow_to_stop(clients, current, previous):
     with poolers_of(current, "", RELEASED) as poolers:
         with current.serving():

@@ -121,6 +121,7 @@ async def test_a_taken_port_is_named_and_the_operator_works(world: World) -> Non
             assert not operator.url
 
 
+@pytest.mark.long
 @pytest.mark.system
 async def test_off_disables_the_listener_and_an_invalid_value_stops_the_start(world: World) -> None:
     async with world.operator("--listen", "off") as operator:

@@ -134,6 +134,7 @@ async def test_failures_are_counted_and_waiting_changes_are_shown(world: World) 
         assert 0 <= time.time() - success < 3600
 
 
+@pytest.mark.long
 async def test_a_refused_configuration_shows_until_it_is_fixed(world: World) -> None:
     async with world.serving() as operator:
         first = await ready(operator)
@@ -172,6 +173,7 @@ async def test_a_cluster_has_series_as_long_as_it_exists(world: World) -> None:
         assert left.get("pgherd_cluster_status", namespace=NAMESPACE, postgresql="acid-b", status="Creating") == 1
 
 
+@pytest.mark.long
 async def test_a_cluster_in_a_deleted_namespace_is_marked(world: World) -> None:
     """Kubernetes deletes the pods long before the resource."""
     world.create_cluster("acid-a")
@@ -183,6 +185,7 @@ async def test_a_cluster_in_a_deleted_namespace_is_marked(world: World) -> None:
         assert "deletionTimestamp" not in world.cluster.api.get(RESOURCES, NAMESPACE, "acid-a")["metadata"]
 
 
+@pytest.mark.long
 async def test_a_status_that_cannot_be_written_is_marked(world: World) -> None:
     world.cluster.faults.add("status", verb="patch", resource=RESOURCES, subresource="status", code=403, times=0)
     world.create_cluster("acid-a")
@@ -194,6 +197,7 @@ async def test_a_status_that_cannot_be_written_is_marked(world: World) -> None:
         await until(lambda: operator.shows("pgherd_cluster_unobserved", None, **A), "the status is current")
 
 
+@pytest.mark.long
 async def test_the_clusters_of_another_operator_are_not_ours(world: World) -> None:
     world.create_cluster("acid-a")
     annotation = {"metadata": {"annotations": {"acid.zalan.do/controller": "other"}}}

@@ -30,6 +30,7 @@ async def test_the_operator_is_live_before_it_is_ready_and_ready_when_all_is_lis
         assert await operator.ask("/readyz") == (200, "OK")
 
 
+@pytest.mark.long
 async def test_the_operator_is_not_live_while_the_api_server_is_unreachable(
     world: World, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -87,6 +88,7 @@ async def test_pages_answer_like_the_zalando_operator_and_change_nothing(world: 
             assert (answer.status, await answer.read()) == (200, b"")
 
 
+@pytest.mark.long
 async def test_a_kind_that_may_not_be_listed_is_no_obstacle(world: World) -> None:
     """With the chart's permissions, this happens once event streams are installed. Clusters are still reconciled."""
     world.cluster.api.create("customresourcedefinitions.apiextensions.k8s.io", deepcopy(EVENT_STREAMS))

@@ -22,6 +22,7 @@ ANALYZED_ROWS = "SELECT reltuples FROM pg_class WHERE relname = 'numbers'"
 SCHEMAS = "SELECT count(*) FROM pg_namespace WHERE nspname = 'user_management'"
 
 
+@pytest.mark.long
 def test_the_setup_is_repeated_after_a_restart_has_interrupted_it(pods: Pods) -> None:
     pod = pods.make("restarted-0", 18)
     pod.start()

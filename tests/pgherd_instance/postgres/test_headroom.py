@@ -87,6 +87,7 @@ def test_the_check_knows_the_size_of_an_increment(member: Member) -> None:
     assert "are needed next to the current data" in failure(member, archived_time(member[1]), 15, "--check")
 
 
+@pytest.mark.long
 @pytest.mark.cluster
 def test_a_restore_stops_if_its_size_was_recorded_wrongly(member: Member) -> None:
     _, pod, folder = member

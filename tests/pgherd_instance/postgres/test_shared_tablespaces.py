@@ -44,6 +44,7 @@ def prove(pod: Pod) -> None:
         pod.run(pod.sandbox.python, "-m", "pgherd_instance", "prove-backup")
 
 
+@pytest.mark.long
 def test_a_proof_needs_a_backup_that_has_the_tablespace(pods: Pods) -> None:
     (pod,), variables = archived(pods, "proved", 1, PGARCHIVE_TAIL_SECONDS="0")
     archive = open_archive(variables)

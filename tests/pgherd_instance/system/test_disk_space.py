@@ -102,6 +102,7 @@ def said(pod: Pod) -> dict[str, Any]:
     return dict(members[0].get("tags", {}).get("volume", {}))
 
 
+@pytest.mark.long
 @pytest.mark.cluster
 @pytest.mark.parametrize("limited", [2000], indirect=True)
 def test_a_cluster_is_created_on_a_nearly_full_volume(limited: Pod) -> None:

@@ -145,6 +145,7 @@ def test_the_script_names_another_operator_for_the_same_clusters(script: Script,
     warned(script("install")[1])
 
 
+@pytest.mark.long
 def test_with_helm(script: Script, helm_path: Path, others: None) -> None:
     script.offer("helm", helm_path)
     code, said = script("install", "--wait=false", "--set", "replicaCount=3")

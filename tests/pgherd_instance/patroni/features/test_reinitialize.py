@@ -52,6 +52,7 @@ def test_two_independent_promotions(pods: Pods, parents: str) -> None:
     assert reason in second.log()
 
 
+@pytest.mark.long
 def test_a_directory_that_pg_rewind_cannot_repair(pods: Pods) -> None:
     """The required WAL is gone, as after a long outage. The data is kept until a copy of the leader fits."""
     first, second = (pods.make(f"torn-{number}", 18, KUBERNETES_USE_CONFIGMAPS="true") for number in (0, 1))

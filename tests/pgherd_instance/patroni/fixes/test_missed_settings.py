@@ -13,6 +13,7 @@ from tests.pgherd_instance.pods import Pods, wait
 pytestmark = pytest.mark.cluster
 
 
+@pytest.mark.long
 def test_settings_that_change_while_a_member_starts(pods: Pods) -> None:
     """The replica waits for WAL of an archive that does not answer, and so it does not accept connections yet."""
     primary, replica = two_members(pods, "late", 18, KUBERNETES_USE_CONFIGMAPS="true")

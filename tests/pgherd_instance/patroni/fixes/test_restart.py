@@ -33,6 +33,7 @@ def pod(pods: Pods, request: pytest.FixtureRequest) -> Pod:
     return pod
 
 
+@pytest.mark.long
 def test_a_reader_keeps_the_file_that_it_has_opened(pod: Pod) -> None:
     files = [pod.data / name for name in ("postgresql.conf", "pg_hba.conf", "pg_ident.conf")]
     yml = pod.root / "run/postgres.yml"
@@ -61,6 +62,7 @@ def slow_shutdown(pod: Pod) -> Iterator[None]:
         os.kill(checkpointer, signal.SIGCONT)
 
 
+@pytest.mark.long
 async def test_a_slow_restart_continues_without_the_operator(pod: Pod, monkeypatch: pytest.MonkeyPatch) -> None:
     assert client.RESTART_TIMEOUT <= 30
     monkeypatch.setattr(client, "RESTART_TIMEOUT", 5.0)

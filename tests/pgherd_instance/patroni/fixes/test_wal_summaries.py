@@ -44,6 +44,7 @@ def test_a_summarizer_that_makes_progress_is_awaited(monkeypatch: pytest.MonkeyP
     assert len(restarts) == 2
 
 
+@pytest.mark.long
 @pytest.mark.cluster
 def test_a_promotion_does_not_wait_for_a_summarizer_that_hangs(pods: Pods) -> None:
     archive = pods.folder / "archive"

@@ -33,6 +33,7 @@ async def secret_of(name: str) -> dict[str, str]:
     return {"tls.crt": pair.certificate, "tls.key": pair.key.reveal(), "ca.crt": authority.certificate}
 
 
+@pytest.mark.long
 def test_a_certificate_of_a_known_authority(
     shared: Platform, new_cluster: Callable[[], Cluster], tmp_path: Path
 ) -> None:

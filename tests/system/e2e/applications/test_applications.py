@@ -53,6 +53,7 @@ def stack():
         yield callbacks
 
 
+@pytest.mark.long
 def test_gitea_starts_with_its_own_password(shared, new_cluster, stack, tmp_path):
     cluster, password = new_cluster(), "my/own@word"
     secret = {"metadata": {"name": f"{cluster.name}-login"}, "stringData": {"password": password}}

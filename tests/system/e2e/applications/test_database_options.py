@@ -30,6 +30,7 @@ def message(cluster: Cluster, kind):
     return cluster.condition(kind).get("message", "")
 
 
+@pytest.mark.long
 def test_failing_sql_is_reported_and_corrected(shared, new_cluster):
     cluster = new_cluster()
     name, api = f"{cluster.name}-sql", shared.api

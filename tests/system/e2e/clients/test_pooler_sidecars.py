@@ -23,6 +23,7 @@ def containers(cluster: Cluster) -> list[list[str]]:
     return [[container["name"] for container in pod["spec"]["containers"]] for pod in cluster.pods().values()]
 
 
+@pytest.mark.long
 def test_clients_of_a_sidecar_wait_for_a_switchover(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
     cluster = new_cluster().create(**example("pooler"), connectionPooler={"sidecar": True})
     cluster.wait_settled(members=2)

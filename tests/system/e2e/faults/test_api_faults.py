@@ -122,6 +122,7 @@ def test_api_server_restored_from_a_backup(paper: LocalkubePlatform, bare: Clust
     eventually(lambda: paper.api.get(path)["metadata"]["annotations"].get("history") == "found", "and works on it")
 
 
+@pytest.mark.long
 def test_start_against_many_clusters(paper: LocalkubePlatform) -> None:
     """A starting operator writes only the objects that were edited or deleted meanwhile, and events about that."""
     small: dict[str, Any] = {"numberOfInstances": 0, "users": {}, "databases": {}}

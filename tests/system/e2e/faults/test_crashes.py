@@ -152,6 +152,7 @@ def test_both_die_during_a_change(machine: Platform, pair: Cluster) -> None:
     assert eventually(lambda: second.ask("SELECT current_user", **login), "the new role can log in") == "foo_user"
 
 
+@pytest.mark.long
 @pytest.mark.needs("faults")  # it counts the calls
 def test_standby_operator_takes_over(machine: LocalkubePlatform, pair: Cluster) -> None:
     """One operator leads. The other takes over when the first is dead and its Lease has expired."""

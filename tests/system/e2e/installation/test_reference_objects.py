@@ -52,6 +52,7 @@ def test_configuration_applies_after_a_restart(bare: Platform, paper_cluster: Cl
     eventually(lambda: has <= template(paper_cluster)["metadata"].get("annotations", {}).items(), "the annotation")
 
 
+@pytest.mark.long
 def test_limits(bare: Platform, paper_cluster: Cluster) -> None:
     bounds = {"min_cpu_limit": "300m", "min_memory_limit": "300Mi", "max_memory_request": "200Mi"}
     bare.settings(set_memory_request_to_limit=True, postgres_pod_resources=bounds)
@@ -144,6 +145,7 @@ def test_poolers(bare: Platform, single: Cluster) -> None:
     eventually(lambda: pooler_objects(single) == (0, 0, 0), "no pooler")
 
 
+@pytest.mark.long
 def test_additional_owner_roles(bare: Platform, single: Cluster) -> None:
     """They override a membership in the opposite direction."""
     eventually(lambda: single.ask("SELECT to_regrole('zalando') IS NOT NULL"), "the owner is made")

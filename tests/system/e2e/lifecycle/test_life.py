@@ -106,6 +106,7 @@ def test_changes_restart_postgresql_or_recreate_pods(shared: Platform, new_clust
     assert last.paused, "the write pause was measured"
 
 
+@pytest.mark.long
 def test_edited_or_deleted_children_are_restored(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
     cluster = new_cluster().create(numberOfInstances=1)
     cluster.wait_settled(members=1)
