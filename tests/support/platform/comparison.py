@@ -31,7 +31,10 @@ TIME = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ")
 """Matches the expected time in an outcome."""
 OF_OPERATION = "(PostgresOperation "
 """Precedes the name of the operation that a step belongs to."""
-ROUTINE = re.compile(r"set the phase to |record the resize |\w+ Secret/\S+-last-working$")
+ROUTINE = re.compile(
+    r"set the phase to |record the resize |\w+ Secret/\S+-last-working$"
+    r"|reload PgBouncer in \S+ \((?: ?(?:writable|drain_seconds)=\w+)+\)$"
+)
 """Matches the steps that a forecast omits."""
 UNNOTICED = (Impact.NONE, Impact.RELOAD)
 
