@@ -23,6 +23,7 @@ POOLERS = "application%3Ddb-connection-pooler"
 def paper_cluster(bare: Platform) -> Iterator[Cluster]:
     """A cluster without members."""
     cluster = Cluster(bare.api, "acid-forms").create(numberOfInstances=0)
+    eventually(lambda: len(cluster.children("services")) >= 2 and container(cluster), "its objects exist")
     yield cluster
     bare.api.call("DELETE", cluster.path)
     eventually(lambda: bare.api.find(cluster.path) is None, "it is deleted")
@@ -31,7 +32,9 @@ def paper_cluster(bare: Platform) -> Iterator[Cluster]:
 @pytest.fixture(scope="module")
 def single(bare: Platform) -> Cluster:
     """A cluster of one member. The last test deletes it."""
-    return Cluster(bare.api, "acid-single").create(numberOfInstances=1)
+    cluster = Cluster(bare.api, "acid-single").create(numberOfInstances=1)
+    eventually(lambda: cluster.ask("SELECT true", database="foo"), "its database exists")
+    return cluster
 
 
 def template(cluster: Cluster) -> Any:
@@ -45,7 +48,6 @@ def container(cluster: Cluster) -> Any:
 
 @pytest.mark.long
 def test_configuration_applies_after_a_restart(bare: Platform, paper_cluster: Cluster) -> None:
-    eventually(lambda: container(paper_cluster), "the StatefulSet is made")
     bare.configure(kubernetes={"custom_pod_annotations": {"colour": "green"}})
 
     has = {"colour": "green"}.items()
