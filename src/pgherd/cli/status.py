@@ -32,7 +32,7 @@ async def show(invocation: Invocation, name: str, form: Format) -> None:
     output.heading(f"postgresql {session.namespace}/{name}", _details(facts["cluster"]))
     has_topics = output.console().is_terminal and form is not Format.WIDE and facts["conditions"]
     if has_topics:
-        topics = short_status.by_topic(seen.facts["conditions"], has_replicas=len(seen.members.rows) > 1)
+        topics = short_status.by_topic(seen.facts["conditions"], has_replicas=len(seen.members.rows) != 1)
         _section("conditions", ["TOPIC", "STATE", "MESSAGE"], [list(row) for row in topics])
         facts = {**facts, "events": short_status.without_repeats(facts["events"], topics)}
     else:

@@ -321,7 +321,9 @@ def test_a_viewer_is_told_what_is_missing(here: Installation) -> None:
 def test_without_the_charts_roles_the_error_names_the_value(here: Installation) -> None:
     user = here.people.account("plain", aggregated([], "edit"), "create apps statefulsets")
     assert "rbac.createAggregateClusterRoles=true" in user.run("get", code=1).err
-    assert "rbac.createAggregateClusterRoles=true" in user.run("doctor", "--cluster", "-o", "json").out
+    *others, versions = user.run("doctor", "--cluster", "-o", "json").data["cluster"]
+    assert "rbac.createAggregateClusterRoles=true" in str(others)
+    assert (versions["title"], versions["state"]) == ("versions", "warning")
 
 
 @pytest.mark.system

@@ -184,8 +184,8 @@ async def server_ages(session: Session) -> list[Check]:
     """Check the PostgreSQL versions that run in the session's namespace."""
     try:
         clusters = await session.kube.list(POSTGRESQLS, Selection(session.namespace))
-    except KubernetesError:
-        return []  # the other checks name a missing definition or permission
+    except KubernetesError as error:
+        return [Check("versions", CheckState.WARNING, f"unknown: {error}")]
     limit = asyncio.Semaphore(CLUSTERS_AT_ONCE)
 
     async def check(name: str) -> list[Check]:
