@@ -11,6 +11,7 @@ from pgherd.cli.output import Format
 from pgherd.client.views.members import Members, readable
 from pgherd.client.views.overview import overview
 from pgherd.facts.unknown import Unknown
+from pgjobs.server_versions import ServerVersion
 
 LONGEST_EVENT = 120
 """Characters of a normal event without ``-o wide``. Warnings are never cut."""
@@ -29,7 +30,7 @@ async def show(invocation: Invocation, name: str, form: Format) -> None:
     is_short = is_healthy and not seen.unprocessed and form is not Format.WIDE
     if is_short:
         facts = short_status.shortened(facts)
-    output.heading(f"postgresql {session.namespace}/{name}", _details(facts["cluster"]))
+    output.heading(f"postgresql {session.namespace}/{name}", _details(facts["cluster"], seen.version))
     has_topics = output.console().is_terminal and form is not Format.WIDE and facts["conditions"]
     if has_topics:
         topics = short_status.by_topic(seen.facts["conditions"], has_replicas=len(seen.members.rows) != 1)
@@ -64,11 +65,19 @@ async def show(invocation: Invocation, name: str, form: Format) -> None:
         output.say(f"{more}, and the events.")
 
 
-def _details(cluster: dict[str, Any]) -> dict[str, Any]:
+def _details(cluster: dict[str, Any], version: ServerVersion | None) -> dict[str, Any]:
     """Put the use of the disks on the line of the volume, so that the status fits one screen."""
-    details = dict(cluster)
+    details = _for_terminal(cluster, version) if output.console().is_terminal else dict(cluster)
     disks = [f"{name}: {use}" for name in ("disk", "WAL disk") if (use := details.pop(name))]
     return details | {"volume": "; ".join([str(cluster["volume"]), *disks])}
+
+
+def _for_terminal(cluster: dict[str, Any], version: ServerVersion | None) -> dict[str, Any]:
+    """Add the minor version, and call a temporary clone so. Pipes keep the names and values that scripts read."""
+    details = {"temporary" if name == "look" else name: value for name, value in cluster.items()}
+    if version:
+        details["PostgreSQL"] = str(details["PostgreSQL"]).replace(str(version.major), str(version), 1)
+    return details
 
 
 def _tenants(tenants: list[dict[str, str]], form: Format) -> None:

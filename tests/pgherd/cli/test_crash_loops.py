@@ -13,6 +13,7 @@ import yaml
 
 from pgherd.cli.local.crash_loops import first_error
 from pgherd.cli.local.home import image
+from pgherd.cli.local.readiness import READY_WITHIN
 from tests.pgherd.cli.local_homes import NAME, Machine, machine
 
 __all__ = ["machine"]
@@ -136,3 +137,21 @@ async def test_a_postgresql_that_cannot_start_shows_its_reason(machine: Machine)
     await machine.must("down")
     reason = (await failure(machine)).partition(f"{NAME}-0 keeps crashing: ")[2]
     assert 'could not access file "absent"' in reason
+
+
+@pytest.mark.cluster
+@pytest.mark.long
+async def test_a_missing_secret_stops_it_until_the_fix(machine: Machine) -> None:
+    variable = {"name": "TOKEN", "valueFrom": {"secretKeyRef": {"name": "absent", "key": "token"}}}
+    said = await failure(machine, "-f", manifest(machine, env=[variable]))
+    waited = re.search(rf"not ready after (\d+) s: {NAME} cannot start: .*absent", said)
+    assert waited, said
+    assert int(waited[1]) < READY_WITHIN
+
+    await machine.must("apply", "--yes", "-f", manifest(machine, env=[]))
+    await machine.must("up")
+    version = (await machine.sql("show server_version")).split()[0]
+    on_terminal = await replace(machine, variables={"FORCE_COLOR": "1"}).pgherd("status", NAME)
+    in_pipe = await machine.pgherd("status", NAME)
+    assert f"PostgreSQL: {version}\n" in on_terminal.out
+    assert "PostgreSQL: 18\n" in in_pipe.out

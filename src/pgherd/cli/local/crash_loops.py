@@ -61,7 +61,7 @@ async def unless_a_service_loops(home: Home, work: Awaitable[T]) -> T:
 
 
 @dataclass
-class _Failure:
+class FailurePeriod:
     """The current, uninterrupted period in which something fails."""
 
     since: float | None = None
@@ -78,7 +78,7 @@ class _Container:
     """``errors`` has the crashes since the command began, by their number among the container's runs."""
 
     errors: dict[int, str] = field(default_factory=dict)
-    back_off: _Failure = field(default_factory=_Failure)
+    back_off: FailurePeriod = field(default_factory=FailurePeriod)
 
 
 class MemberWatch:
@@ -88,7 +88,7 @@ class MemberWatch:
         self._kube = kube
         self._begun = datetime.now(UTC).replace(microsecond=0)
         self._containers: dict[tuple[str, str], _Container] = {}
-        self._starts: dict[str, _Failure] = {}
+        self._starts: dict[str, FailurePeriod] = {}
 
     async def check(self, cluster: str, members: Members) -> None:
         """Raise LocalError if a container of a member, or its PostgreSQL, keeps crashing."""
@@ -99,7 +99,7 @@ class MemberWatch:
                 if error := await self._error_of_loop(pod, status):
                     raise _loop(f"container {status.name} of {name}", error, logs)
             row = members.find(name)
-            starts = self._starts.setdefault(pod.metadata.uid, _Failure())
+            starts = self._starts.setdefault(pod.metadata.uid, FailurePeriod())
             if starts.duration(is_failing=row.fails_to_start) > FAILING_STARTS:
                 raise _loop(name, row.trouble, logs)
 

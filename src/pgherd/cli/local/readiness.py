@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from pgherd.cli.local.crash_loops import MemberWatch
+from pgherd.cli.local.crash_loops import FailurePeriod, MemberWatch
 from pgherd.cli.local.home import Home
 from pgherd.cli.local.progress import ProgressStep, Steps
 from pgherd.cli.local.session import local_session
@@ -15,6 +15,7 @@ from pgherd.client.objects import at_path
 from pgherd.client.session import Session
 from pgherd.client.views.members import NO_MEMBERS, MemberRow, Members, read_members
 from pgherd.client.views.poolers import PoolerRow, read_poolers
+from pgherd.conditions.names import Reason
 from pgherd.errors import LocalError, Overloaded, PatroniError, Unreachable
 from pgherd.facts.members import MemberRole
 from pgherd.kube.resources import POSTGRESQLS
@@ -25,6 +26,8 @@ POOLERS_WITHIN = 20.0
 """Extra seconds to wait for poolers. PgBouncer may need a download, and the database works without it."""
 STANDBY_WITHIN = 60.0
 """Extra seconds to wait for a synchronous standby. Without one, no replica replaces a dead primary."""
+MISSING_WITHIN = 30.0
+"""Seconds for the operator to notice a new object. Its report of a missing one may date from before this command."""
 PAUSE = 0.25
 FAILED = ("CreateFailed", "UpdateFailed", "SyncFailed", "Invalid")
 
@@ -68,6 +71,12 @@ class LocalCluster:
         return str(validity.get("message", "")) if validity.get("status") == "False" else ""
 
     @property
+    def missing(self) -> str:
+        """What the user must supply before a member can start, or an empty string."""
+        ready = self.condition("Ready")
+        return str(ready.get("message", "")) if ready.get("reason") == Reason.OBJECT_MISSING else ""
+
+    @property
     def ready(self) -> bool:
         """True if both status and members are ready. The status alone may date from before a shutdown."""
         ready = self.condition("Ready")
@@ -106,6 +115,8 @@ class LocalCluster:
         """Summarize the state in one line."""
         if self.refused:
             return f"{self.name} cannot be created: {self.refused}"
+        if self.missing:
+            return f"{self.name} cannot start: {self.missing}"
         if self.settled and self.ready:
             return f"{self.name} is ready"
         rows = [" ".join(filter(None, (row.name, row.role, _state(row)))) for row in self.members.rows]
@@ -139,41 +150,45 @@ async def _confirms(row: MemberRow) -> bool:
 async def await_ready(home: Home, steps: Steps) -> list[LocalCluster]:
     """Wait until every cluster has settled, and return them.
 
-    Raises LocalError if a member keeps crashing, or with their last state after :data:`READY_WITHIN` seconds.
+    Raises LocalError if a member keeps crashing or lacks an object, or after :data:`READY_WITHIN` seconds.
     """
     loop = asyncio.get_running_loop()
     async with local_session(home) as session:
         crashes = MemberWatch(session.kube)
         with steps.step("Members") as step:
-            end = loop.time() + READY_WITHIN
+            begun = loop.time()
+            waiting_for_user = FailurePeriod()
             clusters: list[LocalCluster] = []
             served: float | None = None
-            while loop.time() < end:
+            while loop.time() < begun + READY_WITHIN:
                 try:
                     clusters = await _clusters(session)
                 except (Unreachable, Overloaded) as error:
                     step.tell(str(error))
                 else:
                     _tell(step, clusters)
-                    for late in (cluster for cluster in clusters if not cluster.serving):
-                        await crashes.check(late.name, late.members)
-                    serving = all(cluster.serving for cluster in clusters)
-                    served = (served or loop.time()) if serving else None
+                    late = [cluster for cluster in clusters if not cluster.serving]
+                    for cluster in late:
+                        await crashes.check(cluster.name, cluster.members)
+                    needs_user = bool(late) and all(cluster.missing for cluster in late)
+                    if waiting_for_user.duration(is_failing=needs_user) > MISSING_WITHIN:
+                        break
+                    served = None if late else served or loop.time()
                     extra = STANDBY_WITHIN if any(cluster.lacks_standby for cluster in clusters) else POOLERS_WITHIN
                     if all(cluster.settled for cluster in clusters) or (
                         served is not None and loop.time() > served + extra
                     ):
                         return clusters
                 await asyncio.sleep(PAUSE)
-            raise _late(home, clusters)
+            raise _late(home, clusters, loop.time() - begun)
 
 
-def _late(home: Home, clusters: list[LocalCluster]) -> LocalError:
+def _late(home: Home, clusters: list[LocalCluster], seconds: float) -> LocalError:
     late = [cluster for cluster in clusters if not cluster.settled]
     states = "; ".join(cluster.describe() for cluster in late) or "the API server does not answer"
     more = f"pgherd status {late[0].name}, pgherd logs {late[0].name}, or see " if late else "see "
     where = f"{more}{home.log('operator')}"
-    return LocalError(f"not ready after {READY_WITHIN:.0f} s: {states}. The operator keeps trying. Details: {where}")
+    return LocalError(f"not ready after {seconds:.0f} s: {states}. The operator keeps trying. Details: {where}")
 
 
 async def _clusters(session: Session) -> list[LocalCluster]:
