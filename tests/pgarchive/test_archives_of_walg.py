@@ -67,10 +67,12 @@ def content(database: Database) -> tuple[list[int], str]:
 @pytest.mark.parametrize(("name", "timestamp", "kind"), list(cases()))
 def test_each_point_in_time_is_restored(name: str, timestamp: dict[str, Any], kind: str) -> None:
     time, lsn = datetime.fromisoformat(timestamp["time"]), parse_lsn(timestamp["lsn"])
-    if kind == "time" and timestamp is EXPECTED[name]["moments"][-1]:
+    same_timeline = [one for one in EXPECTED[name]["moments"] if one["timeline"] == timestamp["timeline"]]
+    if kind == "time" and timestamp is same_timeline[-1]:
         # No record follows, and the upload times of this copy prove nothing. The refusal names the last commit.
         archive = archive_of(name)
-        time = target_search.find(archive, read_contents(archive), Target(time=time)).nearest.time
+        refusal = target_search.find(archive, read_contents(archive), Target(time=time, timeline=timestamp["timeline"]))
+        time = refusal.nearest.time
     target = (
         Target(time=time, timeline=timestamp["timeline"])
         if kind == "time"

@@ -310,7 +310,8 @@ class Writer:
     def lost(self) -> set[int]:
         """Return the acknowledged rows that are missing."""
         acknowledged = set(self.acknowledged)  # before the query, which may miss later rows
-        with self.cluster.connect() as session:
+        # Just after a failover, a node can still route the Service to the dead primary.
+        with eventually(self.cluster.connect, "a client gets in") as session:
             found = {row[0] for row in session.execute(self._sql("SELECT number FROM {}"))}
         return acknowledged - found
 
