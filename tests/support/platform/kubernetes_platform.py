@@ -15,7 +15,7 @@ import secrets
 import subprocess
 import sys
 import tomllib
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, ClassVar
@@ -96,6 +96,14 @@ class KubernetesPlatform(Platform):
     @property
     def kubeconfig(self) -> Path:
         return kubeconfig()
+
+    @property
+    def logs(self) -> Sequence[Path]:
+        """Read the pods' logs from the nodes' disks, which works while a node or the API server is down."""
+        if not owned():
+            return super().logs
+        nodes = Path(os.environ["PGHERD_KUBERNETES_HOME"])
+        return [*super().logs, *sorted(nodes.glob(f"node-*/log/pods/{self.api.namespace}_*/*/*.log"))]
 
     def kill_control_plane(self) -> None:
         for component in (API_SERVER, *CONTROLLERS):

@@ -20,7 +20,7 @@ MAX_LOG_BYTES = 2 << 20
 """Only the end of a longer log is kept."""
 
 
-@pytest.hookimpl(wrapper=True)
+@pytest.hookimpl(wrapper=True, tryfirst=True)  # it ends last, so it sees the sections that others add
 def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
     report = yield
     if report.failed:
@@ -36,7 +36,8 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
 def _save(report: pytest.TestReport, target: Path) -> None:
     shutil.rmtree(target, ignore_errors=True)
     target.mkdir(parents=True)
-    (target / "report.txt").write_text("\n".join([report.longreprtext, report.capstdout]), errors="replace")
+    sections = [f"--- {title}\n{text}" for title, text in report.sections]
+    (target / "report.txt").write_text("\n".join([report.longreprtext, *sections]), errors="replace")
     for folder in scratch.CREATED:
         for log in _logs(folder):
             with contextlib.suppress(FileNotFoundError, PermissionError):
