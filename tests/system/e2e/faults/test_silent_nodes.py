@@ -43,7 +43,9 @@ def check_clients(site: Site, clients: Clients, heir: str, promoted: float) -> N
 
 @pytest.fixture(scope="module")
 def site() -> Iterator[Site]:
-    with two_nodes(patroni=SYNCHRONOUS, enableConnectionPooler=True) as made:
+    # Without a request, the new primary gets almost no CPU while the lost node's pods start beside it.
+    resources = {"requests": {"cpu": "500m"}}
+    with two_nodes(patroni=SYNCHRONOUS, enableConnectionPooler=True, resources=resources) as made:
         yield made
 
 
