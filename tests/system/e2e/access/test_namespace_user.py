@@ -105,7 +105,9 @@ def test_a_file_is_loaded_and_dumped(team: Team, tmp_path: Path) -> None:
     file.write_text(f"CREATE TABLE numbers (n int);\nCOPY numbers FROM stdin;\n{rows}\\.\n")
     loaded = team.people.user.spawn("load", NAME, "-d", "foo", "-f", str(file))
     assert "1 table with 100,000 rows" in loaded.out
-    assert ("lacks the fixes" in loaded.err) == ServerVersion.parse(team.cluster.ask("SHOW server_version")).is_outdated
+    with team.connect() as session:
+        version = ServerVersion.from_number(session.info.server_version)
+    assert ("lacks the fixes" in loaded.err) == version.is_outdated
     dumped = team.people.user.spawn("dump", NAME, "-d", "foo").out
     assert (rows in dumped, "metric_helpers" in dumped) == (True, False)
     team.people.user.spawn("psql", NAME, "foo", "-c", "DROP OWNED BY pgherd_owner_foo; DROP ROLE pgherd_owner_foo")

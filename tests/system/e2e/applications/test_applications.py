@@ -100,6 +100,7 @@ def test_late_passwords_and_a_client_without_tls(shared, new_cluster):
 
 
 @pytest.mark.long
+@pytest.mark.disruptive
 @pytest.mark.timeout(1800)
 def test_applications_keep_their_data(stack, tmp_path):
     place = stack.enter_context(platform({"aws_or_gcp": {"wal_s3_bucket": "on-this-machine"}}))
