@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Mapping
+from dataclasses import replace
 from itertools import compress
 from typing import Any
 
@@ -48,31 +49,35 @@ async def show(invocation: Invocation, names: list[str], everywhere: bool, form:
         ]
         headers += ["MESSAGE"] if form is Format.WIDE else []
         _table(headers, [_row(obj, everywhere, form) for obj in clusters], form)
-        if output.console().is_terminal and form is not Format.WIDE:
-            _name_problems(clusters, everywhere)
         for reason, count in _waiting(clusters).items():
             output.note(f"{count} waiting: {reason}", style="yellow")
         for cluster in clusters:
-            if sentence := describe_clone(cluster):
-                output.note(f"{cluster['metadata']['name']} {sentence}")
+            _print_notes(invocation, cluster, everywhere, form)
 
 
 def _table(headers: list[str], rows: list[list[object]], form: Format) -> None:
     """Print all columns into a pipe, because scripts count them."""
-    is_narrow = output.console().is_terminal and form is not Format.WIDE
+    is_narrow = _is_narrow(form)
     kept = [not (is_narrow and header in WIDE_ONLY) for header in headers]
     shown = [list(compress(row, kept)) for row in rows]
     output.table(list(compress(headers, kept)), shown, optional=OPTIONAL if is_narrow else ())
 
 
-def _name_problems(clusters: list[dict[str, Any]], everywhere: bool) -> None:
-    """Give the most urgent problem of each cluster whose row looks healthy."""
-    for cluster in clusters:
-        found = problems(conditions_of(cluster).values())
-        if found and _status(cluster) == "Running":
-            metadata = cluster["metadata"]
-            name = f"{metadata['namespace']}/{metadata['name']}" if everywhere else metadata["name"]
-            output.note(f"{name}: {found[0].get('message') or found[0]['type']}", style="yellow")
+def _print_notes(invocation: Invocation, cluster: dict[str, Any], everywhere: bool, form: Format) -> None:
+    """Give the most urgent problem of a cluster whose row looks healthy, and the expiry of a temporary clone."""
+    namespace, name = cluster["metadata"]["namespace"], cluster["metadata"]["name"]
+    # The command line may name neither the cluster nor its namespace, but a printed command needs both.
+    (replace(invocation, namespace=namespace) if everywhere else invocation).complete_printed_commands([name])
+    found = problems(conditions_of(cluster).values())
+    if found and _status(cluster) == "Running" and _is_narrow(form):
+        subject = f"{namespace}/{name}" if everywhere else name
+        output.note(f"{subject}: {found[0].get('message') or found[0]['type']}", style="yellow")
+    if sentence := describe_clone(cluster):
+        output.note(f"{name} {sentence}")
+
+
+def _is_narrow(form: Format) -> bool:
+    return output.console().is_terminal and form is not Format.WIDE
 
 
 def _waiting(clusters: list[dict[str, Any]]) -> Counter[str]:

@@ -112,7 +112,8 @@ async def test_a_problem_and_an_unread_version_in_another_namespace_are_named(se
     manifest = yaml.safe_load((ROOT / "examples/minimal.yaml").read_text())
     manifest["metadata"] = {"namespace": "default", "name": "acid-shop"}
     await server.kube.create(POSTGRESQLS, manifest)
-    paused = {"type": "Paused", "status": "True", "reason": "PatroniPaused", "message": "failover is off"}
+    message = "failover is off. To fix: pgherd resume acid-shop"
+    paused = {"type": "Paused", "status": "True", "reason": "PatroniPaused", "message": message}
     status = {"PostgresClusterStatus": "Running", "conditions": [paused]}
     await server.kube.patch(POSTGRESQLS.at("default", "acid-shop"), {"status": status}, subresource="status")
 
@@ -124,4 +125,5 @@ async def test_a_problem_and_an_unread_version_in_another_namespace_are_named(se
 
     assert (await server.pgherd("get", "-A")).err == ""
     monkeypatch.setenv("FORCE_COLOR", "1")
-    assert "default/acid-shop: failover is off" in (await server.pgherd("get", "-A")).err
+    assert f"default/acid-shop: {message} -n default" in (await server.pgherd("get", "-A", "-n", "other")).err
+    assert f"acid-shop: {message} -n default" in (await server.pgherd("get", "-n", "default")).err
