@@ -30,6 +30,11 @@ class _Wall(Rule):
         return True
 
 
+def effect_at(effects: list[str], at: int) -> str:
+    """Describe the interrupted call. Runs differ in their number of calls, so one can end before it."""
+    return effects[at - 1] if 0 < at <= len(effects) else "not met"
+
+
 @dataclass
 class Meeting(Rule):
     """``at`` is the number of the effect call, from 1; 0 only counts."""

@@ -17,7 +17,8 @@ class Scenario:
     """One change of a cluster. ``start`` is the initial spec, if any, and ``leader`` the ordinal that leads at first.
 
     ``change`` updates or creates the cluster, and None deletes it. ``action`` is a ``PostgresOperation`` to request.
-    ``asleep`` means that the cluster starts hibernated.
+    ``asleep`` means that the cluster starts hibernated. ``twice`` is a quiet step that the change takes twice. The
+    history lists it once if the two passes are consecutive, because that looks like a retry.
     """
 
     name: str
@@ -28,6 +29,7 @@ class Scenario:
     action: str = ""
     arguments: Mapping[str, str] = field(default_factory=dict)
     asleep: bool = False
+    twice: str = ""
 
     async def prepare(self, run: Run) -> None:
         """Settle the initial state, then request the change."""
@@ -91,7 +93,11 @@ SCENARIOS = {
         Scenario("annotations", {"podAnnotations": {"b": "2", "a": None}}, {**TWO, "podAnnotations": {"a": "1"}}),
         Scenario("larger volume", {"volume": {"size": "2Gi"}}, TWO),
         Scenario(
-            "roll and shrink", {"numberOfInstances": 2, "resources": {"requests": {"cpu": "20m"}}}, THREE, leader=2
+            "roll and shrink",
+            {"numberOfInstances": 2, "resources": {"requests": {"cpu": "20m"}}},
+            THREE,
+            leader=2,
+            twice=f"apply StatefulSet/{NAME}",
         ),
         # The StatefulSet is recreated, and adopts a leader that must be removed.
         Scenario("larger volume and shrink", {"volume": {"size": "2Gi"}, "numberOfInstances": 1}, THREE, leader=2),

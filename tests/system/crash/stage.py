@@ -337,15 +337,16 @@ class Run:
     def group(self) -> Group:
         return self.stage.kubelet.groups[self.namespace, NAME]
 
-    def picture(self) -> dict[str, str]:
+    def picture(self, twice: str = "") -> dict[str, str]:
         """Return path → JSON value for all fields of all objects.
 
         Values that may differ between runs are omitted: identities, times, addresses, passwords and the leader.
+        So is the history's second line for the step ``twice``.
         """
         found: dict[str, str] = {}
         for kind in KINDS:
             for one in self.members() if kind == "pods" else self.list(kind):
-                _flatten(f"{kind}/{one['metadata']['name']}", _comparable(kind, one), found)
+                _flatten(f"{kind}/{one['metadata']['name']}", _comparable(kind, one, twice), found)
         resource = self.find(RESOURCES, NAME)
         uid = resource["metadata"]["uid"] if resource else "none"
         return {path: text.replace(uid, "UID").replace(self.namespace, "NAMESPACE") for path, text in found.items()}
@@ -374,7 +375,7 @@ def _flatten(path: str, value: Any, found: dict[str, str]) -> None:
 _IDENTITY = ("uid", "resourceVersion", "creationTimestamp", "generation", "managedFields", "namespace", "selfLink")
 
 
-def _comparable(kind: str, found: Object) -> Object:
+def _comparable(kind: str, found: Object, twice: str) -> Object:
     metadata = {key: value for key, value in found["metadata"].items() if key not in _IDENTITY}
     owners = metadata.get("ownerReferences") or []
     metadata["ownerReferences"] = [{key: one[key] for key in ("kind", "name")} for one in owners]
@@ -384,7 +385,7 @@ def _comparable(kind: str, found: Object) -> Object:
         annotations = {key: value for key, value in metadata["annotations"].items() if key != "status"}
         return {"metadata": {**metadata, "labels": labels, "annotations": annotations}, "spec": _pod_spec(found)}
     if kind == "configmaps" and found["metadata"]["name"] == history_of(NAME):
-        return {"metadata": metadata, "history": _told(load(found["data"]))}
+        return {"metadata": metadata, "history": _told(load(found["data"]), twice)}
     if kind == "secrets":
         return {"metadata": metadata, "keys": sorted(found.get("data") or ())}
     if kind == RESOURCES:
@@ -402,16 +403,22 @@ def _comparable(kind: str, found: Object) -> Object:
     return shown
 
 
-def _told(record: Ledger) -> list[Any]:
+def _told(record: Ledger, twice: str) -> list[Any]:
     """The recorded steps and their reasons: each step once, despite any crashes."""
     return [
         [
             [cause.origin for cause in entry.causes],
-            sorted(step.what for step in entry.steps if step.ended or entry.ended is None),
+            _merged([step.what for step in entry.steps if step.ended or entry.ended is None], twice),
             entry.ended is not None or not any(step.noticeable for step in entry.steps),  # quiet ends are written late
         ]
         for entry in record.entries
     ]
+
+
+def _merged(steps: list[str], twice: str) -> list[str]:
+    if steps.count(twice) == 2:
+        steps.remove(twice)
+    return sorted(steps)
 
 
 def _pod_spec(pod: Object) -> Mapping[str, Any]:

@@ -15,6 +15,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.suite.tiers import is_exhaustive
+from tests.system.crash.deaths import effect_at
 from tests.system.crash.scenarios import SCENARIOS, Scenario
 from tests.system.crash.stage import RESOURCES, Run, Stage, passwords, stage
 
@@ -56,7 +57,7 @@ async def perform(where: Stage, scenario: Scenario, what: str = "", at: int = 0)
     await scenario.prepare(run)
     drawn = passwords(run)
     effects = await run.operate(scenario.done(run), what, at)
-    interruption = f"{scenario.name}: {what} {at} ({effects[at - 1] if 0 < at <= len(effects) else 'not met'})"
+    interruption = f"{scenario.name}: {what} {at} ({effect_at(effects, at)})"
     assert where.watcher.violations == [], interruption
     scenario.check(run)
     if scenario.change is not None:
@@ -64,24 +65,28 @@ async def perform(where: Stage, scenario: Scenario, what: str = "", at: int = 0)
     return run, effects
 
 
+def marks_of(name: str) -> list[pytest.MarkDecorator]:
+    """Give each scenario its own group. On one worker, all interruptions would take an hour."""
+    group = pytest.mark.xdist_group(f"crash-{name.replace(' ', '-')}")
+    return [group, pytest.mark.long] if name in HARMLESS else [group]
+
+
 @pytest.mark.sampled
 @pytest.mark.parametrize(
     "kinds", [(what,) for what in INTERRUPTIONS] if is_exhaustive() else [tuple(FEW)], ids=", ".join
 )
-@pytest.mark.parametrize(
-    "name", [pytest.param(name, marks=pytest.mark.long) if name in HARMLESS else name for name in SCENARIOS]
-)
+@pytest.mark.parametrize("name", [pytest.param(name, marks=marks_of(name)) for name in SCENARIOS])
 async def test_interrupted_anywhere(platform: Stage, name: str, kinds: tuple[str, ...]) -> None:
     """Each interrupted run ends like the uninterrupted one, which all kinds of interruption share."""
     scenario = SCENARIOS[name]
     run, effects = await perform(platform, scenario)
-    desired = run.picture()
+    desired = run.picture(scenario.twice)
     assert len(effects) > 1
     run.forget()
     for what, at in [(kind, point) for kind in kinds for point in points(len(effects), kind, name)]:
         run, met = await perform(platform, scenario, what, at)
-        where = f"{name}: {what} {at} ({met[at - 1] if at <= len(met) else 'not met'})"
-        assert differences(run.picture(), desired) == [], where
+        where = f"{name}: {what} {at} ({effect_at(met, at)})"
+        assert differences(run.picture(scenario.twice), desired) == [], where
         run.forget()
 
 

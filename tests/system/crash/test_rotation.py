@@ -19,6 +19,7 @@ import pytest
 from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, running_server
 from tests.support.suite.tiers import is_exhaustive
 from tests.system.crash.database import KEEPER, Gate
+from tests.system.crash.deaths import effect_at
 from tests.system.crash.stage import NAME, Run, Stage, stage
 
 pytestmark = [pytest.mark.system, pytest.mark.xdist_group("crash-rotation")]
@@ -104,7 +105,7 @@ async def rotate(platform: Stage, gate: Gate, case: Case, at: int = 0) -> list[s
     client.cancel()
     with contextlib.suppress(asyncio.CancelledError):
         await client
-    place = f"{case} before {at}: {effects[at - 1] if at else ''}"
+    place = f"{case} before {at}: {effect_at(effects, at)}"
     present = credential(run, case.role)
     assert [key for key in present if key.startswith("next")] == ["nextRotation"], place
     assert f"//{present['username']}:{present['password']}@" in present["uri"], place
