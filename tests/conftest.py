@@ -23,7 +23,7 @@ PURE = {TESTS / "pgherd" / package for package in ("api", "desired", "plan", "fo
 # A failed assertion in a helper module shows its values, as it does in a test file.
 pytest.register_assert_rewrite(*(f"tests.{folder.name}" for folder in TESTS.iterdir() if folder.is_dir()))
 
-from tests.support.host import janitor  # noqa: E402
+from tests.support.host import authorities, janitor  # noqa: E402
 
 pytest_plugins = ["tests.support.suite.tiers", "tests.support.suite.areas", "tests.support.suite.failure_logs"]
 
@@ -42,6 +42,8 @@ settings.load_profile("unhurried")
 for number in (signal.SIGINT, signal.SIGHUP, signal.SIGQUIT):
     if signal.getsignal(number) == signal.SIG_IGN:
         signal.signal(number, signal.default_int_handler if number == signal.SIGINT else signal.SIG_DFL)
+
+authorities.skip_bundle()
 
 # CliRunner would build the whole tree of commands for each call, which takes longer than most commands.
 typer.testing._get_command = functools.cache(typer.testing._get_command)

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from pgherd.cli.invocation import Invocation
 from pgherd.kube.client import Kube
+from tests.support.host.authorities import WITHOUT_BUNDLE
 
 ROOT = Path(__file__).parents[3]
 
@@ -40,7 +41,7 @@ class Ended:
 
 
 async def pgherd(*words: str, environment: dict[str, str], stdin: str = "") -> Ended:
-    return await run(sys.executable, "-m", "pgherd.cli", *words, environment=environment, stdin=stdin)
+    return await run(sys.executable, "-m", "pgherd.cli", *words, environment=environment | WITHOUT_BUNDLE, stdin=stdin)
 
 
 async def run(*command: str, environment: dict[str, str], stdin: str = "") -> Ended:

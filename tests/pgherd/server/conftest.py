@@ -21,6 +21,7 @@ from prometheus_client.parser import text_string_to_metric_families
 from localkube.api import Status
 from localkube.cluster import Cluster
 from pgherd.api.crd import crds
+from tests.support.host.authorities import WITHOUT_BUNDLE
 from tests.support.host.polling import until
 
 DEADLINE = 120.0
@@ -156,6 +157,7 @@ class World:
             "OPERATOR_NAMESPACE": NAMESPACE,
             "WATCHED_NAMESPACE": "*",
             "POSTGRES_OPERATOR_CONFIGURATION_OBJECT": "settings",
+            **WITHOUT_BUNDLE,
             **environment,
         }
         with log.open("wb") as errors:

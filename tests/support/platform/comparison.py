@@ -8,6 +8,7 @@ from __future__ import annotations
 import contextlib
 import json
 import logging
+import os
 import re
 import subprocess
 import sys
@@ -21,6 +22,7 @@ import yaml
 from pgherd.client.manifests.apply import without_emptied
 from pgherd.plan.steps import Impact
 from tests.support.clients.attached import READ, WRITE, Attached
+from tests.support.host.authorities import WITHOUT_BUNDLE
 from tests.support.platform.clusters import Cluster, manifest
 from tests.support.platform.platforms import Platform, eventually
 
@@ -149,6 +151,7 @@ class Comparison:
         where = ["--kubeconfig", str(self.platform.kubeconfig), "-n", self.platform.api.namespace]
         return subprocess.run(
             [sys.executable, "-m", "pgherd.cli", *where, *arguments],
+            env=os.environ | WITHOUT_BUNDLE,
             input=text,
             capture_output=True,
             text=True,

@@ -21,6 +21,7 @@ from localkube.node.volumes import claim_directory
 from pgherd.cli.local import home as local_home
 from tests.support.host import orphans
 from tests.support.host.addresses import free_port, reserved_network
+from tests.support.host.authorities import WITHOUT_BUNDLE
 from tests.support.host.scratch import scratch_folder
 from tests.support.host.system_processes import Kept, Process, command_lines
 from tests.support.kube.api_client import Api, eventually
@@ -136,7 +137,7 @@ def platform(
     operator = Kept(
         [sys.executable, "-m", "pgherd.cli", "--kubeconfig", str(home / "operator"), "run", "--kubeqps", "500"],
         home / "operator.log",
-        operator_environment("default", "*") | proxy,
+        operator_environment("default", "*") | proxy | WITHOUT_BUNDLE,
     )
     localkube.start()
     try:
