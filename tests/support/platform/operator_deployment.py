@@ -55,13 +55,14 @@ def _deployment(namespace: str, account: str) -> dict[str, Any]:
 
 
 def _place_as_in_chart(template: dict[str, Any]) -> None:
-    """Give a pod template the parts of the chart's template that decide on which nodes its pods run."""
+    """Give a pod template the parts of the chart's template that decide on its pods' nodes and share of the CPU."""
     command = [str(helm()), "template", "pgherd", str(ROOT / "charts/pgherd"), "-s", "templates/deployment.yaml"]
     chart = yaml.safe_load(subprocess.check_output(command))["spec"]["template"]
     template["metadata"] = {"labels": chart["metadata"]["labels"] | template["metadata"]["labels"]}
     template["spec"] |= {key: chart["spec"].get(key) for key in ("topologySpreadConstraints", "tolerations")}
-    variables = chart["spec"]["containers"][0]["env"]
-    template["spec"]["containers"][0]["env"] += [one for one in variables if one["name"] == "PGHERD_SPREAD"]
+    container, in_chart = template["spec"]["containers"][0], chart["spec"]["containers"][0]
+    container["env"] += [one for one in in_chart["env"] if one["name"] == "PGHERD_SPREAD"]
+    container["resources"] = in_chart["resources"]
 
 
 @dataclass

@@ -43,7 +43,9 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
     """Attach the end of the platforms' logs to a failure."""
     report = yield
     if report.failed and isinstance(item, pytest.Function):
-        for used in {id(one): one for one in item.funcargs.values() if isinstance(one, Platform)}.values():
+        # A fixture is a platform, or has one.
+        places = [getattr(one, "place", one) for one in item.funcargs.values()]
+        for used in {id(one): one for one in places if isinstance(one, Platform)}.values():
             report.sections += _log_tails(used)
     return report
 

@@ -43,9 +43,12 @@ def check_clients(site: Site, clients: Clients, heir: str, promoted: float) -> N
 
 @pytest.fixture(scope="module")
 def site() -> Iterator[Site]:
-    # Without a request, the new primary gets almost no CPU while the lost node's pods start beside it.
+    # Without requests, the remaining pods get almost no CPU while the lost node's pods start beside them.
     resources = {"requests": {"cpu": "500m"}}
-    with two_nodes(patroni=SYNCHRONOUS, enableConnectionPooler=True, resources=resources) as made:
+    pooler = {"resources": {"requests": {"cpu": "100m"}}}
+    with two_nodes(
+        patroni=SYNCHRONOUS, resources=resources, enableConnectionPooler=True, connectionPooler=pooler
+    ) as made:
         yield made
 
 
