@@ -227,7 +227,9 @@ async def test_neither_a_deleted_crd_nor_a_clone_removes_anything(shared: Shared
 
 async def test_the_record_survives_a_dump(shared: SharedCluster) -> None:
     def client(program: str, script: bytes = b"") -> bytes:
-        command = [shared.server.programs / program, "-d", shared.admin.info.dsn]
+        # The driver's own connection string has keywords that older programs reject.
+        server = shared.admin.info
+        command = [shared.server.programs / program, "-h", server.host, "-p", str(server.port), "-U", server.user]
         password = {"PGPASSWORD": SUPERUSER_PASSWORD.reveal()}
         return subprocess.run(command, input=script, env=password, capture_output=True, check=True).stdout
 
