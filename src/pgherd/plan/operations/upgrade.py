@@ -41,6 +41,7 @@ from pgherd.plan.operations.version import (
     SUCCEEDED_AT,
     annotate,
 )
+from pgherd.plan.upkeep import UPDATE
 from pgherd.plan.windows import held_until_window
 from pgjobs import Goal, Report, Request
 from pgjobs import Phase as JobPhase
@@ -193,8 +194,13 @@ def _follow(cluster: Cluster, operation: PostgresOperation, begun: OperationStep
     if others:
         return running(f"PostgreSQL {target} is running; {', '.join(others)} is rejoining")
     if report is not None and report.phase is not JobPhase.DONE:
-        last_step = report.message if report.result_as(CutoverResult).progress else "statistics and extensions follow"
-        return running(f"PostgreSQL {target} is running; {last_step}")
+        if leader.name == (upgraded := begun.before.get("member")):
+            has_progress = report.result_as(CutoverResult).progress
+            last_step = report.message if has_progress else "statistics and extensions follow"
+            return running(f"PostgreSQL {target} is running; {last_step}")
+        # Only that member runs the last step, and only while it leads. Each promotion collects statistics.
+        unfinished = f"{upgraded} lost the lead before it had finished, so run {UPDATE} in {leader.name}"
+        message = f"PostgreSQL {target} is running; {unfinished}"
     message = f"{message}; {rollback_hint(cluster)}"
     now = cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ")
     mark = annotate(cluster, {SUCCEEDED_AT: now}, f"upgraded to PostgreSQL {target}")

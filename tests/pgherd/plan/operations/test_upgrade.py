@@ -162,6 +162,13 @@ def test_the_upgrade_ends_when_all_members_have_the_version() -> None:
     assert f"it serves; {ONE} keeps the data of PostgreSQL 17" in written
 
 
+def test_the_upgrade_ends_if_another_member_leads_before_the_last_step_is_done() -> None:
+    members = [says(REPLICA, "run", "it starts", version="18"), LEADER.but(version="18")]
+    _, written = steps(members, begun("check", "upgrade the primary", "members follow"))
+    assert "Succeeded" in written
+    assert f"{ZERO} lost the lead before it had finished, so run /scripts/update_extensions.sh in {ONE}" in written
+
+
 def test_the_pause_ends_when_the_member_that_was_upgraded_is_lost() -> None:
     """The others have every committed row; none is promoted while Patroni is paused."""
     status = begun("check", "upgrade the primary", since="11:40:00")
