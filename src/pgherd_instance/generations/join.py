@@ -4,6 +4,7 @@ The first matching case applies:
 
 * This member has previous data with that identifier, and swaps it in. This is a rollback, or the end of a restore
   without a server. The member becomes the leader, because no other member has that data.
+* This member has prepared a copy in a logical upgrade. It swaps that in once it has caught up with the leader.
 * The leader was upgraded, and this member stopped at the same checkpoint. The new data is built from hard links and the
   leader's snapshot. The keeper does not do this, because writes through the links would corrupt the data that it keeps.
 * The local data is an ancestor or descendant of the leader's, so the member copies the leader. If there is space, it
@@ -33,8 +34,9 @@ from patroni.dcs import Cluster
 from pgarchive.durability import sync
 from pgarchive.history import Generation, SwitchKind
 from pgarchive.names import parse_lsn
+from pgherd_instance.config.environment import Role
 from pgherd_instance.dcs.client import Dcs, wait
-from pgherd_instance.generations import history, journal, previous, snapshot
+from pgherd_instance.generations import history, journal, previous, snapshot, standby_copy
 from pgherd_instance.generations.history import Record
 from pgherd_instance.generations.journal import Journal, Kind, Phase
 from pgherd_instance.postgres import local_files, sessions
@@ -43,7 +45,6 @@ from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.postgres.sessions import Session
 from pgherd_instance.system import disk_space
 from pgherd_instance.system.errors import ConfigurationError
-from pgherd_instance.system.lock import COPY
 from pgherd_instance.system.volume import major_of
 
 logger = logging.getLogger(__name__)
@@ -78,7 +79,7 @@ class Leader:
         return b"".join(iter(partial(_Remote(self, name).read, PIECE), b""))
 
 
-def follow(layout: InstanceLayout, dcs: Dcs) -> None:
+def follow(layout: InstanceLayout, dcs: Dcs, replication: Role) -> None:
     """Return once the local data matches the DCS, or is gone so that Patroni copies the leader.
 
     :raises ConfigurationError: the data belongs to another cluster.
@@ -87,8 +88,7 @@ def follow(layout: InstanceLayout, dcs: Dcs) -> None:
     while True:
         cluster = dcs.read()
         desired, own = cluster.initialize or "", identifier(layout, layout.data)
-        if takes_copy(layout, dcs, desired, own):
-            return
+        copy = standby_copy.find(layout, desired, own)
         if not desired.isdigit() or own in ("", desired):
             if awaited:
                 _stop_waiting(layout, dcs, awaited, is_rollback=own == desired)
@@ -101,8 +101,12 @@ def follow(layout: InstanceLayout, dcs: Dcs) -> None:
         leader = _leader(layout, cluster, desired)
         if leader is not None:
             with leader.server:
-                _join(layout, dcs, own, leader)
-            return
+                if copy is None:
+                    _join(layout, dcs, own, leader)
+                    return
+                if _take_copy(layout, dcs, copy, leader, replication):
+                    return
+            continue
         if not awaited:
             logger.warning("the local system identifier differs from the cluster's; waiting for its leader")
             # If the leader and the new data are lost, the user can roll back to this data.
@@ -123,22 +127,13 @@ def _stop_waiting(layout: InstanceLayout, dcs: Dcs, awaited: str, *, is_rollback
     dcs.reset_after_switch(swapped=False)
 
 
-def takes_copy(layout: InstanceLayout, dcs: Dcs, desired: str, own: str) -> bool:
-    """Swap in the copy from :mod:`pgherd_instance.jobs.logical_upgrade.replica_copies` if it matches, and return True.
-
-    A copy that does not match is deleted. While the DCS has no identifier, both directories are kept.
-    """
-    note = layout.directory / COPY
-    if not note.exists() or not desired.isdigit():
-        return False
-    copy = layout.beside(note.read_text())
-    fits = own != desired and identifier(layout, copy) == desired
-    if fits:
+def _take_copy(layout: InstanceLayout, dcs: Dcs, copy: Path, leader: Leader, replication: Role) -> bool:
+    """Swap in the :mod:`standby_copy` and return True, or delete it if it cannot catch up."""
+    is_complete = standby_copy.catch_up(layout, copy, leader.server, replication)
+    if is_complete:
         _swap_in(layout, dcs, SwitchKind.LOGICAL, copy)
-    else:
-        delete_data(copy)
-    note.unlink()
-    return fits
+    standby_copy.delete(layout, copy)
+    return is_complete
 
 
 def _swap_in(layout: InstanceLayout, dcs: Dcs, kind: SwitchKind, directory: Path) -> None:

@@ -22,6 +22,7 @@ import pgjobs
 from pgarchive.history import Generation, SwitchKind
 from pgarchive.names import parse_lsn
 from pgarchive.progress import listening
+from pgherd_instance.config.environment import Role
 from pgherd_instance.dcs.client import Dcs
 from pgherd_instance.dcs.reports import report_progress, report_switch
 from pgherd_instance.generations import history, join, journal, previous, snapshot, unused_data
@@ -47,7 +48,9 @@ class Steps:
     """Undoes all other steps, however far they got. No client has written to the new data. May be repeated."""
 
 
-def settle_data(layout: InstanceLayout, configuration: Mapping[str, Any], kinds: Mapping[Kind, Steps]) -> None:
+def settle_data(
+    layout: InstanceLayout, configuration: Mapping[str, Any], kinds: Mapping[Kind, Steps], replication: Role
+) -> None:
     """Resume an interrupted switch, then follow the DCS. See :class:`Dcs` for ``configuration``."""
     dcs = Dcs(configuration, reports=True)
     _give_up_unused_data(layout)
@@ -56,7 +59,7 @@ def settle_data(layout: InstanceLayout, configuration: Mapping[str, Any], kinds:
         join.complete_exchange(layout, dcs, entry)
     elif entry is not None:
         resume(layout, dcs, entry, kinds[entry.kind])
-    join.follow(layout, dcs)
+    join.follow(layout, dcs, replication)
     previous.report(layout, dcs)
 
 

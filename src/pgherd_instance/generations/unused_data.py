@@ -3,8 +3,8 @@
 PostgreSQL updates its control file before it replays WAL or accepts a connection. So an unchanged control file proves
 that this member wrote nothing, not even to the files that both directories share after an upgrade in place.
 
-No other member may have the new data. After an upgrade in place, replicas get it only from a running leader. In a
-logical upgrade they have their own copies, and one of them may accept writes. So only a single member returns from it.
+No other member may have the new data. Replicas get it only from a running leader. But in a logical upgrade, one with a
+released image swaps in its copy at once, and may accept writes. So only a single member returns from that.
 """
 
 from __future__ import annotations

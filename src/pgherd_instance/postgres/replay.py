@@ -153,16 +153,7 @@ def private_server(
 
     :raises InstanceError: the server exited before recovery finished. Its messages are in the log.
     """
-    with tempfile.TemporaryDirectory(prefix="pgr-") as directory:
-        configuration = Path(directory, "postgresql.conf")
-        configuration.write_text(
-            f"data_directory = '{data}'\nhba_file = '{directory}/hba'\nident_file = '{directory}/ident'\n"
-        )
-        Path(directory, "hba").write_text("local all all trust\n")
-        Path(directory, "ident").touch()
-        own = {"config_file": str(configuration), "unix_socket_directories": directory, _origins(data): ORIGINS}
-        if int(major_of(data) or 0) >= SYNCFS_SINCE and has_syncfs(data):
-            own["recovery_init_sync_method"] = "syncfs"
+    with _own_configuration(data) as own:
         command = [str(programs / "postgres"), "-D", str(data), *(["-b"] if binary_upgrade else [])]
         while True:
             prepared = prepared_transactions(data, programs)
@@ -175,8 +166,36 @@ def private_server(
                     if prepared_transactions(data, programs) > prepared:
                         continue
                     raise
-                yield directory
+                yield own["unix_socket_directories"]
                 return
+
+
+@contextlib.contextmanager
+def standby(data: Path, programs: Path, settings: Mapping[str, str], environment: Mapping[str, str]) -> Iterator[None]:
+    """Run ``data`` as a standby that accepts no connections, until the block ends.
+
+    The arguments are those of :func:`private_server`. Only its primary can tell how far it has come.
+    """
+    (data / "standby.signal").touch(mode=0o600)
+    command = [str(programs / "postgres"), "-D", str(data)]
+    with _own_configuration(data) as own, _running(command, {**own, **_ISOLATED, **settings}, environment, None):
+        yield
+
+
+@contextlib.contextmanager
+def _own_configuration(data: Path) -> Iterator[dict[str, str]]:
+    """Yield the parameters that make a server ignore the configuration files of ``data``."""
+    with tempfile.TemporaryDirectory(prefix="pgr-") as directory:
+        configuration = Path(directory, "postgresql.conf")
+        configuration.write_text(
+            f"data_directory = '{data}'\nhba_file = '{directory}/hba'\nident_file = '{directory}/ident'\n"
+        )
+        Path(directory, "hba").write_text("local all all trust\n")
+        Path(directory, "ident").touch()
+        own = {"config_file": str(configuration), "unix_socket_directories": directory, _origins(data): ORIGINS}
+        if int(major_of(data) or 0) >= SYNCFS_SINCE and has_syncfs(data):
+            own["recovery_init_sync_method"] = "syncfs"
+        yield own
 
 
 @contextlib.contextmanager
@@ -241,14 +260,15 @@ def reporting_progress(data: Path, choice: Choice) -> Iterator[None]:
 
     def watch(finished: threading.Event) -> None:
         while not finished.wait(1.0):
-            if name := _current_segment(data):
+            if name := current_segment(data):
                 progress.reach(max(0, Segment.parse(name, size).start - start), choice.wal_size)
 
     with threads.beside_block(watch, "replay progress"):
         yield
 
 
-def _current_segment(data: Path) -> str | None:
+def current_segment(data: Path) -> str | None:
+    """Return the name of the WAL file that the server on ``data`` replays or waits for."""
     server = postmaster.find(data)
     for pid in postmaster.children(server) if server else ():
         with contextlib.suppress(OSError):

@@ -131,7 +131,7 @@ def settle(environment: Environment) -> bool:
         from pgherd_instance.generations.switch import settle_data
         from pgherd_instance.jobs.switch_kinds import KINDS
 
-    settle_data(layout, membership(environment), KINDS)
+    settle_data(layout, membership(environment), KINDS, environment.replication)
     return True
 
 

@@ -15,7 +15,7 @@ from pgherd_instance.generations import previous, unused_data
 from pgherd_instance.generations.journal import Journal, Kind
 from pgherd_instance.generations.switch import Steps
 from pgherd_instance.jobs.logical_upgrade import differences, publisher, rollback, subscriber
-from pgherd_instance.jobs.logical_upgrade.preparation import private_conninfo, subscriber_server
+from pgherd_instance.jobs.logical_upgrade.preparation import WAL_FOR_COPIES, private_conninfo, subscriber_server
 from pgherd_instance.jobs.logical_upgrade.subscriber import PORT
 from pgherd_instance.postgres.data_directory import delete_data, recorded_limits
 from pgherd_instance.postgres.programs import InstanceLayout
@@ -46,7 +46,8 @@ def complete(layout: InstanceLayout, entry: Journal) -> None:
             source = private_conninfo(layout, socket)
             databases = publisher.databases(source)
             reached = {**layout.environment(), "PGHOST": socket, "PGPORT": PORT, "PGUSER": layout.superuser.name}
-            settings = subscriber.settings(layout, len(databases), entry.target)
+            kept_wal = WAL_FOR_COPIES if entry.kind is Kind.LOGICAL else {}
+            settings = {**subscriber.settings(layout, len(databases), entry.target), **kept_wal}
             with subscriber_server(layout, entry.origin(layout), reached, settings) as socket_of_new:
                 new = private_conninfo(layout, socket_of_new)
                 subscriber.Monitor(new, source, "the pod's log").keep_running()

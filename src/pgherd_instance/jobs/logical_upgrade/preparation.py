@@ -39,6 +39,8 @@ logger = logging.getLogger(__name__)
 MAX_LAG = 1024 * 1024
 """Maximum lag of the new server when the old one stops, in bytes. Applying it takes milliseconds."""
 PAUSE = 0.5
+WAL_FOR_COPIES = {"wal_keep_size": "1GB"}
+"""Lets the replicas' copies of the new version resume after a short disconnection, and after the handover."""
 NO_TABLESPACES = "a logical upgrade does not support tablespaces. To fix: upgrade in place"
 MAKE_SLOT = "SELECT pg_catalog.pg_create_physical_replication_slot(%s, true)"
 DROP_SLOT = "SELECT pg_catalog.pg_drop_replication_slot(%s)"
@@ -154,8 +156,7 @@ def _open_to_replicas(layout: InstanceLayout) -> Mapping[str, str]:
         "ssl": "on",
         "listen_addresses": postgresql["listen"].rpartition(":")[0].strip("[]"),
         "hba_file": str(rules),
-        # Lets a standby resume after a short disconnection.
-        "wal_keep_size": "1GB",
+        **WAL_FOR_COPIES,
     }
 
 

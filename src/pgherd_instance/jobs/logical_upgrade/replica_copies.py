@@ -1,7 +1,7 @@
 """Gives replicas the new version before the switch, so that the cluster never has only one copy of its data.
 
-Each replica's pod copies the new server and runs the copy as its standby, next to the current data. At the switch, the
-pod only has to swap the two directories (:mod:`pgherd_instance.generations.join`).
+Each replica's pod copies the new server and runs the copy as its standby, next to the current data. After the switch,
+the pod only has to fetch the last changes and swap the directories (:mod:`pgherd_instance.generations.standby_copy`).
 """
 
 from __future__ import annotations

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import secrets
+import shutil
 import signal
 import subprocess
 import threading
@@ -17,8 +18,7 @@ import pytest
 
 from localkube.node import limited_volumes
 from pgherd_instance.config.environment import Role
-from pgherd_instance.dcs.client import Dcs
-from pgherd_instance.generations.join import takes_copy
+from pgherd_instance.generations import standby_copy
 from pgherd_instance.jobs.logical_upgrade import preparation
 from pgherd_instance.postgres import postmaster
 from pgherd_instance.postgres.programs import InstanceLayout
@@ -31,6 +31,7 @@ from tests.pgherd_instance.jobs.upgrade.upgrades import (
     TARGET,
     archives,
     cluster,
+    dying,
     follows,
     is_sound,
     report,
@@ -104,16 +105,29 @@ def interrupt_the_previous_version(pod: Pod) -> None:
     postmaster.stop(directory, gently=True)
 
 
+def rows_of(pod: Pod) -> set[int]:
+    return {int(number) for number in pod.sql("SELECT id FROM written").split()}
+
+
 def follow_and_take_over(pods: Pods, made: list[Pod]) -> None:
-    """Prepare the new version on both members, then switch to it. The first member is the leader."""
+    prepare_both(pods, made)
+    made[0].sql("COMMENT ON ROLE admin IS 'changed after the copy'")
+    disconnect_subscriptions(made[0])
+    take_over(pods, made)
+
+
+def prepare_both(pods: Pods, made: list[Pod]) -> None:
+    """Prepare the new version on both members. The first is the leader."""
     first, second = made
     number = secrets.token_hex(4)
     for pod, option in ((first, "--logical"), (second, "--copy")):
         variables = (f"PGVERSION={TARGET}", f"PGHERD_OPERATION={number}")
         pod.begin(*variables, "python3", f"{pod.root}/scripts/inplace_upgrade.py", "2", option, "--wait")
         wait(f"{pod.name} has it", lambda pod=pod: is_ready(pods, pod, number), *made)
-    first.sql("COMMENT ON ROLE admin IS 'changed after the copy'")
-    disconnect_subscriptions(first)
+
+
+def take_over(pods: Pods, made: list[Pod]) -> None:
+    first = made[0]
     assert upgrade(first, 2, "--go") == ""
     # The operator creates this file once the poolers have paused. Without it, the server stops only after a timeout.
     wait("it waits for the poolers", lambda: report(pods, first)["phase"] not in ("check", "ready", "run"), *made)
@@ -125,10 +139,51 @@ def test_data_stays_while_the_dcs_has_no_identifier(tmp_path: Path) -> None:
     layout = InstanceLayout(tmp_path / "data", tmp_path, Role("postgres", ""))
     for folder in (layout.data, layout.standby, layout.directory):
         folder.mkdir()
-    (layout.data / "rows").touch()
     (layout.directory / COPY).write_text(layout.standby.name)
-    assert not takes_copy(layout, Dcs({"name": "demo-1"}), "", "7")
-    assert (layout.data / "rows").exists()
+    assert standby_copy.find(layout, "", "7") is None
+    assert layout.standby.exists()
+
+
+def lose_the_primary_at_the_switch(pods: Pods, scope: str) -> tuple[list[Pod], set[int]]:
+    """Kill it right after it has committed the switch, so that its lock expires. Return the committed rows too."""
+    death = dying(pods.sandbox, "after:finish")
+    first, second = made = cluster(pods, scope, 2, SPILO_CONFIGURATION=json.dumps(LOGICAL), **death)
+    first.sql("DROP TABLE scratch", "CREATE TABLE written (id serial PRIMARY KEY)")
+    prepare_both(pods, made)
+    with Writer(first) as writer:
+        wait("rows are written", lambda: writer.committed, first)
+        take_over(pods, made)
+        first.ended()
+        first.end()
+    committed = set(writer.committed)
+    wait("the replica has decided", lambda: second.is_primary() or "waiting for its leader" in second.log(), second)
+    assert not second.is_promoted(), f"{len(committed - rows_of(second))} committed rows are lost"
+    return made, committed
+
+
+@pytest.mark.parametrize("copy", ["sound", pytest.param("damaged", marks=pytest.mark.long)])
+def test_a_replica_does_not_lead_without_the_last_rows(pods: Pods, copy: str) -> None:
+    made, committed = lose_the_primary_at_the_switch(pods, f"late-{copy}")
+    first, second = made
+    if copy == "damaged":
+        shutil.rmtree(VolumeLayout(second.data).standby / "pg_wal")
+    first.start()
+    wait("the new version serves", lambda: serves(first, TARGET), *made)
+    wait("the replica follows", lambda: follows(second, TARGET), *made)
+    assert ("switching to the local copy" in second.log()) is (copy == "sound")
+    assert rows_of(second) >= committed
+    assert not VolumeLayout(second.data).standby.exists()
+
+
+@pytest.mark.long
+def test_a_replica_rolls_back_with_every_row_if_the_primary_stays_lost(pods: Pods) -> None:
+    (_, second), committed = lose_the_primary_at_the_switch(pods, "lost")
+    own = wait("the replica offers its data", lambda: report(pods, second, "former-data"), second)["identifier"]
+    pods.api.call("PATCH", "configmaps/lost-config", {"metadata": {"annotations": {"initialize": own}}})
+    wait("the previous version serves", lambda: serves(second, SOURCE), second)
+    assert rows_of(second) >= committed
+    second.sql("INSERT INTO written DEFAULT VALUES")
+    assert not VolumeLayout(second.data).standby.exists()
 
 
 @pytest.mark.parametrize("again", [False, pytest.param(True, marks=pytest.mark.long)], ids=["once", "twice"])
@@ -152,7 +207,7 @@ def test_a_new_version_follows_and_takes_over(pods: Pods, again: bool) -> None:
         wait("the new version serves", lambda: serves(first, TARGET), *made)
         previous = len(writer.committed)
         wait("writes go on", lambda: len(writer.committed) > previous, first)
-    rows = {int(number) for number in first.sql("SELECT id FROM written").split()}
+    rows = rows_of(first)
     assert rows >= set(writer.committed)
     assert first.sql("SELECT nextval('counter')") == "7"
     assert "changed after the copy" in first.sql("SELECT shobj_description('admin'::regrole, 'pg_authid')")
@@ -171,7 +226,7 @@ def test_a_new_version_follows_and_takes_over(pods: Pods, again: bool) -> None:
         wait("the previous version serves", lambda: serves(first, SOURCE), *made)
         previous = len(writer.committed)
         wait("writes go on", lambda: len(writer.committed) > previous, first)
-    assert rows | set(writer.committed) <= {int(number) for number in first.sql("SELECT id FROM written").split()}
+    assert rows | set(writer.committed) <= rows_of(first)
     assert first.sql("SELECT nextval('counter')") == "8"
     is_sound(first, SOURCE)
     wait("the replica follows", lambda: follows(second, SOURCE), *made)
