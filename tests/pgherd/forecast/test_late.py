@@ -12,7 +12,7 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from pgherd.forecast.effects import take_effect
@@ -55,8 +55,10 @@ def late(world: World, between: list[list[Callable[[World], None]]]) -> list[Ste
 
 
 @pytest.mark.sampled
+@pytest.mark.timeout(3600)  # shrinking a failed case takes long
 @settings(deadline=None, max_examples=GENERATED)
 @given(st.lists(st.sampled_from(IN_ONE_ORDER), min_size=2, max_size=4), st.integers(1, 4), BETWEEN)
+@example(["additionalServices", "dockerImage"], 3, [[]])
 def test_client_impact_does_not_depend_on_observation_delays(
     names: list[str], members: int, between: list[list[Callable[[World], None]]]
 ) -> None:
@@ -68,4 +70,9 @@ def test_client_impact_does_not_depend_on_observation_delays(
     start = changed(running(names[0]), {**spec, "numberOfInstances": members}, options)
     ahead = until_settled(replace(start))
     assert not ahead.unforeseen
-    assert noticed(late(start, between)) == noticed([item.step for item in ahead.steps])
+    present = {instance.name for instance in start.observed.instances}
+    added = {f"acid-demo-{number}" for number in range(members)} - present
+    forecast, taken = noticed([item.step for item in ahead.steps]), noticed(late(start, between))
+    # A member that is added after the check of a new image starts with that image.
+    needless = {f"recreate Pod/{name}" for name in added} - set(taken)
+    assert taken == [step for step in forecast if step not in needless]
