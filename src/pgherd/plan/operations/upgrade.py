@@ -71,7 +71,10 @@ def _upgrade(cluster: Cluster, operation: PostgresOperation) -> Progress:
     if not target.isdecimal():
         return failed("arguments.to is not a major version")
     version = raised_version(cluster.context)
+    is_known = bool(cluster.context.server_version)
     if (begun := operation.step(CHECK)) is None:
+        if not only_check and not is_known:
+            return pending("no server reports its version")
         if not only_check and (version is None or version[1] != target):
             if is_logical(operation) and cluster.context.server_version == target:
                 return succeeded(f"PostgreSQL {target} is already running")
@@ -79,7 +82,8 @@ def _upgrade(cluster: Cluster, operation: PostgresOperation) -> Progress:
         return _begin(cluster, operation, only_check=only_check)
     report = report_on(cluster, operation, begun, check=only_check)
     phase = report.phase if report is not None else None
-    if is_logical(operation) and version is None and not only_check and phase in (JobPhase.CHECK, JobPhase.READY):
+    is_withdrawn = is_known and version is None
+    if is_logical(operation) and is_withdrawn and not only_check and phase in (JobPhase.CHECK, JobPhase.READY):
         return given_up(cluster, operation, "spec.postgresql.version no longer requests this version")
     if report is None and not only_check and cluster.context.server_version == target:
         return _follow(cluster, operation, begun, None)

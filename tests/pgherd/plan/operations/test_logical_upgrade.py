@@ -56,6 +56,11 @@ def test_a_logical_upgrade_is_abandoned_if_its_version_is_no_longer_requested() 
     ]
 
 
+def test_a_logical_upgrade_outlasts_a_pass_in_which_no_server_answers() -> None:
+    leader, replica = LEADER.but(answers=False), REPLICA.but(answers=False)
+    assert logical([says(leader, "check", "it copies"), replica], begun("check")) == [write("Running", "it copies")]
+
+
 @pytest.mark.parametrize(
     ("members", "reason"),
     [

@@ -93,6 +93,11 @@ def test_a_member_that_has_not_started_the_upgrade_is_asked_again() -> None:
     assert START not in steps([says(LEADER, "check", CHECKING), REPLICA], late)
 
 
+def test_the_upgrade_waits_while_no_server_answers() -> None:
+    members = [LEADER.but(answers=False), REPLICA.but(answers=False)]
+    assert steps(members) == [write("Pending", "no server reports its version")]
+
+
 def test_a_refusal_ends_the_upgrade_and_is_recorded_on_the_cluster() -> None:
     assert steps([says(LEADER, "failed", "a slot"), REPLICA], begun("check")) == [
         "note last-major-upgrade-failure on postgresql/acid-demo (a slot)",
