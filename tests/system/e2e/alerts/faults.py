@@ -191,10 +191,12 @@ class Incident:
     """Independent faults that happen together, by the alert that each must raise.
 
     ``read_rarely``: the operator reads their figures only every 30 minutes, and when it begins to lead.
+    ``interrupts_writes``: they include a failover, which can outlast the shortened delay of the alerts.
     """
 
     faults: Mapping[str, Fault]
     read_rarely: bool = False
+    interrupts_writes: bool = False
 
 
 INCIDENTS = {
@@ -226,7 +228,7 @@ INCIDENTS = {
     "mistakes": Incident({"PostgresClaimDeleted": deleted_claim, "PostgresDiffersFromManifest": overridden_parameter}),
     "silence": Incident({"PostgresStateUnknown": hanging_sampler, "PostgresStandbyStale": hanging_standby}),
     "outage": Incident({"PostgresTakesNoWrites": dead_leader, "PostgresNotRestorable": expired_backup_parts}),
-    "loss": Incident({"PostgresCommitsLeftBehind": failover_without_archive}),
+    "loss": Incident({"PostgresCommitsLeftBehind": failover_without_archive}, interrupts_writes=True),
 }
 OF_OPERATORS: Mapping[str, Fault] = {"PgherdDoesNotWork": no_operators}
 

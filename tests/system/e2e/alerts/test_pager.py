@@ -79,6 +79,8 @@ def test_alerts_fire_outlast_the_leader_and_resolve(fleet: Fleet, pager: Monitor
     wait(fleet, pager, lambda: pager.notified("resolved") >= expected, "all alerts are resolved")
     # The shortened delay is less than the duration of the Lease.
     others = pager.notified("firing") - expected - set(OF_OPERATORS)
+    if incident.interrupts_writes:
+        others -= {"PostgresTakesNoWrites"}
     assert [alert for alert in others if alerts()[alert]["labels"]["severity"] == "critical"] == []
 
 
