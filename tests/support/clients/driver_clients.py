@@ -1,8 +1,4 @@
-"""Programs that write with libpq, JDBC and node-pg, using the connection strings of a Secret.
-
-``python -m tests.support.clients.driver_clients`` downloads the drivers, because the network of `make kubernetes`
-reaches no registry.
-"""
+"""Programs that write with libpq, JDBC and node-pg, using the connection strings of a Secret."""
 
 from __future__ import annotations
 
@@ -17,8 +13,6 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-
-import pytest
 
 from tests.support.clients.example_clients import EXAMPLES
 from tests.support.host.fetched import fetched, from_npm
@@ -126,9 +120,3 @@ def writing(programs: Mapping[str, tuple[list[str], int]], neighbour: int) -> It
             stack.callback(process.kill)
         clients.wait_for_rows(time.monotonic())
         yield clients
-
-
-if __name__ == "__main__":
-    with contextlib.suppress(pytest.skip.Exception):  # the tests say what is missing
-        jdbc()
-        from_npm(NODE_PG)

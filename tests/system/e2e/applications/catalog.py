@@ -1,9 +1,15 @@
-"""The applications of ``docs/applications.md``, as their makers or conda-forge publish them."""
+"""The applications of ``docs/applications.md``, as their makers or conda-forge publish them.
+
+As a script, this file downloads them, because the network of `make kubernetes` reaches no registry.
+"""
 
 from __future__ import annotations
 
+import contextlib
 import json
 import platform
+import tempfile
+from pathlib import Path
 from textwrap import dedent
 from urllib.parse import unquote, urlsplit
 
@@ -175,3 +181,9 @@ class Unleash(Application):
 
 
 APPLICATIONS = (Gitea, JupyterHub, Keycloak, MLflow, Synapse, Unleash)
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory() as folder:
+        for kind in APPLICATIONS:
+            with contextlib.suppress(pytest.skip.Exception):  # the tests say what is missing
+                kind(Path(folder)).configure(f"postgresql://unused:unused@{HOST}:1/unused")

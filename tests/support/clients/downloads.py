@@ -1,0 +1,30 @@
+"""Downloads the clients of the end-to-end tests, because the network of `make kubernetes` reaches no registry.
+
+Run it as ``python -m tests.support.clients.downloads``.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import tempfile
+from functools import partial
+from pathlib import Path
+
+import pytest
+
+from tests.support.clients import browser, driver_clients, example_clients
+from tests.support.host.fetched import from_npm
+
+
+def main() -> None:
+    with tempfile.TemporaryDirectory() as folder:
+        # A build leaves its dependencies in the toolchain's cache.
+        builds = [partial(example_clients.build, language, Path(folder)) for language in ("go", "java")]
+        packages = [partial(from_npm, package) for package in (driver_clients.NODE_PG, browser.AXE)]
+        for download in (driver_clients.jdbc, *packages, *builds):
+            with contextlib.suppress(pytest.skip.Exception):  # the tests say what is missing
+                download()
+
+
+if __name__ == "__main__":
+    main()
