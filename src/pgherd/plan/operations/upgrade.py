@@ -50,6 +50,7 @@ from pgjobs.cutover import CutoverResult, UpgradeArguments
 FIRST_CHECK = "check before the former data go"
 CHECK, UPGRADE, MEMBERS = "check", "upgrade the primary", "members follow"
 CHECKING = "running preflight checks"
+NO_VERSION = "no server reports its version"
 MAX_LAG = 16 * 1024 * 1024
 
 
@@ -74,7 +75,7 @@ def _upgrade(cluster: Cluster, operation: PostgresOperation) -> Progress:
     is_known = bool(cluster.context.server_version)
     if (begun := operation.step(CHECK)) is None:
         if not only_check and not is_known:
-            return pending("no server reports its version")
+            return pending(NO_VERSION)
         if not only_check and (version is None or version[1] != target):
             if is_logical(operation) and cluster.context.server_version == target:
                 return succeeded(f"PostgreSQL {target} is already running")
@@ -96,6 +97,8 @@ def _upgrade(cluster: Cluster, operation: PostgresOperation) -> Progress:
     if phase is JobPhase.FAILED:
         return _refused(cluster, operation, report.message)
     if phase is JobPhase.READY:
+        if not is_known:
+            return running(f"{report.message}; {NO_VERSION}")
         progress = take_over(cluster, operation, report.message, UPGRADE)
         return _refused(cluster, operation, progress.message) if progress.phase is Phase.FAILED else progress
     if only_check:

@@ -56,6 +56,13 @@ def test_a_logical_upgrade_is_abandoned_if_its_version_is_no_longer_requested() 
     ]
 
 
+def test_a_withdrawn_version_does_not_take_over_while_no_server_answers() -> None:
+    ready = says(LEADER.but(answers=False), "ready", "it is ready")
+    copied = says(REPLICA.but(answers=False), "ready", "it follows", asked=f"{NAME}:copy")
+    waits = write("Running", "it is ready; no server reports its version")
+    assert logical([ready, copied], begun("check"), spec=WAS) == [waits]
+
+
 def test_a_logical_upgrade_outlasts_a_pass_in_which_no_server_answers() -> None:
     leader, replica = LEADER.but(answers=False), REPLICA.but(answers=False)
     assert logical([says(leader, "check", "it copies"), replica], begun("check")) == [write("Running", "it copies")]
