@@ -26,6 +26,7 @@ from pgherd_instance.config.wal_environment import BUCKETS_DIRECTORY, ON_THIS_MA
 from tests.pgherd_instance.api_server import ApiServer
 from tests.support.host.addresses import free_address
 from tests.support.host.polling import PATIENCE, eventually
+from tests.support.host.schedules import in_half_a_day
 from tests.support.host.scratch import scratch_folder
 from tests.support.host.system_processes import command_lines
 from tests.support.servers.postgresql_server import binaries
@@ -308,6 +309,7 @@ class Pods:
             "HUMAN_ROLE": "zalandos",
             "PAM_OAUTH2": "https://info.example.com/oauth2/tokeninfo?access_token= uid realm=/employees",
             "PGVERSION": str(major),
+            "BACKUP_SCHEDULE": in_half_a_day(),
             "SPILO_CONFIGURATION": json.dumps({"postgresql": {}, "bootstrap": {"initdb": INITDB, "dcs": DCS}}),
             "DCS_ENABLE_KUBERNETES_API": "true",
             "KUBERNETES_SERVICE_HOST": "192.0.2.1",

@@ -5,6 +5,7 @@ The file given at start (``localkube serve --config programs.yaml``) says, per i
     images:
       pgherd/postgres:                       # any tag and digest; "pgherd/postgres:1.2" would match that tag only
         command: ["{python}", -m, pgherd_instance]     # the entrypoint, unless the container has its own command
+        env: {TZ: UTC}                       # variables of the image; the container's own win
         programs:                            # further names on the container's PATH
           patronictl: ["{python}", -c, "from patroni.ctl import ctl; ctl()"]
         packages:
@@ -38,6 +39,7 @@ class Image:
     name: str
     command: tuple[str, ...]
     programs: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    variables: Mapping[str, str] = field(default_factory=dict)
     major_variables: tuple[str, ...] = ()
     default_major: int = 0
     """0: the image brings no PostgreSQL."""
@@ -99,6 +101,7 @@ def _image(name: str, entry: Any) -> Image:
         name=name,
         command=tuple(str(word) for word in entry["command"]),
         programs={str(key): tuple(str(word) for word in argv) for key, argv in programs.items()},
+        variables={str(variable): str(value) for variable, value in (entry.get("env") or {}).items()},
         major_variables=tuple(str(variable) for variable in source.get("env") or []),
         default_major=int(source.get("default") or 0),
         lacking_majors=tuple(int(major) for major in postgresql.get("lacks") or []),

@@ -52,6 +52,7 @@ def environment(context: PodContext, container: Object, root: Path, image: Image
         "KUBECONFIG": str(root / "etc/kubeconfig"),
         "PATRONI_KUBERNETES_CONTEXT": "default",
         "PATH": SYSTEM_PATH,
+        **image.variables,
     }
     if limit := memory_limit(container):
         # Nothing enforces it here; a server that knows it stays within it.

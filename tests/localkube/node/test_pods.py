@@ -73,6 +73,15 @@ async def test_an_image_names_services_and_folders() -> None:
         assert file.read_text().strip() == service["spec"]["clusterIP"]
 
 
+async def test_the_variables_of_a_container_win_over_those_of_its_image() -> None:
+    image = {"command": ["sh"], "env": {"A": "image", "B": "image"}, "folders": {"KEPT": "kept"}}
+    async with local_machine(images={"test/python": image}) as machine:
+        machine.make_pod("p", 'echo "$A $B" > "$KEPT/seen"; sleep 1000', env=[{"name": "B", "value": "container"}])
+        file = machine.settings.home / "kept/seen"
+        await machine.until("it has written them", lambda: file.exists() and file.read_text().endswith("\n"))
+        assert file.read_text() == "image container\n"
+
+
 async def test_missing_inputs_of_a_container_are_reported_and_awaited() -> None:
     async with local_machine() as machine:
         need = [{"name": "S", "valueFrom": {"secretKeyRef": {"name": "late", "key": "k"}}}]

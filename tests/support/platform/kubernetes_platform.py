@@ -20,6 +20,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, ClassVar
 
+from tests.support.host.schedules import in_half_a_day
 from tests.support.host.scratch import disk_folder
 from tests.support.host.system_processes import Kept, command_lines
 from tests.support.kube.api_client import Api, ApiRefusal, eventually
@@ -164,6 +165,7 @@ CONFIGURATION = {
         "pod_antiaffinity_preferred_during_scheduling": True,
     },
     "patroni": {"enable_patroni_failsafe_mode": True},
+    "logical_backup": {"logical_backup_schedule": in_half_a_day()},
 }
 
 
@@ -180,7 +182,8 @@ def platform(configuration: Mapping[str, Any], rights: Callable[..., Granted] = 
     in_s3 = {"aws_or_gcp": {"wal_s3_bucket": BUCKET}, "kubernetes": {"pod_environment_secret": "archive"}}
     with contextlib.ExitStack() as stores, _namespace(merged(configuration, in_s3), rights) as made:
         endpoint = stores.enter_context(Servers(made.own_address)).variables("s3", "")["AWS_ENDPOINT"]
-        secret = {"metadata": {"name": "archive"}, "stringData": {**S3_KEYS, "AWS_ENDPOINT": endpoint}}
+        variables = {**S3_KEYS, "AWS_ENDPOINT": endpoint, "BACKUP_SCHEDULE": in_half_a_day()}
+        secret = {"metadata": {"name": "archive"}, "stringData": variables}
         made.api.call("POST", f"{made.core}/secrets", secret)
         yield made
 

@@ -22,6 +22,7 @@ from pgherd.cli.local import home as local_home
 from tests.support.host import orphans
 from tests.support.host.addresses import free_port, reserved_network
 from tests.support.host.authorities import WITHOUT_BUNDLE
+from tests.support.host.schedules import in_half_a_day
 from tests.support.host.scratch import scratch_folder
 from tests.support.host.system_processes import Kept, Process, command_lines
 from tests.support.kube.api_client import Api, eventually
@@ -41,7 +42,10 @@ USUAL = {
     "docker_image": IMAGE,
     "patroni": {"enable_patroni_failsafe_mode": True},
     "connection_pooler": {"connection_pooler_image": f"{local_home.POOLER}:test"},
-    "logical_backup": {"logical_backup_docker_image": f"{local_home.LOGICAL_BACKUP}:test"},
+    "logical_backup": {
+        "logical_backup_docker_image": f"{local_home.LOGICAL_BACKUP}:test",
+        "logical_backup_schedule": in_half_a_day(),
+    },
 }
 
 
@@ -165,7 +169,9 @@ def platform(
 def write_images(home: Path, images: Mapping[str, Any], *, company: bool) -> Path:
     """Write the images that localkube can run after its next start. A company allows only its own registry."""
     registry, file = MIRROR if company else "", home / "images.yaml"
-    file.write_text(yaml.safe_dump({"images": {registry + name: image for name, image in images.items()}}))
+    variables = {"BACKUP_SCHEDULE": in_half_a_day()}
+    named = {registry + name: {**image, "env": variables} for name, image in images.items()}
+    file.write_text(yaml.safe_dump({"images": named}))
     return file
 
 
