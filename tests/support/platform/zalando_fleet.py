@@ -124,7 +124,7 @@ def _adapt(pod: dict[str, Any], account: str, uid: str, variables: dict[str, str
     (container,) = pod["containers"]
     pod["serviceAccountName"], container["image"] = account, spilo_image()
     next(entry for entry in container["env"] if entry["name"] == "PGVERSION")["value"] = MAJOR
-    keys = sorted(["AWS_ENDPOINT", *S3_KEYS])
+    keys = sorted(["AWS_ENDPOINT", "BACKUP_SCHEDULE", *S3_KEYS])
     container["env"] += [
         *_entries(variables),
         *({"name": key, "valueFrom": {"secretKeyRef": {"name": "archive", "key": key}}} for key in keys),

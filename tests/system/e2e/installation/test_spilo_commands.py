@@ -15,7 +15,7 @@ from tests.support.platform.platforms import eventually, platform
 from tests.system.e2e.commands import done
 
 __all__ = ["kubectl_path"]
-pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.needs("processes")]
+pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.needs("processes", "folders")]
 
 # The second part gives envdir's absolute paths the pod's root, which a container would do.
 ONLY_SPILOS_PROGRAMS = """
