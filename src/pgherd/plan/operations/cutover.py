@@ -3,6 +3,9 @@
 The pods prepare it without affecting clients (``pgherd_instance.jobs.logical_upgrade``). The primary's pod replicates
 logically to the new version, and each replica's pod creates a standby of it. The operator triggers the cutover: it
 waits for a maintenance window and pauses the pooler.
+
+Invariant: the cutover begins only if each replica has reported that its copy will fetch the last rows. With an image of
+0.2.0 or earlier, Patroni can promote a copy that lacks them.
 """
 
 from __future__ import annotations
@@ -19,14 +22,29 @@ from pgherd.plan.operations.steps import CopyBeside, ExchangeData, GiveUp, TakeO
 from pgherd.plan.windows import held_until_window
 from pgjobs import COPY, UPGRADE, Goal, Report, Request
 from pgjobs import Phase as JobPhase
-from pgjobs.cutover import CutoverArguments
+from pgjobs.cutover import CutoverArguments, CutoverResult
 
 COPIES = "replicas get the new version"
+COPIES_CATCH_UP = {"copies": "catch up"}
+"""Recorded in the step of the cutover. Earlier operators did not check this."""
 
 
 def is_logical(operation: PostgresOperation) -> bool:
     """True if the upgrade uses logical replication."""
     return operation.spec.arguments.get("strategy") == "logical"
+
+
+def image_refusal(cluster: Cluster, member: str, report: Report) -> str:
+    """Return why the member's image cannot be trusted with a logical upgrade, or an empty string."""
+    if len(cluster.observed.instances) == 1 or report.result_as(CutoverResult).copy_catches_up:
+        return ""
+    risk = f"with the image of {member}, a logical upgrade with replicas can lose the last commits"
+    return f"{risk}. To fix: update the database image to pgherd 0.3.0 or later, or upgrade in place"
+
+
+def may_have_lost_rows(operation: PostgresOperation, switching: OperationStep) -> bool:
+    """True if a replica that leads after the cutover may have been promoted without the last rows."""
+    return is_logical(operation) and switching.before != COPIES_CATCH_UP
 
 
 def take_over(cluster: Cluster, operation: PostgresOperation, message: str, name: str) -> Progress:
@@ -50,11 +68,15 @@ def take_over(cluster: Cluster, operation: PostgresOperation, message: str, name
             None if begun else OperationStep(name=COPIES),
             *(step_in(one, operation, CopyBeside, request=request) for one in asked),
         )
+    for member, report in reports:
+        if report is not None and (refusal := image_refusal(cluster, member.name, report)):
+            return failed(refusal)
     if held := held_until_window(cluster, "upgrade", "the change of the version"):
         return running(f"{message}; {held.because}")
     request = Request(kind=UPGRADE, id=job_id(operation), goal=Goal.PAUSE)
     step = step_in(leader, operation, TakeOver, request=request, address=leader.address, target=version)
-    return running(f"PostgreSQL {version} takes over", None if operation.step(name) else OperationStep(name=name), step)
+    begins = None if operation.step(name) else OperationStep(name=name, before=COPIES_CATCH_UP)
+    return running(f"PostgreSQL {version} takes over", begins, step)
 
 
 def given_up(cluster: Cluster, operation: PostgresOperation, message: str) -> Progress:

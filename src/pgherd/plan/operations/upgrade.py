@@ -23,7 +23,14 @@ from pgherd.facts.operations import OperationStep, PostgresOperation
 from pgherd.facts.template_check import Outcome
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.extensions import lacking_members
-from pgherd.plan.operations.cutover import exchange_data, given_up, is_logical, take_over
+from pgherd.plan.operations.cutover import (
+    exchange_data,
+    given_up,
+    image_refusal,
+    is_logical,
+    may_have_lost_rows,
+    take_over,
+)
 from pgherd.plan.operations.pod_job import (
     await_preparation,
     end_pause,
@@ -96,6 +103,9 @@ def _upgrade(cluster: Cluster, operation: PostgresOperation) -> Progress:
     assert report is not None
     if phase is JobPhase.FAILED:
         return _refused(cluster, operation, report.message)
+    has_passed = phase is (JobPhase.DONE if only_check else JobPhase.READY)
+    if has_passed and is_logical(operation) and (refusal := image_refusal(cluster, begun.before["member"], report)):
+        return _refused(cluster, operation, refusal)
     if phase is JobPhase.READY:
         if not is_known:
             return running(f"{report.message}; {NO_VERSION}")
@@ -200,8 +210,11 @@ def _follow(cluster: Cluster, operation: PostgresOperation, begun: OperationStep
     ]
     if others:
         return running(f"PostgreSQL {target} is running; {', '.join(others)} is rejoining")
-    if report is not None and report.phase is not JobPhase.DONE:
-        if leader.name == (upgraded := begun.before.get("member")):
+    upgraded, has_finished = begun.before.get("member"), report is not None and report.phase is JobPhase.DONE
+    if leader.name != upgraded and not has_finished and may_have_lost_rows(operation, upgrading):
+        return _keep_previous_data(cluster, f"PostgreSQL {target} is running, but {upgraded} lost the lead")
+    if report is not None and not has_finished:
+        if leader.name == upgraded:
             has_progress = report.result_as(CutoverResult).progress
             last_step = report.message if has_progress else "statistics and extensions follow"
             return running(f"PostgreSQL {target} is running; {last_step}")
@@ -212,6 +225,14 @@ def _follow(cluster: Cluster, operation: PostgresOperation, begun: OperationStep
     now = cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ")
     mark = annotate(cluster, {SUCCEEDED_AT: now}, f"upgraded to PostgreSQL {target}")
     return Progress(Phase.SUCCEEDED, message, act=(mark,), harmless=True)
+
+
+def _keep_previous_data(cluster: Cluster, event: str) -> Progress:
+    """Fail, and leave no time of success, because the previous data would expire some days after it."""
+    risk = "the commits of the seconds before the switch may be missing"
+    advice = f"Compare the data before you run pgherd upgrade {cluster.observed.key.name} --confirm"
+    mark = annotate(cluster, {SUCCEEDED_AT: None}, risk)
+    return Progress(Phase.FAILED, f"{event}, so {risk}. {advice}", act=(mark,), harmless=True)
 
 
 def _give_up(cluster: Cluster, operation: PostgresOperation) -> Progress:

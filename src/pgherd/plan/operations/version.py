@@ -137,14 +137,14 @@ def _last_message(cluster: Cluster) -> str:
 
 
 def annotate(cluster: Cluster, annotations: dict[str, str | None], reason: str) -> PatchObject:
-    key = cluster.observed.key
+    key, (name, value) = cluster.observed.key, next(iter(annotations.items()))
     return PatchObject(
         reason=reason,
         kind="postgresql",
         namespace=key.namespace,
         name=key.name,
         patch={"metadata": {"annotations": annotations}},
-        what=f"note {next(iter(annotations))}",
+        what=f"{'clear' if value is None else 'note'} {name}",
     )
 
 

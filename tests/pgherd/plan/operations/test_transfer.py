@@ -32,7 +32,7 @@ def test_a_section_starts_one_operation() -> None:
     assert steps([LEADER], other) == ["create PostgresOperation/acid-demo-import-1 (spec.import is set)"]
     assert steps([LEADER], metadata=COMPLETED) == []
     assert steps([LEADER], metadata=COMPLETED, section=None) == [
-        "note pgherd.io/import-completed on postgresql/acid-demo (spec.import was removed)"
+        "clear pgherd.io/import-completed on postgresql/acid-demo (spec.import was removed)"
     ]
 
 

@@ -37,7 +37,7 @@ def test_after_a_failure_the_user_must_allow_a_retry() -> None:
     assert "an upgrade failed or was rolled back at 2026-03-02T10:00:00Z" in held
     assert version(extra=[failed]) == [ASKED.replace("18-1", "18-2")]
     back = version(spec=WAS, metadata=annotations)
-    assert back == ["note last-major-upgrade-failure on postgresql/acid-demo (no upgrade is pending)"]
+    assert back == ["clear last-major-upgrade-failure on postgresql/acid-demo (no upgrade is pending)"]
 
 
 def test_the_mode_and_the_list_of_teams_decide_who_is_upgraded() -> None:

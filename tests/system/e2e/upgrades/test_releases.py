@@ -13,6 +13,7 @@ from typing import Any
 
 import pytest
 
+from pgherd.cli.local.home import IMAGE
 from tests.pgherd_instance.jobs.transfer.servers import PASSWORD, Shop, managed, new_shop
 from tests.support.host.releases import RELEASES
 from tests.support.kube.operation_objects import ask, begin, ended
@@ -26,6 +27,8 @@ pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.needs("faults")
 
 SECOND = RELEASES[1]
 """The last release without the job protocol."""
+LAST = RELEASES[-1]
+LOGICAL_SLOTS = "SELECT count(*) FROM pg_replication_slots WHERE slot_type = 'logical'"
 SERVER = {"version": "17", "parameters": {"wal_level": "logical"}}
 
 
@@ -131,7 +134,8 @@ def test_a_restore_an_upgrade_in_place_and_their_rollbacks(
 
 @mixes
 def test_a_logical_upgrade_and_its_rollback(machine: LocalkubePlatform, operator: str, pods: str) -> None:
-    cluster, _ = mixed(machine, operator=operator, pods=pods, postgresql=SERVER)
+    members = 1 if pods else 2
+    cluster, _ = mixed(machine, operator=operator, pods=pods, postgresql=SERVER, numberOfInstances=members)
     with Writer(cluster) as writer:
         writer.progress()
         begin_logical_upgrade(machine, cluster)
@@ -143,18 +147,77 @@ def test_a_logical_upgrade_and_its_rollback(machine: LocalkubePlatform, operator
         assert (major(cluster), writer.lost()) == (17, set())
 
 
-@pytest.mark.parametrize("pods", [SECOND, ""], ids=["released-pods", "new-pods"])
-def test_a_logical_upgrade_that_the_released_operator_began(machine: LocalkubePlatform, pods: str) -> None:
-    cluster, _ = mixed(machine, operator=SECOND, pods=pods, postgresql=SERVER)
+def refuses_the_image(status: Any) -> None:
+    assert status["phase"] == "Failed", status
+    assert "To fix: update the database image" in status["message"]
+
+
+@pytest.mark.parametrize("pods", RELEASES)
+def test_a_logical_upgrade_of_replicas_waits_for_the_new_image(machine: LocalkubePlatform, pods: str) -> None:
+    """A released replica can be promoted before its copy has the last rows."""
+    cluster, _ = mixed(machine, operator="", pods=pods, postgresql=SERVER)
+    refuses_the_image(ask(cluster, "Upgrade", "check", to="18", strategy="logical", check="true"))
+
+    uids = set(cluster.uids().values())
+    install(machine, CHECKOUT)
+    cluster.change(dockerImage=f"{IMAGE}:new")
+    eventually(lambda: not uids & set(cluster.uids().values()), "the pods are replaced")
+    cluster.wait_settled(members=2)
+    with Writer(cluster) as writer:
+        writer.progress()
+        begin_logical_upgrade(machine, cluster)
+        succeeds(ended(cluster, "up"))
+        writer.progress()
+        assert (major(cluster), writer.lost()) == (18, set())
+
+
+@pytest.mark.parametrize(("operator", "pods"), [(SECOND, SECOND), (LAST, LAST), (SECOND, "")])
+def test_a_logical_upgrade_that_the_released_operator_began(
+    machine: LocalkubePlatform, operator: str, pods: str
+) -> None:
+    cluster, _ = mixed(machine, operator=operator, pods=pods, postgresql=SERVER)
     (replica,) = cluster.replicas()
     with Writer(cluster) as writer:
         writer.progress()
         begin_logical_upgrade(machine, cluster)
         eventually(lambda: phase(cluster, replica) in ("check", "ready"), "the replica copies")
         run_operator(machine, CHECKOUT)
-        succeeds(ended(cluster, "up"))
+        (refuses_the_image if pods else succeeds)(ended(cluster, "up"))
         writer.progress()
-        assert (major(cluster), writer.lost()) == (18, set())
+        assert (major(cluster), writer.lost()) == (17 if pods else 18, set())
+    if pods:
+        eventually(lambda: not cluster.ask(LOGICAL_SLOTS), "the primary has deleted its preparation")
+        eventually(lambda: len(list(machine.volume(replica).glob("pgroot/*/PG_VERSION"))) == 1, "the copy is deleted")
+
+
+def test_the_commits_that_a_released_upgrade_lost_are_reported_and_kept(machine: LocalkubePlatform) -> None:
+    """Checks the sign and the rollback that ``docs/updating.md`` describes."""
+
+    def identifier() -> str:
+        stored = machine.api.get(f"{machine.core}/configmaps/{cluster.name}-config")
+        return str(stored["metadata"]["annotations"].get("initialize", ""))
+
+    cluster, _ = mixed(machine, operator=LAST, pods=LAST, postgresql=SERVER)
+    eventually(lambda: cluster.condition("BackedUp").get("status") == "True", "there is a backup")
+    primary, old = cluster.primary(), identifier()
+    with Writer(cluster) as writer, machine.staying_dead(primary):
+        writer.progress()
+        begin_logical_upgrade(machine, cluster)
+        eventually(lambda: identifier() not in ("", old), "the primary has switched")
+        machine.kill_pod(primary)
+        before_the_pause = set(writer.acknowledged)
+        writer.progress()
+        lost = writer.lost()
+    assert lost, "the release is expected to lose rows"
+
+    run_operator(machine, CHECKOUT)
+    status = ended(cluster, "up")
+    assert (status["phase"], f"{primary} lost the lead" in status["message"]) == ("Failed", True), status
+    assert "last-major-upgrade-success" not in cluster.resource["metadata"].get("annotations", {})
+
+    succeeds(ask(cluster, "Revert", "back"))
+    writer.acknowledged = before_the_pause
+    assert (major(cluster), writer.lost()) == (17, set())
 
 
 @pytest.mark.parametrize("replaced_after", ["check", "done"])

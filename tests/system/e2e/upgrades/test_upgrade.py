@@ -102,6 +102,26 @@ def test_the_old_version_returns_if_the_new_one_cannot_start(new_cluster: Callab
 
 
 @pytest.mark.long
+def test_a_logical_upgrade_of_three_strictly_synchronous_members(
+    shared: Platform, new_cluster: Callable[[], Cluster]
+) -> None:
+    server = {"version": "17", "parameters": {"wal_level": "logical"}}
+    strict = {"synchronous_mode": True, "synchronous_mode_strict": True}
+    cluster = new_cluster().create(numberOfInstances=3, users={}, databases={}, postgresql=server, patroni=strict)
+    cluster.wait_settled(members=3)
+    pgherd = [sys.executable, "-m", "pgherd.cli", "--kubeconfig", str(shared.kubeconfig), "-n", shared.api.namespace]
+    with Writer(cluster) as writer:
+        writer.progress()
+        subprocess.run([*pgherd, "upgrade", cluster.name, "--to", "18", "--strategy", "logical", "--yes"], check=True)
+        writer.progress()
+        cluster.wait_settled(members=3)
+        subprocess.run([*pgherd, "switchover", cluster.name, "--yes"], check=True)
+        writer.progress()
+        assert cluster.ask("SHOW server_version").startswith("18")
+        assert writer.lost() == set()
+
+
+@pytest.mark.long
 def test_the_only_member_returns_from_a_logical_upgrade(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
     server = {"version": "17", "parameters": {"wal_level": "logical"}}
     cluster = new_cluster().create(numberOfInstances=1, users={}, databases={}, postgresql=server)
