@@ -22,7 +22,7 @@ from pgherd.facts.members import MemberRole, PatroniCluster
 from pgherd.facts.no_data import never_started
 from pgherd.facts.observed import Observed
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.upgrades import previous_data
+from pgherd.facts.upgrades import keeps_unique_rows
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.handover import hand_over
 from pgherd.plan.leadership.only_standby import must_not_commit_alone
@@ -147,10 +147,9 @@ def _needs_standby(observed: Observed) -> str:
 
 
 def _has_unique_rows(cluster: Cluster, last: int) -> str:
-    """Object if member ``last`` keeps the previous data of a restore or a rollback; otherwise return empty."""
+    """Object if member ``last`` keeps previous data with rows that the others may lack; otherwise return empty."""
     for instance in cluster.observed.instances:
-        previous = previous_data(instance) if instance.ordinal == last else None
-        if previous is not None and previous.may_have_unique_rows:
+        if instance.ordinal == last and keeps_unique_rows(cluster.observed, instance):
             fix = f"pgherd restore {cluster.observed.key.name} --confirm, or --back"
             return f"{instance.name} keeps previous data. To fix: {fix}"
     return ""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pgherd.facts.operations import PostgresOperation
-from pgherd.facts.upgrades import previous_data
+from pgherd.facts.upgrades import keeps_unique_rows, previous_data
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.pod_job import step_in
 from pgherd.plan.operations.steps import DeletePreviousData
@@ -33,8 +33,7 @@ def kept_already(cluster: Cluster, command: str, *, unique_only: bool = False) -
     ``unique_only`` ignores data that has no rows that the current data lacks.
     """
     for instance in cluster.observed.instances:
-        previous = previous_data(instance)
-        if previous is not None and (previous.may_have_unique_rows or not unique_only):
+        if keeps_unique_rows(cluster.observed, instance) if unique_only else previous_data(instance) is not None:
             fix = f"pgherd {command} {cluster.observed.key.name} --confirm, or --back"
             return f"{instance.name} keeps previous data. To fix: {fix}"
     return ""

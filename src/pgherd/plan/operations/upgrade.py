@@ -21,6 +21,7 @@ from pgherd.facts.jobs import runs_script
 from pgherd.facts.members import MemberRole, PatroniCluster
 from pgherd.facts.operations import OperationStep, PostgresOperation
 from pgherd.facts.template_check import Outcome
+from pgherd.facts.upgrades import SUCCEEDED_AT
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.extensions import lacking_members
 from pgherd.plan.operations.cutover import (
@@ -43,11 +44,7 @@ from pgherd.plan.operations.pod_job import (
 from pgherd.plan.operations.previous_data import delete_previous_data, kept_already, rollback_hint
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
 from pgherd.plan.operations.steps import ReadUpgrade, StartUpgrade
-from pgherd.plan.operations.version import (
-    FAILED_AT,
-    SUCCEEDED_AT,
-    annotate,
-)
+from pgherd.plan.operations.version import FAILED_AT, annotate
 from pgherd.plan.upkeep import UPDATE
 from pgherd.plan.windows import held_until_window
 from pgjobs import Goal, Report, Request
@@ -201,6 +198,9 @@ def _follow(cluster: Cluster, operation: PostgresOperation, begun: OperationStep
     leader = cluster.observed.leader
     if leader is None or leader.server_version != target or not leader.is_healthy:
         return _give_up(cluster, operation) if is_lost(cluster, begun, upgrading) else running(message)
+    upgraded, has_finished = begun.before.get("member"), report is not None and report.phase is JobPhase.DONE
+    if leader.name != upgraded and not has_finished and may_have_lost_rows(operation, upgrading):
+        return _keep_previous_data(cluster, f"PostgreSQL {target} is running, but {upgraded} lost the lead")
     if operation.step(MEMBERS) is None:
         return running(f"{leader.name} runs PostgreSQL {target}", OperationStep(name=MEMBERS))
     others = [
@@ -210,9 +210,6 @@ def _follow(cluster: Cluster, operation: PostgresOperation, begun: OperationStep
     ]
     if others:
         return running(f"PostgreSQL {target} is running; {', '.join(others)} is rejoining")
-    upgraded, has_finished = begun.before.get("member"), report is not None and report.phase is JobPhase.DONE
-    if leader.name != upgraded and not has_finished and may_have_lost_rows(operation, upgrading):
-        return _keep_previous_data(cluster, f"PostgreSQL {target} is running, but {upgraded} lost the lead")
     if report is not None and not has_finished:
         if leader.name == upgraded:
             has_progress = report.result_as(CutoverResult).progress
@@ -228,7 +225,7 @@ def _follow(cluster: Cluster, operation: PostgresOperation, begun: OperationStep
 
 
 def _keep_previous_data(cluster: Cluster, event: str) -> Progress:
-    """Fail, and leave no time of success, because the previous data would expire some days after it."""
+    """Fail, and clear the success of any earlier upgrade, so that only the user can delete the previous data."""
     risk = "the commits of the seconds before the switch may be missing"
     advice = f"Compare the data before you run pgherd upgrade {cluster.observed.key.name} --confirm"
     mark = annotate(cluster, {SUCCEEDED_AT: None}, risk)

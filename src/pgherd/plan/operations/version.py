@@ -9,7 +9,7 @@ from datetime import datetime, timedelta
 from pgherd.api.operation import GROUP, KIND, VERSION, Phase
 from pgherd.desired.version import may_upgrade, raised_version
 from pgherd.facts.operations import PostgresOperation
-from pgherd.facts.upgrades import previous_data
+from pgherd.facts.upgrades import SUCCEEDED_AT, keeps_unique_rows, previous_data
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.pod_job import only_checks
 from pgherd.plan.operations.previous_data import EXPIRED, kept_already
@@ -18,10 +18,10 @@ from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Manifest, PatchObject, Step
 from pgherd.plan.windows import held_until_window
 
-FAILED_AT, SUCCEEDED_AT = "last-major-upgrade-failure", "last-major-upgrade-success"
-"""Annotations of the resource (spec lifecycle 0.4)."""
+FAILED_AT = "last-major-upgrade-failure"
+"""Annotation of the resource (spec lifecycle 0.4)."""
 FAILED, SUCCEEDED = f"note {FAILED_AT}", f"note {SUCCEEDED_AT}"
-"""Descriptions of the steps that write these annotations."""
+"""Descriptions of the steps that record the result of an upgrade."""
 ROLLBACK_PERIOD = timedelta(days=7)
 
 
@@ -82,8 +82,8 @@ def _confirmation(cluster: Cluster) -> Iterator[CreateOperation]:
     """
     resource, operations = cluster.observed.resource, cluster.observed.operations
     upgraded = resource.metadata.annotations.get(SUCCEEDED_AT, "") if resource is not None else ""
-    kept = [data for data in map(previous_data, cluster.observed.instances) if data is not None]
-    if not kept or any(data.may_have_unique_rows for data in kept) or not upgraded or operations is None:
+    keepers = [one for one in cluster.observed.instances if previous_data(one) is not None]
+    if not keepers or any(keeps_unique_rows(cluster.observed, one) for one in keepers) or operations is None:
         return
     # During an upgrade and shortly after it, the annotation still refers to the previous upgrade.
     changes = [one for one in operations if one.spec.action in ("Upgrade", "Revert") and _has_begun(one)]

@@ -21,7 +21,7 @@ from pgherd.facts.instances import Instance
 from pgherd.facts.no_data import never_started
 from pgherd.facts.observed import Observed
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.upgrades import previous_data
+from pgherd.facts.upgrades import keeps_unique_rows
 from pgherd.facts.volume_kinds import DATA, KINDS, VolumeKind
 from pgherd.plan.leadership.candidates import maximum_lag
 
@@ -60,7 +60,8 @@ def why_not_release(observed: Observed, release: Release) -> str:
         return f"{risks[min(dropped)]}, and may hold the last copy of the data. To fix: {cure(observed)}"
     if destroyed and not leader_stays:
         return f"{min(destroyed)} may hold the last copy of the data, because no other member is known to lead"
-    if keeper := next((one.name for one in observed.instances if one.name in dropped and _keeps_other_rows(one)), ""):
+    keepers = (one.name for one in observed.instances if one.name in dropped and keeps_unique_rows(observed, one))
+    if keeper := next(keepers, ""):
         return f"{risks[keeper]}, and holds previous data. To fix: pgherd restore {observed.key.name} --confirm"
     survivor = release.only_copy or _leader_left_alone(observed, release, destroyed, risks)
     if survivor in risks:
@@ -118,12 +119,6 @@ def _has_no_volume(observed: Observed, instance: Instance, kind: VolumeKind = DA
 def _is_given_up(observed: Observed, member: str) -> bool:
     claims = (observed.claim_used_by(member, kind) for kind in needed_kinds(observed, member))
     return any(claim is not None and claim.metadata.annotations.get(RELEASE_VOLUME) == "true" for claim in claims)
-
-
-def _keeps_other_rows(instance: Instance) -> bool:
-    """True if the volume has data from before a restore or a rollback, which the leader lacks."""
-    previous = previous_data(instance)
-    return previous is not None and previous.may_have_unique_rows
 
 
 def _leader_left_alone(observed: Observed, release: Release, destroyed: set[str], risks: Mapping[str, str]) -> str:

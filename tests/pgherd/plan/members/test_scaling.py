@@ -253,6 +253,8 @@ def test_a_member_with_rows_that_no_other_has_is_not_removed(kept: str, supersed
     """PostgreSQL 18 runs. After two rollbacks, even data of a lower version has rows of its own."""
     report = f'{{"version": "{kept}", "identifier": "7", "superseded": "{superseded}"}}'
     keeper = REPLICA.but(annotations={"pgherd.io/former-data": report})
-    written, told = scaling(LEADER, keeper, to=1)
+    assert scaling(LEADER, keeper, to=1)[0] is None, "no upgrade has succeeded"
+    upgraded = {"annotations": {"last-major-upgrade-success": "2026-03-01T12:00:00Z"}}
+    written, told = scaling(LEADER, keeper, to=1, metadata=upgraded)
     assert written == replicas
     assert ("acid-demo-1 keeps previous data. To fix: pgherd restore acid-demo --confirm" in told[0]) == (not replicas)

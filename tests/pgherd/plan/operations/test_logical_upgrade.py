@@ -115,6 +115,7 @@ def test_the_previous_data_does_not_expire_if_an_old_copy_may_have_been_promoted
     assert cleared == f"clear last-major-upgrade-success on postgresql/acid-demo ({risk})"
     assert "Failed" in written
     assert f"{ZERO} lost the lead, so {risk}" in written
+    assert logical([former.but(state="stopped"), members[1]], status) == [cleared, written]
 
     status["steps"][1]["before"] = {"copies": "catch up"}
     noted, written = logical(members, status)

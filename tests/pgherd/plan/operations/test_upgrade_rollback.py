@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from functools import partial
 from typing import Any
 
 import pytest
@@ -26,6 +27,8 @@ from tests.pgherd.plan.upgrades import (
 from tests.pgherd.plan.worlds import CRASHING, LEADER, REPLICA, One, lines, plan
 from tests.support.kube.operation_objects import operation
 
+UPGRADED = {"annotations": {"last-major-upgrade-success": "2026-03-01T12:00:00Z"}}
+
 
 def test_the_previous_data_of_two_upgrades_is_not_confused() -> None:
     """The note of that one is a year old, until the present upgrade is over."""
@@ -48,12 +51,13 @@ def test_previous_data_with_additional_rows_waits_for_a_user(previous: str) -> N
     members = [LEADER, keeps(REPLICA, previous)]
     request = operation("Upgrade", NAME, **{"from": "17", "to": "18"})
     around: dict[str, Any] = {"spec": {**SPEC, "maintenanceWindows": ["13:00-14:00"]}, "was": WAS, "extra": [request]}
+    around["metadata"] = UPGRADED
     (waits,) = lines(plan(members, **around), "operations")
     assert f"Pending on PostgresOperation/{NAME} ({ONE} keeps previous data. To fix: pgherd upgrade" in waits
     (held,) = version(members, **around)
     assert "To fix: pgherd upgrade acid-demo --confirm, or --back" in held
     check = operation("Upgrade", NAME, to="18", check="true")
-    (refused,) = lines(plan(members, spec=WAS, was=WAS, extra=[check]), "operations")
+    (refused,) = lines(plan(members, spec=WAS, was=WAS, metadata=UPGRADED, extra=[check]), "operations")
     assert f"Failed on PostgresOperation/{NAME} ({ONE} keeps previous data. To fix: pgherd upgrade" in refused
 
 
@@ -61,14 +65,20 @@ def test_an_upgrade_confirms_the_previous_one_once_nothing_blocks_it() -> None:
     """As with the Zalando operator, the manifest is enough."""
     first, kept = f"{NAME}-first", keeps(REPLICA, "16", superseded=True)
     check = f"check whether {ZERO} can be upgraded to PostgreSQL 18 (requested by PostgresOperation {NAME})"
-    assert steps([LEADER, kept]) == [write("Running", CHECKING), check]
+    again = partial(steps, metadata=UPGRADED)
+    assert again([LEADER, kept]) == [write("Running", CHECKING), check]
     status = begun("check before the former data go")
-    assert steps([says(LEADER, "check", CHECKING, first), kept], status) == [write("Running", CHECKING)]
-    refused = steps([says(LEADER, "failed", "a slot", first), kept], status)
+    assert again([says(LEADER, "check", CHECKING, first), kept], status) == [write("Running", CHECKING)]
+    refused = again([says(LEADER, "failed", "a slot", first), kept], status)
     assert refused[-1] == write("Failed", "a slot")
-    removed = steps([says(LEADER, "done", "nothing", first), kept], status)
+    removed = again([says(LEADER, "done", "nothing", first), kept], status)
     assert removed[1:] == [f"remove the data of PostgreSQL 16 that {ONE} kept (requested by PostgresOperation {NAME})"]
-    assert steps([says(LEADER, "done", "nothing", first), REPLICA], status) == [write("Running", CHECKING), START]
+    assert again([says(LEADER, "done", "nothing", first), REPLICA], status) == [write("Running", CHECKING), START]
+
+
+def test_an_upgrade_spares_the_data_of_one_that_did_not_succeed() -> None:
+    (waits,) = steps([LEADER, keeps(REPLICA, "16", superseded=True)])
+    assert f"Pending on PostgresOperation/{NAME} ({ONE} keeps previous data. To fix: pgherd upgrade" in waits
 
 
 def test_the_data_from_before_an_upgrade_is_removed_after_a_week() -> None:
@@ -92,8 +102,10 @@ def test_a_late_automatic_confirmation_spares_unique_rows() -> None:
     effects = plan(expired, metadata=noted, extra=[ANY]).effects
     (created,) = (step for step in effects if isinstance(step, CreateOperation))
     request = operation("Confirm", **created.manifest["spec"]["arguments"])
-    assert any("remove the data" in line for line in lines(plan(expired, extra=[request]), "operations"))
-    (refused,) = lines(plan([LEADER, keeps(REPLICA, "16")], extra=[request]), "operations")
+    assert any(
+        "remove the data" in line for line in lines(plan(expired, metadata=noted, extra=[request]), "operations")
+    )
+    (refused,) = lines(plan([LEADER, keeps(REPLICA, "16")], metadata=noted, extra=[request]), "operations")
     assert f"Failed on PostgresOperation/wish ({ONE} keeps previous data. To fix: pgherd upgrade" in refused
 
 
