@@ -1,0 +1,148 @@
+"""The record of the right to write, which one cluster of a pair hands to the other.
+
+It is the parameter ``pgherd.writer`` in Patroni's dynamic configuration. So it changes in one patch with the cluster's
+role, every member has it, and the other cluster reads it with ``SHOW``. Only the cluster's own operator writes it
+(:mod:`pgherd.plan.leadership.right_to_write`). Pods apply :func:`may_promote` and :func:`may_rewind`.
+
+A cluster that has never been a standby has no record.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+PARAMETER = "pgherd.writer"
+
+
+class End(NamedTuple):
+    """A point in the WAL. ``began`` is where its timeline began, because two timelines may share a number."""
+
+    identifier: int
+    timeline: int
+    began: int
+    lsn: int
+
+    def __str__(self) -> str:
+        return f"{self.lsn >> 32:X}/{self.lsn & 0xFFFFFFFF:X} on timeline {self.timeline}"
+
+
+ZERO = End(0, 0, 0, 0)
+"""The end of a cluster without commits of its own. All data reaches it."""
+
+
+class Position(NamedTuple):
+    """The WAL of one server. ``ancestors`` has each earlier timeline, with the LSN at which it was left."""
+
+    identifier: int
+    timeline: int
+    lsn: int
+    ancestors: tuple[tuple[int, int], ...] = ()
+
+    @property
+    def end(self) -> End:
+        return End(self.identifier, self.timeline, self.ancestors[-1][1] if self.ancestors else 0, self.lsn)
+
+    def reaches(self, end: End) -> bool:
+        """True if this WAL has everything up to ``end``."""
+        began = 0
+        for timeline, lsn in (*self.ancestors, (self.timeline, self.lsn)):
+            if (self.identifier, timeline, began) == (end.identifier, end.timeline, end.began):
+                return lsn >= end.lsn
+            began = lsn
+        return end == ZERO
+
+    def descends_from(self, other: Position) -> bool:
+        """True if this timeline branched off the other one, at any point."""
+        return self.timeline != other.timeline and self.reaches(other.end._replace(lsn=0))
+
+
+def ancestors_in(history: str) -> tuple[tuple[int, int], ...]:
+    """Parse the text of a timeline's history file."""
+    lines = re.findall(r"^\s*(\d+)\s+([0-9A-F]+)/([0-9A-F]+)", history, re.MULTILINE)
+    return tuple((int(timeline), int(high, 16) << 32 | int(low, 16)) for timeline, high, low in lines)
+
+
+class Record(NamedTuple):
+    """What one cluster has stored. Clusters are named by the UIDs of their manifests."""
+
+    cluster: str
+    """The owner. A record that was restored or copied has the UID of another manifest."""
+    turn: int = 0
+    """Rises with each handover, so that an old one is not taken twice."""
+    holder: str = ""
+    """The cluster with the right to write, as far as the owner knows; empty if it is unknown or has no record."""
+    end: End | None = ZERO
+    """Where the commits end that this cluster must keep. None from a demotion until the last primary has stopped."""
+    asks: bool = False
+    """True if the owner is a standby whose manifest no longer has ``spec.standby``."""
+    partner: str = ""
+    """The cluster that the owner follows, or last followed; empty while it is unknown."""
+    witnesses: tuple[str, ...] = ()
+    """While ``end`` is None: the members that have every commit, the last primary and its synchronous replicas."""
+    silent_since: int | None = None
+    """While the owner asks: since when its source gives no sign of life, in seconds since 1970."""
+    consent: str = ""
+    """The last confirmation of ``pgherd promote`` that the source is gone, once it has been used or refuted."""
+    rival: str = ""
+    """``HOST:PORT`` of the previous source, after a promotion that it has not agreed to."""
+
+    @property
+    def claims(self) -> bool:
+        """True if the record names its owner as the holder."""
+        return self.holder == self.cluster
+
+    def __str__(self) -> str:
+        """The value of the parameter."""
+        values = {name: value for name, value in self._asdict().items() if value != self._field_defaults.get(name)}
+        return json.dumps(values, separators=(",", ":"))
+
+
+def parse(text: object) -> Record | None:
+    """Return the record in a value of the parameter; None if there is none. Keys of later versions are ignored."""
+    try:
+        values = {name: value for name, value in json.loads(str(text)).items() if name in Record._fields}
+        record = Record(**values)
+        end = None if record.end is None else End(*map(int, record.end))
+        since = None if record.silent_since is None else int(record.silent_since)
+        return record._replace(turn=int(record.turn), end=end, witnesses=tuple(record.witnesses), silent_since=since)
+    except (AttributeError, TypeError, ValueError):
+        return None
+
+
+def record_in(configuration: Mapping[str, Any]) -> Record | None:
+    """Return the record in Patroni's dynamic configuration."""
+    section = configuration.get("postgresql")
+    parameters = section.get("parameters") if isinstance(section, Mapping) else None
+    return parse(parameters.get(PARAMETER)) if isinstance(parameters, Mapping) else None
+
+
+def as_patch(record: Record) -> dict[str, Any]:
+    """Return the patch of Patroni's dynamic configuration that stores the record."""
+    return {"postgresql": {"parameters": {PARAMETER: str(record)}}}
+
+
+def are_partners(one: str, its_record: Record | None, other: str, other_record: Record | None) -> bool:
+    """True if the clusters with these UIDs have the same data, because one follows the other or has done so."""
+    sides = ((one, its_record, other), (other, other_record, one))
+    return any(record and (record.cluster, record.partner) == (owner, partner) for owner, record, partner in sides)
+
+
+def binding_end(record: Record | None, identifier: int) -> End | None:
+    """Return the end that applies to this data. An upgrade or a restore changes the identifier, which voids it."""
+    if record is None or (record.end is not None and record.end.identifier != identifier):
+        return ZERO
+    return record.end
+
+
+def may_promote(record: Record | None, member: Position) -> bool:
+    """True if the member has all commits that were handed over with the right to write."""
+    return member.reaches(binding_end(record, member.identifier) or ZERO)
+
+
+def may_rewind(record: Record | None, identifier: int, source: Position) -> bool:
+    """True if a rewind from the source keeps all commits of this cluster, whose data has ``identifier``."""
+    end = binding_end(record, identifier)
+    return end is not None and source.reaches(end)

@@ -1,0 +1,52 @@
+"""The record of the right to write, and positions within their histories."""
+
+from __future__ import annotations
+
+import pytest
+
+from pgjobs.writer import ZERO, End, Position, Record, ancestors_in, are_partners, as_patch, parse, record_in
+
+THIRD = Position(7, 3, 900, ((1, 100), (2, 500)))
+
+
+@pytest.mark.parametrize(
+    "record", [Record("a"), Record("a", 2, "b", THIRD.end, True, "b"), Record("a", end=None, witnesses=("a-0",))]
+)
+def test_a_record_is_read_as_it_was_stored(record: Record) -> None:
+    assert record_in(as_patch(record)) == record
+
+
+@pytest.mark.parametrize("text", [None, "", "on", "[]", "{}", '{"cluster":"a","end":[1]}', '{"cluster":"a","turn":""}'])
+def test_other_values_are_no_record(text: str | None) -> None:
+    assert parse(text) is None
+
+
+def test_keys_of_later_versions_are_ignored() -> None:
+    assert parse('{"cluster":"a","later":1}') == Record("a")
+
+
+@pytest.mark.parametrize(
+    ("end", "is_reached"),
+    [
+        (ZERO, True),
+        (THIRD.end, True),
+        (End(7, 3, 500, 901), False),
+        (End(7, 2, 100, 500), True),
+        (End(7, 2, 100, 501), False),
+        (End(7, 2, 90, 200), False),
+        (End(8, 1, 0, 50), False),
+    ],
+)
+def test_an_end_is_reached_only_within_the_same_history(end: End, is_reached: bool) -> None:
+    assert THIRD.reaches(end) is is_reached
+
+
+def test_a_history_file_names_the_ancestors() -> None:
+    history = "1\t0/3000060\tno recovery target specified\n\n2\t1/A0\tbefore 2027-01-01 1/2\n"
+    assert ancestors_in(history) == ((1, 0x3000060), (2, 0x1000000A0))
+
+
+def test_a_copied_record_makes_no_partner() -> None:
+    record = Record("b", partner="a")
+    assert are_partners("a", None, "b", record)
+    assert not are_partners("a", None, "copy", record)
