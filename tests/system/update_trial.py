@@ -18,7 +18,7 @@ from psycopg.conninfo import make_conninfo
 
 from tests.pgherd.api.scripts import program
 from tests.support.clients.driver_clients import PROGRAMS, TABLE, Clients, writing
-from tests.support.host.releases import RELEASES
+from tests.support.host.releases import VERSION_0_2
 from tests.support.kube.api_client import eventually
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.kubernetes_platform import version
@@ -37,7 +37,7 @@ from tests.support.platform.production_site import (
 )
 from tests.support.stores.object_stores import Servers
 
-PREVIOUS, PREVIOUS_VERSION = RELEASES[-1], "0.2.0"
+PREVIOUS, PREVIOUS_VERSION = VERSION_0_2, "0.2.0"
 OWNER = {"user": "shop_owner_user", "database": "shop"}
 RENEWING = "pooled, a new connection every 50 rows"
 LASTING = "pooled, lasting connections"

@@ -11,7 +11,8 @@ from pathlib import Path
 from tests.support.host.fetched import fetched
 from tests.support.suite.tiers import refuse_in_quick_tier
 
-RELEASES = ("30bddb0", "01e084f5", "601dad17", "2654055f")
+RELEASES = ("30bddb0", "01e084f5", "601dad17", "2654055f", "d6fb0826")
+VERSION_0_2, VERSION_0_3 = RELEASES[3:5]
 ROOT = Path(__file__).parents[3]
 
 
@@ -26,6 +27,20 @@ def unpack(commit: str, directory: Path) -> Path:
     shutil.copytree(_patroni(directory / "uv.lock"), directory / "src", dirs_exist_ok=True)
     subprocess.run([sys.executable, "-m", "compileall", "-qq", directory], check=True)
     return directory / "src"
+
+
+def installed(commit: str) -> Path:
+    """Return a directory for ``PYTHONPATH`` with the programs of a commit, which all tests share and none changes.
+
+    It has no localkube, so that all versions meet the same Kubernetes.
+    """
+    refuse_in_quick_tier("the Git history")
+
+    def install(folder: Path) -> None:
+        shutil.rmtree(unpack(commit, folder) / "localkube")
+        folder.chmod(0o755)
+
+    return fetched(f"pgherd-{commit}", install) / "src"
 
 
 def _patroni(lock: Path) -> Path:

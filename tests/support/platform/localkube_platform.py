@@ -7,6 +7,7 @@ import json
 import os
 import shutil
 import signal
+import subprocess
 import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -22,6 +23,7 @@ from pgherd.cli.local import home as local_home
 from tests.support.host import orphans
 from tests.support.host.addresses import free_port, reserved_network
 from tests.support.host.authorities import WITHOUT_BUNDLE
+from tests.support.host.releases import installed
 from tests.support.host.schedules import in_half_a_day
 from tests.support.host.scratch import scratch_folder
 from tests.support.host.system_processes import Kept, Process, command_lines
@@ -121,14 +123,19 @@ def platform(
     *,
     limited: bool = False,
     company: bool = False,
+    release: str = "",
 ) -> Iterator[LocalkubePlatform]:
-    """Yield a new platform, and stop all its processes afterwards. ``limited`` enforces the sizes of claims."""
+    """Yield a new platform, and stop all its processes afterwards. ``limited`` enforces the sizes of claims.
+
+    With ``release``, the operator, the CRDs, the command line and all images are those of that commit.
+    """
     orphans.adopt()
+    source = {"PYTHONPATH": str(installed(release))} if release else {}
     home = scratch_folder("pgh-", disk="/var/tmp")
     home.chmod(0o755)
     address = "127.0.0.1"
     port = free_port(address)
-    images = write_images(home, _images(), company=company)
+    images = write_images(home, _images(), company=company, variables=source)
     reservation = contextlib.ExitStack()
     network = reservation.enter_context(reserved_network())
     serve = [sys.executable, "-m", "localkube", "serve", "--home", str(home), "--cache", str(binaries(18).parents[1])]
@@ -137,18 +144,18 @@ def platform(
     serve += ["--test-faults", *(["--limited-volumes"] if limited else [])]
     serve += localkube_arguments(home, address) if company else []
     proxy = reservation.enter_context(proxy_variables()) if company else {}
-    localkube = Process(serve, home / "localkube.log", {INJECTED: json.dumps(proxy)})
+    localkube = Process(serve, home / "localkube.log", {INJECTED: json.dumps(proxy)} | source)
     operator = Kept(
         [sys.executable, "-m", "pgherd.cli", "--kubeconfig", str(home / "operator"), "run", "--kubeqps", "500"],
         home / "operator.log",
-        operator_environment("default", "*") | proxy | WITHOUT_BUNDLE,
+        operator_environment("default", "*") | proxy | WITHOUT_BUNDLE | source,
     )
     localkube.start()
     try:
         kubeconfig = home / "kubeconfig"
         eventually(lambda: kubeconfig.is_file() and yaml.safe_load(kubeconfig.read_text()), "localkube answers")
-        made = LocalkubePlatform(home, Api.of_kubeconfig(kubeconfig), operator, localkube, company)
-        install_definitions(made.api)
+        made = LocalkubePlatform(home, Api.of_kubeconfig(kubeconfig), operator, localkube, company, release=release)
+        install_definitions(made.api, _printed_definitions(made) if release else ())
         made.prepare(merged(USUAL, configuration))
         account = _account(made, merged(USUAL, configuration), rights)
         yield made
@@ -166,10 +173,16 @@ def platform(
             shutil.rmtree(home, ignore_errors=True)
 
 
-def write_images(home: Path, images: Mapping[str, Any], *, company: bool) -> Path:
+def _printed_definitions(made: Platform) -> list[Any]:
+    return list(yaml.load_all(subprocess.check_output([*made.program, "crd"]), yaml.CSafeLoader))
+
+
+def write_images(
+    home: Path, images: Mapping[str, Any], *, company: bool, variables: Mapping[str, str] | None = None
+) -> Path:
     """Write the images that localkube can run after its next start. A company allows only its own registry."""
     registry, file = MIRROR if company else "", home / "images.yaml"
-    variables = {"BACKUP_SCHEDULE": in_half_a_day()}
+    variables = {"BACKUP_SCHEDULE": in_half_a_day(), **(variables or {})}
     named = {registry + name: {**image, "env": variables} for name, image in images.items()}
     file.write_text(yaml.safe_dump({"images": named}))
     return file

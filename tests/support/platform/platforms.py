@@ -13,9 +13,10 @@ import functools
 import json
 import os
 import socket
+import sys
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, ClassVar
@@ -27,6 +28,7 @@ from pgherd.api.crd import crds
 from pgherd.api.release import released
 from pgherd.facts.fingerprint import stamped
 from pgherd.kube.lock import ADDRESS, LEADER
+from tests.support.host.releases import installed
 from tests.support.host.system_processes import Process, kill_at_once, signal_all, without_forks
 from tests.support.kube.api_client import Api, ApiRefusal, eventually
 from tests.support.permissions.operator_account import Granted, render
@@ -70,10 +72,18 @@ class Platform(ABC):
     home: Path
     api: Api
     operator: Process
+    release: str = field(default="", kw_only=True)
+    """The commit that this platform was started with; empty for this checkout."""
 
     @property
     @abstractmethod
     def kubeconfig(self) -> Path: ...
+
+    @property
+    def program(self) -> list[str]:
+        """Return the command line of this platform's version, with the options that select this platform."""
+        python = ["env", f"PYTHONPATH={installed(self.release)}", sys.executable] if self.release else [sys.executable]
+        return [*python, "-m", "pgherd.cli", "--kubeconfig", str(self.kubeconfig), "-n", self.api.namespace]
 
     @property
     def logs(self) -> Sequence[Path]:
@@ -219,11 +229,11 @@ class Platform(ABC):
         eventually(lambda: self.api.call("POST", path, body), "the configuration is stored")
 
 
-def install_definitions(api: Api) -> None:
-    """Create or update the CRDs."""
-    for definition in crds():
+def install_definitions(api: Api, definitions: Sequence[Mapping[str, Any]] = ()) -> None:
+    """Create or update the CRDs, by default those of this checkout."""
+    for definition in definitions or [stamped(released(one)) for one in crds()]:
         path = f"/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{definition['metadata']['name']}"
-        api.apply(path, stamped(released(definition)))
+        api.apply(path, definition)
 
 
 def operator_environment(namespace: str, watched: str) -> dict[str, str]:
@@ -251,22 +261,27 @@ def platform(
     *,
     limited: bool = False,
     company: bool = False,
+    release: str = "",
 ) -> Iterator[Platform]:
     """Yield a new platform, and stop all its processes afterwards.
 
     ``configuration`` is the operator's, except for the image. ``rights`` builds the operator's permissions, like
     :func:`tests.support.permissions.operator_account.render`. ``limited`` enforces the sizes of claims, for tests that
-    need "full-volumes". With ``company``, localkube imitates :mod:`tests.support.platform.company`.
+    need "full-volumes". With ``company``, localkube imitates :mod:`tests.support.platform.company`. With
+    ``release``, localkube runs the operator, CRDs, command line and images of that commit.
     """
     refuse_in_quick_tier("a platform for clusters")
     if ON_KUBERNETES:
         from tests.support.platform import kubernetes_platform
 
+        assert not release, "only localkube runs a release"
         making = kubernetes_platform.platform(configuration or {}, rights)
     else:
         from tests.support.platform import localkube_platform
 
-        making = localkube_platform.platform(configuration or {}, rights, limited=limited, company=company)
+        making = localkube_platform.platform(
+            configuration or {}, rights, limited=limited, company=company, release=release
+        )
     with making as made, Invariants(made.api) as invariants:
         WATCHED.append(invariants)
         try:

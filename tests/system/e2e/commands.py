@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import pty
 import subprocess
-import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 
@@ -13,14 +12,12 @@ from tests.support.platform.platforms import Platform
 
 
 def pgherd(place: Platform, *words: str) -> subprocess.CompletedProcess[str]:
-    command = [sys.executable, "-m", "pgherd.cli", "--kubeconfig", str(place.kubeconfig), "-n", place.api.namespace]
-    return subprocess.run([*command, *words], capture_output=True, text=True, check=False, timeout=400)
+    return subprocess.run([*place.program, *words], capture_output=True, text=True, check=False, timeout=400)
 
 
 @contextmanager
 def at_its_question(place: Platform, *words: str) -> Iterator[Callable[[], str]]:
     """Run a command in a terminal until it asks. The yielded function answers yes, and returns the further output."""
-    command = [sys.executable, "-m", "pgherd.cli", "--kubeconfig", str(place.kubeconfig), "-n", place.api.namespace]
     ours, theirs = pty.openpty()
 
     def answer() -> str:
@@ -31,7 +28,7 @@ def at_its_question(place: Platform, *words: str) -> Iterator[Callable[[], str]]
                 output += part
         return " ".join(output.decode().split())
 
-    with subprocess.Popen([*command, *words], stdin=theirs, stdout=theirs, stderr=theirs) as process:
+    with subprocess.Popen([*place.program, *words], stdin=theirs, stdout=theirs, stderr=theirs) as process:
         os.close(theirs)
         try:
             question = b""
@@ -52,9 +49,8 @@ def done(place: Platform, *words: str) -> str:
 
 def command(platform: Platform, *words: str) -> str:
     """Return the output of ``pgherd``. Raise AssertionError if it fails."""
-    place = ["--kubeconfig", str(platform.kubeconfig), "-n", platform.api.namespace]
     done = subprocess.run(
-        [sys.executable, "-m", "pgherd.cli", *place, *words, "--yes"],
+        [*platform.program, *words, "--yes"],
         capture_output=True,
         text=True,
         check=False,

@@ -15,7 +15,7 @@ import pytest
 
 from pgherd.cli.local.home import IMAGE
 from tests.pgherd_instance.jobs.transfer.servers import PASSWORD, Shop, managed, new_shop
-from tests.support.host.releases import RELEASES
+from tests.support.host.releases import RELEASES, VERSION_0_2, VERSION_0_3
 from tests.support.kube.operation_objects import ask, begin, ended
 from tests.support.platform.clusters import Cluster, Writer
 from tests.support.platform.localkube_platform import LocalkubePlatform, platform
@@ -27,7 +27,6 @@ pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.needs("faults")
 
 SECOND = RELEASES[1]
 """The last release without the job protocol."""
-LAST = RELEASES[-1]
 LOGICAL_SLOTS = "SELECT count(*) FROM pg_replication_slots WHERE slot_type = 'logical'"
 SERVER = {"version": "17", "parameters": {"wal_level": "logical"}}
 
@@ -134,7 +133,7 @@ def test_a_restore_an_upgrade_in_place_and_their_rollbacks(
 
 @mixes
 def test_a_logical_upgrade_and_its_rollback(machine: LocalkubePlatform, operator: str, pods: str) -> None:
-    members = 1 if pods else 2
+    members = 2 if pods in ("", VERSION_0_3) else 1
     cluster, _ = mixed(machine, operator=operator, pods=pods, postgresql=SERVER, numberOfInstances=members)
     with Writer(cluster) as writer:
         writer.progress()
@@ -152,9 +151,9 @@ def refuses_the_image(status: Any) -> None:
     assert "To fix: update the database image" in status["message"]
 
 
-@pytest.mark.parametrize("pods", RELEASES)
+@pytest.mark.parametrize("pods", RELEASES[: RELEASES.index(VERSION_0_3)])
 def test_a_logical_upgrade_of_replicas_waits_for_the_new_image(machine: LocalkubePlatform, pods: str) -> None:
-    """A released replica can be promoted before its copy has the last rows."""
+    """Before 0.3.0, a replica can be promoted before its copy has the last rows."""
     cluster, _ = mixed(machine, operator="", pods=pods, postgresql=SERVER)
     refuses_the_image(ask(cluster, "Upgrade", "check", to="18", strategy="logical", check="true"))
 
@@ -171,7 +170,7 @@ def test_a_logical_upgrade_of_replicas_waits_for_the_new_image(machine: Localkub
         assert (major(cluster), writer.lost()) == (18, set())
 
 
-@pytest.mark.parametrize(("operator", "pods"), [(SECOND, SECOND), (LAST, LAST), (SECOND, "")])
+@pytest.mark.parametrize(("operator", "pods"), [(SECOND, SECOND), (VERSION_0_2, VERSION_0_2), (SECOND, "")])
 def test_a_logical_upgrade_that_the_released_operator_began(
     machine: LocalkubePlatform, operator: str, pods: str
 ) -> None:
@@ -197,7 +196,7 @@ def test_the_commits_that_a_released_upgrade_lost_are_reported_and_kept(machine:
         stored = machine.api.get(f"{machine.core}/configmaps/{cluster.name}-config")
         return str(stored["metadata"]["annotations"].get("initialize", ""))
 
-    cluster, _ = mixed(machine, operator=LAST, pods=LAST, postgresql=SERVER)
+    cluster, _ = mixed(machine, operator=VERSION_0_2, pods=VERSION_0_2, postgresql=SERVER)
     eventually(lambda: cluster.condition("BackedUp").get("status") == "True", "there is a backup")
     primary, old = cluster.primary(), identifier()
     with Writer(cluster) as writer, machine.staying_dead(primary):
