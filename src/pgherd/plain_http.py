@@ -1,25 +1,56 @@
 """HTTP/1.1 with only asyncio, for short-lived commands.
 
 Importing aiohttp takes longer than the rest of ``pgherd get`` (benchmarks/README.md). There are no proxies, redirects
-or compression here. Callers set the timeouts.
+or compression here. Callers set the timeouts. Only the URL decides whether a connection uses TLS.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping
+import ssl
+from collections.abc import Iterable, Mapping
 from contextlib import closing
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from ipaddress import ip_address
 from urllib.parse import urlsplit
-
-if TYPE_CHECKING:
-    from ssl import SSLContext
 
 CONNECT_WITHIN = 10.0
 """Seconds, TLS included."""
 SWITCHING_PROTOCOLS = 101
+REDIRECTS = (301, 302, 303, 307, 308)
 _WITHOUT_BODY = (SWITCHING_PROTOCOLS, 204, 304)
+_PORTS = {"http": 80, "https": 443}
+
+
+@dataclass(frozen=True)
+class Origin:
+    """The server that a URL names."""
+
+    host: str
+    port: int
+    has_tls: bool
+
+    @classmethod
+    def of(cls, url: str) -> Origin:
+        """Raises ValueError. Its message omits the URL, which may have a password."""
+        parts = urlsplit(url)
+        if parts.scheme not in _PORTS:
+            raise ValueError("the URL begins with neither https:// nor http://")
+        if not parts.hostname:
+            raise ValueError("the URL has no host")
+        try:
+            port = parts.port
+        except ValueError:
+            raise ValueError("the URL's port is no number up to 65535") from None
+        return cls(parts.hostname, _PORTS[parts.scheme] if port is None else port, parts.scheme == "https")
+
+    @property
+    def is_private(self) -> bool:
+        """True if a request cannot be read on a network, because it uses TLS or stays on this machine."""
+        try:
+            return self.has_tls or ip_address(self.host).is_loopback
+        except ValueError:
+            return self.host == "localhost"
 
 
 @dataclass(frozen=True)
@@ -31,10 +62,25 @@ class Answer:
     body: bytes
 
 
-async def http_get(url: str, headers: Mapping[str, str], tls: SSLContext | None = None) -> Answer:
-    """Fetch the whole response on a new connection. Raises OSError if there is no valid response."""
-    with closing(await HttpConnection.open(url, tls)) as connection:
-        return await connection.request("GET", url, {"Connection": "close", **headers})
+async def http_get(url: str, headers: Mapping[str, str]) -> Answer:
+    """Fetch the whole response on a new connection. Raises OSError for a redirect, or without a valid response."""
+    with closing(await HttpConnection.open(url)) as connection:
+        answer = await connection.request("GET", url, {"Connection": "close", **headers}.items())
+    if answer.status in REDIRECTS:
+        raise ConnectionError(redirection(answer.headers))
+    return answer
+
+
+def redirection(headers: Mapping[str, str]) -> str:
+    """Describe a redirect. The target's query is omitted, because it may have a credential."""
+    target = headers.get("Location", "").partition("?")[0] or "another address"
+    return f"the server redirects to {target}, and pgherd follows no redirects"
+
+
+def _system_trust() -> ssl.SSLContext:
+    from pgarchive.network import trust  # it imports urllib.request, which few commands need
+
+    return trust()
 
 
 class HttpConnection:
@@ -44,12 +90,15 @@ class HttpConnection:
         self.reader, self.writer = reader, writer
 
     @classmethod
-    async def open(cls, url: str, tls: SSLContext | None) -> HttpConnection:
-        """Raises OSError."""
-        parts = urlsplit(url)
-        port = parts.port or (443 if parts.scheme == "https" else 80)
+    async def open(cls, url: str, tls: ssl.SSLContext | None = None) -> HttpConnection:
+        """Connect to the URL's server. Without ``tls``, https trusts the system's CAs. Raises OSError."""
+        try:
+            origin = Origin.of(url)
+        except ValueError as error:
+            raise ConnectionError(str(error)) from None
+        tls = (tls or _system_trust()) if origin.has_tls else None
         async with asyncio.timeout(CONNECT_WITHIN):
-            return cls(*await asyncio.open_connection(parts.hostname, port, ssl=tls))
+            return cls(*await asyncio.open_connection(origin.host, origin.port, ssl=tls))
 
     @property
     def is_open(self) -> bool:
@@ -58,12 +107,12 @@ class HttpConnection:
     def close(self) -> None:
         self.writer.transport.abort()
 
-    async def request(self, method: str, url: str, headers: Mapping[str, str], body: bytes = b"") -> Answer:
+    async def request(self, method: str, url: str, headers: Iterable[tuple[str, str]], body: bytes = b"") -> Answer:
         """Raises OSError if there is no valid response. After any exception, the connection must be closed."""
         parts = urlsplit(url)
         target = f"{parts.path or '/'}?{parts.query}" if parts.query else parts.path or "/"
         lines = [f"{method} {target} HTTP/1.1", f"Host: {parts.netloc}"]
-        lines += [f"{name}: {value}" for name, value in headers.items()]
+        lines += [f"{name}: {value}" for name, value in headers]
         lines += [f"Content-Length: {len(body)}"] if body else []
         self.writer.write("\r\n".join([*lines, "", ""]).encode() + body)
         try:

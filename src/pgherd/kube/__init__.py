@@ -6,7 +6,7 @@ Client:
 * ``resources.py``: supported kinds; ``views.py``: response decoding; ``api_errors.py``: error responses
 * ``connection.py``: the HTTP pool; ``call.py``: one request; ``budget.py``: the rate limit
 * ``credentials.py``: authentication; ``official.py``: imports from the official client; ``identity.py``: requests on
-  behalf of a console user
+  behalf of a console user; ``impersonation.py``: a kubeconfig's ``as``
 * ``light_client.py``, ``plain_connection.py``, ``websocket.py``, ``kubeconfig.py``: for commands that start quickly
 * ``execute.py``: commands in a container; ``attended_command.py``: kills such a command if its caller disconnects;
   ``receipt.py``: keeps its connection until all output has arrived; ``exec_pipe.py``: a pipe between two pods

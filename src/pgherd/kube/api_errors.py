@@ -16,6 +16,7 @@ import msgspec
 from pgherd.errors import AlreadyExists, Conflict, Forbidden, Gone, Invalid, KubernetesError, NotFound, Overloaded
 from pgherd.kube import views
 from pgherd.kube.budget import LONGEST_PAUSE
+from pgherd.plain_http import REDIRECTS, redirection
 
 _CLASSES: dict[int, type[KubernetesError]] = {
     400: Invalid,
@@ -32,7 +33,10 @@ _CLASSES: dict[int, type[KubernetesError]] = {
 
 
 def refusal(action: str, code: int, body: bytes, headers: Mapping[str, str]) -> KubernetesError:
-    """Return the exception for an HTTP status of 400 or above. ``action`` names the call: ``get Pod default/a``."""
+    """Return the exception for an HTTP status of 300 or above. ``action`` names the call: ``get Pod default/a``."""
+    if code in REDIRECTS:
+        fix = "check cluster.server of the kubeconfig"
+        return KubernetesError(f"{action}: {redirection(headers)}. To fix: {fix} ({code})", code=code)
     try:
         status = views.status.decode(body)
     except msgspec.MsgspecError:

@@ -33,6 +33,7 @@ from pgherd.kube.credentials import Credentials
 from pgherd.kube.identity import OURSELVES, Identity
 from pgherd.kube.official import ApiClient
 from pgherd.kube.websocket import PROTOCOLS, pinging
+from pgherd.plain_http import REDIRECTS
 
 _LOST = (aiohttp.ClientError, asyncio.TimeoutError, OSError)
 
@@ -43,7 +44,11 @@ class Connection:
     def __init__(self, credentials: Credentials, budget: Budget) -> None:
         configuration = credentials.configuration
         configuration.connection_pool_maxsize = 0  # unlimited: each watch holds a connection
-        configuration.client_session_kwargs = {"trust_env": False, "cookie_jar": aiohttp.DummyCookieJar()}
+        configuration.client_session_kwargs = {
+            "trust_env": False,
+            "cookie_jar": aiohttp.DummyCookieJar(),
+            "middlewares": (_refuse_redirect,),
+        }
         self.credentials = credentials
         self.budget = budget
         self.counts: Counter[tuple[str, int]] = Counter()
@@ -76,7 +81,7 @@ class Connection:
         try:
             response = await self._send(call)
             try:
-                if response.status >= 400:
+                if response.status >= 300:
                     raise refusal(call.action, response.status, await response.read(), response.headers)
                 yield response
             finally:
@@ -106,7 +111,7 @@ class Connection:
         headers = CIMultiDict(
             {"Accept": "application/json", "Content-Type": call.content_type, "User-Agent": f"pgherd/{__version__}"}
         )
-        headers.extend(self.identity.headers(authorization))
+        headers.extend(self.identity.headers(authorization, self.credentials.impersonated))
         if call.fence is not None:
             call.fence.check()
         answer = await self._api.rest_client.request(  # type: ignore[no-untyped-call]
@@ -153,7 +158,7 @@ class Connection:
             rest_client.pool_manager = rest_client._create_pool_manager()
         return await rest_client.pool_manager.ws_connect(
             url,
-            headers=CIMultiDict(self.identity.headers(authorization)),
+            headers=CIMultiDict(self.identity.headers(authorization, self.credentials.impersonated)),
             protocols=PROTOCOLS,
             max_msg_size=0,
             # The official client adds these to each request, not to its pool.
@@ -170,6 +175,15 @@ class Connection:
     async def close(self) -> None:
         """Close the pool. Requests in flight fail with Unreachable."""
         await self._api.close()  # type: ignore[no-untyped-call]
+
+
+async def _refuse_redirect(request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType) -> aiohttp.ClientResponse:
+    """Raise instead of sending a body, which may be a Secret, to another address. No option covers both paths."""
+    response = await send(request)
+    if response.status in REDIRECTS:
+        response.close()
+        raise refusal(f"{request.method} {request.url.path}", response.status, b"", response.headers)
+    return response
 
 
 @cache

@@ -2,7 +2,8 @@
 
 The client supports kubeconfig files (contexts, merged files, certificates, token files, exec plugins, OIDC, proxies)
 and a pod's service account. This module decides when to reload credentials: after a 401, and shortly before those from
-an exec plugin expire.
+an exec plugin expire. It also adds what the client lacks: impersonation, and the rules of
+:mod:`pgherd.kube.kubeconfig` for the address.
 """
 
 from __future__ import annotations
@@ -21,7 +22,8 @@ from pgarchive.network import proxy_for
 from pgherd.errors import PgherdError
 from pgherd.kube import official
 from pgherd.kube.exec_plugin import ask_plugin
-from pgherd.kube.kubeconfig import kubeconfig_path
+from pgherd.kube.impersonation import Impersonated, impersonated_by
+from pgherd.kube.kubeconfig import kubeconfig_path, server_of
 from pgherd.kube.official import ApiClient, Configuration, kube_config
 
 logger = logging.getLogger(__name__)
@@ -32,10 +34,22 @@ _UNUSABLE = (official.ConfigException, yaml.YAMLError, OSError, ValueError, KeyE
 
 
 class _Loader(kube_config.KubeConfigLoader):
-    """The official loader with our way to run a plugin."""
+    """The official loader with our check of the address, and our way to run a plugin."""
 
     _user: Any
     _cluster: Any
+
+    @property
+    def impersonated(self) -> Impersonated | None:
+        """Raises ValueError."""
+        return impersonated_by(self._user.value) if self._user else None
+
+    async def load_and_set(self, client_configuration: Configuration) -> None:
+        """Raises ValueError for an address without a scheme or a host."""
+        self._cluster.value["server"], origin = server_of(self._cluster.value)
+        await super().load_and_set(client_configuration)  # type: ignore[no-untyped-call]
+        if not origin.is_private:
+            client_configuration.api_key.clear()
 
     async def load_from_exec_plugin(self) -> bool:
         """Return False if the plugin fails. Earlier credentials then stay in use."""
@@ -70,6 +84,7 @@ class Credentials:
     def __init__(self, configuration: Configuration, loader: Any, namespace: str) -> None:
         self.configuration = configuration
         self.namespace = namespace
+        self.impersonated: Impersonated | None = loader.impersonated if loader else None
         self._loader = loader
         self._renewing = asyncio.Lock()
 
@@ -127,14 +142,15 @@ async def load(kubeconfig: str | Path | None = None, context: str | None = None)
         else:
             merged = kube_config.KubeConfigMerger(path).config  # type: ignore[no-untyped-call]
             loader = _Loader(merged, context, config_base_path=None)  # type: ignore[no-untyped-call]
-            await loader.load_and_set(configuration)  # type: ignore[no-untyped-call]
+            await loader.load_and_set(configuration)
             namespace = loader.current_context["context"].get("namespace") or "default"
+        credentials = Credentials(configuration, loader, namespace)
     except _UNUSABLE as error:
         raise PgherdError(f"{path or 'service account of this pod'}: cannot be used: {error}") from None
     _check_exec_plugin(loader, configuration, path)
     # aiohttp's trust_env would read the environment and ~/.netrc for each request.
     configuration.proxy = configuration.proxy or proxy_for(configuration.host)
-    return Credentials(configuration, loader, namespace)
+    return credentials
 
 
 def _account_namespace() -> str:
@@ -144,6 +160,6 @@ def _account_namespace() -> str:
 def _check_exec_plugin(loader: Any, configuration: Configuration, path: str | None) -> None:
     """Raise if an exec plugin failed. The loader only logs this, and every request would then fail."""
     user = getattr(loader, "_user", None)
-    if user and "exec" in user and not configuration.api_key and not configuration.cert_file:
+    if user and "exec" in user and not hasattr(loader, "token") and not configuration.cert_file:
         command = user["exec"]["command"]
         raise PgherdError(f"kubeconfig {path}: the exec plugin {command!r} gave no credentials; run it to see why")

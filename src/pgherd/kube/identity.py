@@ -10,9 +10,10 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from urllib.parse import quote
 
-from pgherd.errors import ReadOnly
+from pgherd.errors import Forbidden, ReadOnly
 from pgherd.facts.secret import Secret
 from pgherd.kube.call import Call
+from pgherd.kube.impersonation import Impersonated
 
 READABLE = "@+:/ "
 """Characters of a login that are not percent-encoded, because the audit log shows the header verbatim."""
@@ -34,16 +35,24 @@ class Identity:
     login: str = ""
     writes: bool = True
 
-    def headers(self, authorization: str) -> Iterator[tuple[str, str]]:
-        """Yield the authentication headers. ``authorization`` is our own header, which impersonation needs."""
+    def headers(self, authorization: str, ours: Impersonated | None) -> Iterator[tuple[str, str]]:
+        """Yield the authentication headers. ``authorization`` is our own header, and ``ours`` our kubeconfig's ``as``.
+
+        Raises Forbidden if both impersonate, because the server would check the rights of the login, not of ``ours``.
+        """
         if self.token is not None:
             yield "Authorization", f"Bearer {self.token.reveal()}"
-        elif authorization:
+            return
+        if authorization:
             yield "Authorization", authorization
+        if self.user and ours is not None:
+            problem = f"cannot act as {self.user}, because the console's kubeconfig already impersonates {ours.user}"
+            raise Forbidden(f"{problem}. To fix: remove user.as from it", code=403)
         if self.user:
-            yield "Impersonate-User", self.user
-            yield from (("Impersonate-Group", group) for group in self.groups)
-            yield "Impersonate-Extra-login", quote(self.login, safe=READABLE)
+            login = ("login", quote(self.login, safe=READABLE))
+            yield from Impersonated(self.user, groups=self.groups, extra=(login,)).headers()
+        elif ours is not None:
+            yield from ours.headers()
 
     def check(self, call: Call) -> None:
         """Raise ReadOnly if a read-only user attempts a write."""

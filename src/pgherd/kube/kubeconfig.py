@@ -1,8 +1,11 @@
 """Kubeconfig lookup, and a fast parser for simple contexts.
 
 Importing the official client (:mod:`pgherd.kube.credentials`) takes longer than running a short command. A context
-with only a server, CA, client certificate or token is therefore parsed here. Everything else is left to the official
-client: exec plugins, OIDC, proxies, merged files, service accounts and invalid files.
+with only a server, CA, client certificate, token or impersonation is therefore parsed here. Everything else is left to
+the official client: exec plugins, OIDC, proxies, merged files, service accounts and invalid files.
+
+Like kubectl, neither client sends a token over a network without TLS. Unlike kubectl, both send it to a loopback
+address, where localkube listens.
 """
 
 from __future__ import annotations
@@ -19,6 +22,9 @@ from typing import Any
 import yaml
 
 from pgherd.errors import PgherdError
+from pgherd.kube import impersonation
+from pgherd.kube.impersonation import Impersonated, impersonated_by
+from pgherd.plain_http import Origin
 
 _CLUSTER = {"server", "certificate-authority", "certificate-authority-data", "extensions"}
 _USER = {"token", "tokenFile", "client-certificate", "client-certificate-data", "client-key", "client-key-data"}
@@ -34,6 +40,7 @@ class Access:
     namespace: str
     token: str | Path = field(default="", repr=False)
     tls: ssl.SSLContext | None = field(default=None, repr=False)
+    impersonated: Impersonated | None = None
 
     @property
     def authorization(self) -> str:
@@ -60,6 +67,17 @@ def kubeconfig_path(given: str | Path | None) -> str | None:
     return str(usual) if usual.is_file() else None
 
 
+def server_of(cluster: Mapping[str, Any]) -> tuple[str, Origin]:
+    """Return the base URL of a ``cluster`` entry, with its scheme in lower case, and its server. Raises ValueError."""
+    url = str(cluster.get("server") or "").strip()
+    try:
+        origin = Origin.of(url)
+    except ValueError as error:
+        raise ValueError(f"cluster.server: {error}. To fix: write https://HOST:PORT") from None
+    scheme, _, rest = url.partition(":")
+    return f"{scheme.lower()}:{rest.rstrip('/')}", origin
+
+
 def plain_access(given: str | Path | None, context: str | None) -> Access | None:
     """Parse the selected context. Return None if it needs the official client."""
     path = kubeconfig_path(given)
@@ -69,7 +87,7 @@ def plain_access(given: str | Path | None, context: str | None) -> Access | None
         content = yaml.load(Path(path).read_bytes(), getattr(yaml, "CSafeLoader", yaml.SafeLoader))
         chosen = _entry(content, "context", context or content["current-context"], _CONTEXT)
         cluster = _entry(content, "cluster", chosen["cluster"], _CLUSTER)
-        user = _entry(content, "user", chosen["user"], _USER)
+        user = _entry(content, "user", chosen["user"], _USER | impersonation.FIELDS)
         return _access(Path(path).parent, cluster, user, chosen.get("namespace") or "default")
     except (yaml.YAMLError, LookupError, TypeError, ValueError, AttributeError, OSError):
         return None
@@ -84,13 +102,16 @@ def _entry(content: Any, kind: str, name: str, known: set[str]) -> Mapping[str, 
 
 
 def _access(directory: Path, cluster: Mapping[str, Any], user: Mapping[str, Any], namespace: str) -> Access:
-    server = cluster["server"].rstrip("/")
+    server, origin = server_of(cluster)
     token = (user.get("token") or "").strip()
     if not token and "tokenFile" in user:
         token = directory / user["tokenFile"]
         token.read_text()  # the official client explains an unreadable file
-    if not server.startswith("https://"):
-        return Access(server, namespace, token)
+    tls = _tls(directory, cluster, user) if origin.has_tls else None
+    return Access(server, namespace, token if origin.is_private else "", tls, impersonated_by(user))
+
+
+def _tls(directory: Path, cluster: Mapping[str, Any], user: Mapping[str, Any]) -> ssl.SSLContext:
     authority = _content(directory, cluster, "certificate-authority")
     tls = ssl.create_default_context(cadata=authority.decode() if authority else None)
     # Certificates of many distributions lack the key identifiers that Python 3.13 demands; client-go never did.
@@ -101,7 +122,7 @@ def _access(directory: Path, cluster: Mapping[str, Any], user: Mapping[str, Any]
             file.write(certificate + b"\n" + key)
             file.flush()
             tls.load_cert_chain(file.name)
-    return Access(server, namespace, token, tls)
+    return tls
 
 
 def _content(directory: Path, entry: Mapping[str, Any], name: str) -> bytes:

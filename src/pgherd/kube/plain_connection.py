@@ -7,7 +7,7 @@ import base64
 import json
 import os
 import time
-from collections.abc import AsyncIterator, Mapping
+from collections.abc import AsyncIterator, Iterator, Mapping
 from contextlib import asynccontextmanager, closing
 from pathlib import Path
 from urllib.parse import quote, urlencode
@@ -42,7 +42,7 @@ class PlainConnection:
         headers = {"Accept": "application/json", "Content-Type": call.content_type}
         connection, answer = await self._send(call, urlencode(call.parameters), headers)
         self._idle_since[connection] = time.monotonic()
-        if answer.status >= 400:
+        if answer.status >= 300:
             raise refusal(call.action, answer.status, answer.body, answer.headers)
         return answer.body
 
@@ -78,7 +78,8 @@ class PlainConnection:
             async with asyncio.timeout(call.limits.total):
                 connection = await self._take_connection()
                 try:
-                    return connection, await connection.request(call.method, url, {**headers, **self._sender()}, body)
+                    sent = [*headers.items(), *self._sender()]
+                    return connection, await connection.request(call.method, url, sent, body)
                 except BaseException:
                     connection.close()
                     raise
@@ -94,9 +95,12 @@ class PlainConnection:
             connection.close()
         return await HttpConnection.open(self.server, self._access.tls)
 
-    def _sender(self) -> dict[str, str]:
-        headers = {"User-Agent": f"pgherd/{__version__}", "Authorization": self._access.authorization}
-        return {name: value for name, value in headers.items() if value}
+    def _sender(self) -> Iterator[tuple[str, str]]:
+        yield "User-Agent", f"pgherd/{__version__}"
+        if authorization := self._access.authorization:
+            yield "Authorization", authorization
+        if self._access.impersonated is not None:
+            yield from self._access.impersonated.headers()
 
 
 @asynccontextmanager

@@ -66,7 +66,6 @@ async def test_the_result_matches_the_official_client(local: Server, tmp_path: P
     [
         lambda _, user: user.update({"exec": {"command": "aws"}}),
         lambda _, user: user.update({"auth-provider": {"name": "oidc"}}),
-        lambda _, user: user.update({"as": "another-user"}),
         lambda cluster, _: cluster.update({"proxy-url": "http://127.0.0.1:9"}),
         lambda cluster, _: cluster.update({"tls-server-name": "kubernetes"}),
         lambda cluster, _: cluster.update({"insecure-skip-tls-verify": True}),
