@@ -1,12 +1,14 @@
 """Lists the backups and recovery windows in a cluster's archive.
 
-A program in a member's pod reads the archive, so the user needs no storage credentials. It works while PostgreSQL is
-down. If no container is running, a temporary pod is used (:mod:`pgherd.client.recovery.archive_pod`).
+A program in a member's pod reads the archive, so the user needs no storage credentials. Any member will do, also one
+that has no server or waits for its data. If none answers, a temporary pod is used
+(:mod:`pgherd.client.recovery.archive_pod`).
 """
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -25,10 +27,10 @@ from pgherd.client.recovery.location import SCRIPT, Location
 from pgherd.client.session import Session
 from pgherd.client.views.members import CONTAINER, read_members
 from pgherd.client.views.overview import find
-from pgherd.errors import Forbidden, JobError, KubernetesError, PgherdError
+from pgherd.errors import Forbidden, JobError, KubernetesError, PgherdError, UnknownJob
 from pgherd.facts.pods import Pod
 from pgherd.kube.execute import Command, execute
-from pgherd.kube.jobs import query
+from pgherd.kube.jobs import query, submit
 from pgherd.kube.resources import PODS
 from pgjobs import READ_ARCHIVE, Request
 from pgjobs.queries import ArchiveEntry
@@ -94,8 +96,16 @@ def locate_archive(current: ArchiveContent, timestamp: datetime) -> ArchiveConte
     return next((content for content in current.others if content.major == major), current)
 
 
-class NoProgram(PgherdError):
-    """The pod's image does not include ``pgarchive``."""
+@dataclass(frozen=True)
+class Reader:
+    """A pod with a running container. Only a ``healthy`` member is sure to have written the archive's variables."""
+
+    pod: str
+    healthy: bool
+
+
+class NoAnswer(PgherdError):
+    """The pod cannot run the program that reads the archive. Another pod may."""
 
 
 async def archive_content(session: Session, name: str) -> ArchiveContent:
@@ -115,13 +125,52 @@ async def require_no_conflict(session: Session, name: str) -> None:
 
 
 async def _content(session: Session, name: str) -> ArchiveContent:
-    pod = await _reader(session, name)
-    if not pod:
-        archives = await read_archives(session, name)
-        return _with_others(content_of(archives[0]), archives) if archives else ArchiveContent((), ())
+    failures = []
+    for reader in await _readers(session, name):
+        try:
+            return await (_of_healthy if reader.healthy else _of_unhealthy)(session, reader.pod)
+        except NoAnswer as failure:
+            failures.append(str(failure))
+    try:
+        return _of_newest(await read_archives(session, name))
+    except PgherdError as error:
+        if not failures:
+            raise
+        raise PgherdError(f"{'; '.join(failures)}. A temporary pod has failed too: {error}") from None
+
+
+def _of_newest(archives: Sequence[ArchiveEntry]) -> ArchiveContent:
+    return _with_others(content_of(archives[0]), archives) if archives else ArchiveContent((), ())
+
+
+async def _of_unhealthy(session: Session, pod: str) -> ArchiveContent:
+    """Read with the container's variables alone. The member may not know its version, or have data of another one."""
+    request = Request(kind=READ_ARCHIVE)
+    try:
+        archives = await submit(session.kube, PODS.at(session.namespace, pod), request, timeout=TIMEOUT, reads=True)
+    except Forbidden:
+        raise
+    except UnknownJob:
+        pass
+    except JobError as error:
+        raise PgherdError(f"{pod} cannot read the archive: {error}") from None
+    except KubernetesError as error:
+        raise NoAnswer(f"{pod} cannot read the archive ({error})") from None
+    else:
+        return _of_newest(archives)
+    try:
+        return await _of_healthy(session, pod)
+    except Forbidden:
+        raise
+    except PgherdError as error:
+        # Spilo or an earlier image, which may not have written its files yet.
+        raise NoAnswer(str(error)) from None
+
+
+async def _of_healthy(session: Session, pod: str) -> ArchiveContent:
     try:
         backups, archives = await asyncio.gather(_ask(session, pod, "list"), _of_all_versions(session, pod))
-    except NoProgram as lacking:
+    except NoAnswer as lacking:
         return ArchiveContent(await _ask_walg(session, pod, lacking), None)
     current = ArchiveContent(backups, None, foreign=content_of(archives[0]).foreign if archives else "")
     content = _with_others(current, archives)
@@ -132,16 +181,20 @@ async def _content(session: Session, name: str) -> ArchiveContent:
 
 
 async def archive_location(session: Session, name: str) -> Location | None:
-    """Ask a running container where the cluster archives. None if it has no archive, or none answers."""
-    if pod := await _reader(session, name):
-        command = Command(["sh", "-c", SCRIPT], CONTAINER, reads=True)
+    """Ask the running containers where the cluster archives. None if it has no archive, or none answers."""
+    command = Command(["sh", "-c", SCRIPT], CONTAINER, reads=True)
+    for reader in await _readers(session, name):
         try:
-            done = await execute(session.kube, PODS.at(session.namespace, pod), command)
-            return Location.of_script(done.stdout.decode("utf-8", "replace"))
+            done = await execute(session.kube, PODS.at(session.namespace, reader.pod), command)
+            location = Location.of_script(done.stdout.decode("utf-8", "replace"))
+            return location if location or reader.healthy else (await _of_unhealthy(session, reader.pod)).location
         except Forbidden as refusal:
             session.unread.add(f"where {name} archives", refusal)
-        except KubernetesError:
-            pass
+            break
+        except (KubernetesError, NoAnswer):
+            continue
+        except PgherdError:
+            break
     return None
 
 
@@ -176,14 +229,13 @@ def content_of(archive: ArchiveEntry) -> ArchiveContent:
 
 async def restorable(session: Session, name: str) -> Sequence[Window]:
     """Read only the recovery windows."""
-    pod = await _reader(session, name)
-    if not pod:
-        return (await archive_content(session, name)).windows or ()
-    try:
-        return as_windows(await _ask(session, pod, "window"))
-    except NoProgram as lacking:
-        backups = await _ask_walg(session, pod, lacking)
-        return [await _window_of_spilo(session, name, backups)] if backups else ()
+    if (readers := await _readers(session, name)) and readers[0].healthy:
+        with contextlib.suppress(NoAnswer):
+            return as_windows(await _ask(session, readers[0].pod, "window"))
+    content = await archive_content(session, name)
+    if content.windows is None and content.backups:
+        return [await _window_of_spilo(session, name, content.backups)]
+    return content.windows or ()
 
 
 async def _window_of_spilo(session: Session, name: str, backups: Sequence[Mapping[str, Any]]) -> Window:
@@ -211,15 +263,15 @@ def as_windows(answer: Sequence[Mapping[str, Any]]) -> Sequence[Window]:
     )
 
 
-async def _reader(session: Session, name: str) -> str:
-    """Choose a pod with a running container, preferably a healthy replica. Empty if there is none.
+async def _readers(session: Session, name: str) -> list[Reader]:
+    """Return the pods with a running container, healthy replicas first.
 
     A container that exited recently is skipped, because it may exit again before it answers.
     """
     members = await read_members(session, name)
     steady = {pod.metadata.name for pod in members.pods if _is_steady(pod)}
     rows = [row for row in members.rows if row.healthy or row.name in steady]
-    return min(rows, key=lambda row: (not row.healthy, row.leads)).name if rows else ""
+    return [Reader(row.name, row.healthy) for row in sorted(rows, key=lambda row: (not row.healthy, row.leads))]
 
 
 def _is_steady(pod: Pod) -> bool:
@@ -238,9 +290,7 @@ async def _ask(session: Session, pod: str, verb: str) -> list[dict[str, Any]]:
     except Forbidden:
         raise
     except KubernetesError as error:
-        raise NoProgram(
-            f"{pod} cannot read the archive ({error}). Only pods of pgherd's own image have the program for it"
-        ) from None
+        raise NoAnswer(f"{pod} cannot read the archive ({error})") from None
     if done.exit_code:
         complaint = done.stderr.decode("utf-8", "replace").strip().removeprefix("pgarchive: ")
         raise PgherdError(f"{pod} cannot read the archive: {complaint}")
@@ -248,7 +298,7 @@ async def _ask(session: Session, pod: str, verb: str) -> list[dict[str, Any]]:
     return answer
 
 
-async def _ask_walg(session: Session, pod: str, lacking: NoProgram) -> list[dict[str, Any]]:
+async def _ask_walg(session: Session, pod: str, lacking: NoAnswer) -> list[dict[str, Any]]:
     """List the backups in a Spilo pod. Raises ``lacking`` if WAL-G is missing too."""
     command = Command(walg.LIST, CONTAINER, timeout=TIMEOUT, reads=True)
     try:
