@@ -18,6 +18,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from pgherd.desired.replicas import replica_count
+from pgherd.facts.instances import Instance
 from pgherd.facts.members import MemberRole, PatroniCluster
 from pgherd.facts.no_data import never_started
 from pgherd.facts.observed import Observed
@@ -157,12 +158,17 @@ def _has_unique_rows(cluster: Cluster, last: int) -> str:
 
 def _is_needed(observed: Observed, last: int, desired: int) -> str:
     """Object if removing member ``last`` would leave fewer healthy copies than desired; otherwise return empty."""
-    healthy = {instance.ordinal for instance in observed.instances if instance.is_healthy}
+    healthy = {instance.ordinal for instance in observed.instances if _is_copy(instance)}
     if last not in healthy or len(healthy) > desired:
         return ""
     name = observed.key.name
     unhealthy = ", ".join(f"{name}-{ordinal}" for ordinal in range(last) if ordinal not in healthy)
     return f"scaling down would remove healthy member {name}-{last} while {unhealthy} is unhealthy"
+
+
+def _is_copy(instance: Instance) -> bool:
+    """A replica that runs without receiving WAL lacks the latest commits."""
+    return instance.is_healthy and (instance.is_leader or instance.streams)
 
 
 def _hand_over(cluster: Cluster, desired: int) -> Iterator[Step | Blocked]:

@@ -112,8 +112,18 @@ def rebuild(cluster: Cluster, operation: PostgresOperation) -> Progress:
         return pending("there is no healthy leader to copy from")
     if not instance.running:
         return pending(f"the container of {name} does not run{f' ({instance.trouble})' if instance.trouble else ''}")
+    if awaited := _only_follower_until(cluster, instance):
+        return pending(f"{name} is the only replica with the data until {awaited} has finished its copy")
     copy = OperationStep(name="copy", before={"started": instance.started_at, "leader": leader.name})
     return running(f"{name} copies the data of {leader.name}", copy, _rebuild(operation, instance))
+
+
+def _only_follower_until(cluster: Cluster, instance: Instance) -> str:
+    """Name a member whose copy is under way, if a rebuild now would leave the data on the leader's volume alone."""
+    others = [one for one in cluster.observed.instances if one is not instance and not one.is_leader]
+    if not (instance.is_healthy and instance.streams) or any(one.is_healthy and one.streams for one in others):
+        return ""
+    return next((one.name for one in others if one.status is not None and one.member and one.member.copying), "")
 
 
 def _rebuild(operation: PostgresOperation, instance: Instance, *, repeated: bool = False) -> RebuildMember:

@@ -72,6 +72,7 @@ def test_a_healthy_copy_stays_until_enough_others_are_healthy() -> None:
         "is unhealthy"
     )
     assert scaling(LEADER, CRASHING, REPLICA, to=2) == (None, ["wait (healthy copies are kept)", held])
+    assert held in scaling(LEADER, REPLICA.but(state="running"), REPLICA, to=2)[1], "it receives no WAL"
     assert scaling(LEADER, REPLICA, CRASHING, to=2)[0] == 2
     assert scaling(LEADER, CRASHING, REPLICA, to=1)[0] == 2, "the leader is the one that is wanted"
     assert scaling(LEADER, CRASHING, REPLICA, REPLICA, to=2)[0] == 3, "two are left"
