@@ -30,6 +30,10 @@ class PreviousData(Part, frozen=True, kw_only=True):
     """``true`` if another member also has this data and performs the rollback."""
     superseded: str = ""
     """``true`` if the member recorded that an upgrade carried all these rows into the current data."""
+    awaits: str = ""
+    """The cluster's system identifier, if the member has only this other data, and finds no leader to copy."""
+    backup: str = ""
+    """``exists``, ``missing`` or ``unknown``: a backup of the awaited data. Empty for the first seconds of the wait."""
 
     @property
     def may_have_unique_rows(self) -> bool:
@@ -59,6 +63,12 @@ class PreviousData(Part, frozen=True, kw_only=True):
 def previous_data(instance: Instance) -> PreviousData | None:
     """Return the data that a member keeps for a rollback, or None."""
     return read_previous_data(instance.annotations)
+
+
+def awaits_other_data(instance: Instance) -> bool:
+    """True if the member's data is not the cluster's, so that neither Patroni nor a server runs."""
+    previous = previous_data(instance)
+    return previous is not None and bool(previous.awaits)
 
 
 def keeps_unique_rows(observed: Observed, instance: Instance) -> bool:

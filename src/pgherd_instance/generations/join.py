@@ -8,11 +8,13 @@ The first matching case applies:
 * The leader was upgraded, and this member stopped at the same checkpoint. The new data is built from hard links and the
   leader's snapshot. The keeper does not do this, because writes through the links would corrupt the data that it keeps.
 * The local data is an ancestor or descendant of the leader's, so the member copies the leader. If there is space, it
-  keeps data that a rollback needs, or that contains the writes after a rolled-back upgrade.
+  keeps data that a rollback needs, or that contains the writes after a rolled-back upgrade. While only the leader has
+  the new data, it keeps any data until its copy is complete (:mod:`fallback`). Without space for that, one member lets
+  the others go first (:mod:`second_copy`).
 * The leader's record asks every member to keep this data. The member keeps it as a spare and copies the leader.
 * The data belongs to another cluster. It is left untouched, and the member does not start.
 
-Without a leader nothing is touched either, because the local data may be the only copy.
+Without a leader nothing is touched either, because the local data may be the only copy (:mod:`stranded`).
 """
 
 from __future__ import annotations
@@ -21,6 +23,7 @@ import json
 import logging
 import os
 import tarfile
+import time
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
@@ -31,19 +34,28 @@ from typing import Any
 import psycopg
 from patroni.dcs import Cluster
 
-from pgarchive.durability import sync
 from pgarchive.history import Generation, SwitchKind
 from pgarchive.names import parse_lsn
 from pgherd_instance.config.environment import Role
 from pgherd_instance.dcs.client import Dcs, wait
-from pgherd_instance.generations import history, journal, previous, snapshot, standby_copy
+from pgherd_instance.generations import (
+    fallback,
+    history,
+    journal,
+    previous,
+    second_copy,
+    snapshot,
+    standby_copy,
+    stranded,
+)
+from pgherd_instance.generations.fallback import Fallback
 from pgherd_instance.generations.history import Record
 from pgherd_instance.generations.journal import Journal, Kind, Phase
 from pgherd_instance.postgres import local_files, sessions
 from pgherd_instance.postgres.data_directory import CONTROL, control, delete_data, identifier
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.postgres.sessions import Session
-from pgherd_instance.system import disk_space
+from pgherd_instance.system import disk_space, tablespaces
 from pgherd_instance.system.errors import ConfigurationError
 from pgherd_instance.system.volume import major_of
 
@@ -52,6 +64,9 @@ logger = logging.getLogger(__name__)
 PIECE = 8 * 1024 * 1024
 WAL = 64 * 1024 * 1024
 """Extra bytes for the WAL that is written during the copy."""
+KEEPER_LEADS_WITHIN = 60.0
+"""Seconds for which a replica leaves a rollback to the member that kept the previous data, which may have more rows."""
+EXISTS = "SELECT (pg_catalog.pg_stat_file(%s, true)).size IS NOT NULL"
 READ = "SELECT pg_catalog.pg_read_binary_file(%s, %s, %s, true)"
 ABOUT = """
 SELECT pg_catalog.current_setting('data_directory'), pg_catalog.current_setting('server_version_num')::int / 10000,
@@ -69,6 +84,7 @@ class Leader:
     data: str
     major: str
     size: int
+    identifier: str = ""
 
     def read(self, name: str, offset: int, length: int) -> bytes:
         """Read from a file, relative to the leader's data directory. Empty at the end, or if the file is missing."""
@@ -78,53 +94,84 @@ class Leader:
     def whole(self, name: str) -> bytes:
         return b"".join(iter(partial(_Remote(self, name).read, PIECE), b""))
 
+    def has(self, name: str) -> bool:
+        """True if the file exists, even an empty one."""
+        return bool(sessions.value(self.server, EXISTS, os.path.join(self.data, name)))
 
-def follow(layout: InstanceLayout, dcs: Dcs, replication: Role) -> None:
+
+def follow(layout: InstanceLayout, dcs: Dcs, replication: Role, archive: Mapping[str, str]) -> None:
     """Return once the local data matches the DCS, or is gone so that Patroni copies the leader.
+
+    ``archive`` has the variables of the cluster's archive, if it has one.
 
     :raises ConfigurationError: the data belongs to another cluster.
     """
-    awaited = ""
+    fallback.release(layout)
+    aside, report = fallback.find(layout), stranded.Report(layout, dcs, archive)
+    awaited, has_met_leader = aside.identifier if aside else "", aside is not None
     while True:
-        cluster = dcs.read()
-        desired, own = cluster.initialize or "", identifier(layout, layout.data)
+        cluster, aside = dcs.read(), fallback.find(layout)
+        data = aside.directory if aside else layout.data
+        desired, own = cluster.initialize or "", identifier(layout, data)
+        if aside and (not desired.isdigit() or own == desired or previous.find(layout, desired)):
+            fallback.take_back(layout, aside)
+            continue
         copy = standby_copy.find(layout, desired, own)
         if not desired.isdigit() or own in ("", desired):
-            if awaited:
-                _stop_waiting(layout, dcs, awaited, is_rollback=own == desired)
+            if own == desired and awaited not in ("", desired):
+                _roll_back(layout, dcs, awaited, has_met_leader=has_met_leader, is_stranded=report.is_stranded)
+            elif awaited not in ("", desired):
+                dcs.reset_after_switch(swapped=False)
             return
         if (directory := previous.find(layout, desired)) is not None:
             # Data that has never served was prepared by a restore.
             has_served = desired in Record.read(layout.data).identifiers
             _swap_in(layout, dcs, SwitchKind.ROLLBACK if has_served else SwitchKind.RESTORE, directory)
             return
-        leader = _leader(layout, cluster, desired)
-        if leader is not None:
-            with leader.server:
-                if copy is None:
-                    _join(layout, dcs, own, leader)
-                    return
-                if _take_copy(layout, dcs, copy, leader, replication):
-                    return
+        awaited = desired
+        if (leader := _leader(layout, cluster, desired)) is not None:
+            report.withdraw()
+            has_met_leader = True
+            if _follow_leader(layout, dcs, leader, copy, replication):
+                return
             continue
-        if not awaited:
-            logger.warning("the local system identifier differs from the cluster's; waiting for its leader")
-            # If the leader and the new data are lost, the user can roll back to this data.
-            dcs.annotate(previous.ANNOTATION, previous.describe(layout, layout.data))
-        if cluster.leader and cluster.leader.name == dcs.name and desired in Record.read(layout.data).identifiers:
+        report.update(data, desired)
+        if cluster.leader and cluster.leader.name == dcs.name and desired in Record.read(data).identifiers:
             # This leader was killed during a rollback, or its release of the lock met another write.
             dcs.reset_after_switch(swapped=False)
             dcs.release_own_lock()
-        awaited = desired
         wait()
 
 
-def _stop_waiting(layout: InstanceLayout, dcs: Dcs, awaited: str, *, is_rollback: bool) -> None:
-    """Start on the local data after all. This member never saw the ``awaited`` data, so its version is unknown."""
-    if is_rollback:
-        own = _generation(layout, layout.data)
-        history.record_switch(SwitchKind.ROLLBACK, Generation(awaited, 0), own, layout.data, layout.data)
-    dcs.reset_after_switch(swapped=False)
+def _follow_leader(layout: InstanceLayout, dcs: Dcs, leader: Leader, copy: Path | None, replication: Role) -> bool:
+    """Return True if Patroni can start, or False to read the DCS again."""
+    try:
+        with leader.server:
+            if aside := fallback.find(layout):
+                fallback.record(layout, Fallback(aside.directory, leader.identifier, leader.major))
+            elif copy is not None:
+                return _take_copy(layout, dcs, copy, leader, replication)
+            else:
+                _join(layout, dcs, identifier(layout, layout.data), leader)
+    except psycopg.OperationalError as error:
+        logger.warning("lost the leader: %s", sessions.message(error))
+        wait()
+        return False
+    return True
+
+
+def _roll_back(layout: InstanceLayout, dcs: Dcs, awaited: str, *, has_met_leader: bool, is_stranded: bool) -> None:
+    """Start on the local data after all. This member never had the ``awaited`` data, so its version is unknown."""
+    own = _generation(layout, layout.data)
+    history.record_switch(SwitchKind.ROLLBACK, Generation(awaited, 0), own, layout.data, layout.data)
+    deadline = time.monotonic() + (KEEPER_LEADS_WITHIN if has_met_leader and not is_stranded else 0)
+    while time.monotonic() < deadline:
+        if (leader := _leader(layout, dcs.read(), own.identifier)) is not None:
+            leader.server.close()
+            return
+        wait()
+    # A leader of the abandoned data has replaced the synchronous replicas, which would bar this member.
+    dcs.reset_after_switch(swapped=has_met_leader or not dcs.read().sync.voters)
 
 
 def _take_copy(layout: InstanceLayout, dcs: Dcs, copy: Path, leader: Leader, replication: Role) -> bool:
@@ -165,7 +212,7 @@ def _leader(layout: InstanceLayout, cluster: Cluster, desired: str) -> Leader | 
     except psycopg.Error as error:
         logger.info("leader %s: %s", member.name, str(error).strip())
         return None
-    return Leader(server, row[0], str(row[1]), row[2]) if row else None
+    return Leader(server, row[0], str(row[1]), row[2], desired) if row else None
 
 
 def _join(layout: InstanceLayout, dcs: Dcs, own: str, leader: Leader) -> None:
@@ -185,7 +232,7 @@ def _join(layout: InstanceLayout, dcs: Dcs, own: str, leader: Leader) -> None:
                 "was replaced by a restore, and the volume has no space for the restored data next to it",
                 "increase spec.volume.size, or run pgherd restore NAME --back",
             )
-        _keep(layout, spare)
+        _keep(layout, spare, leader)
         return
     current = major_of(layout.data)
     described = leader.whole(f"../{layout.directory.name}/{snapshot.LINKS}")
@@ -195,28 +242,39 @@ def _join(layout: InstanceLayout, dcs: Dcs, own: str, leader: Leader) -> None:
     if has_space and (is_rolled_back or (is_upgraded and description["keeper"] == dcs.name)):
         previous.delete_all(layout)
         is_carried = is_upgraded and _is_replica_up_to(layout, description["checkpoint"])
-        _keep(layout, layout.previous(own))
+        _keep(layout, layout.previous(own), leader)
         if is_carried:
             previous.record_no_unique_rows(layout.previous(own))
     elif is_upgraded and _stopped_at(layout, description["checkpoint"]) and _build(layout, leader, description):
         _exchange(layout, dcs, layout.new, layout.old)
         logger.info("joined PostgreSQL %s with hard links to the files of PostgreSQL %s", leader.major, current)
     else:
-        logger.warning("discarding the data of PostgreSQL %s; copying the leader", current)
-        # Its hard links would keep the old files' space allocated.
-        delete_data(layout.new)
+        _make_way(layout, dcs, leader)
+
+
+def _make_way(layout: InstanceLayout, dcs: Dcs, leader: Leader) -> None:
+    """Empty the data directory. Its data goes only once the new data has a second copy, or cannot get one otherwise."""
+    # Its hard links would keep the old files' space allocated.
+    delete_data(layout.new)
+    delete_data(layout.old)
+    if not second_copy.exists(leader.server, dcs):
+        # The copy needs the locations of the tablespaces.
+        if disk_space.measure(layout.root).has_space_for(leader.size + WAL) and not tablespaces.exist(layout.data):
+            delete_data(layout.fallback)
+            _keep(layout, layout.fallback, leader)
+            return
+        needed = f"../{layout.backup_needed.relative_to(layout.root)}"
+        second_copy.await_turn(leader.server, dcs, leader.size, partial(leader.has, needed))
+    logger.warning("discarding the data of PostgreSQL %s; copying the leader", major_of(layout.data))
+    if major_of(layout.data) == leader.major:
+        local_files.keep(layout.data)
+    if layout.data.exists():
+        layout.data.rename(layout.old)
         delete_data(layout.old)
-        if current == leader.major:
-            local_files.keep(layout.data)
-        if layout.data.exists():
-            layout.data.rename(layout.old)
-            delete_data(layout.old)
 
 
-def _keep(layout: InstanceLayout, directory: Path) -> None:
-    logger.warning("keeping the data of PostgreSQL %s; copying the leader", major_of(layout.data))
-    layout.data.rename(directory)
-    sync(layout.root)
+def _keep(layout: InstanceLayout, directory: Path, leader: Leader) -> None:
+    fallback.set_aside(layout, Fallback(directory, leader.identifier, leader.major))
 
 
 def _exchange(layout: InstanceLayout, dcs: Dcs, origin: Path, aside: Path) -> None:

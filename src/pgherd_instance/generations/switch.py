@@ -49,9 +49,13 @@ class Steps:
 
 
 def settle_data(
-    layout: InstanceLayout, configuration: Mapping[str, Any], kinds: Mapping[Kind, Steps], replication: Role
+    layout: InstanceLayout,
+    configuration: Mapping[str, Any],
+    kinds: Mapping[Kind, Steps],
+    replication: Role,
+    archive: Mapping[str, str],
 ) -> None:
-    """Resume an interrupted switch, then follow the DCS. See :class:`Dcs` for ``configuration``."""
+    """Resume an interrupted switch, then follow the DCS. See :class:`Dcs` and :func:`join.follow` for the arguments."""
     dcs = Dcs(configuration, reports=True)
     _give_up_unused_data(layout)
     entry = journal.unfinished(layout)
@@ -59,7 +63,7 @@ def settle_data(
         join.complete_exchange(layout, dcs, entry)
     elif entry is not None:
         resume(layout, dcs, entry, kinds[entry.kind])
-    join.follow(layout, dcs, replication)
+    join.follow(layout, dcs, replication, archive)
     previous.report(layout, dcs)
 
 

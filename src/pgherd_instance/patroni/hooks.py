@@ -105,6 +105,7 @@ WRAPPERS: Wrappers = {
     "patroni.ha.Ha._run_cycle": (
         reinitialize.without_control_file,
         upgrades.exit_for_other_data,
+        upgrades.exit_for_fallback,
         upgrades.FIRST_START.exit_if_it_fails,
         interrupted_rewind.check_data_first,
     ),

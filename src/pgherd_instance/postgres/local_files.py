@@ -26,8 +26,9 @@ def keep(data: Path) -> None:
 
 
 def similar(data: Path, major: str) -> Path | None:
-    """Return previous data of this major version. It is only read."""
-    return next((directory for directory in VolumeLayout(data).all_previous() if major_of(directory) == major), None)
+    """Return earlier data of this major version. It is only read."""
+    layout = VolumeLayout(data)
+    return next((one for one in (layout.fallback, *layout.all_previous()) if major_of(one) == major), None)
 
 
 def exist(data: Path, major: str) -> bool:

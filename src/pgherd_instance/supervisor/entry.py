@@ -19,7 +19,7 @@ from pgherd_instance.config.environment import Environment, parse, with_secret_f
 from pgherd_instance.config.machine import Machine
 from pgherd_instance.config.patroni_environment import patroni_environment
 from pgherd_instance.dcs import reports
-from pgherd_instance.generations import journal
+from pgherd_instance.generations import fallback, journal
 from pgherd_instance.jobs.backup import own_archive
 from pgherd_instance.jobs.log_shipping import settings as log_settings
 from pgherd_instance.postgres import extended_installation, older_server, postmaster, wal_placement
@@ -51,6 +51,8 @@ def ask_the_cluster(environment: Environment, observed: Machine) -> Machine:
     """
     if observed.data_version or len(observed.installations) < 2:
         return observed
+    if aside := fallback.find(VolumeLayout(environment.paths.data)):
+        return replace(observed, cluster_version=aside.major)
     os.environ.clear()
     os.environ.update(patroni_environment(environment, bin_dir="/usr/bin"))
     # Imported on demand: it takes half a second.
@@ -98,6 +100,9 @@ def main(_: Sequence[str]) -> NoReturn:
     VolumeLayout(paths.data).make_private()
     extended_installation.provide(os.environ, paths)
     environment, observed = prepare()
+    if paths.root is not None:
+        # As in an image, they answer requests while this member waits for its data.
+        contract_files.write_scripts(paths.scripts)
     postmaster.remove_stale_locks(environment.paths.data, environment.paths.sockets(environment.port))
     wal_placement.repair(VolumeLayout(paths.data))
     if settle(environment):
@@ -123,7 +128,7 @@ def settle(environment: Environment) -> bool:
     if not (interrupted or layout.has_unfinished_restore()):
         delete_new_data(layout)
     moved = os.environ.pop(reexec.MOVED, "")
-    if not (interrupted or moved or layout.all_previous() or layout.standby.exists()):
+    if not (interrupted or moved or layout.all_previous() or layout.standby.exists() or layout.fallback_note.exists()):
         return False
     os.environ.clear()
     os.environ.update(patroni_environment(environment, bin_dir="/usr/bin"))
@@ -131,7 +136,8 @@ def settle(environment: Environment) -> bool:
         from pgherd_instance.generations.switch import settle_data
         from pgherd_instance.jobs.switch_kinds import KINDS
 
-    settle_data(layout, membership(environment), KINDS, environment.replication)
+    archive = wal_environment.variables(environment, wal_environment.OWN, "")
+    settle_data(layout, membership(environment), KINDS, environment.replication, archive)
     return True
 
 
@@ -145,7 +151,6 @@ def become_supervisor(environment: Environment, configured: Configured) -> NoRet
     if environment.pam_oauth2 and paths.root is None:
         contract_files.write_pam(environment)
     if paths.root is not None:
-        contract_files.write_scripts(paths.scripts)
         contract_files.write_user_programs(environment, configured.bin_dir)
     certificates.provide(environment)
     if pause.remove_from_cache(paths.data):

@@ -62,6 +62,16 @@ class VolumeLayout:
         """
         return self.beside(f"{self.data.name}_{SPARE if spare else ''}{identifier}")
 
+    @property
+    def fallback(self) -> Path:
+        """The directory with data that is kept only until a copy of the leader is complete."""
+        return self.beside(f"{self.data.name}_fallback")
+
+    @property
+    def fallback_note(self) -> Path:
+        """The file that names the directory to which the data has moved for the time of that copy."""
+        return self.beside("set-aside")
+
     def all_previous(self) -> list[Path]:
         """Return all directories with previous data, including spares."""
         directories = self.root.glob(f"{self.data.name}_*")

@@ -36,6 +36,7 @@ from pgherd.plan.operations.steps import ForOperation, NoteProgress
 from pgherd.plan.operations.transfer import transfer
 from pgherd.plan.operations.upgrade import upgrade
 from pgherd.plan.steps import Delete, PatchObject, Step, Wait
+from pgherd.plan.stranded import describe_stranded
 
 KEPT = 20
 KEPT_FOR = timedelta(days=30)
@@ -125,7 +126,8 @@ def _next(cluster: Cluster, operation: PostgresOperation, objection: Callable[[S
     spec, planner = operation.spec, PLANNERS.get(operation.spec.action)
     if planner is None:
         return failed(f"this release of pgherd knows no action {spec.action}; it knows {', '.join(PLANNERS)}")
-    progress = (None if operation.is_running else _not_startable(cluster, operation)) or planner(cluster, operation)
+    precheck = _superseded if operation.is_running else _not_startable
+    progress = precheck(cluster, operation) or planner(cluster, operation)
     if reason := next(filter(None, map(objection, progress.act)), ""):
         progress = running(reason) if operation.is_running else pending(reason)
     if ignored := sorted(spec.arguments.keys() - operation.kind.arguments.keys()):
@@ -135,6 +137,17 @@ def _next(cluster: Cluster, operation: PostgresOperation, objection: Callable[[S
     could_begin = operation.status.message or "no operator processed it"
     obstacle = progress.message if progress.phase is Phase.PENDING else could_begin
     return failed(f"it could not begin within {spec.starting_deadline_seconds} s: {obstacle}")
+
+
+def _superseded(cluster: Cluster, operation: PostgresOperation) -> Progress | None:
+    """End a switch whose new data has no leader, once the user asks for a rollback. That would wait for it forever."""
+    if not operation.kind.replaces_data or not describe_stranded(cluster.observed):
+        return None
+    for other in cluster.observed.operations or ():
+        is_requested = not (other.is_finished or other.is_running) and other.spec.approved is not False
+        if other.spec.action == "Revert" and is_requested and _created(other) > _created(operation):
+            return failed(f"no member runs on the new data, and {other.metadata.name} rolls back")
+    return None
 
 
 def _not_startable(cluster: Cluster, operation: PostgresOperation) -> Progress | None:

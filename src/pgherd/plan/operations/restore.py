@@ -12,6 +12,9 @@ leader, and the others copy it.
    operator writes its identifier. Every member keeps its old data, because any of them may have the latest rows.
 3. A rollback is a single write of the previous identifier. Later writes are lost; ``--back`` warns about this.
 
+A restore ends as soon as the restoring member's volume is replaced. It is never repeated on the member that leads next.
+Replicas that have not copied the restored data yet still have the previous data (:mod:`pgherd.plan.stranded`).
+
 An upgrade also leaves previous data, so ``Revert`` and ``Confirm`` serve it too. After a logical upgrade, the previous
 version can replicate from the new one. The rollback is then a reverse cutover and loses nothing (:mod:`.cutover`).
 With the argument ``lossless``, no other method is used.
@@ -48,6 +51,7 @@ from pgherd.plan.operations.progress import Progress, failed, pending, running, 
 from pgherd.plan.operations.steps import NameData, StartRestore, TakeOver
 from pgherd.plan.operations.version import FAILED_AT, annotate
 from pgherd.plan.steps import Step
+from pgherd.plan.stranded import describe_stranded
 from pgjobs import RESTORE, ROLLBACK, Goal, Report, Request
 from pgjobs import Phase as JobPhase
 from pgjobs.cutover import CutoverArguments, CutoverResult, RestoreArguments
@@ -62,12 +66,15 @@ ANSWERS_WITHIN = timedelta(minutes=3)
 
 def restore(cluster: Cluster, operation: PostgresOperation) -> Progress:
     """Advance the restore. With the argument ``check``, run only the preflight checks."""
+    if (ended := _after_volume_loss(cluster, operation)) is not None:
+        return ended
     if (without_server := operation.step(FIND_MEMBER)) is not None:
         return _continue_without_server(cluster, operation, without_server)
     if (begun := operation.step(PREPARE)) is None:
         return _begin(cluster, operation)
     report = report_on(cluster, operation, begun, check=only_checks(operation))
-    if report is None and operation.step(EXCHANGE) is not None and kept_already(cluster, "restore"):
+    has_swapped = operation.step(EXCHANGE) is not None and kept_already(cluster, "restore")
+    if report is None and (has_swapped or _has_switched(cluster, begun)):
         return _follow(cluster, operation, begun, None)
     if (
         waiting := await_preparation(cluster, begun, report, partial(_start, cluster, operation), SEARCHING)
@@ -77,6 +84,42 @@ def restore(cluster: Cluster, operation: PostgresOperation) -> Progress:
     if report.phase is JobPhase.FAILED:
         return failed(report.message)
     return succeeded(report.message) if only_checks(operation) else _follow(cluster, operation, begun, report)
+
+
+def _origin(cluster: Cluster, member: Instance) -> dict[str, str]:
+    """Return the facts that a step records about the restoring member, to recognize the switch and a lost volume."""
+    claim = cluster.observed.claim_used_by(member.name)
+    facts = {"member": member.name, "claim": claim.metadata.uid if claim else "", "replaces": _identifier(cluster)}
+    return {name: value for name, value in facts.items() if value}
+
+
+def _identifier(cluster: Cluster) -> str:
+    """Return the system identifier of the cluster's data; empty if unknown."""
+    leader = cluster.observed.leader
+    running = leader.status.system_identifier if leader is not None and leader.is_healthy and leader.status else ""
+    return cluster.observed.known_state.identifier or running
+
+
+def _has_switched(cluster: Cluster, begun: OperationStep) -> bool:
+    return "replaces" in begun.before and _identifier(cluster) not in ("", begun.before["replaces"])
+
+
+def _after_volume_loss(cluster: Cluster, operation: PostgresOperation) -> Progress | None:
+    """End the restore if the member has another claim than at the start. Its job and its report are gone too."""
+    begun = operation.step(PREPARE) or operation.step(PREPARE_WITHOUT_SERVER)
+    if begun is None or "claim" not in begun.before:
+        return None
+    member, name = begun.before["member"], cluster.observed.key.name
+    claim = cluster.observed.claim_used_by(member)
+    if claim is None or claim.metadata.uid == begun.before["claim"]:
+        return None
+    if _has_switched(cluster, begun):
+        outcome = f"after the switch to the restored data. pgherd status {name} shows whether that data has a leader"
+    else:
+        outcome = "before the switch, so the cluster keeps its data. To fix: repeat the command"
+    # The job pauses Patroni for the switch, and would have resumed it.
+    act = (end_pause(cluster, operation),) if operation.step(EXCHANGE) and _is_paused(cluster) else ()
+    return Progress(Phase.FAILED, f"the volume of {member} was lost {outcome}", act=act, harmless=True)
 
 
 def _start(cluster: Cluster, operation: PostgresOperation, member: Instance, goal: Goal | None = None) -> StartRestore:
@@ -99,13 +142,13 @@ def _begin(cluster: Cluster, operation: PostgresOperation) -> Progress:
         return failed("arguments.at must be a time with a time zone, such as 2026-12-31T14:05:00Z")
     if cluster.context.is_standby:
         return failed("a standby cluster has the data of its source; restore that, or promote this one first")
-    if kept := kept_already(cluster, "restore"):
+    if kept := describe_stranded(cluster.observed) or kept_already(cluster, "restore"):
         return failed(kept)
     if leader is None or not leader.is_healthy:
         if causes := causes_of_all(cluster.observed):
             return _begin_without_server(cluster, operation, causes)
         return pending("there is no healthy primary")
-    step = OperationStep(name=PREPARE, before={"member": leader.name})
+    step = OperationStep(name=PREPARE, before=_origin(cluster, leader))
     return running(SEARCHING, step, _start(cluster, operation, leader))
 
 
@@ -130,7 +173,8 @@ def _follow(cluster: Cluster, operation: PostgresOperation, begun: OperationStep
         if is_lost(cluster, begun, exchanging):
             gone = "the member that was swapping its data is gone; another one takes over with the previous data"
             return Progress(Phase.FAILED, gone, act=(end_pause(cluster, operation),), harmless=True)
-        return running(message)
+        waits = message if report is not None else "the restored data has no leader"
+        return running(describe_stranded(cluster.observed) or waits)
     others = [instance.name for instance in cluster.observed.instances if not instance.is_healthy]
     if others:
         return running(f"{message}; {', '.join(others)} is copying the data")
@@ -174,7 +218,7 @@ def _continue_without_server(cluster: Cluster, operation: PostgresOperation, fin
     if only_checks(operation):
         return succeeded(best.message)
     member = next(one for one in cluster.observed.instances if one.name == name)
-    step = OperationStep(name=PREPARE_WITHOUT_SERVER, before={"member": name})
+    step = OperationStep(name=PREPARE_WITHOUT_SERVER, before=_origin(cluster, member))
     message = f"{name} has the newest WAL and is restoring into a second directory"
     return running(message, step, _start(cluster, operation, member, Goal.PREPARE))
 
@@ -311,6 +355,8 @@ def confirm(cluster: Cluster, operation: PostgresOperation) -> Progress:
     kept = _member_with_previous_data(cluster)
     if kept is None:
         return succeeded("no previous data remains")
+    if stranded := describe_stranded(cluster.observed):
+        return failed(f"the previous data may be the last copy: {stranded}")
     if operation.spec.arguments.get(EXPIRED) and (unique := kept_already(cluster, "upgrade", unique_only=True)):
         return failed(unique)
     steps = tuple(delete_previous_data(cluster, operation))
@@ -322,7 +368,7 @@ def confirm(cluster: Cluster, operation: PostgresOperation) -> Progress:
 def _member_with_previous_data(cluster: Cluster) -> tuple[Instance, PreviousData] | None:
     pairs = ((instance, previous_data(instance)) for instance in cluster.observed.instances)
     kept = [(instance, previous) for instance, previous in pairs if previous is not None]
-    return min(kept, key=lambda pair: pair[1].spare == "true", default=None)
+    return min(kept, key=lambda pair: (pair[1].spare == "true", bool(pair[1].awaits)), default=None)
 
 
 def _rollback_steps(

@@ -53,6 +53,7 @@ from pgherd.plan.status.store import store_outage, why_no_address
 from pgherd.plan.status.tuning import TUNING, tuning_status
 from pgherd.plan.status.zones import zone_conditions
 from pgherd.plan.steps import Impact
+from pgherd.plan.stranded import describe_stranded
 from pgherd.plan.upkeep import misordered_indexes
 from pgherd.plan.volumes.disk_space import disk_space_conditions, why_read_only
 from pgherd.plan.volumes.loss import GONE
@@ -220,7 +221,7 @@ def _ready(facts: StatusFacts, now: datetime) -> DerivedCondition:
         symptom = lacking
         if describe_loss(facts):
             lacking += f"; {GONE}"
-        elif causes := store_outage(observed) or causes_of_all(observed):
+        elif causes := store_outage(observed) or describe_stranded(observed) or causes_of_all(observed):
             lacking += f"; {causes}"
         elif facts.created and observed.leader is None and isinstance(observed.patroni, PatroniCluster):
             lacking += f"; {why_no_leader(observed, facts.desired, now)}"

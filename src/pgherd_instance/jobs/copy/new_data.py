@@ -15,7 +15,7 @@ from pathlib import Path
 
 from pgarchive.durability import sync
 from pgarchive.ownership import notes
-from pgherd_instance.generations import history
+from pgherd_instance.generations import fallback, history
 from pgherd_instance.system import tablespaces
 from pgherd_instance.system.volume import VolumeLayout
 
@@ -33,6 +33,7 @@ def complete(data: Path) -> None:
     staging(data).rename(data)
     sync(data.parent)
     bootstrap_marker(data).unlink(missing_ok=True)
+    fallback.release(VolumeLayout(data))
 
 
 def bootstrap_marker(data: Path) -> Path:

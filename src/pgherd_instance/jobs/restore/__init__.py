@@ -12,7 +12,7 @@ With a running primary (:mod:`job`, :mod:`restore_in_place`):
 3. The switch is recorded in the restored data, and the directories are swapped. The old data becomes the primary's
    previous data, ``data_IDENTIFIER``.
 4. The new identifier is written to the DCS, and the server starts. It gets the pods' passwords and a full backup.
-5. The replicas see the new identifier. They delete their data and copy the leader.
+5. The replicas see the new identifier and copy the leader. Old data stays until the new data has a second copy.
 
 A journal covers steps 2 to 4. After a crash in step 2, the old data serves again. From step 3 on the restore continues,
 unless the other members were resumed in the meantime.

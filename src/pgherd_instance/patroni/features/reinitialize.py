@@ -14,6 +14,9 @@ Invariant: data is deleted only if there is a better copy **and** disk space for
 hold the leader lock, and its databases must fit on the volume once the old data is gone. ``pg_rewind`` would have
 discarded the same rows: those written after the histories diverged.
 
+Data that lacks only WAL is sound. If no other replica streams and there is space, it stays until the copy is complete
+(:mod:`pgherd_instance.generations.fallback`).
+
 Until then the member is not started, because it may mix pages of both histories. Its tag ``waits_for_copy`` gives the
 reason, in Patroni's ``/cluster`` and in the pod annotation ``status``. Without a leader, Patroni starts the member as
 usual if it has a control file.
@@ -36,16 +39,20 @@ from patroni.dcs import Leader
 from patroni.postgresql.connection import get_connection_cursor
 from patroni.postgresql.rewind import REWIND_STATUS
 
+from pgherd_instance.generations import fallback
 from pgherd_instance.patroni.features.divergence import divergence
 from pgherd_instance.patroni.features.missing_wal import missing_wal
 from pgherd_instance.postgres.sessions import TOTAL_SIZE
-from pgherd_instance.system import disk_space
+from pgherd_instance.system import disk_space, tablespaces
 from pgherd_instance.system.patching import Original, wrap
+from pgherd_instance.system.volume import VolumeLayout, major_of
 
 logger = logging.getLogger(__name__)
 
 OBSTACLE = "waits_for_copy"
 """Name of the tag with the reason for waiting, and of the ``Ha`` attribute that stores it."""
+IS_SOUND = "lacks_only_wal"
+"""Name of the ``Rewind`` attribute that is true if the last comparison has found nothing worse."""
 IDENTIFIER = "SELECT system_identifier FROM pg_catalog.pg_control_system()"
 WAL = 64 * 1024 * 1024
 """Extra bytes for the WAL that is written during the copy."""
@@ -57,6 +64,7 @@ def install() -> None:
 
 
 def _check_history(check: Original, rewind: Any, leader: Any) -> None:
+    setattr(rewind, IS_SOUND, False)
     check(rewind, leader)
     if rewind._state == REWIND_STATUS.CHECK or not isinstance(leader, Leader):
         return
@@ -113,6 +121,7 @@ def compare(rewind: Any, leader: Any) -> REWIND_STATUS:
             archive = partial(is_archived, postgresql, command) if command else None
             if not reason and (missing := missing_wal(wal, control, cursor, archive)):
                 logger.error("leader %s has removed the WAL that is needed to follow it: %s", leader.name, missing)
+                setattr(rewind, IS_SOUND, True)
                 return REWIND_STATUS.FAILED
     except Exception as error:  # as above
         logger.warning("the history of leader %s could not be compared with ours: %s", leader.name, error)
@@ -147,7 +156,28 @@ def reinitialize(ha: Any) -> str | None:
     if obstacle:
         return f"cannot follow {leader.name}; waiting to reinitialize: {obstacle}"
     action = f"cannot follow {leader.name}; reinitializing"
-    return ha._async_executor.try_run_async(action, ha._do_reinitialize, args=(ha.cluster,)) or action
+    return ha._async_executor.try_run_async(action, _replace_data, args=(ha, ha.cluster)) or action
+
+
+def _replace_data(ha: Any, cluster: Any) -> Any:
+    """Run Patroni's reinitialization, after setting sound data aside if only the leader has another copy."""
+    postgresql, layout = ha.state_handler, VolumeLayout(Path(ha.state_handler.data_dir))
+    others = (member for member in cluster.members if member.name != postgresql.name)
+    is_needed = not any(member.data.get("replication_state") == "streaming" for member in others)
+    is_sound = getattr(ha._rewind, IS_SOUND, False) and not lacks_control_file(layout.data)
+    if is_needed and is_sound and major_of(layout.data) and _fits_twice(ha, cluster.leader, layout):
+        postgresql.stop("immediate", stop_timeout=ha.patroni.config["retry_timeout"])
+        fallback.set_aside(layout, fallback.Fallback(layout.fallback, cluster.initialize, major_of(layout.data)))
+    return ha._do_reinitialize(cluster)
+
+
+def _fits_twice(ha: Any, leader: Any, layout: VolumeLayout) -> bool:
+    """Raises the errors of the connection, which end this attempt before anything is deleted."""
+    if tablespaces.exist(layout.data) or layout.data.is_symlink():
+        return False
+    with _connected(ha._rewind, leader) as cursor:
+        cursor.execute(TOTAL_SIZE)
+        return disk_space.measure(layout.root).has_space_for(int(cursor.fetchone()[0]) + WAL)
 
 
 def find_obstacle(ha: Any, leader: Any) -> str:

@@ -2,6 +2,8 @@
 
 * Patroni exits if the local system identifier differs from the one in the DCS. That is normal after an upgrade or a
   rollback, so a special exit status tells the main program to swap the data (:mod:`pgherd_instance.generations.join`).
+* A member that has set its data aside for a copy uses the same status if the leader or its data is gone. Patroni would
+  wait with an empty directory, and never notice a rollback.
 * Patroni retries a failed start forever. If the old data of an upgrade can still return, the same status asks for it.
 * At startup, Patroni drops every slot that neither a member nor its configuration needs. The slots of a logical upgrade
   are exempt while they are in use. So are those of an import or export on a primary, whose worker watches them.
@@ -15,6 +17,7 @@ from typing import Any
 
 from patroni.postgresql.misc import PostgresqlState
 
+from pgherd_instance.generations import fallback
 from pgherd_instance.patroni.features import failed_start
 from pgherd_instance.system import lock
 from pgherd_instance.system.patching import Original, wrap
@@ -44,6 +47,15 @@ def exit_for_other_data(cycle: Original, ha: Any) -> Any:
         if end.code and has_other_data(ha):
             raise SystemExit(OTHER_DATA) from None
         raise
+
+
+def exit_for_fallback(cycle: Original, ha: Any) -> Any:
+    message = cycle(ha)
+    aside = fallback.find(VolumeLayout(Path(ha.state_handler.data_dir)))
+    if aside and ha.cluster and (ha.cluster.is_unlocked() or ha.cluster.initialize != aside.identifier):
+        ha.state_handler.cancellable.cancel()
+        raise SystemExit(OTHER_DATA)
+    return message
 
 
 class FirstStart:

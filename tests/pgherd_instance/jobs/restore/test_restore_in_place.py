@@ -41,6 +41,8 @@ def test_restore_and_rollback(pods: Pods) -> None:
     assert first.sql("SELECT to_regclass('later') IS NULL") == "t"
     wait("all is done", lambda: report(pods, first)["phase"] == "done", first, second)
     wait("the replica follows", lambda: second.is_streaming() and rows(second) == "20000", first, second)
+    assert "keeping the data" in second.log()
+    assert not second.data.with_name("data_fallback").exists(), "the old data goes once the copy is complete"
     first.sql("INSERT INTO kept VALUES (0)")
 
     wait("a new backup", lambda: len(all_windows(read_contents(open_archive(place)))) == 2, first)

@@ -15,7 +15,7 @@ COUNT = "SELECT count(*) FROM rows"
 
 @pytest.mark.long
 def test_a_replica_whose_wal_was_removed_meanwhile(pods: Pods) -> None:
-    """It was down for longer than its slot was kept."""
+    """It was down for longer than its slot was kept. Its data is the only other copy, and stays during the new one."""
     first, second = two_members(pods, "awayfor", 18)
     first.configure({"postgresql": {"parameters": {"wal_keep_size": "16MB"}}})
     wait("little WAL is kept", lambda: first.sql("SHOW wal_keep_size") == "16MB", first)
@@ -34,6 +34,8 @@ def test_a_replica_whose_wal_was_removed_meanwhile(pods: Pods) -> None:
     wait("the second streams", second.is_streaming, first, second)
     wait("it has the leader's rows", lambda: second.sql(COUNT) == first.sql(COUNT), first, second)
     assert "has removed the WAL that is needed to follow it" in second.log()
+    assert "keeping the data of PostgreSQL 18" in second.log()
+    assert not second.data.with_name("data_fallback").exists()
 
 
 @pytest.mark.parametrize("what", [pytest.param("everything", marks=pytest.mark.long), "the control file"])

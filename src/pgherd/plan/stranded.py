@@ -1,0 +1,29 @@
+"""Describes a cluster whose new data has no leader, while replicas still have the data from before the switch.
+
+Invariant: only the user returns to that data, because it lacks the commits since the switch. The status recommends it
+only if the archive is not known to have a backup of the new data. Without one, the new data's WAL cannot be replayed.
+"""
+
+from __future__ import annotations
+
+from pgherd.facts.observed import Observed
+from pgherd.facts.upgrades import previous_data
+
+
+def describe_stranded(observed: Observed) -> str:
+    """Return the situation and its cure; empty if a member runs, or none has waited for longer than a switch takes."""
+    reports = ((instance.name, previous_data(instance)) for instance in observed.instances)
+    backups = {name: previous.backup for name, previous in reports if previous is not None and previous.backup}
+    if not backups or any(instance.is_healthy for instance in observed.instances):
+        return ""
+    waiting = f"the data of {', '.join(backups)} is from before the last restore, upgrade or rollback"
+    others = " or ".join(one.name for one in observed.instances if one.name not in backups) or "another member"
+    if "exists" in backups.values():
+        return (
+            f"{waiting}. The cluster waits for {others} to start on the current data. "
+            "If that volume is lost, the member restores the data from the archive into a new one"
+        )
+    fix = f"To fix: start that member, or give up those writes with pgherd restore {observed.key.name} --back"
+    if "missing" in backups.values():
+        return f"{waiting}. Only {others} can have the writes since then, because they have no base backup. {fix}"
+    return f"{waiting}. The archive does not answer, so only {others} can supply the writes since then. {fix}"
