@@ -16,6 +16,7 @@ from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.operations import perform
 from pgherd.cli.polling import on_interrupt, report_until
+from pgherd.cli.tenants import tell_tenants, tenant_warning
 from pgherd.client.manifests.apply import change
 from pgherd.client.queries import rows
 from pgherd.client.session import Session
@@ -61,6 +62,7 @@ async def promote(invocation: Invocation, name: str, *, force: bool, yes: bool) 
         if force:
             await perform(session, name, "Promote", {})
         await _wait(session, name, "f", "accepts writes")
+        await tell_tenants(invocation, session, name, (seen["spec"].get("standby") or {}).get("standby_host") or "")
 
 
 async def _promote_as_shown(session: Session, seen: Mapping[str, Any], shown: Members) -> None:
@@ -165,7 +167,7 @@ async def exchange(invocation: Invocation, name: str, other: str, *, yes: bool) 
             raise PgherdError(harm)
         confirm(
             f"Promote {other} and make {session.namespace}/{name} on {session.server} its standby? Writes pause for"
-            " about half a minute.",
+            f" about half a minute.{await tenant_warning(session, name)}",
             yes=yes,
         )
         again = f"pgherd switchover {name} --to-cluster {other} -n {session.namespace}"
@@ -176,6 +178,7 @@ async def exchange(invocation: Invocation, name: str, other: str, *, yes: bool) 
             await _wait(session, name, "t", f"follows {other}")
             await _set_source(session, other, None)
             await _wait(session, other, "f", "accepts writes")
+        await tell_tenants(invocation, session, other, name)
         output.say(f"to switch back: pgherd switchover {other} --to-cluster {name}")
 
 

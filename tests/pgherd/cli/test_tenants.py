@@ -1,4 +1,4 @@
-"""The offline commands know ``PostgresDatabase``."""
+"""The offline commands know ``PostgresDatabase``, and a promotion says what its objects must do."""
 
 from __future__ import annotations
 
@@ -8,9 +8,12 @@ from typing import Any
 
 import pytest
 
+from pgherd.cli.tenants import tell_tenants, tenant_warning
 from pgherd.cli.validate import examine
 from pgherd.client.recovery.restore import beside
 from pgherd.fields.explanation import explain
+from pgherd.kube.resources import POSTGRES_DATABASES, POSTGRESQLS
+from tests.pgherd.cli.servers import Server
 from tests.pgherd.plan.demo_context import MANIFEST
 from tests.support.kube.tenant_objects import database_request
 
@@ -43,3 +46,30 @@ def test_explain() -> None:
 
 def test_a_copy_serves_no_tenant() -> None:
     assert "tenants" not in beside({**MANIFEST, "spec": {"tenants": {"namespaces": ["*"]}}}, "acid-copy")["spec"]
+
+
+async def test_a_promotion_names_the_edit_of_each_tenant(server: Server, capsys: pytest.CaptureFixture[str]) -> None:
+    for name, spec in (("acid-a", {"tenants": {"namespaces": ["*"]}}), ("acid-b", {})):
+        metadata = {"name": name, "namespace": "default"}
+        await server.kube.create(POSTGRESQLS, {**MANIFEST, "metadata": metadata, "spec": MANIFEST["spec"] | spec})
+    states = {"behind": "Held", "moved": "Held", "elsewhere": "Missing", "deleted": "Released"}
+    listed = [{"namespace": "default", "name": name, "database": name, "state": states[name]} for name in states]
+    await server.kube.patch(POSTGRESQLS.at("default", "acid-a"), {"status": {"tenants": listed}}, subresource="status")
+    for name, cluster in (("behind", "acid-a"), ("moved", "acid-b")):
+        await server.kube.create(POSTGRES_DATABASES, database_request(f"default/{name}", f"default/{cluster}"))
+
+    async with server.invocation.session() as session:
+        assert "spec.cluster" in await tenant_warning(session, "acid-a")
+        assert not await tenant_warning(session, "acid-b")
+        await tell_tenants(server.invocation, session, "acid-b", "")
+        assert not capsys.readouterr().out
+        await tell_tenants(server.invocation, session, "acid-b", "acid-a.default.svc")
+    kubectl = f"kubectl --kubeconfig={server.kubeconfig}"
+    patch = '{"spec":{"cluster":{"namespace":"default","name":"acid-b"}}}'
+    assert capsys.readouterr().out.splitlines() == [
+        "first, copy spec.tenants of its previous source to default/acid-b",
+        "tenants cannot write until their spec.cluster changes. Change it in their charts, or run:",
+        f"  {kubectl} -n default patch postgresdatabase behind --type merge -p '{patch}'",
+        "then restart their pods, because each Secret gets a new host",
+        "apply these PostgresDatabase objects here, with spec.cluster default/acid-b: default/elsewhere",
+    ]
