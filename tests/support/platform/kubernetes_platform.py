@@ -121,6 +121,11 @@ class KubernetesPlatform(Platform):
     def node_of(self, pod: str) -> str:
         return str(self.api.get(f"{self.core}/pods/{pod}")["spec"]["nodeName"])
 
+    def volume(self, pod: str, template: str = "pgdata") -> Path:
+        """Return the folder of a member's volume. The nodes of `make kubernetes` keep it on this machine."""
+        name = self.api.get(f"{self.core}/persistentvolumeclaims/{template}-{pod}")["spec"]["volumeName"]
+        return Path(self.api.get(f"/api/v1/persistentvolumes/{name}")["spec"]["local"]["path"])
+
     def join_network(self, node: str) -> None:
         """Make this thread's later connections from that node's network."""
         machine = re.search(rf"^{node} .* process (\d+)", hack("status"), re.MULTILINE)

@@ -199,6 +199,10 @@ class Platform(ABC):
         """Process id → command line of everything that runs in a pod's containers."""
 
     @abstractmethod
+    def volume(self, pod: str, template: str = "pgdata") -> Path:
+        """Return the folder of a member's volume."""
+
+    @abstractmethod
     def staying_dead(self, pod: str) -> contextlib.AbstractContextManager[None]:
         """Keep this pod's containers from restarting for the duration of the block."""
 

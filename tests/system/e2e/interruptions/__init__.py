@@ -1,0 +1,1 @@
+"""The judge: one fault in one phase of one operation, under writes."""
