@@ -10,13 +10,15 @@ HARMLESS = ("status", "logs", "doctor", "explain", "history", "backups", "get")
 NEVER = ("--force", "--confirm", "--dry-run", "delete")
 """With these, the user gives up the invariants, or changes nothing."""
 _WORD = r"[\w=:+/-]+(?:\.[\w=:+/-]+)*"
+_PLACE = re.compile(r" (-n|--kubeconfig) \S+")
+"""The judge passes these options itself."""
 _WITH_VALUE = "--to|--at|--follow|--to-cluster|--member"
 _COMMAND = re.compile(rf"\bpgherd ([a-z]+)((?: acid-[\w-]+| (?:{_WITH_VALUE}) {_WORD}| --[a-z-]+| [\w.]+={_WORD})+)")
 
 
 def cures(text: str, placeholders: Mapping[str, str]) -> Iterator[tuple[str, ...]]:
     """Yield the words of each command in the text that changes something and forces nothing."""
-    for verb, rest in _COMMAND.findall(text):
+    for verb, rest in _COMMAND.findall(_PLACE.sub("", text)):
         words = tuple(placeholders.get(word, word) for word in (verb, *rest.split()))
         if verb not in HARMLESS and not set(words) & set(NEVER):
             yield words

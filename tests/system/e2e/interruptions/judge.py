@@ -106,9 +106,9 @@ class Observer:
             silence = time.time() - writes[-1].acknowledged
             if both := overlap(writes):
                 raise TwoWriters(f"{both[0].member} and {both[1].member} acknowledged writes at the same time")
+            if writes[-1].session != self._checked_session:
+                self._check_rows()
             with contextlib.suppress(*UNREACHABLE):
-                if writes[-1].session != self._checked_session:
-                    self._check_rows()
                 self._check_status(silence)
                 if is_done():
                     return
@@ -125,10 +125,7 @@ class Observer:
 
         def is_steady() -> bool:
             recent = self.scene.writer.since(begin)[-STEADY_ROWS:]
-            if len(recent) < STEADY_ROWS or recent[0].session != recent[-1].session:
-                return False
-            self._check_rows()
-            return True
+            return len(recent) == STEADY_ROWS and recent[0].session == recent[-1].session and self._check_rows()
 
         self.watch(is_steady, "writes return")
 
@@ -144,17 +141,21 @@ class Observer:
 
         self.watch(complains, "the status shows the fault")
 
-    def _check_rows(self) -> None:
-        """Compare the member that accepts writes with all that was acknowledged before."""
+    def _check_rows(self) -> bool:
+        """Compare the member that accepts writes with all that was acknowledged before. False if it cannot be read."""
         scene, writes = self.scene, self.scene.writer.writes.copy()
         cluster, last = scene.writing(), writes[-1]
-        found = rows_in(cluster, cluster.pods()[last.member]["status"]["podIP"])
+        try:
+            found = rows_in(cluster, cluster.pods()[last.member]["status"]["podIP"])
+        except UNREACHABLE:
+            return False
         # Without a later write of that session, the answer may be from a member that has changed its role.
         if not _writes_again(scene, last):
-            return
+            return False
         if lost := _required(scene, writes) - found:
             raise CommitsDiscarded(f"{last.member} accepts writes without the rows {ranges(lost)}")
         self._checked_session = last.session
+        return True
 
     def _check_status(self, silence: float) -> None:
         """With writes, their cluster must be ready. Without them, the status must not be all good."""
@@ -174,7 +175,7 @@ class Observer:
         scene = self.scene
         volumes = {member: row for member, row in scene.newest.items() if member.startswith("acid-")}
         best = max(volumes, key=volumes.__getitem__, default=scene.synchronous)
-        printed = "\n".join([*_messages(scene), *(command.log.read_text() for command in scene.commands)])
+        printed = "\n".join(_messages(scene))
         for words in cures(printed, {"MEMBER": best, "TIME": "latest", "NAME": scene.cluster.name}):
             if words not in self._tried:
                 self._tried.append(words)
@@ -217,10 +218,11 @@ def _problems(cluster: Cluster) -> Iterator[str]:
 
 
 def _messages(scene: Scene) -> Iterator[str]:
-    """Yield what ``pgherd status`` shows of the clusters and their last operation."""
+    """Yield what ``pgherd status`` shows of the clusters and their last operation, and the errors of commands."""
     for cluster in scene.clusters:
         yield from (one["message"] for one in sorted(_conditions(cluster), key=lambda one: one["type"] != "Ready"))
     yield from (one.get("status", {}).get("message", "") for one in scene.operations()[-1:])
+    yield from (one.log.read_text().strip().rpartition("\n")[2] for one in scene.commands if one.running.poll())
 
 
 def _check_restore(scene: Scene) -> None:

@@ -63,6 +63,7 @@ def test_a_write_within_the_session_of_another_member_is_an_overlap() -> None:
             "pgherd restore acid-a --at 2027-01-03T10:49:08Z --in-place, or",
             ["restore acid-a --at 2027-01-03T10:49:08Z --in-place"],
         ),
+        ("pgherd restore acid-a -n shop --kubeconfig /a/b.c --back rolls back", ["restore acid-a --back"]),
         ("Stop it; pgherd promote acid-b --force skips this check", []),
         ("pgherd logs acid-a --member 0 shows the cause", []),
     ],

@@ -14,16 +14,18 @@ from tests.system.e2e.interruptions.verdicts import CommitsDiscarded, TwoWriters
 pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.needs("folders")]
 
 DEFECTS = {
-    cells.EMPTIED_PRIMARY: CommitsDiscarded,
-    cells.ONLY_RESTORED_COPY: WritesDoNotReturn,
-    cells.EMPTIED_LAST_MEMBER: WritesDoNotReturn,
-    cells.REVERTED_SWITCH: TwoWriters,
-    cells.SWITCH_WITHOUT_STREAM: CommitsDiscarded,
+    cells.EMPTIED_PRIMARY: (CommitsDiscarded, r"acid-shop-\d accepts writes without the rows"),
+    cells.ONLY_RESTORED_COPY: (WritesDoNotReturn, r"elsewhere: {'acid-shop-\d': 0, 'acid-shop-\d': 0,"),
+    cells.EMPTIED_LAST_MEMBER: (WritesDoNotReturn, "member 0 was the last leader, so it starts first"),
+    cells.REVERTED_SWITCH: (TwoWriters, r"acid-twin-\d (and|acknowledged)"),
+    cells.SWITCH_WITHOUT_STREAM: (CommitsDiscarded, r"acid-twin-\d accepts writes without the rows"),
 }
+"""The verdict, and a part of its evidence that shows the cause."""
 
 
 @pytest.mark.parametrize("name", DEFECTS)
 def test_the_judge_finds_the_defect(name: str, cleanup: ExitStack) -> None:
-    with pytest.raises(DEFECTS[name]) as found:
+    verdict, evidence = DEFECTS[name]
+    with pytest.raises(verdict, match=evidence) as found:
         judge(cells.CELLS[name], cleanup, release=VERSION_0_3)
     print(found.exconly())  # noqa: T201
