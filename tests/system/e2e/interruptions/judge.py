@@ -94,13 +94,13 @@ class Observer:
 
     def __init__(self, scene: Scene) -> None:
         self.scene = scene
-        self._last_cure = self._last_true_status = time.time()
+        self._last_cure = self._last_true_status = 0.0
         self._tried: list[tuple[str, ...]] = []
         self._checked_session = 0
 
     def watch(self, is_done: Callable[[], object], what: str) -> None:
         """Check the invariants until ``is_done``. Each cure renews the patience."""
-        begin = time.time()
+        begin = self._last_true_status = time.time()
         while True:
             writes = self.scene.writer.writes.copy()
             silence = time.time() - writes[-1].acknowledged
@@ -112,7 +112,7 @@ class Observer:
                 self._check_status(silence)
                 if is_done():
                     return
-                if min(silence, time.time() - self._last_cure) > CURE_AFTER:
+                if min(silence, time.time() - max(begin, self._last_cure)) > CURE_AFTER:
                     self._cure()
             if time.time() - max(begin, self._last_cure) > PATIENCE:
                 if silence > CURE_AFTER:
