@@ -3054,7 +3054,7 @@ spec:
                       description: Name of its database.
                     state:
                       type: string
-                      description: Served, Released or Missing.
+                      description: Served, Held, Released or Missing.
                     message:
                       type: string
                       description: The cause of that state, or an error.

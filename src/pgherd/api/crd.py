@@ -86,7 +86,7 @@ _TENANTS = {
             "namespace": {"type": "string", "description": "Namespace of the object."},
             "name": {"type": "string", "description": "Name of the object."},
             "database": {"type": "string", "description": "Name of its database."},
-            "state": {"type": "string", "description": "Served, Released or Missing."},
+            "state": {"type": "string", "description": "Served, Held, Released or Missing."},
             "message": {"type": "string", "description": "The cause of that state, or an error."},
             "definition": {"type": "string", "description": "UID of the CRD under which the object was last seen."},
         },

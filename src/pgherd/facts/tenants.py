@@ -71,10 +71,20 @@ class DatabaseRequest(View, frozen=True, kw_only=True):
         return Key(named.get("namespace") or self.metadata.namespace, named.get("name", ""))
 
     @property
+    def served_by(self) -> Key | None:
+        """The cluster with which it was last ready."""
+        namespace, _, name = self.status.served_by.partition("/")
+        return Key(namespace, name) if name else None
+
+    @property
     def clusters(self) -> set[Key]:
         """The cluster that it names, and the one that has its data."""
-        namespace, _, name = self.status.served_by.partition("/")
-        return {self.cluster, Key(namespace, name)} if name else {self.cluster}
+        return {self.cluster, self.served_by or self.cluster}
+
+    @property
+    def is_ready(self) -> bool:
+        ready = self.status.condition("Ready")
+        return ready is not None and ready.status == "True"
 
     def was_served(self, cluster: Key, database: str) -> bool:
         return (self.status.served_by, self.status.database) == (str(cluster), database)
@@ -82,10 +92,12 @@ class DatabaseRequest(View, frozen=True, kw_only=True):
 
 class TenantState(StrEnum):
     SERVED = "Served"
+    HELD = "Held"
+    """The object keeps its data, but this cluster is a standby, or the object names its partner."""
     RELEASED = "Released"
     """The object was deleted, has moved or has lost the consent. ``spec.removal`` applies."""
     MISSING = "Missing"
-    """The object is not there, but is not known to have been deleted on purpose."""
+    """The object is not there, but is not known to have been deleted or moved on purpose."""
 
 
 class ListedTenant(Part, frozen=True, kw_only=True, omit_defaults=True):

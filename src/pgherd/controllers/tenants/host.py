@@ -28,6 +28,8 @@ class Host:
     digest: str = ""
     """The primary's digest of its catalogs. Other images report none."""
     is_importing: bool = False
+    standby_leader: Address | None = None
+    """The server from which a standby cluster's tenants are listed."""
 
     def is_current(self, caches: Caches) -> bool:
         """False if the manifest has changed since. Its pass will bring another host."""
@@ -66,4 +68,5 @@ def host_of(planned: PlannedPass, *, access: bool) -> Host | Unknown:
         started=leader.started_at if leader else "",
         digest=report.catalogs if report else "",
         is_importing=context.postgresql.spec.import_ is not None,
+        standby_leader=address if access and context.is_standby else None,
     )

@@ -19,9 +19,11 @@ from msgspec.structs import replace
 from pgherd.act.clients import Clients
 from pgherd.controllers.current import CLUSTER
 from pgherd.controllers.tenants.host import Host, host_of
+from pgherd.controllers.tenants.lineages import Lineages
 from pgherd.controllers.tenants.report import TenantReporter
 from pgherd.controllers.tenants.visits import RECHECK, Visit, Visitor
 from pgherd.desired.tenants.admission import admit
+from pgherd.desired.tenants.pair import Lineage, Pair
 from pgherd.desired.tenants.tenant import Tenant
 from pgherd.errors import DatabaseError, Fenced, KubernetesError, PgherdError, Unreachable
 from pgherd.facts.key import Key
@@ -34,6 +36,7 @@ from pgherd.kube.resources import POSTGRES_DATABASES, POSTGRESQLS, SECRETS
 from pgherd.kube.store import Change
 from pgherd.lanes import computed
 from pgherd.observe.tenants import TenantReader
+from pgherd.plan.tenants.directions import with_directions
 from pgherd.plan.tenants.removal import held_records, list_tenants
 from pgherd.plan.tenants.status import request_status, stalls_at
 from pgherd.planning.passes import PlannedPass
@@ -50,6 +53,7 @@ TIME_SLICE = 2.0
 """Seconds in which a round starts visits."""
 SOON, RETRY = 0.2, 5.0
 """Seconds until the round that continues this one, and until the one after an error."""
+Decisions = Mapping[Key, Tenant | Answer]
 
 
 @dataclass(frozen=True)
@@ -64,15 +68,18 @@ class TenantRounds:
     queue: Queue[Key] = field(default_factory=Queue, repr=False)
     hosts: dict[Key, Host | Unknown] = field(default_factory=dict, repr=False)
     visits: dict[Key, dict[TenantRecord, Visit]] = field(default_factory=dict, repr=False)
+    lineages: Lineages = field(default_factory=Lineages, repr=False)
 
     def on_change(self, change: Change) -> None:
         """Queue the clusters of a changed object or Secret, and a deleted cluster."""
         caches, touched = self.reader.caches, set[Key]()
         if change.resource in (POSTGRESQLS, POSTGRES_DATABASES) and change.new is None:
             touched |= {key for key in change.clusters if key in self.hosts or self.reader.requests(key)}
+        if change.resource is POSTGRESQLS and change.new is None:
+            touched.update(*(self.lineages.put(key, None) for key in change.clusters))
         for view in filter(None, (change.old, change.new)):
             if isinstance(view, DatabaseRequest):
-                touched |= view.clusters
+                touched |= {*view.clusters, *self.lineages.concerned_with(view.key)}
             elif change.resource is SECRETS and (owner := view.metadata.owner(POSTGRES_DATABASES.kind)):
                 request = caches.get(POSTGRES_DATABASES, view.metadata.namespace, owner.name)
                 touched |= {request.cluster} if request else set()
@@ -88,6 +95,8 @@ class TenantRounds:
             self.queue.add(key)
         else:
             self._evict(key)
+        for other in self.lineages.follow(planned):
+            self.queue.add(other)
 
     async def run(self) -> None:
         """Work until cancelled. Raises Fenced."""
@@ -111,13 +120,15 @@ class TenantRounds:
             return
         if isinstance(host, Unknown):
             waiting = Answer(TenantReason.WAITING_FOR_CLUSTER, host.reason)
-            await _together(partial(self._report, request, waiting) for request in requests)
+            await self._direct(key, requests, {request.key: waiting for request in requests})
             return
-        ownership = await self._ownership(host)
+        ownership = await self._ownership(key, host.address, writable=True)
         if isinstance(ownership, Ownership) and isinstance(host.address, Address):
             await self._serve_all(host, host.address, ownership)
-        else:
-            await self._refuse(requests, await computed(admit, requests, host.offer, ownership, ()))
+            return
+        await self._direct(key, requests, await computed(admit, requests, host.offer, ownership, ()))
+        if host.standby_leader is not None:
+            await self._list_standby(host, host.standby_leader)
 
     def _host(self, key: Key) -> Host | Unknown | None:
         """Return None if the cluster is another operator's, or if its pass must come first."""
@@ -132,12 +143,18 @@ class TenantRounds:
             self.request_pass(key)
         return None if isinstance(host, Host) and not host.is_current(caches) else host
 
-    async def _ownership(self, host: Host) -> Ownership | Unknown:
-        key = host.offer.cluster
-        if isinstance(host.address, Unknown):
-            return host.address
+    def _pair(self, key: Key) -> Pair:
+        def is_current(lineage: Lineage) -> bool:
+            resource = self.reader.caches.get(POSTGRESQLS, *lineage.cluster)
+            return resource is not None and resource.metadata.uid == lineage.uid and self.is_managed(resource)
+
+        return self.lineages.pair(key, is_current)
+
+    async def _ownership(self, key: Key, address: Address | Unknown, *, writable: bool) -> Ownership | Unknown:
+        if isinstance(address, Unknown):
+            return address
         try:
-            async with connect(host.address, writable=True) as conn:
+            async with connect(address, writable=writable) as conn:
                 return await read_ownership(conn)
         except (DatabaseError, Unreachable) as error:
             logger.info("%s: tenants: %s", key, error)
@@ -148,9 +165,12 @@ class TenantRounds:
         key, offer = host.offer.cluster, host.offer
         before = listed_tenants(self.reader.caches.get(POSTGRESQLS, *key))
         requests, recorded = self.reader.requests(key), await self.reader.recorded(ownership.records)
-        held = await computed(held_records, offer, ownership, recorded)
+        pair = self._pair(key)
+        held = await computed(held_records, offer, pair, ownership, recorded)
         decisions = await computed(admit, requests, offer, ownership, held)
-        listed = await computed(list_tenants, offer, ownership, recorded, before)
+        listed = await computed(list_tenants, offer, pair, ownership, recorded, before)
+        if self.lineages.note_unserved(key, (one.owner for one in listed if listed[one].state != TenantState.SERVED)):
+            self.queue.add_after(key, SOON)  # their events went unheard until now
 
         tenants = [one for one in decisions.values() if isinstance(one, Tenant)]
         logins = {tenant.record.role for tenant in tenants}
@@ -159,7 +179,8 @@ class TenantRounds:
         tenants.sort(key=lambda tenant: _urgency(tenant, visits.get(tenant.record)))
 
         deadline = time.monotonic() + TIME_SLICE
-        visitor = Visitor(self.clients, self.reader, host, address, ownership, visits, self.reporter.announce, deadline)
+        announce = self.reporter.announce
+        visitor = Visitor(self.clients, self.reader, host, pair, address, ownership, visits, announce, deadline)
         await _together(partial(self._serve, visitor, tenant) for tenant in tenants)
         await _together(partial(self._remove, visitor, record) for record in released)
         await self._refuse(requests, decisions)
@@ -169,6 +190,33 @@ class TenantRounds:
         waits = [visit.seconds_left(host) for visit in visits.values()] + ([] if host.digest else [RECHECK])
         if waits:
             self.queue.add_after(key, max(min(waits), TIME_SLICE))
+
+    async def _direct(self, key: Key, requests: Sequence[DatabaseRequest], decisions: Decisions) -> None:
+        """Answer the objects of a cluster that accepts no writes, and say which one does."""
+        pair = self._pair(key)
+        listed = listed_tenants(self.reader.caches.get(POSTGRESQLS, *key))
+        self.lineages.note_unserved(key, [*decisions, *(Key(one.namespace, one.name) for one in listed)])
+        answers = ((request, decisions[request.key]) for request in requests)
+        directed = {
+            one.key: with_directions(answer, one, pair) for one, answer in answers if isinstance(answer, Answer)
+        }
+        await self._refuse(requests, directed)
+
+    async def _list_standby(self, host: Host, leader: Address) -> None:
+        """List the tenants that the standby has served or would serve. Its NetworkPolicy admits those listed."""
+        key, offer = host.offer.cluster, host.offer
+        before = listed_tenants(self.reader.caches.get(POSTGRESQLS, *key))
+        if not (offer.consent.namespaces or before):
+            return
+        ownership = await self._ownership(key, leader, writable=False)
+        if isinstance(ownership, Unknown):
+            return
+        recorded, pair = await self.reader.recorded(ownership.records), self._pair(key)
+        entries = (await computed(list_tenants, offer, pair, ownership, recorded, before)).values()
+        namespaces = {one.namespace for one in before}
+        listed = [one for one in entries if one.namespace in namespaces or offer.consent.admits(one.namespace)]
+        await self._list(host, before, listed)
+        self.queue.add_after(key, SOON if list(before) != listed else RECHECK)  # replay causes no event
 
     def _visits_of(self, key: Key, records: Iterable[TenantRecord]) -> dict[TenantRecord, Visit]:
         """Return the cluster's memory of visits, and forget all other records."""
@@ -186,7 +234,7 @@ class TenantRounds:
         if await visitor.remove(record) is None:
             self.queue.add_after(visitor.host.offer.cluster, SOON)
 
-    async def _refuse(self, requests: Iterable[DatabaseRequest], decisions: Mapping[Key, Tenant | Answer]) -> None:
+    async def _refuse(self, requests: Iterable[DatabaseRequest], decisions: Decisions) -> None:
         answers = ((request, decisions[request.key]) for request in requests)
         await _together(partial(self._report, request, one) for request, one in answers if isinstance(one, Answer))
 
@@ -210,6 +258,7 @@ class TenantRounds:
     def _evict(self, key: Key) -> None:
         self.hosts.pop(key, None)
         self.visits.pop(key, None)
+        self.lineages.note_unserved(key, ())
 
 
 def _urgency(tenant: Tenant, last: Visit | None) -> tuple[bool, float]:
@@ -219,7 +268,7 @@ def _urgency(tenant: Tenant, last: Visit | None) -> tuple[bool, float]:
     return is_answered, last.at if last else 0.0
 
 
-def _with_error(entry: ListedTenant, last: Visit | None, decisions: Mapping[Key, Tenant | Answer]) -> ListedTenant:
+def _with_error(entry: ListedTenant, last: Visit | None, decisions: Decisions) -> ListedTenant:
     """Show the cluster's owner why a tenant is not ready, or is not removed."""
     decision = decisions.get(Key(entry.namespace, entry.name)) if entry.state == TenantState.SERVED else None
     answer = last.answer if last else decision

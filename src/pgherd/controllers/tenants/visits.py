@@ -15,6 +15,7 @@ from itertools import groupby
 from pgherd.act.clients import Clients
 from pgherd.act.tenants import run_tenant_step
 from pgherd.controllers.tenants.host import Host
+from pgherd.desired.tenants.pair import Pair
 from pgherd.desired.tenants.tenant import Tenant
 from pgherd.errors import Conflict, DatabaseError, Fenced, PgherdError, Unreachable
 from pgherd.facts.ownership import OwnedRole, Ownership, TenantRecord
@@ -26,7 +27,8 @@ from pgherd.observe.databases import CACHE_TTL
 from pgherd.observe.passwords import password_fits
 from pgherd.observe.tenants import TenantReader, impatient_session, read_inside
 from pgherd.plan.databases.sql_steps import SqlStep
-from pgherd.plan.tenants.removal import may_hold, removal_steps
+from pgherd.plan.tenants.hold import hold_of
+from pgherd.plan.tenants.removal import removal_steps
 from pgherd.plan.tenants.serving import desired_password, plan_tenant
 from pgherd.plan.tenants.steps import TenantStep
 from pgherd.postgres.connection import Address
@@ -72,6 +74,7 @@ class Visitor:
     clients: Clients
     reader: TenantReader
     host: Host
+    pair: Pair
     address: Address
     ownership: Ownership
     visits: dict[TenantRecord, Visit]
@@ -106,7 +109,7 @@ class Visitor:
             return known
         try:
             request = await self.clients.kube.find(POSTGRES_DATABASES.at(*record.owner))
-            if not may_hold(request, record, self.host.offer):
+            if not hold_of(request, record, self.host.offer, self.pair):
                 await self._act(record, steps)
         except Fenced:
             raise

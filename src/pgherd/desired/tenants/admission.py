@@ -147,7 +147,8 @@ class _Register:
         offer, status = self._offer, request.status
         if request.was_served(offer.cluster, database):
             return
-        if status.served_by not in ("", str(offer.cluster)):
+        has_a_copy = self._data_of.get(request.key) == status.database
+        if status.served_by not in ("", str(offer.cluster)) and not has_a_copy:
             problem = f"the data is in cluster {status.served_by}, and {offer.cluster} has no database {database}"
             fix = "change spec.cluster back. For an empty database, delete this object and create it again"
             raise _Refusal(TenantReason.INVALID, problem, fix)

@@ -4,6 +4,7 @@ Invariants:
 
 * An absent object releases its database only if this cluster has seen it under the present CRD, or if the cluster's
   owner says so. After a disaster or the deletion of the CRD, it is merely missing.
+* Nothing is released that an object holds, or may hold, through a partner (:mod:`pgherd.plan.tenants.hold`).
 * Only ``destroyDataOf`` drops data.
 * The login outlasts its database, because it carries the record.
 """
@@ -14,6 +15,7 @@ from collections.abc import Iterable, Iterator
 
 from pgherd.desired.databases.removal import DISABLE, DROP
 from pgherd.desired.tenants.offer import Offer
+from pgherd.desired.tenants.pair import REVIEWED, Pair, Past
 from pgherd.facts.key import Key
 from pgherd.facts.ownership import Ownership, TenantRecord
 from pgherd.facts.tenant_facts import RecordedObjects
@@ -21,12 +23,13 @@ from pgherd.facts.tenants import DatabaseRequest, ListedTenant, TenantState
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.databases.access_steps import CloseDatabase, DropDatabase
 from pgherd.plan.databases.sql_steps import AlterRole, DropRole, SqlStep
+from pgherd.plan.tenants.hold import Hold, hold_of
 
 _REASON = "its tenant is released, and spec.removal applies"
 
 
 def list_tenants(
-    offer: Offer, ownership: Ownership, recorded: RecordedObjects, before: Iterable[ListedTenant]
+    offer: Offer, pair: Pair, ownership: Ownership, recorded: RecordedObjects, before: Iterable[ListedTenant]
 ) -> dict[TenantRecord, ListedTenant]:
     """Return the state of each record. ``before`` is the list in the cluster's status."""
     earlier = {(Key(one.namespace, one.name), one.database): one for one in before}
@@ -35,7 +38,7 @@ def list_tenants(
         request, last = recorded.objects[record.owner], earlier.get((record.owner, record.database))
         present = recorded.definition or "unread"
         seen_under = present if isinstance(request, DatabaseRequest) else last.definition if last else ""
-        state, message = _state(record, request, offer, was_seen=seen_under == present)
+        state, message = _state(record, request, offer, pair, was_seen=seen_under == present)
         if state is not TenantState.SERVED and not ownership.has_data(record):
             message += "; only its login is left"
         listed[record] = ListedTenant(
@@ -49,27 +52,19 @@ def list_tenants(
     return listed
 
 
-def held_records(offer: Offer, ownership: Ownership, recorded: RecordedObjects) -> frozenset[TenantRecord]:
+def held_records(offer: Offer, pair: Pair, ownership: Ownership, recorded: RecordedObjects) -> frozenset[TenantRecord]:
     """Return the records that their objects hold, or may hold."""
-    return frozenset(one for one in ownership.records if may_hold(recorded.objects[one.owner], one, offer))
-
-
-def may_hold(request: DatabaseRequest | Unknown | None, record: TenantRecord, offer: Offer) -> bool:
-    """True unless the object is known to have no claim. One that is refused elsewhere keeps what it had."""
-    if not isinstance(request, DatabaseRequest):
-        return request is not None
-    is_wanted = not request.status.served_by or record.database in offer.databases_for(request.key)
-    claims = request.was_served(offer.cluster, record.database) or (request.cluster == offer.cluster and is_wanted)
-    return claims and offer.consent.admits(record.owner.namespace)
+    return frozenset(one for one in ownership.records if hold_of(recorded.objects[one.owner], one, offer, pair))
 
 
 def _state(
-    record: TenantRecord, request: DatabaseRequest | Unknown | None, offer: Offer, *, was_seen: bool
+    record: TenantRecord, request: DatabaseRequest | Unknown | None, offer: Offer, pair: Pair, *, was_seen: bool
 ) -> tuple[TenantState, str]:
-    if isinstance(request, Unknown):
-        return TenantState.MISSING, request.reason
-    if may_hold(request, record, offer):
-        return TenantState.SERVED, ""
+    hold = hold_of(request, record, offer, pair)
+    if hold is Hold.UNKNOWN:
+        return TenantState.MISSING, _doubt(request, pair)
+    if hold is not Hold.NONE and isinstance(request, DatabaseRequest):
+        return _held(hold, request, pair)
     if not offer.consent.admits(record.owner.namespace):
         return TenantState.RELEASED, "spec.tenants.namespaces lacks its namespace"
     if request is not None:
@@ -77,6 +72,34 @@ def _state(
     if was_seen or offer.destroys(record.database):
         return TenantState.RELEASED, "its object was deleted"
     return TenantState.MISSING, "its object has not been applied again"
+
+
+def _held(hold: Hold, request: DatabaseRequest, pair: Pair) -> tuple[TenantState, str]:
+    is_standby = pair.own is not None and pair.own.is_standby
+    if not is_standby and (hold is Hold.HERE or request.cluster == pair.cluster):
+        return TenantState.SERVED, ""
+    if is_standby and request.cluster == pair.cluster:
+        return TenantState.HELD, "its object names this standby"
+    named = pair.known.get(request.cluster)
+    if named is not None and named.is_standby and not is_standby:
+        return TenantState.HELD, f"its spec.cluster still names the standby {request.cluster}"
+    return TenantState.HELD, f"its object names {request.cluster}"
+
+
+def _doubt(request: DatabaseRequest | Unknown | None, pair: Pair) -> str:
+    """Say what is unknown, and how the cluster's owner can decide instead."""
+    if isinstance(request, Unknown):
+        return request.reason
+    own = pair.own
+    if request is not None and not pair.has_hidden_partner:
+        fix = "delete the object, or remove its namespace from spec.tenants.namespaces"
+        return f"its object names {request.cluster}, which may have had this data. To release it: {fix}"
+    if own is not None and own.is_standby:
+        return "an object of this standby's source may hold it"
+    if own is None or not isinstance(own.past, Past):
+        return "Patroni's configuration was not read, so another cluster may hold it"
+    fix = f"annotate this cluster with {REVIEWED}={own.past.turn}"
+    return f"an object of this cluster's previous source may hold it. If none does: {fix}"
 
 
 def removal_steps(record: TenantRecord, offer: Offer, ownership: Ownership) -> Iterator[SqlStep]:

@@ -27,6 +27,7 @@ from pgherd.desired.context import Context
 from pgherd.desired.databases.databases import desired_databases
 from pgherd.desired.databases.roles import desired_roles
 from pgherd.desired.tenants.offer import offer_of
+from pgherd.desired.tenants.pair import Lineage
 from pgherd.facts.key import Key
 from pgherd.kube.budget import Budget
 from pgherd.kube.caches import Caches
@@ -154,7 +155,9 @@ class SharedCluster:
             await until(self._is_cached, "the caches are current")
             resource, before = self.rounds.reader.caches.get(POSTGRESQLS, *KEY), self.fence.left
             assert resource is not None
-            self.rounds.hosts[KEY] = replace(Host(resource, offer_of(self.context), self.server.address()), **host)
+            offer = offer_of(self.context)
+            self.rounds.hosts[KEY] = replace(Host(resource, offer, self.server.address()), **host)
+            self.rounds.lineages.put(KEY, Lineage(cluster=KEY, uid=resource.metadata.uid, consent=offer.consent))
             await self.rounds.reconcile(KEY)
             assert not self.rounds.queue.failures(KEY)
             if self.fence.left == before:
