@@ -39,6 +39,12 @@ rules:
   - services
   verbs:
   - create
+- apiGroups:
+  - ''
+  resources:
+  - persistentvolumeclaims
+  verbs:
+  - get
 ---
 apiVersion: scheduling.k8s.io/v1
 kind: PriorityClass

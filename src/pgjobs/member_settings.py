@@ -34,5 +34,8 @@ class StopState(StrEnum):
     TOO_LATE = "too late"
 
 
+TEMPLATE_DIGEST = "pgherd.io/template"
+"""Pod annotation with the digest of the template parts whose change requires a new pod. Each pod of pgherd has it."""
+
 DATA_GONE = "pgherd.io/data-gone"
 """Pod annotation: no volume has the cluster's data, so an empty member need not wait for another one."""

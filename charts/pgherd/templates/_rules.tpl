@@ -257,4 +257,8 @@ mode until they are replaced, and a primary that loses its permissions demotes i
 - apiGroups: [""]
   resources: [services]
   verbs: [create]
+# A member whose claim has a new UID runs on a copy of its volume, which may lack commits.
+- apiGroups: [""]
+  resources: [persistentvolumeclaims]
+  verbs: [get]
 {{- end -}}

@@ -22,6 +22,7 @@ from pgherd.act import (
     operations,
     poolers,
     superuser,
+    synchronous_role,
     template_check,
     transfers,
     upgrades,
@@ -41,6 +42,7 @@ from pgherd.plan.children.server_certificate import MakeCertificate
 from pgherd.plan.databases.initialization import InitializeDatabase, InstallHelpers
 from pgherd.plan.databases.rotation_steps import DrawLogin
 from pgherd.plan.databases.sql_steps import SqlStep
+from pgherd.plan.leadership.election import GrantLead
 from pgherd.plan.members.resize import ResizePod
 from pgherd.plan.operations.steps import (
     AbandonTransfer,
@@ -120,6 +122,7 @@ async def _run_section(
         starting(step)
         try:
             if target.observed is not None:
+                await synchronous_role.hand_over_before(Members(clients.http, target.patroni), target.observed, step)
                 await confirm_release(clients.kube, target.observed, step)
             await _run(step, clients, target)
         except Fenced:
@@ -177,7 +180,7 @@ async def _run(step: Step, clients: Clients, target: Target) -> None:
             await superuser.set_password(clients.kube, step)
         case PatchDynamicConfiguration():
             await members.patch_configuration(patroni, step)
-        case ReloadMember() | RebuildMember():
+        case GrantLead() | ReloadMember() | RebuildMember():
             await members.operate(patroni, step)
         case SubmitJob() | ReadUpgrade():
             await jobs.run(clients.kube, step)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, suppress
+from http import HTTPStatus
 
 from pgherd.act import objects
 from pgherd.act.poolers import PauseFor, Replacement
@@ -17,6 +18,7 @@ from pgherd.facts.members import Member, MemberRole
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import PODS
 from pgherd.patroni.client import UNAUTHORIZED, Members
+from pgherd.plan.leadership.election import GrantLead
 from pgherd.plan.members.repetition import restart_record
 from pgherd.plan.operations.steps import COPYING, Failover, RebuildMember, ReloadMember
 from pgherd.plan.steps import PatchDynamicConfiguration, RecreatePod, RestartMember, Switchover
@@ -160,11 +162,13 @@ async def switchover_in_pause(patroni: Members, step: Switchover, pause: Abstrac
         await request
 
 
-async def operate(patroni: Members, step: Failover | ReloadMember | RebuildMember) -> None:
+async def operate(patroni: Members, step: Failover | GrantLead | ReloadMember | RebuildMember) -> None:
     """Run a step that is one request to a member."""
     match step:
         case Failover():
             await failover(patroni, step)
+        case GrantLead():
+            await grant_lead(patroni, step)
         case ReloadMember():
             await reload(patroni, step)
         case RebuildMember():
@@ -185,6 +189,18 @@ async def failover(patroni: Members, step: Failover) -> None:
         await client.failover(step.member)
     except PatroniError as refusal:
         if refusal.code == _UNAVAILABLE:
+            raise Unreachable(str(refusal)) from refusal
+        raise
+
+
+async def grant_lead(patroni: Members, step: GrantLead) -> None:
+    """Return once the member has the lock. Raises Unreachable if the comparison is outdated."""
+    client = patroni.at(step.address)
+    _require(step.address, step.member, (await client.status()).name)
+    try:
+        await client.lead(step.grant)
+    except PatroniError as refusal:
+        if refusal.code == HTTPStatus.CONFLICT:
             raise Unreachable(str(refusal)) from refusal
         raise
 

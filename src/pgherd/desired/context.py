@@ -135,6 +135,8 @@ class Context:
         member → zone of its node, where that is known.
     ``accepts_writes``
         a member is known to be the primary, and not a standby leader.
+    ``starts_in_parallel``
+        a member that cannot become ready without a leader would keep others from starting.
     ``wal_setup``
         the WAL volume in view of the one that the members have; None if nothing was observed.
     ``store_choice``
@@ -163,6 +165,7 @@ class Context:
     sidecar_services: frozenset[str] = frozenset()
     event_streams_installed: bool = False
     stream_slots_left: bool = False
+    starts_in_parallel: bool = False
     declared: Declared = NOTHING_DECLARED
     source_address: str = ""
     clone_secret: str = ""

@@ -16,6 +16,7 @@ from pgherd.facts.requested_images import IMAGES
 from pgherd.facts.resizes import RESIZE
 from pgherd.facts.store import STORE_ERROR
 from pgherd.facts.unknown import Unknown
+from pgjobs import member_settings
 
 ROLLING_UPDATE_FLAG = "zalando-postgres-operator-rolling-update-required"
 """Pod annotation; ``"true"`` requests that the pod be recreated (spec lifecycle 3.2). Users set it too."""
@@ -23,8 +24,7 @@ ROLLING_UPDATE_FLAG = "zalando-postgres-operator-rolling-update-required"
 ROLLING_UPDATE_REASON = "pgherd.io/rolling-update-reason"
 """Pod annotation next to the flag: why pgherd set it."""
 
-TEMPLATE_DIGEST = "pgherd.io/template"
-"""Pod annotation with the digest of the template parts whose change requires a new pod."""
+TEMPLATE_DIGEST = member_settings.TEMPLATE_DIGEST
 
 FUTILE_RESTART = "pgherd.io/futile-restart"
 """Pod annotation after restarts without effect: their number, the postmaster's start time, and their reason."""

@@ -14,6 +14,7 @@ from enum import StrEnum
 from typing import Any
 
 from pgherd.facts.unknown import Unknown
+from pgjobs import right_to_lead
 
 Configuration = Mapping[str, Any]
 """Patroni's dynamic configuration, as ``GET /config`` returns it. Never modified in place."""
@@ -88,7 +89,12 @@ class Member:
     @property
     def is_healthy(self) -> bool:
         """True when its PostgreSQL runs with data that belongs to this cluster."""
-        return self.state in HEALTHY_STATES and not self.waits_for_copy
+        return self.state in HEALTHY_STATES and not self.waits_for_copy and not self.is_unproven
+
+    @property
+    def is_unproven(self) -> bool:
+        """True if its data was replaced, and has not caught up with a leader since. It cannot take over."""
+        return bool(self.tags.get(right_to_lead.TAG))
 
     @property
     def reports_streaming(self) -> bool:
@@ -156,6 +162,8 @@ class MemberStatus:
     failsafe: bool = False
     """True until ``ttl`` after the primary's last failsafe message. A replica takes no lock in that time."""
     system_identifier: str = ""
+    report: right_to_lead.Report | None = None
+    """What it holds, once it has lost the race for a free lock. Only pgherd's image reports this."""
 
     @property
     def is_changing(self) -> bool:

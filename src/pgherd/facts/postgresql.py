@@ -21,6 +21,9 @@ SETTLED = ("Running", "SyncFailed")
 ROLLED_OUT = "rolledOutGeneration"
 """Field of the status with the last generation of the manifest that was rolled out completely."""
 
+DATA_VOLUMES = "dataVolumes"
+"""Field of the status with the PersistentVolumes on which a member was seen healthy."""
+
 
 class PostgresqlResource(View, frozen=True, kw_only=True):
     """``acid.zalan.do/v1``. ``spec`` is as the user wrote it; ``status`` may be a bare string in old resources."""
@@ -53,6 +56,12 @@ class PostgresqlResource(View, frozen=True, kw_only=True):
         """True if there is a status without conditions: the API server drops them, as its definition lacks them."""
         status = msgspec.json.decode(self.status)
         return isinstance(status, dict) and status not in ({}, UNPROCESSED) and not status.get("conditions")
+
+    @property
+    def data_volumes(self) -> tuple[str, ...]:
+        """The value of :data:`DATA_VOLUMES`."""
+        status = msgspec.json.decode(self.status)
+        return tuple(status.get(DATA_VOLUMES) or ()) if isinstance(status, dict) else ()
 
     def true_since(self, condition: str) -> datetime | None:
         """Since when a condition of the status is True; None when it is not."""

@@ -33,6 +33,7 @@ from pgherd.plan.children.service_account import SHARED_KINDS
 from pgherd.plan.databases.initialization import InitializeDatabase, InstallHelpers
 from pgherd.plan.databases.rotation_steps import DrawLogin
 from pgherd.plan.databases.sql_steps import GrantMembership, RevokeMembership, SqlStep
+from pgherd.plan.leadership.election import GrantLead
 from pgherd.plan.members.resize import ResizePod
 from pgherd.plan.operations.steps import (
     AbandonTransfer,
@@ -162,7 +163,7 @@ def _change_members(world: World, step: Step) -> None:
             )
         case Switchover():
             promote_member(world, step.candidate)
-        case Failover():
+        case Failover() | GrantLead():
             promote_member(world, step.member)
         case ConfigurePooler():
             _configure_pooler(world, step)

@@ -14,6 +14,7 @@ import msgspec
 
 from pgherd.facts.members import Member, MemberRole, MemberStatus, PatroniCluster, PendingChange, ScheduledSwitchover
 from pgherd.facts.unknown import Unknown
+from pgjobs.right_to_lead import STATUS_KEY, parse_report
 
 _PRIMARY = frozenset({"primary", "master", "promoted"})
 """The roles that a member reports for itself when ``GET /cluster`` says ``leader``."""
@@ -96,6 +97,7 @@ def member_status(answer: Mapping[str, Any]) -> MemberStatus:
         patroni_version=_text(patroni.get("version")),
         failsafe=answer.get("failsafe_mode_is_active") is True,
         system_identifier=_text(answer.get("database_system_identifier")),
+        report=parse_report(answer.get(STATUS_KEY)),
     )
 
 

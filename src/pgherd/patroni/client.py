@@ -10,7 +10,7 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager
-from dataclasses import dataclass, field, replace
+from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
 import aiohttp
@@ -21,6 +21,7 @@ from pgherd.facts.secret import Secret
 from pgherd.facts.unknown import Unknown
 from pgherd.patroni.answers import cluster_view, member_status
 from pgherd.patroni.login import USER
+from pgjobs.right_to_lead import Grant
 
 PORT = 8008
 UNAUTHORIZED = 401
@@ -132,6 +133,14 @@ class PatroniClient:
     async def release(self, leader: str, version: str) -> str:
         """Free the lock of another member in etcd; 409 if it no longer has this version. Only pgherd's image can."""
         return await self._text("POST", "/release", json={"leader": leader, "version": version})
+
+    async def lead(self, grant: Grant) -> str:
+        """Let the member take the free lock; 409 if the grant is outdated. Only pgherd's image can."""
+        return await self._text("POST", "/lead", json=asdict(grant))
+
+    async def step_aside(self) -> str:
+        """Wait until another replica is synchronous instead; 503 without a running primary. Only pgherd's image can."""
+        return await self._text("POST", "/step_aside", timeout=SWITCHOVER_TIMEOUT)
 
     async def delete_keys(self) -> str:
         """Make the member remove the cluster's keys from etcd if it is the last to stop. Only pgherd's image can."""

@@ -29,6 +29,7 @@ from pgherd.plan.comparison.declared import declared
 from pgherd.plan.comparison.managed_keys import recorded
 from pgherd.plan.credentials import credential
 from pgherd.plan.effective.checks import effective_context
+from pgherd.plan.leadership.election import needs_parallel_start
 from pgherd.plan.previous_secrets import PreviousSecrets, previous_secrets
 from pgherd.plan.secret_access import SecretAccess
 from pgherd.plan.secret_logins import without_foreign_logins
@@ -75,6 +76,7 @@ def requested_context(
         has_legacy_backup_job=observed.child("CronJob", backup_job_names(manifest.name, config)[-1]) is not None,
         zones=observed.zones,
         accepts_writes=any(one.status is not None and one.status.role == "primary" for one in observed.instances),
+        starts_in_parallel=needs_parallel_start(observed),
         stream_slots_left=any(name.startswith(PREFIX) for name in recorded(observed.statefulset).slots),
     )
     bare = replace(bare, store_choice=store_choice(observed, bare))

@@ -8,6 +8,7 @@ from datetime import datetime, timedelta
 from pgherd.api.manifest.checks import DATABASE_CONTAINER
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.facts.instances import Instance
+from pgherd.facts.members import HEALTHY_STATES
 from pgherd.facts.observed import Observed
 from pgherd.facts.pods import Pod
 
@@ -33,6 +34,8 @@ def state(observed: Observed, instance: Instance) -> str:
         return "not known to Patroni"
     if instance.member.is_healthy and (doubt := _doubt(instance)):
         return doubt
+    if instance.member.is_unproven and instance.member.state in HEALTHY_STATES:
+        return _doubt(instance) or "its new copy of the data has not caught up yet"
     copying = "copying its data" if instance.member.copying else ""
     return instance.member.waits_for_copy or copying or instance.member.state or "starting"
 

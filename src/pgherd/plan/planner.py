@@ -51,6 +51,7 @@ from pgherd.plan.deletion.kept_objects import plan_kept_objects
 from pgherd.plan.deletion.temporary_clone import plan_clone_expiry
 from pgherd.plan.disturbance import Pass
 from pgherd.plan.effective.follow_up import plan_verdicts
+from pgherd.plan.leadership.election import plan_election
 from pgherd.plan.leadership.replay_stop import plan_replay_stop
 from pgherd.plan.leadership.stale_primaries import plan_stale_primaries
 from pgherd.plan.members.bootstrap import plan_bootstrap
@@ -101,6 +102,8 @@ CONCERNS = (
     Concern("clone expiry", plan_clone_expiry, needs=(finalizer,)),
     # Requested operations go first. While one changes the leader or restarts a member, no concern below does.
     Concern("operations", lambda this: this.operations),
+    # No dependencies, because the cluster accepts no writes until it has a leader.
+    Concern("election", plan_election),
     # No dependencies, because a node drain waits for this switchover.
     Concern("node drain", lambda this: this.node_drain),
     # No dependencies, because the primary Service must never route to two pods.

@@ -18,6 +18,7 @@ from pgherd.plan.children.server_certificate import MakeCertificate
 from pgherd.plan.databases.initialization import InitializeDatabase, InstallHelpers
 from pgherd.plan.databases.rotation_steps import DrawLogin
 from pgherd.plan.databases.sql_steps import SqlStep
+from pgherd.plan.leadership.election import GrantLead
 from pgherd.plan.members.resize import ResizePod
 from pgherd.plan.operations import steps as operation_steps
 from pgherd.plan.operations.steps import ForOperation, RebuildMember, StartRestore, StartUpgrade
@@ -32,6 +33,7 @@ RELEASE_NOTHING = (
     CheckTemplate,
     ConfigurePooler,
     DrawLogin,
+    GrantLead,
     InitializeDatabase,
     InstallHelpers,
     MakeCertificate,

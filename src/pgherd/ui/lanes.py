@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from pgherd.forecast.forecast import ForecastStep
+from pgherd.plan.leadership.election import GrantLead
 from pgherd.plan.operations.steps import Failover, ForOperation
 from pgherd.plan.steps import Impact, Step, Switchover
 
@@ -71,7 +72,7 @@ def lanes(steps: Sequence[ForecastStep], members: Sequence[str], leader: str) ->
 def _new_leader(step: Step) -> str:
     """Return the member that the step promotes; empty if the leader stays."""
     match step.step if isinstance(step, ForOperation) else step:
-        case Switchover(candidate=member) | Failover(member=member):
+        case Switchover(candidate=member) | Failover(member=member) | GrantLead(member=member):
             return member
     return ""
 

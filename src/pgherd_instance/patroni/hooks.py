@@ -27,13 +27,14 @@ from pgherd_instance.patroni.features import (
     reinitialize,
     replay_stop,
     reused_files,
+    right_to_lead,
     scheduled_jobs,
     slowness,
     upgrade_pause,
     upgrades,
     wal_volume,
 )
-from pgherd_instance.patroni.fixes import bootstrap, interrupted_rewind, wal_summaries
+from pgherd_instance.patroni.fixes import bootstrap, interrupted_rewind, quorum_votes, wal_summaries
 from pgherd_instance.system.patching import Original, wrap
 
 TAGS = (
@@ -49,6 +50,7 @@ TAGS = (
     inspection.tags,
     replay_stop.REPLAY_STOP.tags,
     data_writer.DATA_WRITER.tags,
+    right_to_lead.CANDIDACY.tags,
 )
 """Each takes Patroni's ``Ha`` and returns tags of this member. Empty tags are not published."""
 PARAMETERS = (
@@ -59,7 +61,7 @@ PARAMETERS = (
     wal_summaries.SUMMARIES.switch_off,
 )
 """Each changes the server's parameters in place, given them and Patroni's section ``postgresql``."""
-BEFORE_CYCLE = (full_volume.GUARD.watch, upgrade_pause.ESTIMATE.watch)
+BEFORE_CYCLE = (full_volume.GUARD.watch, upgrade_pause.ESTIMATE.watch, right_to_lead.CANDIDACY.watch)
 AFTER_CYCLE = (
     full_volume.GUARD.apply,
     wal_summaries.SUMMARIES.observe,
@@ -98,6 +100,10 @@ Wrappers = Mapping[str, tuple[Callable[..., Any], ...]]
 """The wrappers of each method, the outermost first."""
 
 WRAPPERS: Wrappers = {
+    "patroni.api.RestApiHandler.get_postgresql_status": (
+        right_to_lead.CANDIDACY.add_report,
+        quorum_votes.report_replay,
+    ),
     "patroni.ha.Ha.__init__": (dead_server.start_watcher, wal_volume.CARETAKER.start),
     "patroni.ha.Ha.get_effective_tags": (_add_tags,),
     "patroni.ha.Ha.run_cycle": (_run_callbacks,),
@@ -112,7 +118,11 @@ WRAPPERS: Wrappers = {
     "patroni.ha.Ha._handle_dcs_error": (bootstrap.wait_for_dcs,),
     "patroni.ha.Ha.acquire_lock": (keepalive.note_time,),
     "patroni.ha.Ha.cancel_initialization": (failed_start.report_bootstrap, bootstrap.delete_marker),
-    "patroni.ha.Ha.recover": (dead_server.fail_over_first, wal_volume.CARETAKER.require_wal),
+    "patroni.ha.Ha.recover": (
+        right_to_lead.CANDIDACY.release_inherited_lock,
+        dead_server.fail_over_first,
+        wal_volume.CARETAKER.require_wal,
+    ),
     "patroni.ha.Ha.shutdown": (leader_key.note_shutdown,),
     "patroni.postgresql.Postgresql._pre_promote": (index_gate.close_if_unproven, archived_tail.replay_tail),
     "patroni.postgresql.Postgresql.initdb": (failed_start.report_initdb, bootstrap.initdb_in_staging),

@@ -6,8 +6,8 @@ the REST API of the other members.
 
 * If the key ``initialize`` has no system identifier, there is no cluster yet. It will be created from the same pod
   template, so ``PGVERSION`` applies.
-* Otherwise the leader is asked first, then the others. If none answers, there is nothing to copy, so the member logs
-  this and waits.
+* Otherwise the leader is asked first, then the others. If none answers, there is nothing to copy, so the member reports
+  that it is empty, and waits.
 * Once the operator reports that all volumes are lost, the archive decides. Before that, a member that is down may have
   later commits.
 
@@ -30,6 +30,7 @@ from patroni.request import PatroniRequest
 from pgarchive.errors import ArchiveError
 from pgherd_instance.dcs.client import Dcs, wait
 from pgherd_instance.dcs.kubernetes_api import Api, ApiError
+from pgherd_instance.dcs.vacancy import LackOfData
 from pgjobs.member_settings import DATA_GONE
 
 logger = logging.getLogger(__name__)
@@ -44,6 +45,11 @@ def data_version(configuration: Mapping[str, Any], archive: Mapping[str, str]) -
     ``archive`` has the variables of the cluster's archive, if it has one.
     """
     dcs = Dcs(configuration, reports=True)
+    with LackOfData(dcs) as lack:
+        return _await_version(dcs, lack, configuration, archive)
+
+
+def _await_version(dcs: Dcs, lack: LackOfData, configuration: Mapping[str, Any], archive: Mapping[str, str]) -> str:
     request = PatroniRequest(dict(configuration), insecure=True)
     api = Api.of(configuration) if archive else None
     waits, next_look = False, 0.0
@@ -64,6 +70,7 @@ def data_version(configuration: Mapping[str, Any], archive: Mapping[str, str]) -
         if not waits:
             logger.warning("waiting for the version of the data that this member will copy: no member is running")
         waits = True
+        lack.report(cluster)
         wait()
 
 

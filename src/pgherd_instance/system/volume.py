@@ -144,6 +144,16 @@ class VolumeLayout:
         return self.beside("from-archive")
 
     @property
+    def unproven(self) -> Path:
+        """The file that exists from the replacement of the data until it is known to lack no commit."""
+        return self.beside("unproven")
+
+    @property
+    def claim(self) -> Path:
+        """The file with the UID of the PersistentVolumeClaim under which the volume was last used."""
+        return self.beside("claim-uid")
+
+    @property
     def not_compared(self) -> Path:
         """The file that exists if the archive has not answered before the current promotion."""
         return self.beside("not-compared")

@@ -49,6 +49,7 @@ from pgherd.plan.deletion.tear_down import FINALIZER
 from pgherd.plan.plan import Plan
 from pgherd.plan.planner import plan_cluster
 from pgjobs.image_needs import Needs
+from pgjobs.right_to_lead import Report
 from tests.pgherd.desired.contexts import configuration
 from tests.pgherd.desired.contexts import manifest as resource_manifest
 from tests.pgherd.desired.golden.files import PASSWORD
@@ -81,6 +82,7 @@ class One:
     * ``answers``: its Patroni is reachable.
     * ``in_recovery``: the server refuses writes.
     * ``is_empty``: it has no data directory.
+    * ``report``: what it says in an election.
     * ``sidecars``: other containers that the kubelet reports as running.
     """
 
@@ -109,6 +111,7 @@ class One:
     answers: bool = True
     in_recovery: bool = False
     is_empty: bool = False
+    report: Report | None = None
     sidecars: tuple[str, ...] = ()
 
     def but(self, **changes: Any) -> One:
@@ -451,6 +454,7 @@ def status_of(one: One, name: str, version: str) -> MemberStatus | None:
         started_at=one.postmaster if up else "",
         position=one.position if up else None,
         streams=one.state == "streaming",
+        report=one.report,
     )
 
 

@@ -93,6 +93,7 @@ def pod_role() -> dict[str, Any]:
             {"apiGroups": [""], "resources": ["configmaps", "endpoints"], "verbs": ALL},
             {"apiGroups": [""], "resources": ["pods"], "verbs": ["get", "list", "patch", "update", "watch"]},
             {"apiGroups": [""], "resources": ["services"], "verbs": ["create"]},
+            {"apiGroups": [""], "resources": ["persistentvolumeclaims"], "verbs": ["get"]},
         ],
     }
 

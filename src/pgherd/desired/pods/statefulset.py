@@ -184,7 +184,7 @@ def _pod_management_policy(ctx: Context) -> str:
             fix="choose ordered_ready or parallel",
             value=policy,
         )
-    return _POD_MANAGEMENT[policy]
+    return _POD_MANAGEMENT["parallel" if ctx.starts_in_parallel else policy]
 
 
 def _refuse_overwritten_selector(ctx: Context) -> None:

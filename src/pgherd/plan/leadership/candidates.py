@@ -76,6 +76,8 @@ def objection(member: Member, leader: Member, dynamic: Mapping[str, Any] | Unkno
     """Return why ``member`` cannot replace ``leader``; empty if it can."""
     if member.role not in (MemberRole.SYNC_STANDBY, MemberRole.QUORUM_STANDBY, MemberRole.REPLICA):
         return f"its role is {member.role.value}"
+    if member.is_unproven:
+        return "its new copy of the data has not caught up yet"
     if not member.is_healthy:
         return f"its state is {member.state or 'unknown'}"
     if not member.may_lead:

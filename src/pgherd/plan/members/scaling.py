@@ -5,7 +5,8 @@ Invariant: the leader and the desired number of healthy copies survive.
 Scaling up is immediate, except that members with retained data start before empty ones
 (:mod:`pgherd.plan.volumes.start_order`). Scaling down removes one member at a time, and a StatefulSet always removes
 the highest ordinal. A leader that would be removed switches over first. No member is removed while the leader is
-unknown (spec lifecycle W-13), unless the cluster has never had data.
+unknown (spec lifecycle W-13), unless the cluster has never had data. If the members' data must be compared
+(:mod:`pgherd.plan.leadership.election`), removed members that still have a volume return for that.
 
 A missing StatefulSet is created large enough to adopt all existing pods. Scaling to zero is an explicit request and is
 immediate. Hibernation first scales down to member 0, which then has every row
@@ -25,6 +26,7 @@ from pgherd.facts.observed import Observed
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.upgrades import keeps_unique_rows
 from pgherd.plan.cluster import Cluster
+from pgherd.plan.leadership.election import members_to_compare
 from pgherd.plan.leadership.handover import hand_over
 from pgherd.plan.leadership.only_standby import must_not_commit_alone
 from pgherd.plan.plan import Blocked
@@ -66,6 +68,8 @@ def is_shrinking(cluster: Cluster) -> bool:
 def plan_scale(cluster: Cluster) -> Scale:
     """Return the next step from the live replica count towards the desired one."""
     current, desired = live_replicas(cluster), replica_count(cluster.context)
+    if (compared := members_to_compare(cluster)) > current and not cluster.context.is_moving:
+        return Scale(compared, (Wait(reason="each member with a volume starts, to compare its data", seconds=RECHECK),))
     if cluster.postgresql.spec.hibernated and current:
         return _hibernate(cluster, current)
     if desired > 1 and cluster.context.is_moving:

@@ -23,20 +23,21 @@ from pgherd.facts.instances import Instance
 from pgherd.facts.jobs import switches_data
 from pgherd.facts.members import MemberRole, PatroniCluster
 from pgherd.facts.observed import NOT_ASKED, Observed
-from pgherd.facts.postgresql import ROLLED_OUT
+from pgherd.facts.postgresql import DATA_VOLUMES, ROLLED_OUT
 from pgherd.facts.read_only import defaults_to_read_only
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.databases.initialization import InitializeDatabase
 from pgherd.plan.databases.sql_steps import SqlStep
 from pgherd.plan.diagnosis import cause, causes_of_all, state, why_missing, why_no_leader
 from pgherd.plan.image_notices import FILES_MISSING
+from pgherd.plan.leadership.election import describe_election
 from pgherd.plan.leadership.only_standby import commits_need_standby
 from pgherd.plan.leadership.replay_stop import replay_state
 from pgherd.plan.leadership.stale_primaries import stale_primaries
 from pgherd.plan.plan import DerivedCondition, describe_blocked
 from pgherd.plan.slots import slot_conditions
 from pgherd.plan.status.backups import archive_conditions, dump_conditions, proof_conditions
-from pgherd.plan.status.data_loss import DATA_VOLUMES, data_volumes, describe_loss, describe_risk
+from pgherd.plan.status.data_loss import data_volumes, describe_loss, describe_risk
 from pgherd.plan.status.evidence import proved
 from pgherd.plan.status.facts import NOT_CREATED, StatusFacts
 from pgherd.plan.status.failures import member_failures, pod_failures
@@ -75,6 +76,8 @@ _MANAGED = (
 )
 
 _NO_WRITES = "no member accepts writes"
+_WITHOUT_PRIMARY = (store_outage, describe_stranded, describe_election, causes_of_all)
+"""Each can explain why there is no primary. The first explanation applies."""
 _IN_DATABASES = (SqlStep, InitializeDatabase)
 LISTED_STEPS = 30
 """Steps that ``Progressing`` names. The others are counted."""
@@ -221,7 +224,7 @@ def _ready(facts: StatusFacts, now: datetime) -> DerivedCondition:
         symptom = lacking
         if describe_loss(facts):
             lacking += f"; {GONE}"
-        elif causes := store_outage(observed) or describe_stranded(observed) or causes_of_all(observed):
+        elif causes := next(filter(None, (describe(observed) for describe in _WITHOUT_PRIMARY)), ""):
             lacking += f"; {causes}"
         elif facts.created and observed.leader is None and isinstance(observed.patroni, PatroniCluster):
             lacking += f"; {why_no_leader(observed, facts.desired, now)}"

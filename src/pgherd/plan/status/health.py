@@ -148,7 +148,10 @@ def _error_of(instance: Instance) -> str:
 
 
 def _loads(instance: Instance) -> bool:
-    return instance.member is not None and (bool(instance.member.copying) or instance.member.state in _LOADING)
+    member = instance.member
+    if member is None:
+        return False
+    return bool(member.copying) or member.state in _LOADING or (member.is_unproven and member.state == "streaming")
 
 
 def _is_loading(facts: StatusFacts) -> bool:

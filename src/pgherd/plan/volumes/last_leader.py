@@ -6,7 +6,8 @@ cluster first switches over to that member. :mod:`pgherd.plan.volumes.start_orde
 Invariant: the mark is written before the leader stops. A crash leaves either a running member or the mark, which also
 survives the StatefulSet.
 
-* Hibernation scales down from the top, and marks member 0 when only that member is left.
+* Hibernation scales down from the top, and marks member 0 when only that member is left, unless its data was
+  replaced.
 * A deletion that keeps the volumes marks the leader. It switches over to member 0 if that member has every acknowledged
   row, and then marks it with a higher number.
 * A cluster that stops in another way gets no mark.
@@ -18,6 +19,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
+from pgherd.facts.election import is_unproven
 from pgherd.facts.instances import Instance
 from pgherd.facts.member_volumes import Mark, MemberVolumes, mark_changes
 from pgherd.facts.members import MemberRole, PatroniCluster
@@ -47,11 +49,23 @@ def plan_hibernation_mark(cluster: Cluster, replicas: int) -> Iterator[PatchObje
             for ordinal in sorted(volumes.marks, reverse=True):
                 yield from _write(volumes, ordinal, None, "the cluster has a leader", REMOVE)
     elif statefulset is not None and statefulset.spec.replicas > 0 and replicas == 0:
+        if not _has_own_data(observed):
+            yield from _write(volumes, 0, None, "the data of member 0 was replaced", REMOVE)
+            return
         leader = _leader(observed)
         # If member 0 does not lead, the reason may be that another volume is newer. That volume's mark must still win.
         unproven = replace(volumes.marks.get(0, Mark()), starts_alone=True)
         mark = _mark_of(observed, leader) if leader is not None and leader.ordinal == 0 else unproven
         yield from _mark_newest(volumes, 0, mark, "member 0 has every row, so it wakes first")
+
+
+def _has_own_data(observed: Observed) -> bool:
+    """False if member 0 says that its data was replaced, or if its volume is not one on which it was seen healthy."""
+    first, claim = next((one for one in observed.instances if not one.ordinal), None), observed.volumes.retained.get(0)
+    if first is not None and (first.is_healthy or is_unproven(observed, first)):
+        return first.is_healthy
+    known = observed.resource.data_volumes if observed.resource is not None else ()
+    return claim is None or not known or claim.spec.volume_name in known
 
 
 def before_deletion(observed: Observed, config: OperatorConfiguration) -> Iterator[Step]:

@@ -28,11 +28,10 @@ SELECT pg_catalog.pg_last_wal_receive_lsn() IS NOT NULL OR EXISTS (
 
 
 def install() -> None:
-    wrap("patroni.api.RestApiHandler.get_postgresql_status", _report_replay)
     wrap("patroni.ha.Ha.fetch_node_status", _ignore_early_vote)
 
 
-def _report_replay(own_status: Original, handler: Any, retry: bool = False) -> Any:
+def report_replay(own_status: Original, handler: Any, retry: bool = False) -> Any:
     status = own_status(handler, retry)
     if "replayed_location" not in status.get("xlog", {}) or status.get("replication_state") == "streaming":
         return status

@@ -1,0 +1,27 @@
+"""The record on the volume that this member's data was replaced (:mod:`pgjobs.right_to_lead`).
+
+The record names a system identifier. Data that an upgrade, a restore or a rollback swaps in has another one, so it is
+proven. So is all data on a volume without the record.
+"""
+
+from __future__ import annotations
+
+from pgherd_instance.system import whole_files
+from pgherd_instance.system.volume import VolumeLayout
+
+
+def mark(layout: VolumeLayout, identifier: str) -> None:
+    """Record that the data with this system identifier is unproven. An empty identifier stands for any."""
+    whole_files.write_durably(layout.unproven, identifier)
+
+
+def is_marked(layout: VolumeLayout, identifier: str) -> bool:
+    """True if the data with this system identifier is unproven."""
+    try:
+        return layout.unproven.read_text() in ("", identifier)
+    except FileNotFoundError:
+        return False
+
+
+def clear(layout: VolumeLayout) -> None:
+    layout.unproven.unlink(missing_ok=True)
