@@ -1,13 +1,16 @@
 """Write outage after all processes of the primary's pod die at once and are not restarted.
 
-    .venv/bin/python benchmarks/failover.py [TIMES]
+    .venv/bin/python benchmarks/failover.py [TIMES] [--beside COMMIT]
 
 Two clusters of two members run on localkube with the same ``ttl``. In the synchronous cluster, the operator releases
-the dead primary's lock. The asynchronous cluster waits until the lock expires.
+the dead primary's lock. The asynchronous cluster waits until the lock expires. With ``--beside``, a released
+commit runs the synchronous cluster instead, and both versions take turns.
 """
 
 from __future__ import annotations
 
+import argparse
+import contextlib
 import os
 import statistics
 import sys
@@ -18,6 +21,7 @@ import psycopg
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
+from tests.support.host.releases import RELEASES
 from tests.support.platform.clusters import SYNCHRONOUS, Cluster
 from tests.support.platform.platforms import Platform, eventually, platform
 
@@ -50,28 +54,29 @@ def outage(machine: Platform, cluster: Cluster) -> float:
 
 
 def main() -> None:
-    """Print one line for each kind."""
-    times = int(sys.argv[1]) if sys.argv[1:] else 5
-    with platform({"kubernetes": {"enable_finalizers": True}}) as machine:
-        machine.operator.start()
-        kinds = {"lock given up": SYNCHRONOUS, "lock expires": {}}
-        clusters = {name: Cluster(machine.api, f"acid-{len(name)}") for name in kinds}
-        for name, cluster in clusters.items():
-            cluster.create(patroni={**TTL, **kinds[name]}, users={}, databases={})
-        for cluster in clusters.values():
-            cluster.wait_settled(members=2)
-        for name, cluster in clusters.items():
-            if kinds[name]:
-                eventually(cluster.synchronous, "the replica is synchronous")
-            seconds = []
-            for _ in range(times):
-                if kinds[name]:
+    """Print one line for each cluster."""
+    parser = argparse.ArgumentParser()
+    parser.add_argument("times", type=int, nargs="?", default=5)
+    parser.add_argument("--beside", choices=RELEASES, help="a released commit")
+    options = parser.parse_args()
+    other = (options.beside, options.beside, SYNCHRONOUS) if options.beside else ("lock expires", "", {})
+    with contextlib.ExitStack() as running:
+        sites = {}
+        for name, release, mode in (("lock given up", "", SYNCHRONOUS), other):
+            machine = running.enter_context(platform({"kubernetes": {"enable_finalizers": True}}, release=release))
+            machine.operator.start()
+            cluster = Cluster(machine.api, "acid-timed").create(patroni={**TTL, **mode}, users={}, databases={})
+            sites[name] = machine, cluster, mode
+        seconds: dict[str, list[float]] = {name: [] for name in sites}
+        for _ in range(options.times):
+            for name, (machine, cluster, mode) in sites.items():
+                cluster.wait_settled(members=2)
+                if mode:
                     eventually(cluster.synchronous, "the replica is synchronous")
-                seconds.append(outage(machine, cluster))
-            said = ", ".join(f"{one:.2f}" for one in sorted(seconds))
-            print(
-                f"{name}: median {statistics.median(seconds):.2f} s ({said}); load {os.getloadavg()[0]:.1f}", flush=True
-            )
+                seconds[name].append(outage(machine, cluster))
+    for name, times in seconds.items():
+        listed = ", ".join(f"{one:.2f}" for one in sorted(times))
+        print(f"{name}: median {statistics.median(times):.2f} s ({listed}); load {os.getloadavg()[0]:.1f}")
 
 
 if __name__ == "__main__":
