@@ -16,7 +16,8 @@ pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.needs("folders"
 DEFECTS = {
     cells.EMPTIED_PRIMARY: (CommitsDiscarded, r"acid-shop-\d accepts writes without the rows"),
     cells.ONLY_RESTORED_COPY: (WritesDoNotReturn, r"elsewhere: {'acid-shop-\d': 0, 'acid-shop-\d': 0,"),
-    cells.EMPTIED_LAST_MEMBER: (WritesDoNotReturn, "member 0 was the last leader, so it starts first"),
+    # The empty member waits forever, or leads with the archive's older data if it restored that before it stopped.
+    cells.EMPTIED_LAST_MEMBER: ((WritesDoNotReturn, CommitsDiscarded), "so it starts first|writes without the rows"),
     cells.REVERTED_SWITCH: (TwoWriters, r"acid-twin-\d (and|acknowledged)"),
     cells.SWITCH_WITHOUT_STREAM: (CommitsDiscarded, r"acid-twin-\d accepts writes without the rows"),
 }
