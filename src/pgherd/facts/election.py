@@ -46,6 +46,15 @@ def election(observed: Observed) -> Election | None:
     return Election(reports, compare(reports), max(ordinals) + 1, is_stuck)
 
 
+def all_are_empty(observed: Observed) -> bool:
+    """True if there is no leader, and each member with a volume has reported that it lacks the cluster's data."""
+    reports = {instance.ordinal: _report(observed, instance) for instance in observed.instances}
+    is_running = any(instance.running for instance in observed.instances)
+    if not is_running or observed.leader is not None or not observed.volumes.retained.keys() <= reports.keys():
+        return False
+    return all(report is not None and report.position is None for report in reports.values())
+
+
 def is_unproven(observed: Observed, instance: Instance) -> bool:
     """True if the member is known to have no data, or data that was replaced."""
     report = _report(observed, instance)

@@ -65,12 +65,6 @@ def previous_data(instance: Instance) -> PreviousData | None:
     return read_previous_data(instance.annotations)
 
 
-def awaits_other_data(instance: Instance) -> bool:
-    """True if the member's data is not the cluster's, so that neither Patroni nor a server runs."""
-    previous = previous_data(instance)
-    return previous is not None and bool(previous.awaits)
-
-
 def keeps_unique_rows(observed: Observed, instance: Instance) -> bool:
     """True if the member's previous data may have rows that the current data lacks. Only the user may delete it.
 

@@ -6,6 +6,7 @@ only if the archive is not known to have a backup of the new data. Without one, 
 
 from __future__ import annotations
 
+from pgherd.facts.election import all_are_empty
 from pgherd.facts.observed import Observed
 from pgherd.facts.upgrades import previous_data
 
@@ -27,3 +28,14 @@ def describe_stranded(observed: Observed) -> str:
     if "missing" in backups.values():
         return f"{waiting}. Only {others} can have the writes since then, because they have no base backup. {fix}"
     return f"{waiting}. The archive does not answer, so only {others} can supply the writes since then. {fix}"
+
+
+def describe_emptiness(observed: Observed) -> str:
+    """Return the cure for a cluster in which no member has any data; otherwise empty."""
+    if not all_are_empty(observed) or any(map(previous_data, observed.instances)):
+        return ""
+    name = observed.key.name
+    return (
+        "no member has data. They restore the archive if it has a backup of the latest data. To fix it otherwise: "
+        f"choose a time from pgherd backups {name}, and pgherd restore {name} --at TIME restores it into a new cluster"
+    )

@@ -23,5 +23,10 @@ def is_marked(layout: VolumeLayout, identifier: str) -> bool:
         return False
 
 
+def awaited(layout: VolumeLayout) -> str:
+    """Return the system identifier that the copy under way must have; empty if any will do."""
+    return layout.unproven.read_text() if layout.unproven.exists() else ""
+
+
 def clear(layout: VolumeLayout) -> None:
     layout.unproven.unlink(missing_ok=True)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import subprocess
 from dataclasses import replace
 from pathlib import Path
 
@@ -99,3 +100,17 @@ def test_without_space_one_replica_lets_the_other_go_first(pods: Pods) -> None:
         wait("both have the restored data", all_follow, *made)
         assert sum("has no space for a second copy" in pod.log() for pod in replicas) == 1
         assert not any(VolumeLayout(pod.data).fallback.exists() for pod in replicas)
+
+
+@pytest.mark.cluster
+@pytest.mark.long
+def test_an_emptied_member_does_not_restore_the_data_from_before_the_switch(pods: Pods) -> None:
+    """The volume was lost before the archive learned of the switch."""
+    (pod,), _ = archived(pods, "emptied", 1)
+    emptied = VolumeLayout(pod.data.with_name("other") / "data")
+    pod.run("mkdir", "-p", str(emptied.data))
+    options = f"--datadir={emptied.data}", f"--environment={pod.root}/run/etc/wal-e.d/env", "--no_leader=1"
+    emptied.unproven.write_text("8")
+    with pytest.raises(subprocess.CalledProcessError) as refusal:
+        pod.run(f"{pod.root}/scripts/walg_restore.sh", *options)
+    assert f"has system identifier {pod.sql(IDENTIFIER)}, not 8" in refusal.value.stderr

@@ -27,6 +27,7 @@ from functools import partial
 
 from pgherd.api.manifest.clone import LATEST
 from pgherd.api.operation import Phase
+from pgherd.facts.election import all_are_empty
 from pgherd.facts.instances import Instance
 from pgherd.facts.jobs import job_report
 from pgherd.facts.operations import OperationStep, PostgresOperation
@@ -145,6 +146,10 @@ def _begin(cluster: Cluster, operation: PostgresOperation) -> Progress:
     if kept := describe_stranded(cluster.observed) or kept_already(cluster, "restore"):
         return failed(kept)
     if leader is None or not leader.is_healthy:
+        if all_are_empty(cluster.observed):
+            return failed(
+                _suggest_clone(cluster, operation, "no member has data that a restore in place could replace")
+            )
         if causes := causes_of_all(cluster.observed):
             return _begin_without_server(cluster, operation, causes)
         return pending("there is no healthy primary")

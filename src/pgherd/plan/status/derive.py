@@ -54,7 +54,7 @@ from pgherd.plan.status.store import store_outage, why_no_address
 from pgherd.plan.status.tuning import TUNING, tuning_status
 from pgherd.plan.status.zones import zone_conditions
 from pgherd.plan.steps import Impact
-from pgherd.plan.stranded import describe_stranded
+from pgherd.plan.stranded import describe_emptiness, describe_stranded
 from pgherd.plan.upkeep import misordered_indexes
 from pgherd.plan.volumes.disk_space import disk_space_conditions, why_read_only
 from pgherd.plan.volumes.loss import GONE
@@ -76,7 +76,7 @@ _MANAGED = (
 )
 
 _NO_WRITES = "no member accepts writes"
-_WITHOUT_PRIMARY = (store_outage, describe_stranded, describe_election, causes_of_all)
+_WITHOUT_PRIMARY = (store_outage, describe_stranded, describe_emptiness, describe_election, causes_of_all)
 """Each can explain why there is no primary. The first explanation applies."""
 _IN_DATABASES = (SqlStep, InitializeDatabase)
 LISTED_STEPS = 30

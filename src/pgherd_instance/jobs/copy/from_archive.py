@@ -23,7 +23,7 @@ from pgarchive.ownership.guard import is_own
 from pgarchive.store import PATIENCE, SHORT_PATIENCE
 from pgarchive.survey import survey
 from pgherd_instance.jobs.copy import basebackup, copy_progress, new_data
-from pgherd_instance.postgres import connection, older_server
+from pgherd_instance.postgres import connection, older_server, unproven_data
 from pgherd_instance.system import termination_log
 from pgherd_instance.system.volume import VolumeLayout
 
@@ -73,6 +73,8 @@ def main(arguments: Sequence[str]) -> int:
         if leader and isinstance(choice, Choice):
             share = options.threshold_backup_size_percentage / 100
             reason = choice.doubt or too_far(contents, choice, leader, options.threshold_megabytes * MEBIBYTE, share)
+        elif isinstance(choice, Choice):
+            reason = _other_data(choice, unproven_data.awaited(VolumeLayout(options.datadir)))
         if reason or isinstance(choice, Impossible):
             return _give_up(logging.INFO, reason, options.environment)
         writer = basebackup.source_version(options.connstring) if leader else None
@@ -97,6 +99,14 @@ def main(arguments: Sequence[str]) -> int:
     except ArchiveError as error:
         return _give_up(logging.WARNING, str(error), options.environment)
     return 0
+
+
+def _other_data(choice: Choice, awaited: str) -> str:
+    """Object to data from the other side of a switch that the archive has not learned of. It would count as proven."""
+    backup = choice.chain[-1]
+    if awaited and backup.system_identifier not in (0, int(awaited)):
+        return f"{backup.name} has system identifier {backup.system_identifier}, not {awaited}"
+    return ""
 
 
 def _give_up(level: int, reason: str, variables: Path) -> int:
