@@ -71,3 +71,7 @@ class Report(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"):
     complete_until: int = 0
     replays_late: bool = False
     """True for a standby leader with a delay or a stop, which is judged by what it receives."""
+    source_may_archive: bool = False
+    """True for a standby leader whose source's archive has a heartbeat or new WAL, or has not been read yet."""
+    second_writer: str = ""
+    """The cluster that has told this primary that it accepts writes too."""

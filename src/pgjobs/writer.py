@@ -9,12 +9,19 @@ A cluster that has never been a standby has no record.
 
 from __future__ import annotations
 
+import hashlib
 import json
 import re
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 PARAMETER = "pgherd.writer"
+SILENCE = 90
+"""Seconds without a sign of life after which a source counts as lost. A failover or a restart takes less."""
+SECOND_WRITER = "pgherd second writer: "
+"""Start of the ``application_name`` by which a cluster tells its previous source that both accept writes."""
+EXPECTED = "Pgherd-Expects"
+"""Header of ``PATCH /config`` with the :func:`version` that the configuration must still have."""
 
 
 class End(NamedTuple):
@@ -59,10 +66,16 @@ class Position(NamedTuple):
         return self.timeline != other.timeline and self.reaches(other.end._replace(lsn=0))
 
 
-def ancestors_in(history: str) -> tuple[tuple[int, int], ...]:
-    """Parse the text of a timeline's history file."""
-    lines = re.findall(r"^\s*(\d+)\s+([0-9A-F]+)/([0-9A-F]+)", history, re.MULTILINE)
-    return tuple((int(timeline), int(high, 16) << 32 | int(low, 16)) for timeline, high, low in lines)
+def position_of(identifier: str, timeline: int, lsn: str, history: str) -> Position:
+    """Parse the answer to ``IDENTIFY_SYSTEM``, and the history file of its timeline."""
+    lines = re.findall(r"^\s*(\d+)\s+([0-9A-F]+/[0-9A-F]+)", history, re.MULTILINE)
+    ancestors = tuple((int(parent), _parse_lsn(left_at)) for parent, left_at in lines)
+    return Position(int(identifier), timeline, _parse_lsn(lsn), ancestors)
+
+
+def _parse_lsn(text: str) -> int:
+    high, _, low = text.partition("/")
+    return int(high, 16) << 32 | int(low, 16)
 
 
 class Record(NamedTuple):
@@ -71,13 +84,15 @@ class Record(NamedTuple):
     cluster: str
     """The owner. A record that was restored or copied has the UID of another manifest."""
     turn: int = 0
-    """Rises with each handover, so that an old one is not taken twice."""
+    """Rises with each handover and promotion, so that an old one is not taken twice."""
     holder: str = ""
     """The cluster with the right to write, as far as the owner knows; empty if it is unknown or has no record."""
     end: End | None = ZERO
     """Where the commits end that this cluster must keep. None from a demotion until the last primary has stopped."""
     asks: bool = False
     """True if the owner is a standby whose manifest no longer has ``spec.standby``."""
+    watches: bool = False
+    """True from a handover or a withdrawn request until the source accepts writes. It may still need this cluster."""
     partner: str = ""
     """The cluster that the owner follows, or last followed; empty while it is unknown."""
     witnesses: tuple[str, ...] = ()
@@ -88,6 +103,8 @@ class Record(NamedTuple):
     """The last confirmation of ``pgherd promote`` that the source is gone, once it has been used or refuted."""
     rival: str = ""
     """``HOST:PORT`` of the previous source, after a promotion that it has not agreed to."""
+    promoted_at: int = 0
+    """The time of that promotion."""
 
     @property
     def claims(self) -> bool:
@@ -122,6 +139,12 @@ def record_in(configuration: Mapping[str, Any]) -> Record | None:
 def as_patch(record: Record) -> dict[str, Any]:
     """Return the patch of Patroni's dynamic configuration that stores the record."""
     return {"postgresql": {"parameters": {PARAMETER: str(record)}}}
+
+
+def version(configuration: Mapping[str, Any]) -> str:
+    """Return a digest of the cluster's role, source and record. Every decision about them depends on all three."""
+    content = json.dumps([configuration.get("standby_cluster") or None, record_in(configuration)], sort_keys=True)
+    return hashlib.sha256(content.encode()).hexdigest()[:16]
 
 
 def are_partners(one: str, its_record: Record | None, other: str, other_record: Record | None) -> bool:

@@ -85,6 +85,10 @@ groups:
     expr: pgherd_cluster_condition{condition="Recovered"} == 0
 
   - record: pgherd:symptom
+    labels: {alertname: PostgresTwoWriters}
+    expr: max without (status, reason) (pgherd_cluster_problem_timestamp_seconds{reason="TwoWriters"})
+
+  - record: pgherd:symptom
     labels: {alertname: PostgresWithoutSpare}
     expr: |
       (pgherd_cluster_members_wanted > 1 and pgherd_cluster_members_ready < 2)
@@ -122,7 +126,7 @@ groups:
       or on (cluster, namespace, postgresql) (
         pgherd_cluster_condition{condition="Replicating"} == 0
         unless on (cluster, namespace, postgresql)
-          pgherd:symptom{alertname=~"PostgresWithoutSpare|PostgresStandbyStale", condition!="Paused"}
+          pgherd:symptom{alertname=~"PostgresWithoutSpare|PostgresStandbyStale|PostgresTwoWriters", condition!="Paused"}
       )
 
   - record: pgherd:symptom
@@ -318,6 +322,16 @@ groups:
         {{ $labels.namespace }}/{{ $labels.postgresql }} accepts writes, but may lack commits that are in its archive
       description: "Run: pgherd status -n {{ $labels.namespace }} {{ $labels.postgresql }}"
       runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PostgresCommitsLeftBehind.md
+
+  - alert: PostgresTwoWriters
+    expr: pgherd:problem{alertname="PostgresTwoWriters"}
+    for: 1m
+    labels: {severity: critical}
+    annotations:
+      summary: >-
+        {{ $labels.namespace }}/{{ $labels.postgresql }} and the other cluster of its pair both accept writes
+      description: "Run: pgherd status -n {{ $labels.namespace }} {{ $labels.postgresql }}"
+      runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PostgresTwoWriters.md
 
   - alert: PostgresWithoutSpare
     expr: pgherd:problem{alertname="PostgresWithoutSpare"}

@@ -23,6 +23,7 @@ from pgherd.plan.members.repetition import restart_record
 from pgherd.plan.operations.steps import COPYING, Failover, RebuildMember, ReloadMember
 from pgherd.plan.steps import PatchDynamicConfiguration, RecreatePod, RestartMember, Switchover
 from pgherd.postgres.connection import Address, connect
+from pgjobs.writer import version
 
 _UNAVAILABLE = 503
 ALIVE_WITHIN = 3.0
@@ -33,14 +34,22 @@ CHECKPOINT_WITHIN = 10.0
 
 
 async def patch_configuration(patroni: Members, step: PatchDynamicConfiguration) -> None:
-    """Patch through the first member that answers; raises the last error when none does."""
+    """Patch through the first member that answers; raises the last error when none does.
+
+    Raises Unreachable if the configuration is not the expected one. pgherd's image checks that again with the write.
+    """
     failure: PatroniError | Unreachable = Unreachable(f"Patroni of {step.cluster}: no member has an address")
     for address in step.addresses:
         try:
             client = patroni.at(address)
             _require(address, step.cluster, (await client.status()).scope)
-            await client.patch_config(step.patch)
+            if step.expects and version(await client.config()) != step.expects:
+                raise PatroniError("another version", code=HTTPStatus.PRECONDITION_FAILED)
+            await client.patch_config(step.patch, expects=step.expects)
         except (PatroniError, Unreachable) as error:
+            # Another member may not have seen the change yet.
+            if isinstance(error, PatroniError) and error.code == HTTPStatus.PRECONDITION_FAILED:
+                raise Unreachable(f"Patroni of {step.cluster}: its record has changed; the next pass retries") from None
             failure = error
         else:
             return

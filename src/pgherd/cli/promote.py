@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 import time
 from collections.abc import Mapping
+from datetime import UTC, datetime
 from http import HTTPStatus
 from typing import Any
 
@@ -30,7 +31,7 @@ from pgherd.facts.replication_reports import data_age
 from pgherd.facts.unknown import Unknown
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.patroni.answers import view_of_pods
-from pgherd.plan.leadership.promised_data import PROMOTION_NEEDS
+from pgherd.plan.leadership.promised_data import PROMOTION_NEEDS, SOURCE_IS_GONE
 from pgjobs.older_servers import TAG, harms, parse_version, promotion_refusal
 from pgjobs.server_versions import COLUMN_VERSIONS
 from pgjobs.upkeep import GATE_SETTING
@@ -80,8 +81,9 @@ async def _promote_as_shown(session: Session, seen: Mapping[str, Any], shown: Me
 
 
 def _promotion(needs: str | None) -> dict[str, Any]:
-    """Return the patch of the manifest. It replaces the promise of an earlier attempt."""
-    return {"metadata": {"annotations": {PROMOTION_NEEDS: needs}}, "spec": {"standby": None}}
+    """Return the patch of the manifest. It replaces the promise and the confirmation of an earlier attempt."""
+    annotations = {PROMOTION_NEEDS: needs, SOURCE_IS_GONE: datetime.now(UTC).isoformat()}
+    return {"metadata": {"annotations": annotations}, "spec": {"standby": None}}
 
 
 def _keeps_up(members: Members) -> bool:

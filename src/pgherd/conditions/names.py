@@ -95,6 +95,7 @@ class Reason(StrEnum):
     NOT_RECEIVING = "NotReceiving"
     NOT_REPLAYING = "NotReplaying"
     NOT_SYNCHRONOUS = "NotSynchronous"
+    TWO_WRITERS = "TwoWriters"
     ENOUGH = "Enough"
     FILLING = "Filling"
     NO_STANDBY = "NoStandby"

@@ -189,6 +189,11 @@ CONDITIONS: Mapping[str, Description] = {
             Reason.NOT_SYNCHRONOUS: Meaning(
                 ACTION, "commits wait for fewer replicas than declared, or for one that is not connected"
             ),
+            Reason.TWO_WRITERS: Meaning(
+                ACTION,
+                "a promoted standby and its previous source both accept writes",
+                "runbooks/PostgresTwoWriters.md",
+            ),
             Reason.NOT_CHECKED: Meaning(NOTE, "a member's image does not report; only its stream is checked"),
             Reason.UNKNOWN: Meaning(PASSING, "a member is down, or has no verdict yet", _NO_EVIDENCE),
         },

@@ -26,6 +26,7 @@ from pgherd.controllers.report import Reporter
 from pgherd.controllers.roll_call import RollCall
 from pgherd.controllers.rollout import Rollout
 from pgherd.controllers.schedule import SOON, PassEnd, schedule
+from pgherd.controllers.second_writers import SecondWriters
 from pgherd.controllers.surveys import Surveys
 from pgherd.controllers.tenants.rounds import TenantRounds
 from pgherd.controllers.unfinished import Unfinished, all_transient
@@ -82,6 +83,7 @@ class Controller:
     silences: Silences = field(default_factory=Silences)
     surveys: Surveys = field(default_factory=Surveys)
     roll_call: RollCall = field(default_factory=RollCall)
+    second_writers: SecondWriters = field(default_factory=SecondWriters)
 
     def on_change(self, change: Change) -> None:
         """Queue the affected clusters. Live changes take priority over the initial list."""
@@ -161,6 +163,7 @@ class Controller:
             self.counters.evict(key)
             self.surveys.evict(key)
             self.roll_call.evict(key)
+            self.second_writers.evict(key)
             self.reporter.gaps.pop(key, None)
             self.unfinished.evict(key)
             return None
@@ -178,6 +181,7 @@ class Controller:
         await self.historian.end(planned, outcome, config)
         self.counters.observe(planned.observed)
         self.roll_call.follow(planned.observed)
+        self.second_writers.follow(planned)
         self.surveys.follow(planned, access=self.databases.access)
         await self.tenants.follow(planned, access=self.databases.access)
         result = self.counters.note(planned.plan, outcome)

@@ -21,6 +21,7 @@ from pgherd.facts.memory_kills import REPORTED_FOR, memory_kills
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.temporary_clone import expiry_of
 from pgherd.kube.queue import Queue
+from pgherd.plan.leadership.pair import poll_interval
 from pgherd.planning.passes import PlannedPass
 
 logger = logging.getLogger(__name__)
@@ -73,6 +74,8 @@ def schedule(queue: Queue[Key], planned: PlannedPass, end: PassEnd) -> None:
         pause = LISTED
     if planned.context is not None and planned.context.postgresql.spec.max_replica_lag and planned.observed.instances:
         pause = LAG if pause is None else min(pause, LAG)
+    if planned.context is not None and (polled := poll_interval(planned.observed, planned.context)) is not None:
+        pause = polled if pause is None else min(pause, polled)
     # A failing pass may repeat the same steps every time, so they do not justify an early retry.
     if may_hear_late(planned, end) or (end.changed and not end.errors):
         pause = SOON if pause is None else min(pause, SOON)

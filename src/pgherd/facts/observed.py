@@ -21,7 +21,7 @@ from pgherd.facts.instances import Instance
 from pgherd.facts.key import Key
 from pgherd.facts.logins import PendingLogin
 from pgherd.facts.member_volumes import MemberVolumes
-from pgherd.facts.members import PatroniCluster, patroni_major
+from pgherd.facts.members import Configuration, PatroniCluster, patroni_major
 from pgherd.facts.named_objects import NamedObjects
 from pgherd.facts.operations import PostgresOperation
 from pgherd.facts.patroni_state import PatroniState
@@ -31,7 +31,7 @@ from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.refusals import Refusals
 from pgherd.facts.replication import Replication
 from pgherd.facts.secret_owner import Recipient
-from pgherd.facts.source import SourceCluster, SourceServer
+from pgherd.facts.source import Server, Source, SourceCluster
 from pgherd.facts.store import ANNOTATION, Store, recorded_store
 from pgherd.facts.teams import Teams
 from pgherd.facts.temporary_clone import is_temporary_clone
@@ -70,7 +70,7 @@ class Observed:
     ``staying``: true if some node is reachable and not draining.
     ``image_volumes``: true if all nodes are new enough to mount images as volumes.
     ``source_cluster``, ``source``: what a standby cluster follows or is to follow; its server is asked only while the
-    role of the cluster changes.
+    right to write may move. ``servers``: member → what its PostgreSQL has answered at that time.
     ``account_role``: the IAM role of the pods' account; None if the account was not read.
     ``gates``: the pooler gates that have reported their settings.
     ``trials``: what a server has said about new parameters and access rules.
@@ -104,7 +104,8 @@ class Observed:
     teams: Teams = field(default_factory=Teams)
     logins: tuple[PendingLogin, ...] = ()
     source_cluster: SourceCluster = field(default_factory=SourceCluster)
-    source: SourceServer | Unknown = NOT_ASKED
+    source: Source = NOT_ASKED
+    servers: Mapping[str, Server] = field(default_factory=dict)
     unread: Mapping[str, str] = field(default_factory=dict)
     trials: TrialResults = NO_RESULTS
     used_extensions: Mapping[str, str] = field(default_factory=dict)
@@ -127,6 +128,12 @@ class Observed:
     def known_state(self) -> PatroniState:
         """:attr:`patroni_state`, or an empty one if it is unknown. It cannot prove that something is absent."""
         return PatroniState() if isinstance(self.patroni_state, Unknown) else self.patroni_state
+
+    @property
+    def dynamic(self) -> Configuration:
+        """Patroni's dynamic configuration, as the members answer; empty if it is unknown."""
+        dynamic = self.patroni.dynamic if isinstance(self.patroni, PatroniCluster) else self.patroni
+        return {} if isinstance(dynamic, Unknown) else dynamic
 
     @cached_property
     def store(self) -> Store | None:

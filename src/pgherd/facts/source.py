@@ -6,6 +6,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from pgherd.facts.config_and_storage import SecretObject
+from pgherd.facts.unknown import Unknown
+from pgjobs.writer import Position, Record
 
 
 @dataclass(frozen=True)
@@ -14,26 +16,58 @@ class SourceCluster:
 
     ``name``: of its Service, with the namespace if that is another. ``address``: of the Service. ``secrets``: role →
     Secret with its password, of a source in the same namespace. ``clone_secret``: name of the Secret with which a clone
-    reads its source, where the name template does not give it.
+    reads its source, where the name template does not give it. ``uid``: of its manifest. ``running_member``: one of its
+    pods that runs on a reachable node.
     """
 
     name: str = ""
     address: str = ""
     secrets: Mapping[str, SecretObject] = field(default_factory=dict, repr=False)
     clone_secret: str = ""
+    uid: str = ""
+    running_member: str = ""
+
+
+@dataclass(frozen=True)
+class Server:
+    """A member's PostgreSQL.
+
+    ``replayed``: the end of its last complete WAL record, once it has replayed all its WAL. ``shows_record``: the other
+    cluster can read a record of the right to write there.
+    """
+
+    position: Position
+    accepts_writes: bool = False
+    replayed: int | None = None
+    shows_record: bool = True
 
 
 @dataclass(frozen=True)
 class SourceServer:
-    """State of the source server, compared with the leader of this cluster.
+    """A source that has answered. ``follows``: it streams from the leader of this cluster."""
 
-    ``same_data``: both have the same system identifier. ``ahead``: bytes of WAL that the source has and this cluster
-    lacks; negative when it is the other way round.
+    position: Position
+    accepts_writes: bool = False
+    record: Record | None = None
+    follows: bool = False
 
-    ``competing_timeline``: both accept writes, and the source's timeline does not descend from this cluster's.
-    """
+    @property
+    def claims(self) -> bool:
+        """True if it claims the right to write."""
+        return self.accepts_writes or (self.record is not None and self.record.claims)
 
-    accepts_writes: bool
-    same_data: bool
-    ahead: int
-    competing_timeline: bool = False
+
+@dataclass(frozen=True)
+class Alive(Unknown):
+    """A source that cannot be asked, but gives the sign of life in ``reason``."""
+
+
+@dataclass(frozen=True)
+class Silent(Unknown):
+    """A source without a present sign of life. ``may_archive``: its archive has not been silent for long enough."""
+
+    may_archive: bool = False
+
+
+Source = SourceServer | Unknown
+"""Any other ``Unknown`` means that the source was not asked, or that its silence proves nothing."""

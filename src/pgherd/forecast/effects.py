@@ -151,6 +151,8 @@ def take_effect(world: World, step: Step) -> None:
             take_effect(world, step.step)
         case PatchDynamicConfiguration():
             _configure(world, step.patch)
+            if step.expects:
+                _obey_record(world)
         case _:
             _change_members(world, step)
 
@@ -374,6 +376,17 @@ def _patched_pod(instance: Instance, metadata: Manifest) -> Instance:
         role=role,
         reads=reads,
     )
+
+
+def _obey_record(world: World) -> None:
+    """Let the servers take the role, and show the record, that Patroni's configuration has."""
+    is_standby = world.observed.dynamic.get("standby_cluster")
+    leader = world.observed.leader.name if world.observed.leader is not None and not is_standby else ""
+    servers = {
+        name: replace(server, accepts_writes=name == leader, replayed=server.position.lsn, shows_record=True)
+        for name, server in world.observed.servers.items()
+    }
+    world.observed = replace(world.observed, servers=servers)
 
 
 def _configure(world: World, patch: Manifest) -> None:

@@ -57,7 +57,7 @@ from pgherd.observe.poolers import answering_gates
 from pgherd.observe.previous_secrets import claimed_elsewhere, clone_secret, previous_names
 from pgherd.observe.recipients import read_recipients
 from pgherd.observe.refusals import read_refusals
-from pgherd.observe.source import source_cluster
+from pgherd.observe.source_cluster import source_cluster
 from pgherd.observe.surroundings import Surroundings
 from pgherd.observe.teams import TeamsReader
 

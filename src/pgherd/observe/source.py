@@ -1,130 +1,150 @@
-"""The source of a standby cluster: its Service and Secrets where it is in this Kubernetes, and what its server says.
+"""Asks the source of a standby cluster, and the cluster's own members, what they have and who may write.
 
-The server is asked only while the cluster is to become a standby, or to be one no longer
-(:mod:`pgherd.plan.leadership.cluster_role`).
+Invariant: a source counts as silent only if nothing shows that it is alive. A refused login is a sign of life, and a
+refused TCP connection is none.
+
+All servers are asked over replication connections, because SQL does not know the timeline of a standby.
 """
 
 from __future__ import annotations
 
 import asyncio
-import ipaddress
-import re
-from collections.abc import Mapping
+from collections import Counter
+from collections.abc import Sequence
 from dataclasses import replace
-from typing import NamedTuple
+from typing import LiteralString, NamedTuple
 
-from pgherd.api.configuration.operator_configuration import OperatorConfiguration
-from pgherd.api.manifest.postgresql import Postgresql
-from pgherd.desired.context import Context
-from pgherd.desired.databases.previous_secrets import by_role
-from pgherd.desired.databases.secrets import role_secrets
-from pgherd.desired.names import secret_name
+import psycopg
+
 from pgherd.desired.patroni.standby_section import SECTION
-from pgherd.errors import DatabaseError, Unreachable
-from pgherd.facts.key import Key
-from pgherd.facts.members import PatroniCluster
-from pgherd.facts.services import Service
-from pgherd.facts.source import SourceCluster, SourceServer
+from pgherd.errors import DatabaseError, PgherdError, Unreachable
+from pgherd.facts.observed import Observed
+from pgherd.facts.replication_reports import replication_report
+from pgherd.facts.source import Alive, Server, Silent, Source, SourceServer
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.volume_layout import VolumeLayout
-from pgherd.kube.caches import Caches
-from pgherd.kube.resources import SECRETS, SERVICES
-from pgherd.postgres.connection import Address, connect, fetch
+from pgherd.postgres.connection import Address, Connection, NotAccepting, connect, fetch
+from pgjobs import writer
+from pgjobs.replication import Cause, Mode
+from pgjobs.writer import Position
 
-ABOUT = """
-SELECT pg_is_in_recovery(), system_identifier,
-       (CASE WHEN pg_is_in_recovery() THEN greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn())
-             ELSE pg_current_wal_flush_lsn() END - '0/0')::bigint
-FROM pg_control_system()
+ANSWER_WITHIN = 5
+"""Seconds for a connection. A source that is lost must not hold up the pass for long."""
+# A server asks for a stream, and so has a received position, only once it has reached the end of its own WAL.
+OWN_STATE = """
+SELECT NOT pg_is_in_recovery(),
+       CASE WHEN pg_last_wal_receive_lsn() <= pg_last_wal_replay_lsn() OR (pg_last_wal_receive_lsn() IS NOT NULL
+                AND EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'startup'
+                            AND wait_event ~ '^Recovery(WalStream|WalAll|RetrieveRetryInterval)'))
+            THEN (pg_last_wal_replay_lsn() - '0/0')::bigint END,
+       coalesce(current_setting('pgherd.writer', true), '') <> '',
+       ARRAY(SELECT application_name FROM pg_stat_replication WHERE state = 'streaming')
 """
-TIMELINE = f"""
-SELECT timeline, coalesce(pg_read_file('{VolumeLayout.WAL}/' || timeline || '.history', 0, 1048576, true), '')
-FROM left(pg_walfile_name(pg_current_wal_flush_lsn()), 8) AS timeline
-"""  # noqa: S608
+SOURCE_STATE = "SELECT NOT pg_is_in_recovery(), EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')"
+_REFUSALS = (Cause.PASSWORD, Cause.NOT_ALLOWED, Cause.OTHER_DATA, Cause.DIVERGED, Cause.WAL_MISSING, Cause.SLOT)
 
 
-class Timeline(NamedTuple):
-    """A timeline's number, and the numbers and switch points of its ancestors."""
+class _Answer(NamedTuple):
+    """A source's answer. Only a superuser learns the ``name`` of its stream, and that it has none."""
 
-    number: int
-    ancestors: tuple[tuple[int, str], ...]
-
-    def descends_from(self, other: Timeline) -> bool:
-        """True if this timeline branched off the other one, and not just off one with the same number."""
-        shared, later = self.ancestors[: len(other.ancestors)], self.ancestors[len(other.ancestors) :]
-        return shared == other.ancestors and other.number in dict(later[:1])
+    server: SourceServer
+    name: str
+    may_receive: bool
 
 
-def source_cluster(
-    caches: Caches, manifest: Postgresql, config: OperatorConfiguration, patroni: PatroniCluster | Unknown
-) -> SourceCluster:
-    """Find the source in the manifest, or else the one that Patroni still follows.
-
-    Only the caches are searched, so this operator must also manage the source.
-    """
-    section, context = manifest.spec.standby, Context(postgresql=manifest, config=config)
-    host = (section.standby_host or "") if section is not None else _followed(patroni)
-    service = _service(caches, host, context.namespace) if host else None
-    if service is None:
-        return SourceCluster()
-    metadata, address = service.metadata, "" if service.spec.cluster_ip == "None" else service.spec.cluster_ip
-    if metadata.namespace != context.namespace:
-        # Permission to create clusters here must not give access to Secrets there.
-        return SourceCluster(name=f"{metadata.name}.{metadata.namespace}", address=address)
-    cluster = metadata.labels.get(config.kubernetes.cluster_name_label, "")
-    names = {secret.role: secret_name(context, secret.role, cluster) for secret in role_secrets(context)}
-    previous = by_role(caches.children(SECRETS, Key(metadata.namespace, cluster)), names.keys())
-    secrets = {
-        role: caches.get(SECRETS, metadata.namespace, name) or next(iter(previous.get(role, ())), None)
-        for role, name in names.items()
-    }
-    return SourceCluster(
-        name=metadata.name,
-        address=address,
-        secrets={role: secret for role, secret in secrets.items() if secret is not None},
-    )
+async def observe_pair(
+    observed: Observed, superuser: Address, logins: Sequence[Address], *, with_replicas: bool
+) -> tuple[Source, dict[str, Server]]:
+    """Return the source, and the members that answer. ``logins`` is empty if the source is only an archive."""
+    # The source comes first, so that a follower is never ahead of the leader.
+    answer = await _ask_source(logins)
+    members = [one for one in observed.instances if one.running and (one.is_leader or with_replicas)]
+    own = replace(superuser, sslmode="prefer", replication="database")
+    answers = await asyncio.gather(*(_ask_member(replace(own, host=one.address)) for one in members))
+    found = {one.name: answer for one, answer in zip(members, answers, strict=True) if answer is not None}
+    servers = {name: server for name, (server, _) in found.items()}
+    if not isinstance(answer, _Answer):
+        return _without_answer(observed, answer), servers
+    leader = found.get(observed.leader.name) if observed.leader is not None else None
+    return replace(answer.server, follows=leader is not None and _follows(observed, answer, *leader)), servers
 
 
-def _followed(patroni: PatroniCluster | Unknown) -> str:
-    """The host that Patroni's configuration names; empty when there is none."""
-    if isinstance(patroni, Unknown) or isinstance(patroni.dynamic, Unknown):
-        return ""
-    section = patroni.dynamic.get(SECTION)
-    return str(section.get("host") or "") if isinstance(section, Mapping) else ""
+def _follows(observed: Observed, source: _Answer, leader: Server, followers: Sequence[str]) -> bool:
+    """True if the source streams from the leader. Both sites may use the same names, so replicas do not count."""
+    replicas = (one.name for one in observed.instances if not one.is_leader and (not one.status or one.status.streams))
+    strangers = Counter(followers) - Counter(replicas)
+    is_named = source.name in strangers if source.name else bool(strangers)
+    is_replica = source.may_receive and not source.server.accepts_writes
+    return is_replica and is_named and leader.position.reaches(source.server.position.end._replace(lsn=0))
 
 
-def _service(caches: Caches, host: str, namespace: str) -> Service | None:
-    """The Service that a pod in ``namespace`` reaches by this name or address; None for any other host."""
+def _without_answer(observed: Observed, error: PgherdError | None) -> Unknown:
+    """Look for other signs of life. The leader may reach a source that the operator cannot."""
+    leader, reason = observed.leader, str(error or "spec.standby names no host")
+    if isinstance(error, DatabaseError | NotAccepting):
+        return Alive(reason)
+    if member := observed.source_cluster.running_member:
+        return Alive(f"its pod {member} runs, but {reason}")
+    if leader is None or leader.status is None:
+        return Unknown("the leader does not say whether WAL still arrives")
+    if leader.status.streams:
+        return Alive(f"it still sends WAL, but {reason}")
+    report = replication_report(leader.member)
+    if report and report.mode == Mode.STREAM and report.fault and report.fault.cause in _REFUSALS:
+        return Alive(f"it answers {leader.name}, but {reason}")
+    if report is None or not (observed.dynamic.get(SECTION) or {}).get("restore_command"):
+        return Silent(reason)
+    return Silent(reason, may_archive=report.source_may_archive or report.mode == Mode.CHECKING)
+
+
+async def _ask_source(logins: Sequence[Address]) -> _Answer | PgherdError | None:
+    """Return the answer to the first login that is accepted, or else the first error."""
+    refusal: PgherdError | None = None
+    for login in logins:
+        try:
+            async with connect(login, timeout=ANSWER_WITHIN) as connection:
+                return await _read_source(connection, has_sql=login.replication != "true")
+        except DatabaseError as error:
+            refusal = refusal or error
+        except Unreachable as error:
+            return refusal or error
+    return refusal
+
+
+async def _read_source(connection: Connection, *, has_sql: bool) -> _Answer:
+    """Read the record first. A source that is promoted meanwhile then still counts as a writer."""
     try:
-        ipaddress.ip_address(host)
-    except ValueError:
-        name, *rest = host.split(".")
-        if len(rest) > 1 and rest[1] != "svc":
-            return None
-        return caches.get(SERVICES, rest[0] if rest else namespace, name)
-    return next((service for service in caches.store(SERVICES) if service.spec.cluster_ip == host), None)
+        record = writer.parse(await _show(connection, "SHOW pgherd.writer"))
+    except psycopg.errors.UndefinedObject:
+        record = None
+    if has_sql:
+        ((accepts_writes, may_receive),) = await fetch(connection, SOURCE_STATE)
+    else:
+        accepts_writes, may_receive = await _show(connection, "SHOW in_hot_standby") != "on", True
+    conninfo = await _show(connection, "SHOW primary_conninfo") if has_sql and not accepts_writes else ""
+    name = str(psycopg.conninfo.conninfo_to_dict(conninfo).get("application_name") or "")
+    return _Answer(SourceServer(await _position(connection), accepts_writes, record), name, may_receive)
 
 
-async def ask(source: Address, leader: Address) -> SourceServer | Unknown:
-    """Compare both servers."""
+async def _ask_member(address: Address) -> tuple[Server, Sequence[str]] | None:
+    """Return the server, and the names of those that stream from it."""
     try:
-        theirs, ours = await asyncio.gather(_about(source), _about(leader))
-        both_write = not theirs[0] and not ours[0]
-        competing = both_write and not (await _timeline(source)).descends_from(await _timeline(leader))
-    except (DatabaseError, Unreachable) as error:
-        return Unknown(str(error))
-    return SourceServer(not theirs[0], theirs[1] == ours[1], theirs[2] - ours[2], competing)
+        async with connect(address, timeout=ANSWER_WITHIN) as connection:
+            ((accepts_writes, replayed, shows_record, followers),) = await fetch(connection, OWN_STATE)
+            return Server(await _position(connection), accepts_writes, replayed, shows_record), followers
+    except (DatabaseError, Unreachable):
+        return None
 
 
-async def _about(address: Address) -> tuple[bool, int, int]:
-    """(is in recovery, system identifier, position in WAL)."""
-    async with connect(replace(address, sslmode="prefer")) as connection:
-        ((in_recovery, identifier, position),) = await fetch(connection, ABOUT)
-    return bool(in_recovery), int(identifier), int(position or 0)
+async def _show(connection: Connection, command: LiteralString) -> str:
+    ((value,),) = await fetch(connection, command)
+    return str(value)
 
 
-async def _timeline(primary: Address) -> Timeline:
-    async with connect(replace(primary, sslmode="prefer")) as connection:
-        ((number, history),) = await fetch(connection, TIMELINE)
-    ancestors = re.findall(r"^\s*(\d+)\s+(\S+)", history, re.MULTILINE)
-    return Timeline(int(number, 16), tuple((int(parent), position) for parent, position in ancestors))
+async def _position(connection: Connection) -> Position:
+    ((identifier, timeline, lsn, _),) = await fetch(connection, "IDENTIFY_SYSTEM")
+    history = b""
+    if timeline > 1:
+        # Before PostgreSQL 14, the text is labeled as bytea.
+        result = (await connection.execute(b"TIMELINE_HISTORY %d" % timeline)).pgresult
+        history = bytes(result.get_value(0, 1) or b"") if result is not None else b""
+    return writer.position_of(identifier, timeline, lsn, history.decode(errors="replace"))

@@ -22,6 +22,7 @@ from pgherd.facts.unknown import Unknown
 from pgherd.patroni.answers import cluster_view, member_status
 from pgherd.patroni.login import USER
 from pgjobs.right_to_lead import Grant
+from pgjobs.writer import EXPECTED
 
 PORT = 8008
 UNAUTHORIZED = 401
@@ -87,12 +88,13 @@ class PatroniClient:
         """The dynamic configuration. PatroniError with code 502 while the cluster is not bootstrapped."""
         return await self._object("GET", "/config")
 
-    async def patch_config(self, patch: Mapping[str, Any]) -> Configuration:
+    async def patch_config(self, patch: Mapping[str, Any], *, expects: str = "") -> Configuration:
         """Merge ``patch`` into the dynamic configuration (None removes a key) and return the result.
 
         On Kubernetes :meth:`config` answers from Patroni's watch and may for a moment not show the change yet.
+        pgherd's image answers 412 unless the configuration has the version ``expects``.
         """
-        return await self._object("PATCH", "/config", json=patch)
+        return await self._object("PATCH", "/config", json=patch, headers={EXPECTED: expects} if expects else {})
 
     async def switchover(self, leader: str, candidate: str, *, scheduled_at: str = "") -> str:
         """Move leadership from ``leader`` to ``candidate``; Patroni refuses when ``leader`` is not the leader.
@@ -146,8 +148,10 @@ class PatroniClient:
         """Make the member remove the cluster's keys from etcd if it is the last to stop. Only pgherd's image can."""
         return await self._text("POST", "/forget")
 
-    async def _object(self, method: str, path: str, *, json: Mapping[str, Any] | None = None) -> Mapping[str, Any]:
-        async with self._answer(method, path, json, self._timeout) as answer:
+    async def _object(
+        self, method: str, path: str, *, json: Mapping[str, Any] | None = None, headers: Mapping[str, str] = {}
+    ) -> Mapping[str, Any]:
+        async with self._answer(method, path, json, self._timeout, headers) as answer:
             try:
                 body = await answer.json(content_type=None)
             except ValueError:
@@ -165,16 +169,16 @@ class PatroniClient:
 
     @asynccontextmanager
     async def _answer(
-        self, method: str, path: str, json: Mapping[str, Any] | None, timeout: float
+        self, method: str, path: str, json: Mapping[str, Any] | None, timeout: float, headers: Mapping[str, str] = {}
     ) -> AsyncIterator[aiohttp.ClientResponse]:
         """Yield a successful response. GET needs no login. A rejected login has no effect, so the next is tried."""
         limit = aiohttp.ClientTimeout(total=timeout, sock_connect=min(self._timeout, 10.0))
         *previous, last = [""] if method == "GET" or not self._logins else self._logins
         try:
             for login in (*previous, last):
-                headers = {"Authorization": login} if login else {}
+                sent = {**headers, "Authorization": login} if login else headers
                 async with self._session.request(
-                    method, self._base + path, json=json, headers=headers, timeout=limit
+                    method, self._base + path, json=json, headers=sent, timeout=limit
                 ) as answer:
                     if answer.status == UNAUTHORIZED and login is not last:
                         continue

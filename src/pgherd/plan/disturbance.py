@@ -4,7 +4,7 @@
 1  operation       Requested by a user, so it waits for nothing below.
 2  node drain      Waits for 1.
 3  scaling down    Waits for 1 and 2.
-4  cluster role    Promotion or demotion. Waits only for its source.
+4  cluster role    Promotion, demotion and the handover between them. Waits only for its source.
 5  configuration   Waits for 3, and while the new pod template is held back.
 6  restart         Waits for 1 to 5, so that one restart applies all changed parameters.
 7  rolling update  Waits for 1 to 6, and while the new pod template is held back (spec lifecycle 3.2, 9.7).
@@ -32,7 +32,8 @@ from pgherd.api.operation import Phase
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.leadership.cluster_role import RoleChange, plan_cluster_role, role_change
+from pgherd.plan.leadership.cluster_role import plan_cluster_role
+from pgherd.plan.leadership.pair import RoleChange, role_change
 from pgherd.plan.members.causes import pods_to_recreate
 from pgherd.plan.members.maintenance import plan_configuration, plan_restarts
 from pgherd.plan.members.node_drain import leader_must_leave, plan_node_drain
@@ -107,7 +108,7 @@ class Pass(Cluster):
 
     @cached_property
     def cluster_role(self) -> Items:
-        return tuple(plan_cluster_role(self, self._role_change)) if self._role_change else ()
+        return tuple(plan_cluster_role(self))
 
     @cached_property
     def configuration(self) -> Items:
@@ -166,7 +167,7 @@ class Pass(Cluster):
         return (
             _has(self.node_drain, Switchover)
             or self.scaling.disturbs
-            or _has(self.cluster_role, ChangeClusterRole)
+            or _has(self.cluster_role, ChangeClusterRole, Switchover, Wait)
             or bool(self.configuration)
             or _has(self.resizes, Wait)
         )

@@ -20,7 +20,9 @@ class _Explanation(NamedTuple):
 
 _LOGS = "look for errors in pgherd logs {cluster} {member}"
 _REBUILD = "pgherd rebuild {cluster} {member}"
-_RECREATE = "delete this standby with its volumes, and create it again"
+_SAVE = "save any rows that only this cluster has"
+_RECREATE = f"{_SAVE}, delete it with its volumes, and create it again"
+_DISCARD = f"{_SAVE}. Then run pgherd demote {{cluster}} --follow SOURCE --force, or recreate it without its volumes"
 _NAMES = "repair the replicas, or run ALTER SYSTEM RESET synchronous_standby_names and pgherd reload {cluster}"
 _EXPLANATIONS: Mapping[str, _Explanation] = {
     Cause.UNREACHABLE: _Explanation(
@@ -37,7 +39,7 @@ _EXPLANATIONS: Mapping[str, _Explanation] = {
         "its source refuses the login", "allow replication for this role in the source's pg_hba and role attributes"
     ),
     Cause.OTHER_DATA: _Explanation("its source was restored, upgraded or replaced", _REBUILD, _RECREATE),
-    Cause.DIVERGED: _Explanation("its source has another history", _REBUILD, _RECREATE),
+    Cause.DIVERGED: _Explanation("its source has another history", _REBUILD, _DISCARD),
     Cause.WAL_MISSING: _Explanation(
         "the WAL that it needs is gone", _REBUILD, f"name an archive with that WAL in spec.standby, or {_RECREATE}"
     ),

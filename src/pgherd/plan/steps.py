@@ -269,6 +269,8 @@ class PatchDynamicConfiguration(Step):
     stops_writes: bool = False
     """Commits begin to wait for a standby that the cluster does not have."""
     makes_read_only: bool = False
+    expects: str = ""
+    """If set, the :func:`pgjobs.writer.version` that the configuration must still have."""
 
     @property
     def impact(self) -> Impact:
@@ -389,6 +391,20 @@ class ChangeClusterRole(PatchDynamicConfiguration):
 
     def describe(self) -> str:
         return f"become a standby of {self.follows}" if self.follows else "promote the standby cluster"
+
+
+@dataclass(frozen=True, kw_only=True)
+class StoreWriterRecord(PatchDynamicConfiguration):
+    """Change only the record of the right to write. ``hands_to`` names the cluster that thereby gets the right."""
+
+    hands_to: str = ""
+
+    @property
+    def is_routine(self) -> bool:
+        return not self.hands_to
+
+    def describe(self) -> str:
+        return f"hand the right to write to {self.hands_to}" if self.hands_to else "record who may write"
 
 
 @dataclass(frozen=True, kw_only=True)

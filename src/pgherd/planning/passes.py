@@ -30,16 +30,14 @@ from pgherd.facts.certificates import ServerIdentity
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.pods import Pod
 from pgherd.facts.secret import Secret
-from pgherd.facts.source import SourceServer
 from pgherd.facts.trials import TrialResults
-from pgherd.facts.unknown import Unknown
 from pgherd.lanes import computed
 from pgherd.observe.databases import Databases
 from pgherd.observe.extension_uses import used_extensions
 from pgherd.observe.manifest import read_status
 from pgherd.observe.needs import observe_needs
 from pgherd.observe.replication import observe_replication
-from pgherd.observe.source import ask
+from pgherd.observe.source import observe_pair
 from pgherd.patroni.login import api_password
 from pgherd.plan import credentials
 from pgherd.plan.children.service_account import account_role_notices
@@ -53,7 +51,7 @@ from pgherd.plan.effective.checks import effective_context
 from pgherd.plan.effective.extensions import removed_extensions
 from pgherd.plan.effective.parameters import with_removed_limits
 from pgherd.plan.image_notices import ignored_settings, image_notices
-from pgherd.plan.leadership.cluster_role import role_change
+from pgherd.plan.leadership.pair import is_demoted, must_ask, source_address
 from pgherd.plan.load_balancer_notices import load_balancer_notices
 from pgherd.plan.members.template_check import asks_for_needs
 from pgherd.plan.permissions import without_rights
@@ -130,6 +128,11 @@ class PlannedPass:
         return superuser_address(self.observed, self.context) if self.context else None
 
     @property
+    def source_logins(self) -> tuple[Address, ...]:
+        """The logins at the source, in the order in which they are tried."""
+        return _source_logins(self.observed, self.context, self.database) if self.context and self.database else ()
+
+    @property
     def target(self) -> Target:
         """Connection details for running the steps."""
         return Target(self.database, self._poolers, self._patroni, self.observed if self.context else None)
@@ -193,7 +196,7 @@ async def plan_pass(
     if databases.access and asks_for_needs(observed, context):
         observed = replace(observed, needs=await observe_needs(addresses))
     catalogs = await databases.observe(observed, context, addresses)
-    observed = replace(observed, catalogs=catalogs, source=await _source(observed, context, addresses))
+    observed = await _with_source(replace(observed, catalogs=catalogs), context, addresses)
     context = await computed(without_foreign_logins, observed, context)
     replication = await observe_replication(observed, context, superuser_address(observed, context))
     observed = replace(observed, replication=replication, creations=databases.creations(observed.key))
@@ -223,13 +226,27 @@ def _plan(cluster: Cluster) -> Plan:
     return plan
 
 
-async def _source(observed: Observed, context: Context, addresses: Sequence[Address]) -> SourceServer | Unknown:
-    """Query the source server, which has the same roles, if the standby role is changing."""
-    change = role_change(observed, context)
-    if change is None or not change.host or not addresses:
-        return NOT_ASKED
-    host = observed.source_cluster.address or change.host
-    return await ask(replace(addresses[0], host=host, port=change.port, identity=None), addresses[0])
+async def _with_source(observed: Observed, context: Context, addresses: Sequence[Address]) -> Observed:
+    """Ask the source and the members, while the right to write may move. The source has the same roles."""
+    if not addresses or not must_ask(observed, context):
+        return observed
+    logins = _source_logins(observed, context, addresses[0])
+    source, servers = await observe_pair(observed, addresses[0], logins, with_replicas=is_demoted(observed))
+    return replace(observed, source=source, servers=servers)
+
+
+def _source_logins(observed: Observed, context: Context, superuser: Address) -> tuple[Address, ...]:
+    """Return the superuser's login, and that of the replication role, which the source must accept anyway."""
+    place = source_address(observed, context)
+    if place is None:
+        return ()
+    host = observed.source_cluster.address or place.host
+    first = replace(superuser, host=host, port=place.port, identity=None, sslmode="prefer", replication="database")
+    first = replace(first, allows_cleartext=not place.is_previous)
+    role = context.credentials.get(context.config.users.replication_username)
+    if role is None or not role.stored:
+        return (first,)
+    return first, replace(first, user=role.username, password=role.password, replication="true")
 
 
 def require_usable(manifest: Postgresql, config: OperatorConfiguration, *, created: bool) -> None:

@@ -39,8 +39,12 @@ NO_SCRAM = Challenge(b"", 0)
 """The server uses another method, such as md5 or trust."""
 
 
-async def ask_challenge(host: str, port: int, user: str, database: str, *, tls: bool) -> Challenge | None:
-    """Return None if the server cannot be reached or refuses the connection. A real login then tells the reason."""
+async def ask_challenge(host: str, port: int, user: str, database: str | None, *, tls: bool) -> Challenge | None:
+    """Return None if the server cannot be reached or refuses the connection. A real login then tells the reason.
+
+    Without a ``database``, this asks as a standby does.
+    """
+    target = "replication\0true" if database is None else f"database\0{database}"
     try:
         reader, writer = await asyncio.open_connection(host, port)
     except (OSError, ValueError):
@@ -51,7 +55,7 @@ async def ask_challenge(host: str, port: int, user: str, database: str, *, tls: 
             if await reader.readexactly(1) != b"S":
                 return None
             await writer.start_tls(_unverified())
-        writer.write(_sized(_PROTOCOL + f"user\0{user}\0database\0{database}\0application_name\0pgherd\0\0".encode()))
+        writer.write(_sized(_PROTOCOL + f"user\0{user}\0{target}\0application_name\0pgherd\0\0".encode()))
         return await _exchange(reader, writer)
     except (OSError, EOFError, ValueError):
         return None

@@ -66,9 +66,18 @@ class Address:
     """libpq's: ``require`` encrypts without verifying, ``prefer`` also accepts a server without TLS."""
     identity: ServerIdentity | None = None
     """If set, ``host`` must be an IP, and the server must prove this identity before the login."""
+    replication: str = "false"
+    """libpq's: ``database`` allows replication commands beside SQL. ``true`` needs no superuser, and has no SQL."""
+    application: str = "pgherd"
+    allows_cleartext: bool = True
+    """False for a host that may belong to a stranger by now."""
 
     def __str__(self) -> str:
         return f"{self.user}@{self.host}:{self.port}/{self.database}"
+
+
+class NotAccepting(Unreachable):
+    """PostgreSQL has answered, but takes no login now. It may be starting or stopping."""
 
 
 class _ImpatientConnection(psycopg.AsyncConnection[TupleRow]):
@@ -100,7 +109,8 @@ async def connect(
             async with conn:
                 if without_timescale:
                     await conn.execute("SET timescaledb.disable_load = on")
-                await conn.execute(USUAL_DEFAULTS)
+                if address.replication != "true":
+                    await conn.execute(USUAL_DEFAULTS)
                 yield conn
         except psycopg.Error as caught:
             raise as_pgherd_error(caught, f"database {address}") from None
@@ -128,18 +138,18 @@ async def _logged_in(address: Address, server: str, writable: bool, timeout: int
         else:
             KEYS.accepted(login, challenge)
             return conn
-    raise Unreachable(f"database {address}: the server's SCRAM salt was unknown or changed in each of several logins")
+    raise NotAccepting(f"database {address}: the server's SCRAM salt was unknown or changed in each of several logins")
 
 
 async def _challenge(address: Address, timeout: int) -> Challenge | None:
     """Try the hosts and the kinds of encryption in libpq's order."""
     sslmode = "require" if address.identity else address.sslmode
-    silent = 0
+    database, silent = None if address.replication == "true" else address.database, 0
     for host in (hosts := address.host.split(",")):
         try:
             async with asyncio.timeout(timeout):
                 for tls in {"prefer": (True, False), "disable": (False,)}.get(sslmode, (True,)):
-                    if challenge := await ask_challenge(host, address.port, address.user, address.database, tls=tls):
+                    if challenge := await ask_challenge(host, address.port, address.user, database, tls=tls):
                         return challenge
         except TimeoutError:
             silent += 1
@@ -169,10 +179,12 @@ async def _connected(address: Address, server: str, writable: bool, timeout: int
             password=address.password.reveal(),
             gssencmode="disable",
             connect_timeout=timeout,
-            application_name="pgherd",
+            application_name=address.application,
+            replication=address.replication,
+            require_auth=None if address.allows_cleartext else "!password",
             client_encoding="utf8",
             target_session_attrs="read-write" if writable else "any",
-            options=" ".join(f"-c {name}={value}" for name, value in settings.items()),
+            options=" ".join(f"-c {name}={value}" for name, value in settings.items() if address.replication != "true"),
             # Behind a pooler in transaction mode a prepared statement may meet another server connection.
             prepare_threshold=None,
             autocommit=True,
@@ -199,7 +211,7 @@ def _login_failure(error: psycopg.Error, address: Address) -> PgherdError:
     if "FATAL" in text and not any(phrase in text for phrase in starting):
         refused = INVALID_PASSWORD if "password authentication failed" in text else (error.sqlstate or "")
         return DatabaseError(f"database {address}: login refused: {text}", sqlstate=refused)
-    return Unreachable(f"database {address}: {text}")
+    return (NotAccepting if "FATAL" in text else Unreachable)(f"database {address}: {text}")
 
 
 def as_pgherd_error(error: psycopg.Error, subject: str) -> PgherdError:

@@ -98,6 +98,7 @@ runbooks/PostgresArchiveStands: archive command failed, wal archiving stuck
 runbooks/PostgresBackupTooOld: backup failed, last backup old missing
 runbooks/PostgresClaimDeleted: pvc terminating
 runbooks/PostgresCommitsLeftBehind: archivenotreplayed
+runbooks/PostgresTwoWriters: twowriters, split brain between clusters
 runbooks/PostgresNotRestorable: notrestorable corruptpages
 runbooks/PostgresStandbyStale: stale standby
 runbooks/PostgresDiffersFromManifest: drift, insync

@@ -28,6 +28,7 @@ from pgherd_instance.patroni.features import (
     replay_stop,
     reused_files,
     right_to_lead,
+    right_to_write,
     scheduled_jobs,
     slowness,
     upgrade_pause,
@@ -124,9 +125,17 @@ WRAPPERS: Wrappers = {
         wal_volume.CARETAKER.require_wal,
     ),
     "patroni.ha.Ha.shutdown": (leader_key.note_shutdown,),
-    "patroni.postgresql.Postgresql._pre_promote": (index_gate.close_if_unproven, archived_tail.replay_tail),
+    "patroni.postgresql.Postgresql._pre_promote": (
+        index_gate.close_if_unproven,
+        right_to_write.require_end,
+        archived_tail.replay_tail,
+    ),
     "patroni.postgresql.Postgresql.initdb": (failed_start.report_initdb, bootstrap.initdb_in_staging),
     "patroni.postgresql.bootstrap.Bootstrap.create_replica": (reused_files.keep_files,),
+    "patroni.postgresql.config.ConfigHandler.build_recovery_params": (
+        right_to_write.stay_on_timeline,
+        replay_stop.add_target,
+    ),
     "patroni.postgresql.config.ConfigHandler.get_server_parameters": (_change_parameters,),
     "patroni.postgresql.postmaster.PostmasterProcess.start": (
         wal_volume.CARETAKER.place,

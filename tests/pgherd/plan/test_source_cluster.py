@@ -12,7 +12,7 @@ from pgherd.facts.source import SourceCluster
 from pgherd.facts.unknown import Unknown
 from pgherd.kube.caches import Caches
 from pgherd.kube.resources import SECRETS, SERVICES
-from pgherd.observe.source import source_cluster
+from pgherd.observe.source_cluster import source_cluster
 from tests.pgherd.desired.contexts import configuration, manifest
 from tests.pgherd.plan.worlds import KEY, decoded
 

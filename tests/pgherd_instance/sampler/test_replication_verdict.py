@@ -9,7 +9,7 @@ import pytest
 
 from pgherd_instance.sampler.files import Cluster
 from pgherd_instance.sampler.replication.reading import Obstacle, Offer, Reading, Receiver, Startup
-from pgherd_instance.sampler.replication.verdict import Verdict
+from pgherd_instance.sampler.replication.verdict import ArchiveActivity, Verdict
 from pgjobs.replication import Cause, Fault, Mode, Report, Stage
 
 START, LAST_COMMIT = 10_000, 2_000
@@ -103,3 +103,23 @@ def test_commits_wait_for_the_declared_replicas(names: str, level: str, desired:
     first, later = (verdict.of_primary(own, Cluster(synchronous=desired), START + at).fault for at in (0, 40))
     assert first is None
     assert (later and later.cause) == cause
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "silent_from"),
+    [
+        (Offer(100, heartbeat="1"), Offer(100, heartbeat="1"), 90),
+        (Offer(100, heartbeat="1"), Offer(100, heartbeat="2"), 120),
+        (Offer(100, heartbeat="1"), Obstacle(Cause.ARCHIVE_UNREADABLE), 90),
+        (Offer(100), Offer(200), 120),
+        (Offer(100), Offer(100), 30),
+    ],
+)
+def test_a_source_may_archive_until_its_archive_was_silent_for_long(
+    first: Offer, second: Offer | Obstacle, silent_from: int
+) -> None:
+    activity = ArchiveActivity()
+    assert activity.may_be_written(START)
+    activity.note(first, START)
+    activity.note(second, START + 30)
+    assert next(at for at in range(30, 200) if not activity.may_be_written(START + at)) == silent_from

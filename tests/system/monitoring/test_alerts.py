@@ -260,6 +260,13 @@ FIRING = {
         "shop/acid-a accepts writes, but may lack commits that are in its archive",
         {"condition": "Recovered"},
     ),
+    "a previous source that still writes": Firing(
+        "PostgresTwoWriters",
+        {condition("Replicating"): "0x70", problem("Replicating", "False", "TwoWriters"): "0x70"},
+        2,
+        "shop/acid-a and the other cluster of its pair both accept writes",
+        {"condition": "Replicating"},
+    ),
     "a replica that does not replay": Firing(
         "PostgresReplicaLags",
         {condition("Replicating"): "0x70"},

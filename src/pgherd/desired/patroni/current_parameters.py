@@ -11,6 +11,7 @@ from pgherd.desired.patroni.spilo_configuration import LOCAL_PARAMETERS
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.observed import Observed
 from pgherd.facts.view import fields
+from pgjobs import writer
 
 
 @dataclass(frozen=True)
@@ -35,7 +36,7 @@ def current_parameters(observed: Observed) -> CurrentParameters | None:
     dynamic = patroni.dynamic if isinstance(patroni, PatroniCluster) else {}
     is_whole = isinstance(dynamic, Mapping) and bool(dynamic)
     parameters = ((dynamic.get("postgresql") or {}).get("parameters") or {}) if isinstance(dynamic, Mapping) else {}
-    shared = {name: value for name, value in parameters.items() if name not in LOCAL_PARAMETERS}
+    shared = {name: value for name, value in parameters.items() if name not in (*LOCAL_PARAMETERS, writer.PARAMETER)}
     local = local_section(template_configuration(observed)).get("parameters") or {}
     return CurrentParameters({name: _text(value) for name, value in {**shared, **local}.items()}, is_whole)
 

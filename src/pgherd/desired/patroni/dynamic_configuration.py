@@ -23,6 +23,7 @@ from pgherd.desired.patroni.standby_section import SECTION, standby_change
 from pgherd.desired.patroni.tuned_parameters import tuned_values
 from pgherd.desired.streams.replication import stream_slots
 from pgherd.facts.members import patroni_major
+from pgjobs import writer
 
 Configuration = Mapping[str, Any]
 Patch = dict[str, Any]
@@ -106,7 +107,7 @@ def undeclared_keys(effective: Configuration, declared: Keys) -> Iterator[str]:
         if _mapping(effective.get("postgresql")).get(key) is False:
             yield f"postgresql.{key}"
     parameters = _current_parameters(effective)
-    for name in sorted(parameters.keys() - declared.parameters - _WITHOUT_DEFAULT):
+    for name in sorted(parameters.keys() - declared.parameters - _WITHOUT_DEFAULT - {writer.PARAMETER}):
         if name not in IMAGE_PARAMETERS or not same_value(parameters[name], str(IMAGE_PARAMETERS[name])):
             yield f"parameter {name}"
 

@@ -21,6 +21,7 @@ from pgherd.desired.pods.resources import postgres_resources
 from pgherd.desired.replicas import replica_count
 from pgherd.errors import Fault
 from pgherd.fields.paths import shown
+from pgjobs import writer
 
 MEBIBYTE = 2**20
 PARAMETERS = "spec.postgresql.parameters"
@@ -47,7 +48,7 @@ def unusable_parameters(ctx: Context) -> tuple[Unusable, ...]:
         if parameter_fault("", name, value) is None
     }
     found = (_wal_sizes(ctx, written), _connections(written), _memory(ctx, written), _encryption(written))
-    return (*chain(*found), *_iterations(written), *_standby_names(ctx, written))
+    return (*chain(*found), *_iterations(written), *_standby_names(ctx, written), *_writer_record(written))
 
 
 Written = Mapping[str, tuple[str, str]]
@@ -138,3 +139,8 @@ def _encryption(written: Written) -> Iterator[Unusable]:
     if value.strip().lower() in _OFF:
         problem = "would lock pgherd out: it connects with TLS only, to create roles and databases"
         yield _unusable(name, value, problem, "remove it; clients may still connect without TLS if pg_hba allows it")
+
+
+def _writer_record(written: Written) -> Iterator[Unusable]:
+    if writer.PARAMETER in written:
+        yield _unusable(*written[writer.PARAMETER], "is the operator's record of which cluster may write", "remove it")

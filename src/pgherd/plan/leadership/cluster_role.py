@@ -1,14 +1,7 @@
 """Promotes a standby cluster, or demotes a cluster to a standby (spec lifecycle 7.4).
 
-Invariant: at most one of two clusters with the same data accepts writes, and neither discards a row that the other
-lacks.
-
-* ``spec.standby`` was removed: the cluster is promoted once its source no longer accepts writes and all of its WAL has
-  arrived. A source that is unreachable and sends no WAL counts as gone.
-* ``spec.standby`` was added: the new source must be a caught-up replica of this cluster. Patroni shuts PostgreSQL down
-  cleanly, which sends it the remaining WAL.
-
-If the change is blocked, the message names the command that forces it (:mod:`pgherd.plan.operations.cluster_role`).
+:mod:`pgherd.plan.leadership.right_to_write` decides. This module turns its decision into steps, adds the obstacles that
+concern only this cluster, and names the cure of each wait.
 
 The operator does not edit both manifests, because users own them. It cannot fence the source, which often runs in
 another Kubernetes.
@@ -17,144 +10,221 @@ another Kubernetes.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass
-from typing import Any
 
-from pgherd.desired.context import Context
-from pgherd.desired.patroni.standby_section import SECTION, standby_change
-from pgherd.facts.members import PatroniCluster
 from pgherd.facts.minor_versions import data_writer, older_members
 from pgherd.facts.observed import Observed
-from pgherd.facts.source import SourceServer
+from pgherd.facts.replication_reports import timestamp
+from pgherd.facts.source import Alive, Silent, SourceServer
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.comparison.managed_keys import dropped_keys
 from pgherd.plan.leadership.candidates import maximum_lag
+from pgherd.plan.leadership.pair import (
+    DURING_PAUSE,
+    RoleChange,
+    leader_server,
+    own_state,
+    role_change,
+    source_name,
+)
 from pgherd.plan.leadership.promised_data import lacks_promised_data
-from pgherd.plan.leadership.replay_stop import passes_stop, requested_stop
+from pgherd.plan.leadership.replay_stop import passes_stop
+from pgherd.plan.leadership.right_to_write import Action, Decision, decide
 from pgherd.plan.plan import Blocked
-from pgherd.plan.steps import ChangeClusterRole, Step, Wait
+from pgherd.plan.steps import ChangeClusterRole, Step, StoreWriterRecord, Switchover, Wait
+from pgjobs import writer
 from pgjobs.older_servers import promotion_refusal
+from pgjobs.writer import SILENCE, Record
 
 RECHECK = 5.0
+_RECREATE = "save the rows that you need, delete this cluster with its volumes, and recreate it as a standby"
 
 
-@dataclass(frozen=True)
-class RoleChange:
-    """A promotion or demotion with its Patroni ``patch``. ``host`` is the old or new source; empty for an archive."""
-
-    promotes: bool
-    host: str
-    port: int
-    patch: dict[str, Any]
-
-
-def role_change(observed: Observed, context: Context) -> RoleChange | None:
-    """Return the change that the manifest requires; None if there is none or Patroni is unreachable."""
-    patroni = observed.patroni
-    if not isinstance(patroni, PatroniCluster) or isinstance(patroni.dynamic, Unknown) or not patroni.dynamic:
-        return None
-    patch = standby_change(context, patroni.dynamic, dropped_keys(observed, context).settings)
-    present = patroni.dynamic.get(SECTION)
-    if SECTION not in patch or (present and patch[SECTION] is not None):
-        return None
-    source = patch[SECTION] or present or {}
-    return RoleChange(patch[SECTION] is None, source.get("host") or "", int(source.get("port") or 5432), patch)
-
-
-def plan_cluster_role(cluster: Cluster, change: RoleChange) -> Iterator[Step | Blocked]:
-    """Change the role of the cluster, or report why that is not safe yet."""
-    objection = _promotion(cluster, change) if change.promotes else _demotion(cluster, change)
-    if objection:
-        what = "the promotion" if change.promotes else f"following {_name(cluster, change)}"
-        yield Blocked(what, objection, seconds=RECHECK, needs_user=_needs_user(cluster, change))
+def plan_cluster_role(cluster: Cluster) -> Iterator[Step | Blocked]:
+    """Take the next step toward the manifest's role, or report why that is not safe yet."""
+    observed = cluster.observed
+    own, change = own_state(observed, cluster.context), role_change(observed, cluster.context)
+    if own is None:
         return
-    reason = "spec.standby was removed from the manifest" if change.promotes else "spec.standby asks for it"
-    yield change_step(cluster, change, reason)
-    yield Wait(reason="the role of the cluster changes", seconds=RECHECK)
+    if observed.leader is None or not observed.leader.is_healthy:
+        if change is not None:
+            yield _blocked(cluster, change, _no_leader(change))
+        return
+    decision = decide(own, observed.source, int(cluster.now.timestamp()))
+    obstacle = _own_obstacle(cluster, change, decision) if change is not None else ""
+    if decision.action in (Action.PROMOTE, Action.DEMOTE) and change is not None and decision.record is not None:
+        if obstacle:
+            yield _blocked(cluster, change, obstacle)
+            return
+        reason = "spec.standby was removed from the manifest" if change.promotes else "spec.standby asks for it"
+        yield change_step(cluster, change, decision.record, reason)
+        yield Wait(reason="the role of the cluster changes", seconds=DURING_PAUSE)
+    elif decision.action is Action.HAND_OVER and decision.record is not None:
+        name = source_name(observed, cluster.context)
+        yield record_step(cluster, decision.record, f"{name} asks for it, or has it already", hands_to=name)
+    else:
+        if decision.record is not None and decision.record != own.record:
+            yield record_step(cluster, decision.record, "the other cluster reads it")
+        yield from _while_waiting(cluster, change, decision, obstacle)
 
 
-def change_step(cluster: Cluster, change: RoleChange, reason: str) -> ChangeClusterRole:
+def change_step(cluster: Cluster, change: RoleChange, record: Record, reason: str) -> ChangeClusterRole:
     """The step that has Patroni change the role."""
     return ChangeClusterRole(
         reason=reason,
         cluster=cluster.observed.key.name,
-        patch=change.patch,
-        addresses=tuple(instance.address for instance in cluster.observed.instances if instance.running),
-        follows="" if change.promotes else _name(cluster, change) or "an archive",
+        patch=change.patch | writer.as_patch(record),
+        expects=writer.version(cluster.observed.dynamic),
+        addresses=_addresses(cluster.observed),
+        follows="" if change.promotes else source_name(cluster.observed, cluster.context) or "an archive",
     )
 
 
-def _name(cluster: Cluster, change: RoleChange) -> str:
-    """Return the source's cluster name, or else its host."""
-    return cluster.observed.source_cluster.name or change.host
+def record_step(cluster: Cluster, record: Record, reason: str, hands_to: str = "") -> StoreWriterRecord:
+    """The step that stores the record, and keeps the role."""
+    return StoreWriterRecord(
+        reason=reason,
+        cluster=cluster.observed.key.name,
+        patch=writer.as_patch(record),
+        expects=writer.version(cluster.observed.dynamic),
+        addresses=_addresses(cluster.observed),
+        hands_to=hands_to,
+    )
 
 
-def _needs_user(cluster: Cluster, change: RoleChange) -> bool:
-    """True if the change would be refused even after the other cluster has taken its new role."""
-    observed = cluster.observed
-    if not change.promotes:
-        return bool(cannot_follow(cluster, change))
-    is_older = observed.leader is not None and observed.leader.name in older_members(observed)
-    return is_older or bool(lacks_promised_data(observed))
+def _addresses(observed: Observed) -> tuple[str, ...]:
+    """The leader comes first, because only the member that gets a patch from etcd acts on it at once."""
+    return tuple(one.address for one in sorted(observed.instances, key=lambda one: not one.is_leader) if one.running)
 
 
-def _promotion(cluster: Cluster, change: RoleChange) -> str:
-    """Return why the standby cluster must not be promoted yet; empty if it may."""
-    leader, source, name = cluster.observed.leader, cluster.observed.source, _name(cluster, change)
-    if leader is None or not leader.is_healthy:
-        return "the standby cluster has no healthy leader"
-    if obstacle := passes_stop(cluster.observed, is_forced=False) or lacks_promised_data(cluster.observed):
-        return obstacle
-    server, writer = older_members(cluster.observed).get(leader.name), data_writer(cluster.observed)
-    if server and writer:
-        return promotion_refusal(cluster.observed.key.name, server, writer)
-    if not change.host:
-        return ""
-    anyway = f"pgherd promote {cluster.observed.key.name} --force skips this check"
-    if isinstance(source, Unknown):
-        if leader.status is None:
-            return f"{leader.name} does not say whether {name} still sends WAL"
-        if not leader.status.streams:
-            return ""
-        return f"{name} still sends WAL and may still accept writes ({source.reason}). Stop it; {anyway}"
-    if source.accepts_writes:
-        return f"{name} accepts writes, so the clusters would diverge. Stop it, or make it a standby; {anyway}"
-    is_behind = source.ahead > 0 and not requested_stop(cluster.observed)
-    return f"{source.ahead} bytes of WAL have not arrived from {name}" if is_behind else ""
-
-
-def cannot_follow(cluster: Cluster, change: RoleChange) -> str:
+def cannot_follow(cluster: Cluster) -> str:
     """Return why not even a forced demotion can work; empty if it can, or if the source does not answer.
 
     A rewind discards rows, but not a timeline. PostgreSQL would find that timeline in this cluster's archive, take it
     for the newest one, and never start again.
     """
-    source, name = cluster.observed.source, _name(cluster, change)
-    fix = "To fix: save the rows that you need, delete this cluster with its volumes, and recreate it as a standby"
-    if isinstance(source, SourceServer) and not source.same_data:
-        return f"{name} has the data of another cluster. {fix}"
-    if isinstance(source, SourceServer) and source.competing_timeline:
-        return f"this cluster accepts writes on a timeline that {name} has never followed. {fix}"
+    source, leader = cluster.observed.source, leader_server(cluster.observed)
+    if leader is None or not isinstance(source, SourceServer):
+        return ""
+    name, theirs, ours = source_name(cluster.observed, cluster.context), source.position, leader.position
+    if theirs.identifier != ours.identifier:
+        return f"{name} has the data of another cluster. To fix: {_RECREATE}"
+    is_same_timeline = theirs.end._replace(lsn=0) == ours.end._replace(lsn=0)
+    if source.accepts_writes and not theirs.descends_from(ours) and (leader.accepts_writes or not is_same_timeline):
+        return f"this cluster has written on a timeline that {name} has never followed. To fix: {_RECREATE}"
     return ""
 
 
-def _demotion(cluster: Cluster, change: RoleChange) -> str:
-    """Return why the cluster must not be demoted yet; empty if it may."""
-    leader, source, name = cluster.observed.leader, cluster.observed.source, _name(cluster, change)
-    if leader is None or not leader.is_healthy:
-        return "there is no healthy primary"
+def _own_obstacle(cluster: Cluster, change: RoleChange, decision: Decision) -> str:
+    """Return what holds the change back, even if the right to write allows it."""
+    observed, leader = cluster.observed, cluster.observed.leader
+    if change.promotes:
+        server, data = older_members(observed).get(leader.name if leader else ""), data_writer(observed)
+        too_old = promotion_refusal(observed.key.name, server, data) if server and data else ""
+        return passes_stop(observed, is_forced=False) or lacks_promised_data(observed) or too_old
     if not change.host:
         return "a writable cluster can only become a standby of a host that replicates from it, not of an archive"
-    if not isinstance(source, SourceServer):
-        return f"cannot verify that {name} replicates from this cluster ({source.reason})"
-    if obstacle := cannot_follow(cluster, change):
-        return obstacle
-    if source.accepts_writes:
-        return (
-            f"{name} also accepts writes, so this cluster's writes since they diverged would be lost. "
-            f"pgherd demote {cluster.observed.key.name} --force discards them"
+    primary, source = leader_server(observed), observed.source
+    if decision.action is not Action.DEMOTE or primary is None or not isinstance(source, SourceServer):
+        return cannot_follow(cluster)
+    # The limit only keeps the pause short.
+    lag, name = primary.position.lsn - source.position.lsn, source_name(observed, cluster.context)
+    return f"{name} is {lag} bytes of WAL behind" if lag > maximum_lag(observed.dynamic) else ""
+
+
+def _while_waiting(
+    cluster: Cluster, change: RoleChange | None, decision: Decision, obstacle: str
+) -> Iterator[Step | Blocked]:
+    observed, leader = cluster.observed, cluster.observed.leader
+    if decision.action is Action.SWITCH_OVER and leader is not None:
+        yield Switchover(
+            reason=f"only {decision.member} has this cluster's last commits",
+            leader=leader.name,
+            candidate=decision.member,
+            address=leader.address,
+            candidate_address=observed.address_of(decision.member),
         )
-    patroni = cluster.observed.patroni
-    limit = maximum_lag(patroni.dynamic) if isinstance(patroni, PatroniCluster) else 0
-    return f"{name} is {-source.ahead} bytes of WAL behind" if -source.ahead > limit else ""
+    elif decision.action is Action.AWAIT_DEMOTION:
+        yield Wait(reason="the role of the cluster changes", seconds=DURING_PAUSE)
+    elif decision.action is not Action.KEEP_ROLE and decision.record is not None and change is None:
+        yield Blocked("handing over the right to write", _of_standby(cluster, decision.action, decision.record))
+    elif change is not None and change.promotes and decision.record is not None:
+        yield _blocked(cluster, change, obstacle or _of_standby(cluster, decision.action, decision.record))
+    elif change is not None:
+        yield _blocked(cluster, change, obstacle or _of_primary(cluster, decision.action))
+
+
+def _blocked(cluster: Cluster, change: RoleChange, because: str) -> Blocked:
+    """The user is needed if the change would be refused even after the other cluster has taken its new role."""
+    observed = cluster.observed
+    if not change.promotes:
+        what = f"following {source_name(observed, cluster.context)}".strip()
+        return Blocked(what, because, seconds=RECHECK, needs_user=bool(cannot_follow(cluster)))
+    is_older = observed.leader is not None and observed.leader.name in older_members(observed)
+    return Blocked("the promotion", because, RECHECK, needs_user=is_older or bool(lacks_promised_data(observed)))
+
+
+def _no_leader(change: RoleChange) -> str:
+    return "the standby cluster has no healthy leader" if change.promotes else "there is no healthy primary"
+
+
+def _of_primary(cluster: Cluster, action: Action) -> str:
+    """Say why a primary keeps its role."""
+    source, name = cluster.observed.source, source_name(cluster.observed, cluster.context)
+    force = f"pgherd demote {cluster.observed.key.name} --follow {name} --force"
+    if isinstance(source, Unknown):
+        return f"cannot verify that {name} replicates from this cluster ({source.reason})"
+    if action is Action.REFUSE_TO_DISCARD:
+        problem = "also accepts writes" if source.accepts_writes else "has commits that this cluster lacks"
+        return (
+            f"{name} {problem}, so this cluster's writes since they diverged would be lost. "
+            f"To fix: save the rows that {name} lacks. Then {force} discards them"
+        )
+    if action is Action.AWAIT_HANDOVER:
+        return f"{name} still claims the right to write. To fix: check its status and its operator"
+    if action is Action.AWAIT_FOLLOWER:
+        return (
+            f"{name} does not stream from this cluster's primary, so it could not take over. "
+            f"To fix: repair its stream; its condition Replicating names the cause"
+        )
+    return "the primary does not answer the operator"
+
+
+def _of_standby(cluster: Cluster, action: Action, record: Record) -> str:
+    """Say why a standby neither takes nor hands over the right to write."""
+    observed, source = cluster.observed, cluster.observed.source
+    own, name = observed.key.name, source_name(observed, cluster.context) or "the source"
+    anyway = f"pgherd promote {own} --force skips this check"
+    if action is Action.AWAIT_LEADER:
+        return f"the standby leader does not answer the operator. To fix: check the superuser's Secret; {anyway}"
+    if action is Action.AWAIT_WITNESSES or (action is Action.AWAIT_WAL and _lacks_own_end(observed, record)):
+        members = " and ".join(record.witnesses[:1]) or "the member that was the primary"
+        accept = f"pgherd promote {own} --force" if record.asks else f"pgherd demote {own} --follow {name} --force"
+        return f"the last commits may be only on {members}. To fix: start it; {accept} accepts their loss"
+    if action is Action.AWAIT_WAL:
+        return f"the last WAL of {name} has not arrived. If this lasts, repair the stream; {anyway}"
+    if action is Action.REFUSE_OTHER_DATA:
+        return f"{name} has the data of another cluster, and so cannot hand over. To fix: stop it; {anyway}"
+    if isinstance(source, SourceServer):
+        return f"{_without_handover(source, name)}; {anyway}"
+    if isinstance(source, Silent) and source.may_archive:
+        return f"{name} may still write: its archive has not been silent for {SILENCE} s. Wait, or stop it; {anyway}"
+    if isinstance(source, Silent) and record.silent_since is not None:
+        since, until = timestamp(record.silent_since), timestamp(record.silent_since + SILENCE)
+        return f"{name} is silent since {since}, and counts as lost at {until}. If it is gone, run pgherd promote {own}"
+    fix = "To fix: repair its login or its leader, or stop it; " if isinstance(source, Alive) else ""
+    return f"{name} may still accept writes ({source.reason}). {fix}{anyway}"
+
+
+def _lacks_own_end(observed: Observed, record: Record) -> bool:
+    leader = leader_server(observed)
+    return leader is not None and not writer.may_promote(record, leader.position)
+
+
+def _without_handover(source: SourceServer, name: str) -> str:
+    if source.accepts_writes:
+        return f"{name} accepts writes, so the clusters would diverge. Stop it, or make it a standby"
+    if source.record is None:
+        return (
+            f"{name} is in recovery, but does not stream from this cluster. Make it a standby of this one, or stop it"
+        )
+    return f"{name} has not handed over the right to write yet. If this lasts, check its spec.standby and its status"

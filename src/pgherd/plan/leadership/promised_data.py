@@ -10,6 +10,8 @@ from pgherd.facts.observed import Observed
 
 PROMOTION_NEEDS = "pgherd.io/promotion-needs"
 """Annotation of the manifest: a generation, a space, and a WAL position in bytes."""
+SOURCE_IS_GONE = "pgherd.io/source-is-gone"
+"""Annotation by which the command confirms that a silent source is gone. Each confirmation has a new value."""
 
 
 def lacks_promised_data(observed: Observed) -> str:

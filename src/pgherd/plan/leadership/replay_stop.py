@@ -10,9 +10,7 @@ from collections.abc import Iterator
 
 from pgherd.desired.patroni.standby_section import DELAY, SECTION
 from pgherd.facts.member_settings import knows_settings, present_settings, replay_stop
-from pgherd.facts.members import Configuration, PatroniCluster
 from pgherd.facts.observed import Observed
-from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step, Wait
@@ -34,7 +32,7 @@ def plan_replay_stop(cluster: Cluster) -> Iterator[Step | Blocked]:
 
 def requested_stop(observed: Observed) -> str:
     """Return the stop that Patroni's configuration has; empty if there is none."""
-    return str(present_settings(_dynamic(observed)).get(STOP_AT) or "")
+    return str(present_settings(observed.dynamic).get(STOP_AT) or "")
 
 
 def passes_stop(observed: Observed, *, is_forced: bool) -> str:
@@ -54,7 +52,7 @@ def passes_stop(observed: Observed, *, is_forced: bool) -> str:
 
 def replay_state(observed: Observed) -> str:
     """Return the end of the sentence that names the standby leader."""
-    stop, section = replay_stop(observed.leader), _dynamic(observed).get(SECTION) or {}
+    stop, section = replay_stop(observed.leader), observed.dynamic.get(SECTION) or {}
     if stop is not None and stop.dropped:
         return (
             f"; its replay has stopped before {stop.time}, but it has lost {stop.dropped}, because PostgreSQL does not "
@@ -72,8 +70,3 @@ def _refusal(observed: Observed) -> str:
     if leader is not None and leader.is_healthy and not knows_settings(leader):
         return f"the image of {leader.name} cannot stop a replay. Use pgherd's current image"
     return ""
-
-
-def _dynamic(observed: Observed) -> Configuration:
-    patroni = observed.patroni
-    return patroni.dynamic if isinstance(patroni, PatroniCluster) and not isinstance(patroni.dynamic, Unknown) else {}

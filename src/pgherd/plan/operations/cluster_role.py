@@ -1,22 +1,25 @@
 """``Promote`` and ``Demote``: force a change of the cluster's role, skipping the checks of its source.
 
 The operator makes safe changes automatically (:mod:`pgherd.plan.leadership.cluster_role`). Here the user accepts that
-two clusters diverge, or that the old primary's unreplicated writes are lost.
+two clusters diverge, or that the old primary's unreplicated writes are lost. A cluster that already has its role
+then no longer insists on the end in its record.
 """
 
 from __future__ import annotations
 
 from pgherd.desired.patroni.standby_section import SECTION
 from pgherd.facts.instances import Instance
-from pgherd.facts.members import MemberRole, PatroniCluster
+from pgherd.facts.members import MemberRole
 from pgherd.facts.operations import OperationStep, PostgresOperation
 from pgherd.facts.source import SourceServer
-from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.leadership.cluster_role import RoleChange, cannot_follow, change_step, role_change
+from pgherd.plan.leadership.cluster_role import cannot_follow, change_step, record_step
+from pgherd.plan.leadership.pair import RoleChange, leader_server, own_state, role_change
 from pgherd.plan.leadership.promised_data import lacks_promised_data
 from pgherd.plan.leadership.replay_stop import passes_stop
+from pgherd.plan.leadership.right_to_write import forced_demotion, forced_promotion
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
+from pgjobs.writer import ZERO
 
 NAME = "change the role"
 DIVERGED = "diverged timeline"
@@ -37,36 +40,46 @@ def demote(cluster: Cluster, operation: PostgresOperation) -> Progress:
 
 
 def _change(cluster: Cluster, operation: PostgresOperation, desired: MemberRole) -> Progress:
-    patroni, leader = cluster.observed.patroni, cluster.observed.leader
-    if not isinstance(patroni, PatroniCluster) or isinstance(patroni.dynamic, Unknown):
+    observed, promotes = cluster.observed, desired is MemberRole.LEADER
+    own, dynamic = own_state(observed, cluster.context), observed.dynamic
+    if own is None:
         return pending("Patroni is unreachable")
-    follows = bool(patroni.dynamic.get(SECTION))
-    if follows == (desired is MemberRole.STANDBY_LEADER):
-        if leader is not None and leader.is_healthy and leader.member is not None and leader.member.role is desired:
-            if follows and patroni.dynamic[SECTION].get("host") and not _replicates(leader, operation):
-                return running(f"{leader.name} is not replicating from its source yet")
-            return succeeded(f"{leader.name} {'follows its source' if follows else 'accepts writes'}")
-        return running("Patroni changes the role of the cluster")
+    step = None if operation.step(NAME) else OperationStep(name=NAME, before={} if promotes else _diverged(cluster))
+    has_role = own.is_standby != promotes
+    if has_role and (own.record is None or own.record.end == ZERO):
+        return _outcome(cluster, operation, desired, has_host=bool((dynamic.get(SECTION) or {}).get("host")))
+    if promotes:
+        obstacle = "" if has_role else passes_stop(observed, is_forced=True) or lacks_promised_data(observed)
+    else:
+        obstacle = cannot_follow(cluster)
+    if obstacle:
+        return failed(obstacle)
+    if has_role and own.record is not None:
+        accepted = record_step(cluster, own.record._replace(end=ZERO, witnesses=()), operation.reason)
+        return running("the members are told to accept the loss of commits", step, accepted)
+    now = int(cluster.now.timestamp())
+    record = forced_promotion(own, observed.source, now) if promotes else forced_demotion(own, observed.source)
     # A standby section that was never in the manifest was added by hand. The user now asks to remove it.
-    change = role_change(cluster.observed, cluster.context) or RoleChange(True, "", 0, {SECTION: None})
-    if not change.promotes and (obstacle := cannot_follow(cluster, change)):
-        return failed(obstacle)
-    if change.promotes and (obstacle := passes_stop(cluster.observed, is_forced=True)):
-        return failed(obstacle)
-    if change.promotes and (obstacle := lacks_promised_data(cluster.observed)):
-        return failed(obstacle)
-    step = None if operation.step(NAME) else OperationStep(name=NAME, before=_diverged(cluster, change))
-    return running(
-        "Patroni is told to change the role of the cluster", step, change_step(cluster, change, operation.reason)
-    )
+    change = role_change(observed, cluster.context) or RoleChange(True, "", 0, {SECTION: None})
+    told = change_step(cluster, change, record, operation.reason)
+    return running("Patroni is told to change the role of the cluster", step, told)
 
 
-def _diverged(cluster: Cluster, change: RoleChange) -> dict[str, str]:
+def _outcome(cluster: Cluster, operation: PostgresOperation, desired: MemberRole, *, has_host: bool) -> Progress:
+    leader = cluster.observed.leader
+    if leader is None or not leader.is_healthy or leader.member is None or leader.member.role is not desired:
+        return running("Patroni changes the role of the cluster")
+    if has_host and not _replicates(leader, operation):
+        return running(f"{leader.name} is not replicating from its source yet")
+    return succeeded(f"{leader.name} {'accepts writes' if desired is MemberRole.LEADER else 'follows its source'}")
+
+
+def _diverged(cluster: Cluster) -> dict[str, str]:
     """Record the timeline that a demoted cluster must leave, because its source has been promoted from it."""
-    source, leader = cluster.observed.source, cluster.observed.leader
-    timeline = leader.member.timeline if leader is not None and leader.member is not None else None
-    has_diverged = not change.promotes and isinstance(source, SourceServer) and source.accepts_writes
-    return {DIVERGED: str(timeline)} if has_diverged and isinstance(timeline, int) else {}
+    source, server = cluster.observed.source, leader_server(cluster.observed)
+    if server is None or not isinstance(source, SourceServer) or not source.position.descends_from(server.position):
+        return {}
+    return {DIVERGED: str(server.position.timeline)}
 
 
 def _replicates(leader: Instance, operation: PostgresOperation) -> bool:

@@ -8,12 +8,11 @@ from pgherd.api.conditions import ConditionType, Reason
 from pgherd.desired.advice.notice import Notice
 from pgherd.errors import Fault
 from pgherd.facts.observed import Observed
+from pgherd.facts.recovery_review import is_reviewed, review_command
 from pgherd.plan.plan import DerivedCondition
 from pgherd.plan.status.backups import StoredStatus
 
 RECOVERED, NAMESAKES = "recovered", "namesakes"
-REVIEWED = "pgherd.io/recovery-reviewed"
-"""Annotation with the time of the warning that the user has dealt with."""
 
 
 def recovery_conditions(observed: Observed, previous: StoredStatus) -> Iterator[DerivedCondition]:
@@ -35,21 +34,14 @@ def recovery_conditions(observed: Observed, previous: StoredStatus) -> Iterator[
     at, is_complete, message = max(reports)
     if is_complete:
         yield DerivedCondition(kind, True, Reason.FROM_ARCHIVE, message, at)
-    elif not _is_reviewed(observed, at):
+    elif not is_reviewed(observed, at):
         cure = _cure(observed, at)
         yield DerivedCondition(kind, False, Reason.ARCHIVE_NOT_REPLAYED, message.removesuffix(cure) + cure, at)
 
 
-def _is_reviewed(observed: Observed, at: str) -> bool:
-    annotations = observed.resource.metadata.annotations if observed.resource else {}
-    return annotations.get(REVIEWED) == at
-
-
 def _cure(observed: Observed, at: str) -> str:
-    return (
-        '. To fix: copy any missing rows from a clone (see "Recover from a disaster" in the manual), then run '
-        f"kubectl annotate --overwrite -n {observed.key.namespace} postgresql {observed.key.name} {REVIEWED}={at}"
-    )
+    copy = 'copy any missing rows from a clone (see "Recover from a disaster" in the manual)'
+    return f". To fix: {copy}, then run {review_command(observed, at)}"
 
 
 def namesake_notices(observed: Observed) -> Iterator[Notice]:

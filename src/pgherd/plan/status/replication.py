@@ -11,11 +11,14 @@ from pgherd.api.conditions import ConditionType, Reason
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import Member, MemberRole
-from pgherd.facts.replication_reports import replication_fault, replication_report
+from pgherd.facts.recovery_review import review_command
+from pgherd.facts.replication_reports import replication_fault, replication_report, timestamp
+from pgherd.plan.leadership.pair import has_second_writer, source_name
 from pgherd.plan.plan import DerivedCondition
 from pgherd.plan.replication_faults import explain
 from pgherd.plan.status.facts import StatusFacts
 from pgjobs.replication import Mode, Stage
+from pgjobs.writer import record_in
 
 KIND = ConditionType.REPLICATING
 _FAULTS: Mapping[str, Reason] = {
@@ -32,6 +35,9 @@ def replication_conditions(facts: StatusFacts) -> Iterator[DerivedCondition]:
     is_standby = isinstance(manifest, Postgresql) and manifest.is_standby
     if member is not None:
         is_standby = member.role is MemberRole.STANDBY_LEADER
+    if conflict := _two_writers(facts, member):
+        yield DerivedCondition(KIND, False, Reason.TWO_WRITERS, conflict)
+        return
     members = len(facts.observed.instances) if facts.desired is None else facts.desired
     if members == 0 or not (members > 1 or is_standby or replication_fault(member)):
         return
@@ -47,6 +53,25 @@ def replication_conditions(facts: StatusFacts) -> Iterator[DerivedCondition]:
         )
     else:
         yield DerivedCondition(KIND, True, Reason.AS_WANTED, _all_well(member))
+
+
+def _two_writers(facts: StatusFacts, leader: Member | None) -> str:
+    """Describe the conflict that this cluster has found, or that the other one has reported; empty without one."""
+    observed, report = facts.observed, replication_report(leader)
+    record = record_in(observed.dynamic)
+    if facts.context is not None and has_second_writer(observed):
+        other = source_name(observed, facts.context)
+        command = review_command(observed, timestamp(record.promoted_at)) if record and record.rival else ""
+        if_meant = f"run {command}" if command and not facts.context.is_standby else "remove spec.standby"
+    elif report is not None and report.second_writer:
+        other, if_meant = report.second_writer, f"see the status of {report.second_writer}"
+    else:
+        return ""
+    return (
+        f"this cluster and {other} both accept writes, so each may have rows that the other lacks. To fix: keep "
+        "clients away from one of them and save its rows, then make it a standby with pgherd demote --force. If both "
+        f"are meant to write, {if_meant}"
+    )
 
 
 def _findings(facts: StatusFacts, leader: Member) -> Iterator[DerivedCondition]:

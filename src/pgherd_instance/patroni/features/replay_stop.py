@@ -45,11 +45,10 @@ PAUSE_TAKES = 0.5
 
 
 def install() -> None:
-    wrap("patroni.postgresql.config.ConfigHandler.build_recovery_params", _add_target)
     wrap("patroni.postgresql.Postgresql.handle_parameter_change", _stay_paused)
 
 
-def _add_target(build: Original, handler: Any, member: Any) -> Any:
+def add_target(build: Original, handler: Any, member: Any) -> Any:
     """Replace the delay with the target, and the empty targets of a standby, which PostgreSQL refuses beside it."""
     parameters = build(handler, member)
     if accepted := _accepted(handler._postgresql.data_dir):

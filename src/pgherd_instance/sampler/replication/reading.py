@@ -5,9 +5,10 @@ from __future__ import annotations
 import msgspec
 
 from pgjobs.replication import Cause
+from pgjobs.writer import SECOND_WRITER
 
 # A receiver also says "streaming" for a moment at each attempt that the source refuses, so a young one does not count.
-QUERY = """
+QUERY = f"""
 SELECT json_build_object(
     'in_recovery', pg_is_in_recovery(),
     'identifier', (SELECT system_identifier::text FROM pg_control_system()),
@@ -32,8 +33,12 @@ SELECT json_build_object(
         WHERE status = 'streaming' AND backend_start < now() - interval '1s'),
     'standby_names', current_setting('synchronous_standby_names'),
     'commit_level', current_setting('synchronous_commit'),
-    'confirming', (SELECT count(*) FROM pg_stat_replication WHERE sync_state IN ('sync', 'quorum')))
-"""
+    'confirming', (SELECT count(*) FROM pg_stat_replication WHERE sync_state IN ('sync', 'quorum')),
+    'second_writer', (
+        SELECT coalesce(min(substr(application_name, {len(SECOND_WRITER) + 1})), '')
+        FROM pg_stat_activity JOIN pg_roles ON oid = usesysid
+        WHERE strpos(application_name, '{SECOND_WRITER}') = 1 AND (rolsuper OR rolreplication)))
+"""  # noqa: S608
 
 
 class Startup(msgspec.Struct, frozen=True):
@@ -70,6 +75,7 @@ class Reading(msgspec.Struct, frozen=True, kw_only=True):
     standby_names: str = ""
     commit_level: str = "on"
     confirming: int = 0
+    second_writer: str = ""
     suspended: str = ""
     """The process that a signal has stopped. PostgreSQL does not know this, so the query leaves it out."""
 

@@ -9,6 +9,7 @@ from typing import NamedTuple
 from pgarchive.wal_records import PAGE
 from pgherd_instance.sampler.files import Cluster
 from pgherd_instance.sampler.replication.reading import Obstacle, Offer, Reading
+from pgjobs import writer
 from pgjobs.replication import Cause, Fault, Mode, Report, Stage
 
 PATIENCE = 35.0
@@ -59,6 +60,31 @@ class Progress:
         return since if now - since >= PATIENCE else None
 
 
+class ArchiveActivity:
+    """Tells whether a source may still write to its archive, which a standby's operator cannot read.
+
+    A heartbeat of unknown age counts as new. Without heartbeats, only the arrival of WAL shows anything.
+    """
+
+    def __init__(self) -> None:
+        self._last: Offer | None = None
+        self._changed: float | None = None
+        self._is_read = False
+
+    def note(self, answer: Offer | Obstacle, now: float) -> None:
+        self._is_read = True
+        if isinstance(answer, Obstacle):
+            return
+        if answer.heartbeat:
+            has_changed = self._last is None or answer.heartbeat != self._last.heartbeat
+        else:
+            has_changed = self._last is not None and answer.position != self._last.position
+        self._last, self._changed = answer, now if has_changed else self._changed
+
+    def may_be_written(self, now: float) -> bool:
+        return not self._is_read or (self._changed is not None and now - self._changed < writer.SILENCE)
+
+
 class Verdict:
     """Judges a member while it keeps its role and its leader."""
 
@@ -70,7 +96,8 @@ class Verdict:
     def of_primary(self, reading: Reading, cluster: Cluster, now: float) -> Report:
         obstacle = _commit_obstacle(reading, cluster.synchronous)
         self._progress[Stage.COMMIT].note(0, obstacle or Offer(0), now)
-        self._report = Report(Mode.PRIMARY, self._fault(Stage.COMMIT, obstacle, now) if obstacle else None)
+        fault = self._fault(Stage.COMMIT, obstacle, now) if obstacle else None
+        self._report = Report(Mode.PRIMARY, fault, second_writer=reading.second_writer)
         return self._report
 
     def of_follower(self, reading: Reading, cluster: Cluster, answer: Offer | Obstacle, now: float) -> Report:

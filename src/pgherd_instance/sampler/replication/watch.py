@@ -17,7 +17,7 @@ from pgarchive.names import is_segment
 from pgherd_instance.sampler import files
 from pgherd_instance.sampler.replication import stream
 from pgherd_instance.sampler.replication.reading import QUERY, Obstacle, Offer, Reading
-from pgherd_instance.sampler.replication.verdict import Verdict, mode_of
+from pgherd_instance.sampler.replication.verdict import ArchiveActivity, Verdict, mode_of
 from pgherd_instance.sampler.server import Connection, Unavailable
 from pgherd_instance.system import whole_files
 from pgjobs.replication import Cause, Mode, Report
@@ -36,7 +36,7 @@ class Watch:
     def __init__(self, data: Path, recent: Path, archive: Path, logged: Callable[[], str]) -> None:
         self._data, self._recent, self._archive, self._logged = data, recent, archive, logged
         self._readings: queue.Queue[Reading] = queue.Queue(maxsize=1)
-        self._verdict = Verdict()
+        self._verdict, self._activity = Verdict(), ArchiveActivity()
         self._role: object = None
         self._archive_answer: Offer | Obstacle | None = None
         self._archive_asked = 0.0
@@ -61,16 +61,29 @@ class Watch:
         role = (reading.in_recovery, reading.identifier, cluster.leader, cluster.leads)
         if role != self._role:
             self._role, self._verdict, self._archive_answer = role, Verdict(), None
+            self._activity = ArchiveActivity()
         if not reading.in_recovery:
             return self._verdict.of_primary(reading, cluster, now)
         if not cluster.leads and cluster.leader is None:
             return Report(Mode.CHECKING)
         reading = msgspec.structs.replace(reading, suspended=_suspended(reading))
         if mode_of(reading, cluster) is Mode.STREAM:
-            return self._verdict.of_follower(reading, cluster, stream.ask(reading, cluster.leader, self._logged()), now)
+            answer = stream.ask(reading, cluster.leader, self._logged())
+            if isinstance(answer, Offer):
+                self._activity, self._archive_answer = ArchiveActivity(), None
+            elif cluster.follows_archive:
+                self._recent_archive_answer(reading, now)
+        else:
+            answer = self._recent_archive_answer(reading, now)
+        report = self._verdict.of_follower(reading, cluster, answer, now)
+        may_archive = cluster.follows_archive and self._activity.may_be_written(now)
+        return msgspec.structs.replace(report, source_may_archive=may_archive)
+
+    def _recent_archive_answer(self, reading: Reading, now: float) -> Offer | Obstacle:
         if self._archive_answer is None or abs(now - self._archive_asked) >= ARCHIVE_INTERVAL:
             self._archive_answer, self._archive_asked = self._ask_archive(reading), now
-        return self._verdict.of_follower(reading, cluster, self._archive_answer, now)
+            self._activity.note(self._archive_answer, now)
+        return self._archive_answer
 
     def _ask_archive(self, reading: Reading) -> Offer | Obstacle:
         # SQL knows only the timeline of the last restartpoint.

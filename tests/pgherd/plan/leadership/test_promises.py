@@ -7,8 +7,11 @@ import json
 import pytest
 
 from pgherd.desired.patroni.standby_section import SECTION
+from pgherd.facts.source import Silent
+from pgherd.plan.planner import plan_cluster
+from tests.pgherd.plan.leadership.pairs import answering
 from tests.pgherd.plan.upgrades import ONE, SPEC, WAS, ZERO, says
-from tests.pgherd.plan.worlds import CRASHING, LEADER, REPLICA, STANDBY_LEADER, lines, plan
+from tests.pgherd.plan.worlds import CRASHING, LEADER, REPLICA, STANDBY_LEADER, lines, make_cluster, plan
 from tests.support.kube.operation_objects import operation
 
 
@@ -79,13 +82,13 @@ def test_a_failover_loses_no_more_than_the_user_has_accepted():
 @pytest.mark.parametrize("requests", [[], [operation("Promote")]], ids=["checked", "forced"])
 @pytest.mark.parametrize(("promise", "promotes"), [("1 1000", True), ("1 1001", False), ("0 1001", True), ("x", True)])
 def test_a_promotion_needs_the_data_that_the_user_has_seen(requests, promise, promotes):
-    made = plan(
+    cluster = make_cluster(
         [STANDBY_LEADER.but(state="running", position=1000)],
         was={"standby": {"standby_host": "acid-source"}},
         dynamic={SECTION: {"host": "acid-source"}},
-        metadata={"annotations": {"pgherd.io/promotion-needs": promise}},
+        metadata={"annotations": {"pgherd.io/promotion-needs": promise, "pgherd.io/source-is-gone": "now"}},
         extra=requests,
     )
-    told = str(lines(made, "operations", "role of the cluster"))
+    told = str(lines(plan_cluster(answering(cluster, Silent("no route"))), "operations", "role of the cluster"))
     assert ("promote the standby cluster" in told) is promotes
     assert ("has less data" in told) is not promotes

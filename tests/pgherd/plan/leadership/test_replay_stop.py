@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from tests.pgherd.plan.worlds import STANDBY_LEADER, effects, lines, plan
+from pgherd.facts.source import Silent
+from pgherd.plan.planner import plan_cluster
+from tests.pgherd.plan.leadership.pairs import CONFIRMED, answering
+from tests.pgherd.plan.worlds import STANDBY_LEADER, effects, lines, make_cluster, plan
 
 TIME = "2026-03-02T11:30:00+00:00"
 DELAYED = {"numberOfInstances": 1, "standby": {"s3_wal_path": "s3://source", "delay": "4h"}}
@@ -26,7 +29,7 @@ def test_without_the_stop_nothing_is_promoted(member):
     assert effects(plan([member], spec=STOPPING, dynamic=PATRONI), *CONCERNS) == []
     promoting = plan([member], spec={"numberOfInstances": 1}, was=STOPPING, dynamic=PATRONI)
     assert effects(promoting, *CONCERNS) == []
-    assert lines(promoting, *CONCERNS)[0].startswith("the promotion is held back")
+    assert lines(promoting, *CONCERNS)[-1].startswith("the promotion is held back")
 
 
 def test_a_new_stop_is_forecast_as_a_restart():
@@ -35,5 +38,9 @@ def test_a_new_stop_is_forecast_as_a_restart():
 
 
 def test_the_stop_outlasts_the_promotion():
-    promoting = plan([leader("stopped")], spec={"numberOfInstances": 1}, was=STOPPING, dynamic=PATRONI)
-    assert [step.patch for step in promoting.effects if hasattr(step, "addresses")] == [{"standby_cluster": None}]
+    stopped = leader("stopped")
+    cluster = make_cluster([stopped], spec={"numberOfInstances": 1}, was=STOPPING, dynamic=PATRONI, metadata=CONFIRMED)
+    promoting = plan_cluster(answering(cluster, Silent("no host")))
+    (patch,) = [step.patch for step in promoting.effects if hasattr(step, "addresses")]
+    assert patch["standby_cluster"] is None
+    assert list(patch["postgresql"]) == ["parameters"]

@@ -6,14 +6,16 @@ from dataclasses import replace
 
 import pytest
 
+from pgherd.facts.source import Silent
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.image_notices import image_notices
-from pgherd.plan.leadership.cluster_role import RoleChange, plan_cluster_role
+from pgherd.plan.leadership.cluster_role import plan_cluster_role
 from pgherd.plan.leadership.handover import unfit
 from pgherd.plan.members.causes import pods_to_recreate
 from pgherd.plan.plan import Blocked
 from pgjobs.older_servers import TAG
-from tests.pgherd.plan.worlds import LEADER, REPLICA, make_cluster
+from tests.pgherd.plan.leadership.pairs import CONFIRMED, answering
+from tests.pgherd.plan.worlds import LEADER, REPLICA, STANDBY_LEADER, make_cluster
 
 PREVIOUS_IMAGE = {"postgres": "old:1"}
 
@@ -43,7 +45,8 @@ def test_a_failover_to_an_older_member_is_reported_and_ended() -> None:
 
 @pytest.mark.parametrize(("minor", "is_blocked"), [(6, True), (7, False)])
 def test_an_older_standby_cluster_is_not_promoted(minor: int, is_blocked: bool) -> None:
-    cluster = make_cluster([LEADER.but(minor=minor, tags={TAG: "18.7"})])
-    first, *_ = plan_cluster_role(cluster, RoleChange(True, "", 0, {"standby_cluster": None}))
+    leader, source = STANDBY_LEADER.but(minor=minor, tags={TAG: "18.7"}), {"standby": {"standby_host": "acid-source"}}
+    cluster = make_cluster([leader], was=source, dynamic={"standby_cluster": {"host": "x"}}, metadata=CONFIRMED)
+    first, *_ = plan_cluster_role(answering(cluster, Silent("no route")))
     assert isinstance(first, Blocked) == is_blocked
     assert ("--force accepts the damage" in str(first)) == is_blocked

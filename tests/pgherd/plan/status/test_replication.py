@@ -43,6 +43,12 @@ def told(members: Sequence[One], **spec: Any) -> str:
     return "{status} {reason}: {message}".format(**conditions["Replicating"]) if "Replicating" in conditions else ""
 
 
+def test_a_primary_says_that_its_previous_standby_writes_too() -> None:
+    said = told([reporting(LEADER, "primary", secondWriter="acid-far")])
+    assert said.startswith("False TwoWriters: this cluster and acid-far both accept writes")
+    assert "save its rows" in said
+
+
 def test_a_standby_says_since_when_and_why_it_gets_no_wal() -> None:
     leader = failing(CUT_OFF, Cause.UNREACHABLE)
     assert told([leader], **STANDBY) == (

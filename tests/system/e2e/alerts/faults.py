@@ -180,6 +180,18 @@ def failover_without_archive(fleet: Fleet) -> Iterator[None]:
 
 
 @contextmanager
+def forced_promotion(fleet: Fleet) -> Iterator[None]:
+    copy = Cluster(fleet.tenant.api, "acid-copy")
+    copy.create(numberOfInstances=1, standby={"standby_host": fleet.shop.name}).wait_settled(members=1)
+    command(fleet.tenant, "promote", copy.name, "--force")
+    yield
+    copy.annotate(*copy.condition("Replicating")["message"].split()[-1].split("="))
+    eventually(lambda: fleet.shop.condition("Replicating")["status"] == "True", "the source is no longer told")
+    copy.api.call("DELETE", copy.path)
+    eventually(lambda: copy.api.find(copy.path) is None, "the copy is deleted")
+
+
+@contextmanager
 def no_operators(fleet: Fleet) -> Iterator[None]:
     fleet.run_operators(0)
     yield
@@ -228,6 +240,7 @@ INCIDENTS = {
     "mistakes": Incident({"PostgresClaimDeleted": deleted_claim, "PostgresDiffersFromManifest": overridden_parameter}),
     "silence": Incident({"PostgresStateUnknown": hanging_sampler, "PostgresStandbyStale": hanging_standby}),
     "outage": Incident({"PostgresTakesNoWrites": dead_leader, "PostgresNotRestorable": expired_backup_parts}),
+    "split": Incident({"PostgresTwoWriters": forced_promotion}),
     "loss": Incident({"PostgresCommitsLeftBehind": failover_without_archive}, interrupts_writes=True),
 }
 OF_OPERATORS: Mapping[str, Fault] = {"PgherdDoesNotWork": no_operators}

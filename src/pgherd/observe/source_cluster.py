@@ -1,0 +1,85 @@
+"""Finds the source of a standby cluster in this Kubernetes: its Service, Secrets and pods."""
+
+from __future__ import annotations
+
+import ipaddress
+from collections.abc import Mapping
+from dataclasses import replace
+
+from pgherd.api.configuration.operator_configuration import OperatorConfiguration
+from pgherd.api.manifest.postgresql import Postgresql
+from pgherd.desired.context import Context
+from pgherd.desired.databases.previous_secrets import by_role
+from pgherd.desired.databases.secrets import role_secrets
+from pgherd.desired.names import secret_name
+from pgherd.desired.patroni.standby_section import SECTION
+from pgherd.facts.draining_nodes import lost
+from pgherd.facts.key import Key
+from pgherd.facts.members import PatroniCluster
+from pgherd.facts.observed import NOT_ASKED
+from pgherd.facts.services import Service
+from pgherd.facts.source import SourceCluster
+from pgherd.facts.unknown import Unknown
+from pgherd.kube.caches import Caches
+from pgherd.kube.resources import PODS, POSTGRESQLS, SECRETS, SERVICES
+from pgherd.observe.instances import instances
+from pgjobs.writer import record_in
+
+
+def source_cluster(
+    caches: Caches, manifest: Postgresql, config: OperatorConfiguration, patroni: PatroniCluster | Unknown
+) -> SourceCluster:
+    """Find the source in the manifest, or else the one that Patroni still follows.
+
+    Only the caches are searched, so this operator must also manage the source.
+    """
+    section, context = manifest.spec.standby, Context(postgresql=manifest, config=config)
+    host = (section.standby_host or "") if section is not None else _followed(patroni)
+    service = _service(caches, host, context.namespace) if host else None
+    if service is None:
+        return SourceCluster()
+    metadata, address = service.metadata, "" if service.spec.cluster_ip == "None" else service.spec.cluster_ip
+    cluster = metadata.labels.get(config.kubernetes.cluster_name_label, "")
+    found = replace(_managed(caches, Key(metadata.namespace, cluster)), name=metadata.name, address=address)
+    if metadata.namespace != context.namespace:
+        # Permission to create clusters here must not give access to Secrets there.
+        return replace(found, name=f"{metadata.name}.{metadata.namespace}")
+    names = {secret.role: secret_name(context, secret.role, cluster) for secret in role_secrets(context)}
+    previous = by_role(caches.children(SECRETS, Key(metadata.namespace, cluster)), names.keys())
+    secrets = {
+        role: caches.get(SECRETS, metadata.namespace, name) or next(iter(previous.get(role, ())), None)
+        for role, name in names.items()
+    }
+    return replace(found, secrets={role: secret for role, secret in secrets.items() if secret is not None})
+
+
+def _managed(caches: Caches, key: Key) -> SourceCluster:
+    resource = caches.get(POSTGRESQLS, *key)
+    if resource is None:
+        return SourceCluster()
+    pods = (pod for pod in caches.children(PODS, key) if pod.metadata.name.rpartition("-")[0] == key.name)
+    members = instances(pods, NOT_ASKED, "", lost(caches.nodes()))
+    running = (one.name for one in members if one.running and not one.lost and not one.terminating)
+    return SourceCluster(uid=resource.metadata.uid, running_member=next(running, ""))
+
+
+def _followed(patroni: PatroniCluster | Unknown) -> str:
+    """The host that Patroni's configuration names, or else the previous source that is watched, or nothing."""
+    if isinstance(patroni, Unknown) or isinstance(patroni.dynamic, Unknown):
+        return ""
+    section, record = patroni.dynamic.get(SECTION), record_in(patroni.dynamic)
+    if isinstance(section, Mapping):
+        return str(section.get("host") or "")
+    return record.rival.rpartition(":")[0] if record is not None else ""
+
+
+def _service(caches: Caches, host: str, namespace: str) -> Service | None:
+    """The Service that a pod in ``namespace`` reaches by this name or address; None for any other host."""
+    try:
+        ipaddress.ip_address(host)
+    except ValueError:
+        name, *rest = host.split(".")
+        if len(rest) > 1 and rest[1] != "svc":
+            return None
+        return caches.get(SERVICES, rest[0] if rest else namespace, name)
+    return next((service for service in caches.store(SERVICES) if service.spec.cluster_ip == host), None)

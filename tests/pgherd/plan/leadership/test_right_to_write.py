@@ -1,0 +1,40 @@
+"""In every order of edits, faults and decisions, one cluster writes, it has every commit, and each wait ends."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.pgherd.plan.leadership.pair_model import FAULTS, GUARDS, LOST, Pair
+from tests.support.safety.interleavings import search
+
+WITHOUT_LOSS = tuple(kind for kind in FAULTS if kind != LOST)
+
+
+@pytest.mark.parametrize(
+    "pair",
+    [
+        pytest.param(Pair(faults=0, edits=4), id="reverted edits"),
+        pytest.param(Pair(faults=1, edits=2), id="one fault"),
+        pytest.param(Pair((LOST, "lagging leader"), faults=1, edits=3), id="a fault and a revert"),
+        pytest.param(Pair(WITHOUT_LOSS, faults=1, released=True), id="released source"),
+        pytest.param(Pair(faults=2, edits=3), id="two faults", marks=pytest.mark.long),
+        pytest.param(Pair((LOST,), faults=1, edits=6), id="six edits", marks=pytest.mark.long),
+        pytest.param(Pair((LOST, "lagging leader"), faults=2, commits=2), id="two commits", marks=pytest.mark.long),
+        pytest.param(Pair(WITHOUT_LOSS, faults=2, released=True), id="released, two faults", marks=pytest.mark.long),
+    ],
+)
+def test_no_interleaving_breaks_the_rule(pair: Pair) -> None:
+    assert search(pair).problem == ""
+
+
+@pytest.mark.parametrize(
+    ("guard", "fault", "problem"),
+    [
+        ("conditional patch", "operator replaced", "two writers"),
+        ("promotion", "lagging leader", "a commit is discarded"),
+        ("rewind", LOST, "a commit is discarded"),
+    ],
+)
+def test_each_guard_is_needed(guard: str, fault: str, problem: str) -> None:
+    others = tuple(one for one in GUARDS if one != guard)
+    assert search(Pair((fault,), guards=others)).problem.startswith(problem)

@@ -1,0 +1,103 @@
+"""Of a cluster and its standby, only one writes. If both do, both say so, and both keep their rows."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+import pytest
+
+from pgherd.plan.leadership.promised_data import SOURCE_IS_GONE
+from tests.support.host.releases import VERSION_0_3
+from tests.support.platform.clusters import SYNCHRONOUS, Cluster
+from tests.support.platform.platforms import Platform, eventually
+from tests.support.platform.sites import Application, switch, two_sites, wait_for
+from tests.support.stores.object_stores import Servers
+from tests.system.e2e.commands import command
+
+pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.needs("faults")]
+
+IN_RECOVERY = "SELECT pg_is_in_recovery()"
+
+
+def execute(cluster: Cluster, *statements: str) -> None:
+    with eventually(cluster.connect, "a client gets in") as session:
+        for statement in statements:
+            session.execute(statement)
+
+
+def confirm_loss(cluster: Cluster) -> None:
+    """Make the edit of ``pgherd promote``, which would wait for the promotion."""
+    cluster.api.merge(cluster.path, {"metadata": {"annotations": {SOURCE_IS_GONE: "now"}}, "spec": {"standby": None}})
+
+
+@pytest.mark.parametrize("release", ["", VERSION_0_3], ids=["current", "0.3.0"])
+def test_two_sites_switch_and_switch_back(release: str) -> None:
+    with two_sites((release, ""), patroni=SYNCHRONOUS) as (first, second):
+        with Application((first, second)) as application:
+            application.wait_for_writes(first)
+            switch(first, second, application)
+            switch(second, first, application)
+        assert len(application.moves()) == 2
+        written = {write.row for write in application.writes}
+        assert written <= first.rows()
+        eventually(lambda: written <= second.rows(), "the standby has all rows")
+        wait_for(second.cluster, "keeps up with its source", "Replicating")
+        wait_for(first.cluster, "all replicas keep up", "Replicating")
+        for site in (first, second):
+            eventually(lambda site=site: site.cluster.condition("InSync")["status"] == "True", "the record is no drift")
+
+
+def test_a_source_that_refuses_the_login_is_alive() -> None:
+    with two_sites(numberOfInstances=1) as (first, second):
+        first.place.operator.stop()
+        second.cluster.change(standby={"standby_primary_slot_name": "gone"})
+        eventually(lambda: not first.cluster.ask("SELECT count(*) FROM pg_stat_replication"), "the stream is broken")
+        with first.cluster.connect() as session:
+            session.execute("ALTER ROLE postgres VALID UNTIL '2000-01-01'")
+            confirm_loss(second.cluster)
+            wait_for(second.cluster, "accepts writes, so the clusters would diverge")  # asked as the replication role
+            session.execute("ALTER ROLE standby VALID UNTIL '2000-01-01'")
+            wait_for(second.cluster, "login refused")
+        assert second.cluster.ask(IN_RECOVERY) is True
+
+
+def test_a_source_that_writes_to_its_archive_is_alive(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
+    with Servers(shared.own_address) as servers:
+        variables = servers.variables("s3", "source")
+        own = [{"name": name, "value": value} for name, value in variables.items()]
+        section = {"s3_wal_path": variables.pop("WALG_S3_PREFIX")}
+        env = [{"name": f"STANDBY_{name}", "value": value} for name, value in variables.items()]
+        source = new_cluster().create(numberOfInstances=1, env=own)
+        standby = new_cluster().create(numberOfInstances=1, standby=section, env=env)
+        wait_for(standby, "keeps up with the archive", "Replicating")
+        confirm_loss(standby)
+        wait_for(standby, "its archive has not been silent")
+        assert standby.ask(IN_RECOVERY) is True
+        shared.api.call("DELETE", source.path)
+        wait_for(standby, "accepts writes", "Ready")
+
+
+def test_a_promoted_standby_keeps_its_rows_when_its_source_returns(
+    shared: Platform, new_cluster: Callable[[], Cluster]
+) -> None:
+    source = new_cluster().create(numberOfInstances=1)
+    source.wait_settled(members=1)
+    section = {"standby_host": source.name}
+    standby = new_cluster().create(numberOfInstances=1, standby=section)
+    standby.wait_settled(members=1)
+    source.change(hibernated=True)
+    eventually(lambda: not source.pods(), "the source has stopped")
+    command(shared, "promote", standby.name)
+    standby.change(standby=section)  # Git takes the edit back
+    execute(standby, "CREATE TABLE only_here AS SELECT 1")
+
+    source.change(hibernated=False)
+    wait_for(standby, "also accepts writes")
+    wait_for(standby, f"this cluster and {source.name} both accept writes", "Replicating")
+    wait_for(source, f"this cluster and {standby.name} both accept writes", "Replicating")
+    assert standby.ask("SELECT NOT pg_is_in_recovery() FROM only_here") is True
+
+    standby.change(standby=None)
+    wait_for(standby, "kubectl annotate", "Replicating")
+    standby.annotate(*standby.condition("Replicating")["message"].split()[-1].split("="))
+    eventually(lambda: not source.condition("Replicating") and not standby.condition("Replicating"), "both are told")
