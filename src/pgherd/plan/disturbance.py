@@ -33,7 +33,7 @@ from pgherd.facts.members import PatroniCluster
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.cluster_role import plan_cluster_role
-from pgherd.plan.leadership.pair import RoleChange, role_change
+from pgherd.plan.leadership.pair import RoleChange, needs_source_archive, role_change
 from pgherd.plan.members.causes import pods_to_recreate
 from pgherd.plan.members.maintenance import plan_configuration, plan_restarts
 from pgherd.plan.members.node_drain import leader_must_leave, plan_node_drain
@@ -173,8 +173,8 @@ class Pass(Cluster):
         )
 
     def _template_is_held(self) -> bool:
-        """True if the new pod template waits for a rollout slot, a missing object or its check."""
-        if self.context.template_check.holds_changes:
+        """True if the new pod template waits for a rollout slot, a missing object, its check or a promotion."""
+        if self.context.template_check.holds_changes or needs_source_archive(self.observed, self.context):
             return True
         if not self.observed.rollout_wait_reason and not self.context.verdicts.against_new_pods:
             return False

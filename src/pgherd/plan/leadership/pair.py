@@ -11,6 +11,7 @@ from pgherd.facts.observed import Observed
 from pgherd.facts.recovery_review import is_reviewed
 from pgherd.facts.replication_reports import timestamp
 from pgherd.facts.source import Server, SourceServer
+from pgherd.facts.unknown import Unknown
 from pgherd.plan.comparison.managed_keys import dropped_keys
 from pgherd.plan.leadership.promised_data import SOURCE_IS_GONE
 from pgherd.plan.leadership.replay_stop import requested_stop
@@ -49,6 +50,13 @@ def role_change(observed: Observed, context: Context) -> RoleChange | None:
         return None
     source = patch[SECTION] or present or {}
     return RoleChange(patch[SECTION] is None, source.get("host") or "", int(source.get("port") or 5432), patch)
+
+
+def needs_source_archive(observed: Observed, context: Context) -> bool:
+    """True while a standby of an archive waits for its promotion. A new pod would no longer find that archive."""
+    stored = observed.known_state.configuration
+    section = (observed.dynamic or ({} if isinstance(stored, Unknown) else stored)).get(SECTION) or {}
+    return bool(section.get("restore_command")) and SECTION in dropped_keys(observed, context).settings
 
 
 def source_address(observed: Observed, context: Context) -> SourceAddress | None:

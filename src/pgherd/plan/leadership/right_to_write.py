@@ -172,6 +172,9 @@ def _demoted(record: Record) -> Record:
 
 def _as_standby(own: Own, record: Record, leader: Server | None, source: Source, now: int) -> Decision:
     record = _with_request(own, record, source, now)
+    if leader is None and record.asks and record.end == ZERO and not isinstance(source, SourceServer):
+        # Nothing needs to be compared. A standby of an archive may even lack the password of its own superuser.
+        return _without_answer(own, record, source, now)
     if leader is None:
         return Decision(Action.AWAIT_LEADER if record.asks or record.end is None else Action.KEEP_ROLE, record)
     if any(server.accepts_writes for server in own.servers.values()):

@@ -15,6 +15,7 @@ from pgherd.plan.apply import difference, is_foreign, refuse_other_program, take
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.immutable import immutable_difference
 from pgherd.plan.comparison.template import is_new_template
+from pgherd.plan.leadership.pair import needs_source_archive
 from pgherd.plan.members.scaling import Scale
 from pgherd.plan.members.template_check import NEW_TEMPLATE
 from pgherd.plan.members.zalando_statefulset import statefulset_differences
@@ -42,7 +43,7 @@ def plan_pods(cluster: Cluster, scale: Scale) -> Iterator[Step | Blocked]:
     if check.holds_template or (renews and check.holds_changes):
         return  # the concern of the check reports why
     is_untried = renews and cluster.context.failed_change is None
-    held = (_lacks_object(cluster) or after_others(cluster, NEW_TEMPLATE)) if is_untried else None
+    held = (_not_yet(cluster) or after_others(cluster, NEW_TEMPLATE)) if is_untried else None
     if current is not None and (field := immutable_difference(current, manifest)):
         yield from (held,) if held else _replace(current, field)
         return
@@ -62,8 +63,10 @@ def plan_pods(cluster: Cluster, scale: Scale) -> Iterator[Step | Blocked]:
     yield from scale.items
 
 
-def _lacks_object(cluster: Cluster) -> Blocked | None:
-    """Block a template that references a missing object, because a deleted pod could not start from it."""
+def _not_yet(cluster: Cluster) -> Blocked | None:
+    """Block a template from which a deleted pod could not start, or could not read the source's archive."""
+    if needs_source_archive(cluster.observed, cluster.context):
+        return Blocked(NEW_TEMPLATE, "the members need the source's archive until the promotion")
     missing = cluster.context.verdicts.against_new_pods
     return Blocked(NEW_TEMPLATE, str(missing)) if missing else None
 

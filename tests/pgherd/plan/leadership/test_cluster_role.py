@@ -101,6 +101,20 @@ def test_the_confirmation_of_a_loss_ends_with_a_sign_of_life() -> None:
     assert "is silent since" in told(asking(Silent("no route"), refuted, metadata=CONFIRMED))[0]
 
 
+def test_a_standby_of_an_archive_keeps_its_pods_until_it_is_promoted() -> None:
+    """The operator cannot log in there, because the passwords are the source's."""
+    was, dynamic = {"standby": {"s3_wal_path": "s3://bucket/wal"}}, {SECTION: {"restore_command": "fetch"}}
+    cluster = make_cluster(
+        [STANDBY_LEADER], spec={"numberOfInstances": 1}, was=was, dynamic=dynamic, metadata=CONFIRMED
+    )
+
+    def planned(source: Source) -> list[str]:
+        return effects(plan_cluster(replace(cluster, observed=replace(cluster.observed, source=source))))
+
+    assert planned(Silent("no host", may_archive=True)) == []
+    assert planned(Silent("no host")) == ["promote the standby cluster"]
+
+
 def test_a_manually_demoted_cluster_stays_a_standby() -> None:
     """It was set by hand or by variables: no manifest had the section."""
     cluster = make_cluster([STANDBY_LEADER], dynamic=FOLLOWS)
