@@ -1,4 +1,4 @@
-"""A cluster and its standby of the same name, each with its own API server, operator and bucket."""
+"""A cluster and its standby, each with its own API server, operator and bucket."""
 
 from __future__ import annotations
 
@@ -41,18 +41,19 @@ class Site(NamedTuple):
 
 
 @contextlib.contextmanager
-def two_sites(releases: tuple[str, str] = ("", ""), **spec: Any) -> Iterator[tuple[Site, Site]]:
-    """Yield the primary's site and the standby's. An empty release means this checkout."""
+def two_sites(releases: tuple[str, str] = ("", ""), name: str = "acid-far", **spec: Any) -> Iterator[tuple[Site, Site]]:
+    """Yield the primary's site, and that of the standby with this name. An empty release means this checkout."""
     with platform(BUCKET, release=releases[0]) as here, platform(BUCKET, release=releases[1]) as there:
         here.operator.start()
         there.operator.start()
-        first, second = Site(here, Cluster(here.api, NAME)), Site(there, Cluster(there.api, NAME))
+        first, second = Site(here, Cluster(here.api, NAME)), Site(there, Cluster(there.api, name))
         members = spec.get("numberOfInstances", 2)
         first.cluster.create(**spec).wait_settled(members)
         with first.cluster.connect() as session:
             session.execute("CREATE TABLE written (number bigint PRIMARY KEY)")
-        for name, secret in first.cluster.children("secrets").items():
-            copy = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}, "data": secret["data"]}
+        for original, secret in first.cluster.children("secrets").items():
+            metadata = {"name": original.replace(NAME, name)}
+            copy = {"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": secret["data"]}
             there.api.call("POST", f"{there.core}/secrets", copy)
         second.cluster.create(standby={"standby_host": first.cluster.service_address()}, **spec).wait_settled(members)
         wait_for(second.cluster, "keeps up with its source", "Replicating")

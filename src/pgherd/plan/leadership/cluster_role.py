@@ -110,7 +110,8 @@ def cannot_follow(cluster: Cluster) -> str:
         return f"{name} has the data of another cluster. To fix: {_RECREATE}"
     is_same_timeline = theirs.end._replace(lsn=0) == ours.end._replace(lsn=0)
     if source.accepts_writes and not theirs.descends_from(ours) and (leader.accepts_writes or not is_same_timeline):
-        return f"this cluster has written on a timeline that {name} has never followed. To fix: {_RECREATE}"
+        keep = "Without spec.standby, it continues to write" if leader.accepts_writes else "Until then, it keeps them"
+        return f"this cluster has written on a timeline that {name} has never followed. To fix: {_RECREATE}. {keep}"
     return ""
 
 

@@ -13,6 +13,7 @@ from typing import NamedTuple
 from patroni.utils import compare_values
 
 from pgherd_instance.sampler import settings
+from pgjobs import writer
 from pgjobs.inspection import READ_ONLY, StartObstacle
 
 # A session sees the server's value unless it has its own, or the parameter is fixed when a session starts.
@@ -104,7 +105,8 @@ def differences(desired: Mapping[str, str], found: Parameters) -> Iterator[str |
         return
     last = {line.name: line for line in found.lines}
     loaded = (name for name, running in found.running.items() if running.file.endswith(ALTERED))
-    for name in sorted({*desired, *last, *loaded}):
+    # The record changes several times in a switch, and each reload follows a moment later.
+    for name in sorted({*desired, *last, *loaded} - {writer.PARAMETER}):
         if difference := _difference(name, desired.get(name), last.get(name), found.running.get(name)):
             yield difference
 

@@ -10,7 +10,7 @@ from pgherd.plan.leadership.promised_data import SOURCE_IS_GONE
 from tests.support.host.releases import VERSION_0_3
 from tests.support.platform.clusters import SYNCHRONOUS, Cluster
 from tests.support.platform.platforms import Platform, eventually
-from tests.support.platform.sites import Application, switch, two_sites, wait_for
+from tests.support.platform.sites import NAME, Application, switch, two_sites, wait_for
 from tests.support.stores.object_stores import Servers
 from tests.system.e2e.commands import command
 
@@ -30,9 +30,11 @@ def confirm_loss(cluster: Cluster) -> None:
     cluster.api.merge(cluster.path, {"metadata": {"annotations": {SOURCE_IS_GONE: "now"}}, "spec": {"standby": None}})
 
 
-@pytest.mark.parametrize("release", ["", VERSION_0_3], ids=["current", "0.3.0"])
-def test_two_sites_switch_and_switch_back(release: str) -> None:
-    with two_sites((release, ""), patroni=SYNCHRONOUS) as (first, second):
+@pytest.mark.parametrize(
+    ("release", "name", "patroni"), [("", "acid-far", SYNCHRONOUS), (VERSION_0_3, NAME, {})], ids=["current", "0.3.0"]
+)
+def test_two_sites_switch_and_switch_back(release: str, name: str, patroni: dict[str, bool]) -> None:
+    with two_sites((release, ""), name, patroni=patroni) as (first, second):
         with Application((first, second)) as application:
             application.wait_for_writes(first)
             switch(first, second, application)
@@ -92,7 +94,7 @@ def test_a_promoted_standby_keeps_its_rows_when_its_source_returns(
     execute(standby, "CREATE TABLE only_here AS SELECT 1")
 
     source.change(hibernated=False)
-    wait_for(standby, "also accepts writes")
+    wait_for(standby, "has never followed")
     wait_for(standby, f"this cluster and {source.name} both accept writes", "Replicating")
     wait_for(source, f"this cluster and {standby.name} both accept writes", "Replicating")
     assert standby.ask("SELECT NOT pg_is_in_recovery() FROM only_here") is True
