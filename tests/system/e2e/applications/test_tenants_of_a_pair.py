@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import shlex
+from collections.abc import Iterator
 from dataclasses import replace
 
 import psycopg
@@ -17,13 +18,16 @@ from tests.support.kube.tenant_objects import (
     wait_for_reason,
 )
 from tests.support.platform.clusters import Cluster
-from tests.support.platform.platforms import Api, eventually, platform
+from tests.support.platform.platforms import Api, Platform, eventually, platform
 from tests.system.e2e.commands import command
 
-pytestmark = pytest.mark.cluster
+pytestmark = [pytest.mark.cluster, pytest.mark.long]
 
 NAMES = ("stays", "moves", "leaves")
 """During the switch, the first object is not edited, the second follows the advice, and the third is deleted."""
+HELD = dict.fromkeys(NAMES, "Held")
+REMOVAL = {"roles": "drop", "databases": "drop"}
+Site = tuple[Platform, Api, Cluster, Cluster]
 
 
 def states(cluster: Cluster) -> dict[str, str]:
@@ -55,15 +59,16 @@ def follow_advice(api: Api, output: str, name: str) -> None:
     api.merge(f"{requests_path(api)}/{name}", json.loads(words[-1]))
 
 
-def test_tenants_hold_their_data_through_a_switch_and_back() -> None:
+@pytest.fixture
+def site() -> Iterator[Site]:
+    """The tenants' namespace, a cluster with one row of each tenant, and its standby."""
     with platform() as place:
         api = replace(place.api, namespace=f"wiki-{place.api.namespace}")
         place.api.call("POST", "/api/v1/namespaces", {"metadata": {"name": api.namespace}})
         watched = f"{place.api.namespace},{api.namespace}"
         place.operator.environment = {**place.operator.environment, "WATCHED_NAMESPACE": watched}
         place.operator.start()
-        removal = {"roles": "drop", "databases": "drop"}
-        spec = {"numberOfInstances": 1, "tenants": {"namespaces": [api.namespace]}, "removal": removal}
+        spec = {"numberOfInstances": 1, "tenants": {"namespaces": [api.namespace]}, "removal": REMOVAL}
         first = Cluster(place.api, "acid-shared").create(**spec)
         for name in NAMES:
             manifest = database_request(f"{api.namespace}/{name}", f"{place.api.namespace}/{first.name}")
@@ -72,27 +77,51 @@ def test_tenants_hold_their_data_through_a_switch_and_back() -> None:
         assert [add_row(api, name, first) for name in NAMES] == [1, 1, 1]
         second = Cluster(place.api, "acid-b").create(**spec, standby={"standby_host": first.name})
         second.wait_settled(members=1)
-        held = dict.fromkeys(NAMES, "Held")
-        eventually(lambda: states(second) == held, "the standby lists the tenants")
-
-        output = command(place, "switchover", first.name, "--to-cluster", second.name)
-        edit = f"set spec.cluster to {{namespace: {place.api.namespace}, name: {second.name}}}"
-        eventually(lambda: message(api, "stays").endswith(edit), "the object says where its data is")
-        follow_advice(api, output, "moves")
-        assert add_row(api, "moves", second) == 2
-        eventually(lambda: states(first) == held, "the demoted cluster serves no tenant")
-
-        # Dropping the third database shows that the removal has run for all.
-        second.change(removal=removal | {"destroyDataOf": [f"{api.namespace}_{name}" for name in ("stays", "leaves")]})
-        api.call("DELETE", f"{requests_path(api)}/leaves")
-        eventually(lambda: states(second) == {"stays": "Held", "moves": "Served"}, "only one database is dropped")
-        assert second.ask(f"SELECT rolcanlogin FROM pg_roles WHERE rolname = '{api.namespace}_stays'") is True
-        eventually(lambda: states(first) == {"stays": "Held", "moves": "Held"}, "the standby follows the drop")
-
-        output = command(place, "switchover", second.name, "--to-cluster", first.name)
-        assert "postgresdatabase stays" not in output
-        assert add_row(api, "stays", first) == 2
-        eventually(lambda: states(first) == {"stays": "Served", "moves": "Held"}, "the moved object keeps its hold")
-        follow_advice(api, output, "moves")
-        assert add_row(api, "moves", first) == 3
+        eventually(lambda: states(second) == HELD, "the standby lists the tenants")
+        yield place, api, first, second
         place.api.call("DELETE", f"/api/v1/namespaces/{api.namespace}")
+
+
+def test_tenants_hold_their_data_through_a_switch_and_back(site: Site) -> None:
+    place, api, first, second = site
+    output = command(place, "switchover", first.name, "--to-cluster", second.name)
+    edit = f"set spec.cluster to {{namespace: {place.api.namespace}, name: {second.name}}}"
+    eventually(lambda: message(api, "stays").endswith(edit), "the object says where its data is")
+    follow_advice(api, output, "moves")
+    assert add_row(api, "moves", second) == 2
+    eventually(lambda: states(first) == HELD, "the demoted cluster serves no tenant")
+
+    # Dropping the third database shows that the removal has run for all.
+    second.change(removal=REMOVAL | {"destroyDataOf": [f"{api.namespace}_{name}" for name in ("stays", "leaves")]})
+    api.call("DELETE", f"{requests_path(api)}/leaves")
+    eventually(lambda: states(second) == {"stays": "Held", "moves": "Served"}, "only one database is dropped")
+    assert second.ask(f"SELECT rolcanlogin FROM pg_roles WHERE rolname = '{api.namespace}_stays'") is True
+    eventually(lambda: states(first) == {"stays": "Held", "moves": "Held"}, "the standby follows the drop")
+
+    output = command(place, "switchover", second.name, "--to-cluster", first.name)
+    assert "postgresdatabase stays" not in output
+    assert add_row(api, "stays", first) == 2
+    eventually(lambda: states(first) == {"stays": "Served", "moves": "Held"}, "the moved object keeps its hold")
+    follow_advice(api, output, "moves")
+    assert add_row(api, "moves", first) == 3
+
+
+def test_only_a_review_releases_the_tenants_of_a_lost_source(site: Site) -> None:
+    place, api, first, second = site
+    place.api.call("DELETE", first.path)
+    eventually(lambda: place.api.find(first.path) is None, "the source is deleted")
+    output = command(place, "promote", second.name)
+    eventually(lambda: f"standby {place.api.namespace}/{second.name} was promoted" in message(api, "stays"), "advice")
+    follow_advice(api, output, "moves")
+    assert add_row(api, "moves", second) == 2
+
+    second.change(removal=REMOVAL | {"destroyDataOf": [f"{api.namespace}_{name}" for name in ("stays", "leaves")]})
+    api.call("DELETE", f"{requests_path(api)}/leaves")
+    api.merge(f"{requests_path(api)}/moves", {"spec": {"secretKeys": {"URL": "uri"}}})
+    wait_for_reason(api, "moves")  # a round has seen both changes
+    assert states(second) == {"stays": "Missing", "moves": "Served", "leaves": "Missing"}
+
+    [note] = [one["message"] for one in second.resource["status"]["tenants"] if one["name"] == "leaves"]
+    annotation, _, value = note.split()[-1].partition("=")
+    place.api.merge(second.path, {"metadata": {"annotations": {annotation: value}}})
+    eventually(lambda: states(second) == {"stays": "Missing", "moves": "Served"}, "only one database is dropped")
