@@ -45,7 +45,7 @@ STEADY_ROWS = 100
 COPY = "acid-copy"
 
 
-def judge(cell: Cell, cleanup: contextlib.ExitStack, *, release: str = "", production: bool = False) -> None:
+def judge(cell: Cell, cleanup: contextlib.ExitStack, *, release: str = "", production: bool = False) -> Scene:
     """Raise one of :mod:`.verdicts` if the cell breaks an invariant. ``cleanup`` ends the servers."""
     fields = merged(cell.operation.fields, cell.phase.fields(release))
     scene = new_scene(cleanup, fields, release=release, production=production)
@@ -68,6 +68,7 @@ def judge(cell: Cell, cleanup: contextlib.ExitStack, *, release: str = "", produ
         observer.wait_for_writes()
         _check_restore(scene)
         scene.note(f"passed: {len(scene.writer.writes)} commits, of which the fault destroyed {len(scene.destroyed)}")
+    return scene
 
 
 def _prepare(scene: Scene, cell: Cell) -> None:

@@ -25,4 +25,4 @@ def test_cell(name: str, cleanup: ExitStack) -> None:
 
 @pytest.mark.needs("processes")
 def test_the_production_example_keeps_each_row_when_a_move_loses_the_primary(cleanup: ExitStack) -> None:
-    judge(CELLS[EMPTIED_PRIMARY], cleanup, production=True)
+    assert not judge(CELLS[EMPTIED_PRIMARY], cleanup, production=True).destroyed
