@@ -18,6 +18,7 @@ import yaml
 from tests.support.host.system_processes import Process
 from tests.support.platform import kubernetes_platform, localkube_platform
 from tests.support.platform.clusters import Cluster, example
+from tests.support.platform.clusters import manifest as manifest_of
 from tests.support.platform.platforms import ON_KUBERNETES, Platform, eventually, merged
 from tests.support.stores.object_stores import BUCKET, S3_KEYS, Servers, s3_client
 from tests.system.e2e.commands import done, pgherd
@@ -104,15 +105,10 @@ class Scene:
         eventually(lambda: writing.condition("BackedUp").get("status") == "True", f"{writing.name} has a backup")
 
     def add_standby(self) -> None:
-        fields = (
-            "--database",
-            "shop",
-            "--members",
-            "2",
-            f"standby.standby_host={NAME}",
-            "enableConnectionPooler=false",
-        )
-        self.run("create", STANDBY, *fields)
+        """Add a standby of two members, which is as synchronous as its source once it is promoted."""
+        spec = {"numberOfInstances": 2, "enableConnectionPooler": False, "standby": {"standby_host": NAME}}
+        manifest = {**manifest_of(STANDBY), "spec": merged(self.cluster.resource["spec"], spec)}
+        self.place.api.call("POST", self.place.resources, manifest)
         self.clusters.append(Cluster(self.place.api, STANDBY))
 
 
