@@ -61,6 +61,7 @@ def judge(cell: Cell, cleanup: contextlib.ExitStack, *, release: str = "", produ
             if cell.fault.must_show:
                 observer.wait_for_complaint()
         cell.operation.finish(scene)
+        observer.watch(lambda: "standby" not in scene.writing().resource["spec"], "the writes are where they should be")
         observer.wait_for_writes()
         _reunite(scene)
         observer.watch(lambda: not scene.unfinished() and scene.writing().settled(), "the operation ends")
