@@ -74,7 +74,7 @@ def test_a_source_that_writes_to_its_archive_is_alive(shared: Platform, new_clus
         wait_for(standby, "keeps up with the archive", "Replicating")
         confirm_loss(standby)
         wait_for(standby, "its archive has not been silent")
-        assert standby.ask(IN_RECOVERY) is True
+        assert "is the standby leader" in standby.condition("Ready")["message"]
         shared.api.call("DELETE", source.path)
         wait_for(standby, "accepts writes", "Ready")
 
