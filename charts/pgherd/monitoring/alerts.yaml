@@ -325,7 +325,7 @@ groups:
 
   - alert: PostgresTwoWriters
     expr: pgherd:problem{alertname="PostgresTwoWriters"}
-    for: 1m
+    for: 2m
     labels: {severity: critical}
     annotations:
       summary: >-

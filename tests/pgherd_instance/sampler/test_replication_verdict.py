@@ -123,3 +123,10 @@ def test_a_source_may_archive_until_its_archive_was_silent_for_long(
     activity.note(first, START)
     activity.note(second, START + 30)
     assert next(at for at in range(30, 200) if not activity.may_be_written(START + at)) == silent_from
+
+
+def test_a_second_writer_is_reported_while_its_operator_is_replaced() -> None:
+    verdict, names = Verdict(), ("", "acid-far", "", "", "", "", "")
+    readings = (reading(in_recovery=False, second_writer=name) for name in names)
+    found = [verdict.of_primary(one, Cluster(), START + 10 * at).second_writer for at, one in enumerate(readings)]
+    assert found == ["", *["acid-far"] * 5, ""]

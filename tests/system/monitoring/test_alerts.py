@@ -263,7 +263,7 @@ FIRING = {
     "a previous source that still writes": Firing(
         "PostgresTwoWriters",
         {condition("Replicating"): "0x70", problem("Replicating", "False", "TwoWriters"): "0x70"},
-        2,
+        3,
         "shop/acid-a and the other cluster of its pair both accept writes",
         {"condition": "Replicating"},
     ),

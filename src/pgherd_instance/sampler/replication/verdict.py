@@ -16,6 +16,8 @@ PATIENCE = 35.0
 """Seconds after which a failure is a fault. A switchover takes less, and a query delays the replay by 30 at most."""
 SILENT_ARCHIVE = 30.0
 """Seconds after which the next heartbeat of an archive is due. :data:`PATIENCE` begins then."""
+RECONNECTION = 45.0
+"""Seconds for which a second writer is reported without its connection. Its operator may be being replaced."""
 PRECISION = 60.0
 """Seconds by which ``complete_until`` must grow to be published again. Each change is a write to the pod."""
 MOST_GOALS = 1000
@@ -92,12 +94,15 @@ class Verdict:
         self._progress = {stage: Progress() for stage in Stage}
         self._report = Report(Mode.CHECKING)
         self._heartbeat, self._heard = "", 0.0
+        self._second_writer, self._second_writer_seen = "", 0.0
 
     def of_primary(self, reading: Reading, cluster: Cluster, now: float) -> Report:
         obstacle = _commit_obstacle(reading, cluster.synchronous)
         self._progress[Stage.COMMIT].note(0, obstacle or Offer(0), now)
         fault = self._fault(Stage.COMMIT, obstacle, now) if obstacle else None
-        self._report = Report(Mode.PRIMARY, fault, second_writer=reading.second_writer)
+        if reading.second_writer or now - self._second_writer_seen >= RECONNECTION:
+            self._second_writer, self._second_writer_seen = reading.second_writer, now
+        self._report = Report(Mode.PRIMARY, fault, second_writer=self._second_writer)
         return self._report
 
     def of_follower(self, reading: Reading, cluster: Cluster, answer: Offer | Obstacle, now: float) -> Report:

@@ -204,11 +204,13 @@ class Incident:
 
     ``read_rarely``: the operator reads their figures only every 30 minutes, and when it begins to lead.
     ``interrupts_writes``: they include a failover, which can outlast the shortened delay of the alerts.
+    ``clusters``: the number of clusters that raise each alert.
     """
 
     faults: Mapping[str, Fault]
     read_rarely: bool = False
     interrupts_writes: bool = False
+    clusters: int = 1
 
 
 INCIDENTS = {
@@ -240,7 +242,7 @@ INCIDENTS = {
     "mistakes": Incident({"PostgresClaimDeleted": deleted_claim, "PostgresDiffersFromManifest": overridden_parameter}),
     "silence": Incident({"PostgresStateUnknown": hanging_sampler, "PostgresStandbyStale": hanging_standby}),
     "outage": Incident({"PostgresTakesNoWrites": dead_leader, "PostgresNotRestorable": expired_backup_parts}),
-    "split": Incident({"PostgresTwoWriters": forced_promotion}),
+    "split": Incident({"PostgresTwoWriters": forced_promotion}, clusters=2),
     "loss": Incident({"PostgresCommitsLeftBehind": failover_without_archive}, interrupts_writes=True),
 }
 OF_OPERATORS: Mapping[str, Fault] = {"PgherdDoesNotWork": no_operators}

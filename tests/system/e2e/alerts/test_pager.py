@@ -67,7 +67,8 @@ def test_alerts_fire_outlast_the_leader_and_resolve(fleet: Fleet, pager: Monitor
         if incident.read_rarely:
             fleet.lose_leading_operator()
         wait(fleet, pager, lambda: pager.notified("firing") >= expected, "all alerts are received")
-        wait(fleet, pager, lambda: pager.uninhibited() == sorted(expected), "each fault has one alert")
+        alerting = sorted([*expected] * incident.clusters)
+        wait(fleet, pager, lambda: pager.uninhibited() == alerting, "each fault has one alert for each cluster")
         before = {(alert, since) for alert, since in pager.active() if alert in expected}
         successor = fleet.lose_leading_operator()
         reports = f'pgherd_clusters{{pod="{successor}"}} offset 10s unless on () pgherd:unreported'
