@@ -21,7 +21,7 @@ from pgjobs.right_to_lead import ANNOTATION, EMPTY, Comparison, Report, compare,
 class Election:
     """An election that Patroni has not decided. ``comparison`` is None if all members that have reported are proven.
 
-    ``size`` is the number of pods that covers all volumes. ``is_stuck``: no running pod can still win by itself.
+    ``size`` is the number of pods that covers all volumes. ``is_stuck``: each member that answers has lost the race.
     """
 
     reports: Mapping[str, Report | None]
@@ -42,7 +42,7 @@ def election(observed: Observed) -> Election | None:
     bound = (ordinal for ordinal, claim in observed.volumes.retained.items() if claim.spec.volume_name)
     ordinals = {*of_pods, *range(replicas), *bound}
     reports = {f"{observed.key.name}-{ordinal}": of_pods.get(ordinal) for ordinal in ordinals}
-    is_stuck = all(of_pods[one.ordinal] is not None for one in observed.instances if one.running and not one.lost)
+    is_stuck = all(of_pods[one.ordinal] is not None for one in observed.instances if one.status is not None)
     return Election(reports, compare(reports), max(ordinals) + 1, is_stuck)
 
 

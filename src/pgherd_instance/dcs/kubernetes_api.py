@@ -15,6 +15,7 @@ from patroni.dcs.kubernetes import SERVICE_CERT_FILENAME, K8sConfig
 
 from pgherd_instance.config.dcs import COPIES
 from pgherd_instance.system import old_authorities
+from pgjobs.member_settings import TEMPLATE_DIGEST
 
 TIMEOUT = 5.0
 
@@ -63,6 +64,10 @@ class Api:
             if error.status == HTTPStatus.NOT_FOUND:
                 return None
             raise
+
+    def is_managed(self) -> bool:
+        """True if pgherd is the operator of this member's pod."""
+        return TEMPLATE_DIGEST in (self.metadata(f"pods/{self.member}") or {}).get("annotations", {})
 
     def patch(self, path: str, **metadata: Any) -> None:
         """Merge ``metadata`` into that of an object. None removes a label or an annotation."""

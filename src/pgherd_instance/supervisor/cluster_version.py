@@ -6,10 +6,11 @@ the REST API of the other members.
 
 * If the key ``initialize`` has no system identifier, there is no cluster yet. It will be created from the same pod
   template, so ``PGVERSION`` applies.
-* Otherwise the leader is asked first, then the others. If none answers, there is nothing to copy, so the member reports
-  that it is empty, and waits.
-* Once the operator reports that all volumes are lost, the archive decides. Before that, a member that is down may have
-  later commits.
+* Otherwise the leader is asked first, then the others.
+* If none answers, the archive decides. A member that is down may have later commits, but data from the archive does not
+  lead before the operator has compared them (:mod:`pgjobs.right_to_lead`).
+* Without a backup of the data, or while Patroni is paused for an upgrade, the member reports that it is empty. It
+  then waits.
 
 Runs in the entry point, with Patroni's environment, and only if the data directory is empty.
 """
@@ -28,10 +29,9 @@ from patroni.exceptions import PatroniFatalException
 from patroni.request import PatroniRequest
 
 from pgarchive.errors import ArchiveError
-from pgherd_instance.dcs.client import Dcs, wait
+from pgherd_instance.dcs.client import Dcs, is_paused, wait
 from pgherd_instance.dcs.kubernetes_api import Api, ApiError
 from pgherd_instance.dcs.vacancy import LackOfData
-from pgjobs.member_settings import DATA_GONE
 
 logger = logging.getLogger(__name__)
 
@@ -63,8 +63,8 @@ def _await_version(dcs: Dcs, lack: LackOfData, configuration: Mapping[str, Any],
         for member in _members(cluster, dcs.name):
             if version := _server_version(request, member):
                 return version
-        if api and time.monotonic() > next_look:
-            if version := _version_after_loss(api, archive, str(cluster.initialize)):
+        if api and not is_paused(cluster) and time.monotonic() > next_look:
+            if version := _archived_version(api, archive, str(cluster.initialize)):
                 return version
             next_look = time.monotonic() + LOOK_AGAIN
         if not waits:
@@ -74,10 +74,10 @@ def _await_version(dcs: Dcs, lack: LackOfData, configuration: Mapping[str, Any],
         wait()
 
 
-def _version_after_loss(api: Api, archive: Mapping[str, str], identifier: str) -> str:
-    """Return the version of the backups with this system identifier, or '' unless all volumes are lost."""
+def _archived_version(api: Api, archive: Mapping[str, str], identifier: str) -> str:
+    """Return the version of the backups with this system identifier, or '' if no operator would compare them."""
     try:
-        if DATA_GONE not in (api.metadata(f"pods/{api.member}") or {}).get("annotations", {}):
+        if not api.is_managed():
             return ""
         # Imported on demand: it loads the clients of the object stores.
         from pgarchive.catalog import directories_of, read_catalog

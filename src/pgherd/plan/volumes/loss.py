@@ -1,15 +1,10 @@
-"""Marks the pods of a cluster in which no volume has the data.
-
-Either the status says that they are gone (:mod:`pgherd.plan.status.data_loss`), or each member has reported that it is
-empty or has only the data from before a switch.
-"""
+"""Marks the pods of a cluster whose status says that the data is gone (:mod:`pgherd.plan.status.data_loss`)."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
 from pgherd.api.conditions import ConditionType, Reason
-from pgherd.facts.election import all_are_empty
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.steps import PatchObject
 from pgjobs.member_settings import DATA_GONE
@@ -21,7 +16,7 @@ def plan_loss_marks(cluster: Cluster) -> Iterator[PatchObject]:
     """Tell the empty members of a reported loss. They cannot distinguish it from a member that is only down."""
     observed = cluster.observed
     degraded = observed.resource.condition(ConditionType.DEGRADED) if observed.resource else None
-    is_gone = (degraded is not None and degraded.get("reason") == Reason.DATA_LOST) or all_are_empty(observed)
+    is_gone = degraded is not None and degraded.get("reason") == Reason.DATA_LOST
     for instance in observed.instances:
         if (DATA_GONE in instance.annotations) != is_gone and not instance.terminating:
             yield PatchObject(

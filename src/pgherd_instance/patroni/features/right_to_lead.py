@@ -32,7 +32,6 @@ from pgherd_instance.postgres import unproven_data
 from pgherd_instance.system import whole_files
 from pgherd_instance.system.patching import Original, add, wrap
 from pgherd_instance.system.volume import VolumeLayout, major_of
-from pgjobs.member_settings import TEMPLATE_DIGEST
 from pgjobs.right_to_lead import STATUS_KEY, TAG, Grant, Report, Right, parse_grant, right_of
 from pgjobs.writer import Position, record_in
 
@@ -285,7 +284,7 @@ def _is_managed(ha: Any) -> bool:
     """True unless the pod is known to have another operator, or none."""
     api = Api.of(ha.patroni.config)
     try:
-        return api is not None and TEMPLATE_DIGEST in (api.metadata(f"pods/{api.member}") or {}).get("annotations", {})
+        return api is not None and api.is_managed()
     except ApiError:
         return True
 

@@ -12,7 +12,7 @@ from pgherd.facts.patroni_state import PatroniState
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.stranded import describe_emptiness, describe_stranded
 from pgjobs.right_to_lead import ANNOTATION, Report
-from tests.pgherd.plan.worlds import LEADER, REPLICA, One, effects, lines, make_cluster, observed, seeing
+from tests.pgherd.plan.worlds import LEADER, REPLICA, One, lines, make_cluster, observed, seeing
 from tests.support.kube.operation_objects import operation
 
 ZERO, ONE = "acid-demo-0", "acid-demo-1"
@@ -84,12 +84,6 @@ def test_a_rollback_does_not_wait_for_a_switch_without_a_leader(first: dict[str,
     plan = told(members, first, operation("Revert", identifier=OLD))
     assert "no member runs on the new data, and wish rolls back" in plan
     assert f"{ONE} is rolling back" in plan
-
-
-@pytest.mark.parametrize(("first", "allows"), [(REPORTS_EMPTY, True), (EMPTY, False)])
-def test_the_archive_is_restored_once_no_member_can_have_the_new_data(first: One, allows: bool) -> None:
-    cluster = seeing(make_cluster([first, waiting("exists")]), patroni_state=PatroniState(identifier=NEW))
-    assert any("allow a recovery from the archive" in line for line in effects(plan_cluster(cluster))) is allows
 
 
 def test_members_without_any_data_are_told_to_restore_into_a_new_cluster() -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import re
 import shutil
 import signal
 import subprocess
@@ -74,9 +75,12 @@ def printed_cure(cluster, missing):
 
     def cure():
         message = cluster.condition("Ready")["message"]
-        return f"Still missing: {missing} (" in message and message.partition(": pgherd ")[2].split()
+        is_named = re.search(rf"Still missing: {missing} \([^)]*\)\. ", message)
+        return is_named and message.partition(": pgherd ")[2].split()
 
-    return eventually(cure, f"the status says that {missing} is missing")
+    words = eventually(cure, f"the status says that {missing} is missing")
+    print(cluster.condition("Ready")["message"])  # TMP
+    return words
 
 
 @pytest.mark.parametrize("store", ["kubernetes", "etcd"])
@@ -105,15 +109,15 @@ def test_a_snapshot_of_the_primary_leads_only_if_the_user_says_so(place, tmp_pat
     primary, (replica,) = cluster.primary(), cluster.replicas()
     in_snapshot = write(cluster)
     with frozen(place, primary):
-        subprocess.run(["cp", "-a", place.volume(primary), tmp_path / "snapshot"], check=True)
+        subprocess.run(["cp", "-a", place.volume(primary) / "pgroot", tmp_path], check=True)
     write(cluster)
     with frozen(place, replica):
         lose_volume(place, cluster, primary)
-        eventually(lambda: place.pids(primary), "the member runs again")
+        eventually(lambda: cluster.patroni(primary, "patroni"), "the member runs again")
         with place.staying_dead(primary):
             place.kill_pod(primary)
-            shutil.rmtree(volume := place.volume(primary))
-            subprocess.run(["cp", "-a", tmp_path / "snapshot", volume], check=True)
+            shutil.rmtree(place.volume(primary) / "pgroot")
+            subprocess.run(["cp", "-a", tmp_path / "pgroot", place.volume(primary)], check=True)
         cure = printed_cure(cluster, replica)
         assert not cluster.writable(primary)
         command(place, *cure)
