@@ -130,6 +130,8 @@ class Candidacy:
         if ha.cluster and not ha.cluster.is_unlocked():
             self._grant = None
             self.was_chosen = self.was_chosen and ha.has_lock(False)
+        if not major_of(Path(ha.state_handler.data_dir)):
+            self.proof.check_claim(ha)  # the member that bootstraps never starts through ``recover``
         try:
             self.proof.seek(ha)
         except (OSError, QueryError, PostgresConnectionException) as error:
@@ -137,7 +139,6 @@ class Candidacy:
 
     def before_copy(self, clone: Original, ha: Any, *arguments: Any, **options: Any) -> Any:
         self._grant, self._lost_in, self._requested_at = None, "", -math.inf
-        self.proof.check_claim(ha)
         self.proof.withdraw(ha)
         return clone(ha, *arguments, **options)
 

@@ -78,9 +78,7 @@ def printed_cure(cluster, missing):
         is_named = re.search(rf"Still missing: {missing} \([^)]*\)\. ", message)
         return is_named and message.partition(": pgherd ")[2].split()
 
-    words = eventually(cure, f"the status says that {missing} is missing")
-    print(cluster.condition("Ready")["message"])  # TMP
-    return words
+    return eventually(cure, f"the status says that {missing} is missing")
 
 
 @pytest.mark.parametrize("store", ["kubernetes", "etcd"])
