@@ -13,6 +13,7 @@ import hashlib
 import json
 import re
 from collections.abc import Mapping
+from itertools import pairwise
 from typing import Any, NamedTuple
 
 PARAMETER = "pgherd.writer"
@@ -105,6 +106,8 @@ class Record(NamedTuple):
     """``HOST:PORT`` of the previous source, after a promotion that it has not agreed to."""
     promoted_at: int = 0
     """The time of that promotion."""
+    forced_at: int = 0
+    """The time of the last forced demotion. It also gives up the commits that the source had lost by then."""
 
     @property
     def claims(self) -> bool:
@@ -169,3 +172,15 @@ def may_rewind(record: Record | None, identifier: int, source: Position) -> bool
     """True if a rewind from the source keeps all commits of this cluster, whose data has ``identifier``."""
     end = binding_end(record, identifier)
     return end is not None and source.reaches(end)
+
+
+def lost_at(own: Position, source: Position, losses: Mapping[int, int]) -> int:
+    """Return when the source lost WAL that this member has; 0 if their histories part at an ordinary failover.
+
+    ``losses`` maps each timeline that the source has left after a loss of volumes to the time of that promotion.
+    """
+    timelines = (*source.ancestors, (source.timeline, source.lsn))
+    for (left, fork), (following, _) in pairwise(timelines):
+        if not own.reaches(End(own.identifier, following, fork, 0)):
+            return losses.get(left, 0)
+    return 0

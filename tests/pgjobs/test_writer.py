@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pgjobs.writer import ZERO, End, Position, Record, are_partners, as_patch, parse, position_of, record_in
+from pgjobs.writer import ZERO, End, Position, Record, are_partners, as_patch, lost_at, parse, position_of, record_in
 
 THIRD = Position(7, 3, 900, ((1, 100), (2, 500)))
 
@@ -50,3 +50,16 @@ def test_a_copied_record_makes_no_partner() -> None:
     record = Record("b", partner="a")
     assert are_partners("a", None, "b", record)
     assert not are_partners("a", None, "copy", record)
+
+
+@pytest.mark.parametrize(
+    ("own", "when"),
+    [
+        (Position(7, 1, 150), 55),
+        (Position(7, 2, 600, ((1, 100),)), 0),
+        (Position(7, 2, 600, ((1, 150),)), 55),
+        (Position(7, 3, 950, THIRD.ancestors), 0),
+    ],
+)
+def test_only_the_fork_at_which_a_member_parts_from_its_source_counts(own: Position, when: int) -> None:
+    assert lost_at(own, THIRD, {1: 55}) == when

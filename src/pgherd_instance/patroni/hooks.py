@@ -22,6 +22,7 @@ from pgherd_instance.patroni.features import (
     keepalive,
     leader_key,
     local_replicas,
+    lost_commits,
     lost_slots,
     member_settings,
     reinitialize,
@@ -72,6 +73,7 @@ AFTER_CYCLE = (
     inspection.SHARED_CONFIGURATION.write,
     data_writer.DATA_WRITER.record,
     index_gate.follow_role,
+    lost_commits.note_recovery,
 )
 """Each takes ``Ha``. They run outside Patroni's handler for unexpected errors, so an exception ends Patroni."""
 
@@ -127,6 +129,7 @@ WRAPPERS: Wrappers = {
     "patroni.ha.Ha.shutdown": (leader_key.note_shutdown,),
     "patroni.postgresql.Postgresql._pre_promote": (
         index_gate.close_if_unproven,
+        lost_commits.note_promotion,
         right_to_write.require_end,
         archived_tail.replay_tail,
     ),

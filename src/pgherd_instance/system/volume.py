@@ -22,6 +22,10 @@ WRITTEN_BY = "pgherd.written-by"
 """The record of :mod:`pgherd_instance.postgres.written_by` in a data directory."""
 GATE_FILE = "pgherd.closed-gate"
 """Exists in a data directory while :mod:`pgherd_instance.postgres.gate` is closed."""
+LOSSES = "pgherd.losses"
+"""Names each timeline that the data has left after a loss of volumes, with the time."""
+KEPT_END = "pgherd.kept-end"
+"""Exists in a standby cluster's data directory if it has WAL that its source has lost."""
 SPARE = "spare_"
 
 

@@ -7,6 +7,8 @@ then no longer insists on the end in its record.
 
 from __future__ import annotations
 
+from datetime import datetime
+
 from pgherd.desired.patroni.standby_section import SECTION
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import MemberRole
@@ -19,7 +21,7 @@ from pgherd.plan.leadership.promised_data import lacks_promised_data
 from pgherd.plan.leadership.replay_stop import passes_stop
 from pgherd.plan.leadership.right_to_write import forced_demotion, forced_promotion
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
-from pgjobs.writer import ZERO
+from pgjobs.writer import ZERO, Record
 
 NAME = "change the role"
 DIVERGED = "diverged timeline"
@@ -46,7 +48,7 @@ def _change(cluster: Cluster, operation: PostgresOperation, desired: MemberRole)
         return pending("Patroni is unreachable")
     step = None if operation.step(NAME) else OperationStep(name=NAME, before={} if promotes else _diverged(cluster))
     has_role = own.is_standby != promotes
-    if has_role and (own.record is None or own.record.end == ZERO):
+    if has_role and (own.record is None or own.record == _accepted(own.record, operation, promotes=promotes)):
         return _outcome(cluster, operation, desired, has_host=bool((dynamic.get(SECTION) or {}).get("host")))
     if promotes:
         obstacle = "" if has_role else passes_stop(observed, is_forced=True) or lacks_promised_data(observed)
@@ -55,14 +57,22 @@ def _change(cluster: Cluster, operation: PostgresOperation, desired: MemberRole)
     if obstacle:
         return failed(obstacle)
     if has_role and own.record is not None:
-        accepted = record_step(cluster, own.record._replace(end=ZERO, witnesses=()), operation.reason)
+        accepted = record_step(cluster, _accepted(own.record, operation, promotes=promotes), operation.reason)
         return running("the members are told to accept the loss of commits", step, accepted)
     now = int(cluster.now.timestamp())
     record = forced_promotion(own, observed.source, now) if promotes else forced_demotion(own, observed.source)
+    record = _accepted(record, operation, promotes=promotes)
     # A standby section that was never in the manifest was added by hand. The user now asks to remove it.
     change = role_change(observed, cluster.context) or RoleChange(True, "", 0, {SECTION: None})
     told = change_step(cluster, change, record, operation.reason)
     return running("Patroni is told to change the role of the cluster", step, told)
+
+
+def _accepted(record: Record, operation: PostgresOperation, *, promotes: bool) -> Record:
+    """Return the record without the commits that the user has given up."""
+    created = operation.metadata.creation_timestamp
+    forced_at = int(datetime.fromisoformat(created).timestamp()) if created and not promotes else 0
+    return record._replace(end=ZERO, witnesses=(), forced_at=max(forced_at, record.forced_at))
 
 
 def _outcome(cluster: Cluster, operation: PostgresOperation, desired: MemberRole, *, has_host: bool) -> Progress:

@@ -69,8 +69,8 @@ def _two_writers(facts: StatusFacts, leader: Member | None) -> str:
         return ""
     return (
         f"this cluster and {other} both accept writes, so each may have rows that the other lacks. To fix: keep "
-        "clients away from one of them and save its rows, then make it a standby with pgherd demote --force. If both "
-        f"are meant to write, {if_meant}"
+        "clients away from one of them and save its rows. Then run pgherd demote CLUSTER --follow OTHER --force for "
+        f"it, or recreate it as a standby if that is refused. If both are meant to write, {if_meant}"
     )
 
 

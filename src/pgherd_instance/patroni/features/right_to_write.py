@@ -6,7 +6,8 @@ each member checks itself:
 * **It is promoted only with the commits that were handed over.** Otherwise it releases the lock, unless the user or
   the comparison of all volumes has chosen it.
 * **It is never rewound from the source to before the cluster's last commit.** It then stays on its own timeline, so
-  that it can still start, and the user can read the rows.
+  that it can still start, and the user can read the rows. The same holds for commits that the source has lost
+  (:mod:`.lost_commits`).
 * **A patch of the configuration may name the version that it expects.** Patroni's own check only covers its read.
 
 Patroni has no setting for any of them. ``pre_promote`` would hide a user's script.
@@ -28,6 +29,7 @@ from patroni.postgresql.rewind import REWIND_STATUS
 from patroni.utils import patch_config
 
 from pgarchive.names import history_file, parse_lsn
+from pgherd_instance.patroni.features import lost_commits
 from pgherd_instance.patroni.features.right_to_lead import was_chosen
 from pgherd_instance.system.patching import Original, wrap
 from pgjobs import writer
@@ -64,10 +66,13 @@ def _keep_own_commits(is_needed: Original, rewind: Any, leader: Any) -> bool:
     server = rewind._postgresql
     if not is_needed(rewind, leader):
         return False
-    if not isinstance(leader, RemoteMember) or _end(server) == ZERO:
+    if not isinstance(leader, RemoteMember) or _record() is None:
         return True
     try:
-        if writer.may_rewind(_record(), int(server.sysid), _position(server, **leader.conn_kwargs())):
+        source = _position(server, **leader.conn_kwargs())
+        _, timeline, lsn = rewind._get_local_timeline_lsn()
+        lost_commits.note_end(rewind, leader, _timeline(server, timeline)._replace(lsn=lsn), source)
+        if writer.may_rewind(_record(), int(server.sysid), source) and source.reaches(_end(server) or ZERO):
             return True
         logger.error("not rewinding, because the source may lack commits. pgherd demote --force discards them")
     except Exception as error:  # as above
@@ -113,9 +118,10 @@ def _record() -> Record | None:
 
 def _end(server: Any) -> End | None:
     record = _record()
-    if record is None or record.end == ZERO:
+    if record is None:
         return ZERO
-    return writer.binding_end(record, int(server.sysid or 0))
+    end = writer.binding_end(record, int(server.sysid or 0))
+    return lost_commits.kept_end(server, record) or ZERO if end == ZERO else end
 
 
 def _position(server: Any, **address: Any) -> Position:

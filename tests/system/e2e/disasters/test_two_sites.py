@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import signal
 from collections.abc import Callable
 
 import pytest
@@ -9,7 +10,8 @@ import pytest
 from pgherd.plan.leadership.promised_data import SOURCE_IS_GONE
 from tests.support.host.releases import VERSION_0_3
 from tests.support.platform.clusters import SYNCHRONOUS, Cluster
-from tests.support.platform.platforms import Platform, eventually
+from tests.support.platform.disasters import delete_volumes, excuse_lost_volumes, power_cut
+from tests.support.platform.platforms import Platform, eventually, platform, signal_all
 from tests.support.platform.sites import NAME, Application, switch, two_sites, wait_for
 from tests.support.stores.object_stores import Servers
 from tests.system.e2e.commands import command
@@ -31,7 +33,7 @@ def confirm_loss(cluster: Cluster) -> None:
 
 
 @pytest.mark.parametrize(
-    ("release", "name", "patroni"), [("", "acid-far", SYNCHRONOUS), (VERSION_0_3, NAME, {})], ids=["current", "0.3.0"]
+    ("release", "name", "patroni"), [("", NAME, SYNCHRONOUS), (VERSION_0_3, NAME, {})], ids=["current", "0.3.0"]
 )
 def test_two_sites_switch_and_switch_back(release: str, name: str, patroni: dict[str, bool]) -> None:
     with two_sites((release, ""), name, patroni=patroni) as (first, second):
@@ -103,3 +105,29 @@ def test_a_promoted_standby_keeps_its_rows_when_its_source_returns(
     wait_for(standby, "kubectl annotate", "Replicating")
     standby.annotate(*standby.condition("Replicating")["message"].split()[-1].split("="))
     eventually(lambda: not source.condition("Replicating") and not standby.condition("Replicating"), "both are told")
+
+
+def test_a_standby_keeps_the_rows_that_its_source_has_lost() -> None:
+    with platform({"aws_or_gcp": {"wal_s3_bucket": "on-this-machine"}}) as place:
+        place.operator.start()
+        source = Cluster(place.api, "acid-near").create(numberOfInstances=1)
+        source.wait_settled(members=1)
+        standby = Cluster(place.api, "acid-far").create(numberOfInstances=1, standby={"standby_host": source.name})
+        standby.wait_settled(members=1)
+        wait_for(source, "can be restored", "BackedUp")
+        archivers = [pid for pid, line in place.pids(source.primary()).items() if "pgarchive" in line]
+        assert archivers
+        signal_all(archivers, signal.SIGSTOP)
+        execute(source, "CREATE TABLE late AS SELECT 1")
+        has_table = "SELECT to_regclass('late') IS NOT NULL"
+        eventually(lambda: standby.ask(has_table), "the standby has the row")
+        with power_cut(place, source):
+            delete_volumes(source)
+        wait_for(source, "was promoted at the end of the archive", "Recovered")
+        assert eventually(lambda: [source.ask(has_table)], "the source serves") == [False]
+
+        wait_for(standby, f"pgherd demote {standby.name} --follow SOURCE --force", "Replicating")
+        assert standby.ask(has_table)
+        command(place, "demote", standby.name, "--follow", source.name, "--force")
+        eventually(lambda: standby.ask(has_table) is False, "the standby has given up the row")
+        excuse_lost_volumes()
