@@ -24,7 +24,8 @@ def describe_stranded(observed: Observed) -> str:
             f"{waiting}. The cluster waits for {others} to start on the current data. "
             "If that volume is lost, the member restores the data from the archive into a new one"
         )
-    fix = f"To fix: start that member, or give up those writes with pgherd restore {observed.key.name} --back"
+    back = f"pgherd restore {observed.key.name} --back"
+    fix = f"To fix: start that member on the volume that it had, or give up those writes with {back}"
     if "missing" in backups.values():
         return f"{waiting}. Only {others} can have the writes since then, because they have no base backup. {fix}"
     return f"{waiting}. The archive does not answer, so only {others} can supply the writes since then. {fix}"

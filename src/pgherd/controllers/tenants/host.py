@@ -8,9 +8,12 @@ from pgherd.desired.tenants.offer import Offer, offer_of
 from pgherd.facts.certificates import ServerIdentity
 from pgherd.facts.inspection import inspection
 from pgherd.facts.postgresql import PostgresqlResource
+from pgherd.facts.replication_reports import replication_report
+from pgherd.facts.tenants import Answer, TenantReason
 from pgherd.facts.unknown import Unknown
 from pgherd.kube.caches import Caches
 from pgherd.kube.resources import POSTGRES_OPERATIONS, POSTGRESQLS
+from pgherd.plan.leadership.pair import has_second_writer
 from pgherd.planning.passes import PlannedPass, is_deleting
 from pgherd.postgres.connection import Address
 
@@ -30,6 +33,18 @@ class Host:
     is_importing: bool = False
     standby_leader: Address | None = None
     """The server from which a standby cluster's tenants are listed."""
+    has_second_writer: bool = False
+    """True if the other cluster of a pair accepts writes too."""
+
+    def remark_on(self, answer: Answer) -> Answer:
+        """Warn a served tenant of a second writer. Tenants cannot read the cluster's status."""
+        if not self.has_second_writer or answer.reason is not TenantReason.AVAILABLE:
+            return answer
+        warning = (
+            f"cluster {self.offer.cluster} and the other cluster of its pair both accept writes, so the rows of one "
+            "will be given up. Ask the cluster's owner which one to use"
+        )
+        return Answer(answer.reason, "; ".join(filter(None, (warning, answer.message))))
 
     def is_current(self, caches: Caches) -> bool:
         """False if the manifest has changed since. Its pass will bring another host."""
@@ -53,6 +68,7 @@ def host_of(planned: PlannedPass, *, access: bool) -> Host | Unknown:
         return Unknown(f"cluster {observed.key} {problem}")
     leader, identity = observed.leader, observed.named.certificate
     report = inspection(leader.member) if leader else None
+    replication = replication_report(leader.member) if leader else None
     address = planned.database if leader is not None and leader.is_healthy else None
     obstacles = {
         "has an operator without enable_database_access": not access,
@@ -69,4 +85,5 @@ def host_of(planned: PlannedPass, *, access: bool) -> Host | Unknown:
         digest=report.catalogs if report else "",
         is_importing=context.postgresql.spec.import_ is not None,
         standby_leader=address if access and context.is_standby else None,
+        has_second_writer=has_second_writer(observed) or bool(replication and replication.second_writer),
     )

@@ -58,6 +58,7 @@ from pgherd.plan.stranded import describe_emptiness, describe_stranded
 from pgherd.plan.upkeep import misordered_indexes
 from pgherd.plan.volumes.disk_space import disk_space_conditions, why_read_only
 from pgherd.plan.volumes.loss import GONE
+from pgjobs.writer import record_in
 
 __all__ = ["LISTED_STEPS", "Status", "StatusFacts", "derive_status", "same"]
 
@@ -257,12 +258,20 @@ def _writable(facts: StatusFacts, primary: Instance) -> DerivedCondition:
         message = f"{primary.name} is read-only: {why_read_only(observed, primary)}"
         return DerivedCondition(kind, False, Reason.READ_ONLY, message)
     if _is_standby(facts, primary):
-        role = f"is the standby leader{replay_state(observed)}"
+        role = f"is the standby leader{replay_state(observed)}{_unused_right(observed)}"
     elif defaults_to_read_only(primary, observed.patroni):
         role = "is the primary, in read-only mode: default_transaction_read_only is on"
     else:
         role = "accepts writes"
     return DerivedCondition(kind, True, Reason.PRIMARY_UP, f"{primary.name} {role}")
+
+
+def _unused_right(observed: Observed) -> str:
+    """Say that neither cluster of a pair accepts writes, because only the first edit of a switch was made."""
+    record = record_in(observed.dynamic)
+    if record is None or not record.claims or record.asks:
+        return ""
+    return "; its source has not taken over, so neither accepts writes until one of them loses spec.standby"
 
 
 def _lacks_standby(facts: StatusFacts, primary: Instance) -> bool:

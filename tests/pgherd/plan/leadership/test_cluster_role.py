@@ -18,7 +18,8 @@ from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import PatchDynamicConfiguration
 from pgjobs.writer import ZERO, Position, Record, as_patch, record_in, version
 from tests.pgherd.plan.leadership.pairs import CONFIRMED, HERE, OWN, answering
-from tests.pgherd.plan.worlds import LEADER, REPLICA, STANDBY_LEADER, One, effects, lines, make_cluster
+from tests.pgherd.plan.statuses import conditions
+from tests.pgherd.plan.worlds import LEADER, NOW, REPLICA, STANDBY_LEADER, One, effects, lines, make_cluster
 from tests.support.kube.operation_objects import operation
 
 CONCERN = "role of the cluster"
@@ -237,7 +238,7 @@ def test_a_forced_demotion_of_a_standby_allows_its_rewind() -> None:
     cluster = standby(source, Record(OWN, 1, "source", HERE.end), extra=[operation("Demote")])
     (request,) = cluster.observed.operations
     (step,) = demote(cluster, request).act
-    assert record_in(step.patch) == Record(OWN, 1, "source", ZERO)
+    assert record_in(step.patch) == Record(OWN, 1, "source", ZERO, forced_at=int(NOW.timestamp()) - 30)
 
 
 @pytest.mark.parametrize(
@@ -255,3 +256,10 @@ def test_a_forced_demotion_waits_for_the_rewind(source: SourceServer, timeline: 
     (begun,) = demote(answering(cluster, source), request).steps
     status = {"phase": "Running", "steps": [{"name": begun.name, "before": begun.before}]}
     assert outcome in forced_demotion([STANDBY_LEADER.but(timeline=timeline)], NOT_ASKED, status, dynamic=FOLLOWS)[0]
+
+
+@pytest.mark.parametrize(("holder", "is_said"), [(OWN, True), ("source", False)])
+def test_the_status_says_that_neither_cluster_writes_after_the_first_edit(holder: str, is_said: bool) -> None:
+    dynamic = FOLLOWS | as_patch(Record(OWN, 1, holder, HERE.end))
+    ready = conditions(STANDBY_LEADER, REPLICA, spec=STANDBY, dynamic=dynamic)["Ready"]
+    assert ("neither accepts writes until one of them loses spec.standby" in ready) is is_said

@@ -125,3 +125,9 @@ def test_only_a_review_releases_the_tenants_of_a_lost_source(site: Site) -> None
     annotation, _, value = note.split()[-1].partition("=")
     place.api.merge(second.path, {"metadata": {"annotations": {annotation: value}}})
     eventually(lambda: states(second) == {"stays": "Missing", "moves": "Served"}, "only one database is dropped")
+
+
+def test_a_tenant_is_warned_of_a_second_writer(site: Site) -> None:
+    place, api, _, second = site
+    command(place, "promote", second.name, "--force")
+    eventually(lambda: "both accept writes" in message(api, "stays"), "the object names the conflict")
