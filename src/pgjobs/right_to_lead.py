@@ -25,7 +25,8 @@ The reports                                            Outcome
 =====================================================  ==========================================
 show no unproven member                                Patroni decides, or else the user
 lack a member, or are of different vacancies           Wait
-have no position                                       Wait for a restore from the archive
+have no position, or only such before a backup that    Wait for the restore from the archive
+a member is restoring
 have positions on competing timelines                  The user decides
 otherwise                                              A grant for the highest position
 =====================================================  ==========================================
@@ -59,6 +60,8 @@ class Report:
     vacancy: str
     is_proven: bool = False
     position: Position | None = None
+    restores: tuple[int, int] = (0, 0)
+    """The timeline and LSN at which the backup begins that the member is restoring."""
 
 
 EMPTY = Report("")
@@ -92,7 +95,7 @@ def right_of(own: Report, grant: Grant | None, *, is_chosen_by_user: bool) -> Ri
 class Comparison:
     """The result of a needed comparison. Only ``grant`` allows ``newest`` to lead.
 
-    ``newest`` has the highest position so far. ``missing`` have not reported for this vacancy. ``competing`` have a
+    ``newest`` has the highest position so far. ``missing`` have yet to report or to restore. ``competing`` have a
     history that ``newest`` does not continue.
     """
 
@@ -118,6 +121,9 @@ def compare(reports: Mapping[str, Report | None]) -> Comparison | None:
         return Comparison(unproven, missing=missing)
     newest = max(positions, key=lambda name: (positions[name], current[name].is_proven))
     competing = tuple(name for name, position in positions.items() if not _supersedes(positions[newest], position))
+    # A member that has not reached a backup has met a gap in the archive, so it cannot replay what follows.
+    reached = (positions[newest].timeline, positions[newest].lsn)
+    missing += tuple(name for name, report in current.items() if report.restores > reached)
     grant = None if missing or competing else Grant(vacancy, positions[newest].end)
     return Comparison(unproven, newest, missing, competing, grant)
 
@@ -135,7 +141,9 @@ def parse_report(fields: Any) -> Report | None:
             identifier, timeline, lsn, ancestors = fields["position"]
             forks = tuple((int(number), int(fork)) for number, fork in ancestors)
             position = Position(int(identifier), int(timeline), int(lsn), forks)
-        return Report(str(fields["vacancy"]), fields["is_proven"] is True, position) if fields["vacancy"] else None
+        first_timeline, first_lsn = map(int, fields["restores"])
+        report = Report(str(fields["vacancy"]), fields["is_proven"] is True, position, (first_timeline, first_lsn))
+        return report if report.vacancy else None
     except (KeyError, TypeError, ValueError):
         return None
 

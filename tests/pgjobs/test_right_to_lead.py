@@ -176,6 +176,12 @@ def test_competing_timelines_wait_for_the_user(other):
     assert comparison == Comparison(("empty",), "one", competing=("other",))
 
 
+@pytest.mark.parametrize(("backup", "missing"), [((1, 1), ()), ((1, 2), ("0",)), ((2, 1), ("0",))])
+def test_a_restore_is_awaited_only_if_no_member_has_reached_its_backup(backup, missing):
+    comparison = compare({"0": Report("a", restores=backup), "1": at("1x")})
+    assert (comparison.missing, comparison.grant is None) == (missing, bool(missing))
+
+
 def test_a_report_of_another_vacancy_is_missing():
     comparison = compare({"0": at("1", is_proven=False), "1": at("1x"), "2": at("1", vacancy="b"), "3": None})
     assert comparison == Comparison(("0",), "1", missing=("2", "3"))

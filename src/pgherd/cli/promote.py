@@ -27,12 +27,13 @@ from pgherd.client.views.server_age import read_versions
 from pgherd.errors import KubernetesError, PgherdError, Unreachable
 from pgherd.facts.instances import PATRONI_STATUS
 from pgherd.facts.members import Member, PatroniCluster
-from pgherd.facts.replication_reports import data_age
+from pgherd.facts.replication_reports import data_age, replication_fault
 from pgherd.facts.unknown import Unknown
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.patroni.answers import view_of_pods
 from pgherd.plan.leadership.promised_data import PROMOTION_NEEDS, SOURCE_IS_GONE
 from pgjobs.older_servers import TAG, harms, parse_version, promotion_refusal
+from pgjobs.replication import Cause
 from pgjobs.server_versions import COLUMN_VERSIONS
 from pgjobs.upkeep import GATE_SETTING
 
@@ -165,7 +166,10 @@ async def exchange(invocation: Invocation, name: str, other: str, *, yes: bool) 
             raise PgherdError(
                 f"{other} is not a standby cluster of {name}: its spec.standby.standby_host is not {name}"
             )
-        if source and (harm := await _harm_of_older_server(session, other, await read_members(session, other))):
+        members = await read_members(session, other) if source else None
+        if members and (
+            harm := _other_data(name, other, members) or await _harm_of_older_server(session, other, members)
+        ):
             raise PgherdError(harm)
         confirm(
             f"Promote {other} and make {session.namespace}/{name} on {session.server} its standby? Writes pause for"
@@ -182,6 +186,14 @@ async def exchange(invocation: Invocation, name: str, other: str, *, yes: bool) 
             await _wait(session, other, "f", "accepts writes")
         await tell_tenants(invocation, session, other, name)
         output.say(f"to switch back: pgherd switchover {other} --to-cluster {name}")
+
+
+def _other_data(name: str, other: str, members: Members) -> str:
+    """Return why the standby cluster can never take over from its source; empty if it may."""
+    fault = replication_fault(_leader_report(members))
+    if fault is None or fault.cause not in (Cause.OTHER_DATA, Cause.DIVERGED):
+        return ""
+    return f"{other} no longer follows {name}, and cannot catch up. To fix: see pgherd status {other}"
 
 
 async def _source(session: Session, name: str) -> str:

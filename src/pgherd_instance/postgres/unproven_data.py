@@ -28,5 +28,19 @@ def awaited(layout: VolumeLayout) -> str:
     return layout.unproven.read_text() if layout.unproven.exists() else ""
 
 
+def note_backup(layout: VolumeLayout, timeline: int, lsn: int) -> None:
+    """Record where the backup begins that this member restores without a leader."""
+    whole_files.write(layout.restored_backup, f"{timeline} {lsn}")
+
+
+def noted_backup(layout: VolumeLayout) -> tuple[int, int] | None:
+    """Return the timeline and LSN of :func:`note_backup`; None before the backup is chosen."""
+    try:
+        timeline, lsn = layout.restored_backup.read_text().split()
+    except FileNotFoundError:
+        return None
+    return int(timeline), int(lsn)
+
+
 def clear(layout: VolumeLayout) -> None:
     layout.unproven.unlink(missing_ok=True)

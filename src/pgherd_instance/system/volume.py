@@ -153,6 +153,11 @@ class VolumeLayout:
         return self.beside("unproven")
 
     @property
+    def restored_backup(self) -> Path:
+        """The file with the start of the backup that a member restores without a leader."""
+        return self.beside("restores")
+
+    @property
     def claim(self) -> Path:
         """The file with the UID of the PersistentVolumeClaim under which the volume was last used."""
         return self.beside("claim-uid")

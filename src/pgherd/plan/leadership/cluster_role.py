@@ -107,7 +107,10 @@ def cannot_follow(cluster: Cluster) -> str:
         return ""
     name, theirs, ours = source_name(cluster.observed, cluster.context), source.position, leader.position
     if theirs.identifier != ours.identifier:
-        return f"{name} has the data of another cluster. To fix: {_RECREATE}"
+        return (
+            f"{name} has the data of another cluster, or is from before an upgrade or a restore. To fix: remove "
+            f"spec.standby to keep this cluster's data. If {name} has the right data instead, {_RECREATE}"
+        )
     is_same_timeline = theirs.end._replace(lsn=0) == ours.end._replace(lsn=0)
     if source.accepts_writes and not theirs.descends_from(ours) and (leader.accepts_writes or not is_same_timeline):
         keep = "Without spec.standby, it continues to write" if leader.accepts_writes else "Until then, it keeps them"
@@ -204,7 +207,10 @@ def _of_standby(cluster: Cluster, action: Action, record: Record) -> str:
     if action is Action.AWAIT_WAL:
         return f"the last WAL of {name} has not arrived. If this lasts, repair the stream; {anyway}"
     if action is Action.REFUSE_OTHER_DATA:
-        return f"{name} has the data of another cluster, and so cannot hand over. To fix: stop it; {anyway}"
+        return (
+            f"{name} has the data of another cluster, or was upgraded or restored, and so cannot hand over. To fix: if "
+            f"it has the right data, add spec.standby again and recreate this standby. Otherwise stop it; {anyway}"
+        )
     if isinstance(source, SourceServer):
         return f"{_without_handover(source, name)}; {anyway}"
     if isinstance(source, Silent) and source.may_archive:

@@ -115,6 +115,8 @@ def _why_silent(observed: Observed, name: str) -> str:
     instance = next((one for one in observed.instances if one.name == name), None)
     if instance is None:
         return why_missing(observed) or "it has no pod yet"
+    if instance.status is not None and instance.status.role == "uninitialized":
+        return "it restores the archive, which may have later commits"
     if instance.status is not None and instance.status.state == "running":
         return "it still replays WAL, or its image is too old to report"
     return state(observed, instance)

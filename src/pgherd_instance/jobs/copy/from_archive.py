@@ -93,6 +93,8 @@ def main(arguments: Sequence[str]) -> int:
             if leader:
                 restore.restore(open_archive(variables), choice.chain, directory, how)
             else:
+                backup = choice.chain[-1]
+                unproven_data.note_backup(VolumeLayout(options.datadir), backup.timeline, backup.start_lsn)
                 fallback.restore(archive, contents, target, (choice, target), directory, how)
                 VolumeLayout(options.datadir).from_archive.write_text("")
         new_data.complete(options.datadir)

@@ -119,6 +119,7 @@ class Candidacy:
         self.was_chosen = False
         self._grant: Grant | None = None
         self._lost_in = ""
+        self._has_tried_archive = False
         self._requested_at = -math.inf
 
     def tags(self, ha: Any) -> dict[str, bool]:
@@ -137,10 +138,15 @@ class Candidacy:
         except (OSError, QueryError, PostgresConnectionException) as error:
             logger.warning("cannot compare this member's WAL with the leader's: %s", error)
 
-    def before_copy(self, clone: Original, ha: Any, *arguments: Any, **options: Any) -> Any:
+    def before_copy(self, clone: Original, ha: Any, source: Any = None, *arguments: Any) -> Any:
         self._grant, self._lost_in, self._requested_at = None, "", -math.inf
         self.proof.withdraw(ha)
-        return clone(ha, *arguments, **options)
+        _layout(ha).restored_backup.unlink(missing_ok=True)
+        try:
+            return clone(ha, source, *arguments)
+        finally:
+            self._has_tried_archive = source is None
+            _layout(ha).restored_backup.unlink(missing_ok=True)
 
     def release_inherited_lock(self, recover: Original, ha: Any) -> Any:
         """Data is replaced only while the server is down, so this comes before each start on unproven data."""
@@ -205,11 +211,18 @@ class Candidacy:
         if not vacancy or not ha.sysid_valid(cluster.initialize) or ha.is_paused() or not _applies(ha):
             return None
         if not major_of(Path(server.data_dir)):
-            return Report(vacancy)
+            return self._report_of_empty(ha, vacancy)
         if vacancy != self._lost_in or server.sysid != cluster.initialize:
             return None
         position = _end_of_wal(server, query)
         return position and Report(vacancy, not self.proof.is_missing(ha), position)
+
+    def _report_of_empty(self, ha: Any, vacancy: str) -> Report | None:
+        """Report nothing until the archive was read. It may have a backup that no volume can reach."""
+        if backup := unproven_data.noted_backup(_layout(ha)):
+            return Report(vacancy, restores=backup)
+        may_restore = ha.state_handler.can_create_replica_without_replication_connection(None)
+        return None if may_restore and not self._has_tried_archive else Report(vacancy)
 
     def _is_chosen_by_user(self, ha: Any) -> bool:
         if self._requested_at == -math.inf:

@@ -20,6 +20,7 @@ from pgherd_instance.sampler.replication.reading import QUERY, Obstacle, Offer, 
 from pgherd_instance.sampler.replication.verdict import ArchiveActivity, Verdict, mode_of
 from pgherd_instance.sampler.server import Connection, Unavailable
 from pgherd_instance.system import whole_files
+from pgherd_instance.system.volume import KEPT_END
 from pgjobs.replication import Cause, Mode, Report
 
 ARCHIVE_INTERVAL, ARCHIVE_TIMEOUT = 15.0, 25.0
@@ -69,6 +70,8 @@ class Watch:
         reading = msgspec.structs.replace(reading, suspended=_suspended(reading))
         if mode_of(reading, cluster) is Mode.STREAM:
             answer = stream.ask(reading, cluster.leader, self._logged())
+            if isinstance(answer, Obstacle) and answer.cause == Cause.NO_STREAM and (self._data / KEPT_END).exists():
+                answer = Obstacle(Cause.DIVERGED, "it has lost commits that this cluster has")  # no error is logged
             if isinstance(answer, Offer):
                 self._activity, self._archive_answer = ArchiveActivity(), None
             elif cluster.follows_archive:
