@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import shlex
 from collections.abc import Iterator, Mapping
-from contextlib import suppress
 from typing import Any
 
 from pgherd.cli import output
@@ -29,8 +28,9 @@ async def tenant_warning(session: Session, name: str) -> str:
 async def tell_tenants(invocation: Invocation, session: Session, name: str, followed: str) -> None:
     """Print the commands that lead the tenants to the promoted cluster. ``followed`` is its previous source's host."""
     holder = Key(session.namespace, name)
-    source, namespace, *_ = (*followed.split("."), "")
-    previous = await _cluster(session, Key(namespace or session.namespace, source)) if source else {}
+    source, namespace, *rest = (*followed.split("."), "", "")
+    is_service = source and not source.isdigit() and rest[0] in ("", "svc")
+    previous = await _cluster(session, Key(namespace or session.namespace, source)) if is_service else {}
     promoted = await _cluster(session, holder)
     named = {tenant: await _named_by(session, tenant) for tenant in sorted(_tenants(previous) | _tenants(promoted))}
     for line in _advice(_kubectl(invocation), holder, named, _offers_less(promoted, previous)):
@@ -70,9 +70,11 @@ def _offers_less(promoted: Object, previous: Object) -> bool:
 
 async def _cluster(session: Session, key: Key) -> Object:
     """Return nothing for a cluster that cannot be read. The advice must not fail a promotion that has succeeded."""
-    with suppress(KubernetesError, Unreachable):
+    try:
         return await session.kube.find(POSTGRESQLS.whole().at(*key)) or {}
-    return {}
+    except (KubernetesError, Unreachable) as error:
+        output.note(f"cannot tell whether {key} has tenants: {error}", style="yellow")
+        return {}
 
 
 async def _named_by(session: Session, tenant: Key) -> Key | Unknown | None:
