@@ -18,7 +18,11 @@ DEFECTS = {
     cells.ONLY_RESTORED_COPY: (WritesDoNotReturn, r"elsewhere: {'acid-shop-\d': 0, 'acid-shop-\d': 0,"),
     # The empty member waits forever, or leads with the archive's older data if it restored that before it stopped.
     cells.EMPTIED_LAST_MEMBER: ((WritesDoNotReturn, CommitsDiscarded), "so it starts first|writes without the rows"),
-    cells.REVERTED_SWITCH: (TwoWriters, r"acid-twin-\d (and|acknowledged)"),
+    # Each of the two writers lacks the other's rows, which the judge may see before their writes overlap.
+    cells.REVERTED_SWITCH: (
+        (TwoWriters, CommitsDiscarded),
+        r"(?s)PrimaryUp +acid-shop-\d accepts writes.*PrimaryUp +acid-twin-\d accepts writes|acknowledged writes at",
+    ),
     cells.SWITCH_WITHOUT_STREAM: (CommitsDiscarded, r"acid-twin-\d accepts writes without the rows"),
 }
 """The verdict, and a part of its evidence that shows the cause."""
