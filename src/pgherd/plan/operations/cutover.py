@@ -18,7 +18,7 @@ from pgherd.facts.operations import OperationStep, PostgresOperation
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.pod_job import is_silent, job_id, step_in
 from pgherd.plan.operations.progress import Progress, failed, running
-from pgherd.plan.operations.steps import CopyBeside, ExchangeData, GiveUp, TakeOver
+from pgherd.plan.operations.steps import CopyBeside, ExchangeData, GiveUp, NameData, TakeOver
 from pgherd.plan.windows import held_until_window
 from pgjobs import COPY, UPGRADE, Goal, Report, Request
 from pgjobs import Phase as JobPhase
@@ -93,3 +93,20 @@ def exchange_data(cluster: Cluster, operation: PostgresOperation, report: Report
         request = Request(kind=UPGRADE, id=job_id(operation), goal=Goal.SWITCH)
         target = operation.spec.arguments.get("to") or leader.server_version
         yield step_in(leader, operation, ExchangeData, request=request, address=leader.address, target=target)
+
+
+def switch_to(cluster: Cluster, operation: PostgresOperation, version: str, identifier: str) -> NameData:
+    """Return the step that switches all members to the data with this system identifier."""
+    key = cluster.observed.key
+    members = sorted(cluster.observed.instances, key=lambda instance: not instance.is_leader)
+    return NameData(
+        reason=operation.reason,
+        kind=cluster.context.store.objects,
+        namespace=key.namespace,
+        name=f"{key.name}-config",
+        patch={"metadata": {"annotations": {"initialize": identifier}}},
+        what="",
+        version=version,
+        writers=tuple(one.name for one in members if one.running) if cluster.context.store.is_etcd else None,
+        addresses=tuple(instance.address for instance in members if instance.running),
+    )

@@ -23,6 +23,7 @@ from pgherd.fields.operation_kinds import Queueing
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.backup import back_up
 from pgherd.plan.operations.cluster_role import demote, promote
+from pgherd.plan.operations.confirm import confirm
 from pgherd.plan.operations.leadership import fail_over, pause, resume, switch_over
 from pgherd.plan.operations.manifest_wait import wait_for_manifest
 from pgherd.plan.operations.members import rebuild, reload, restart
@@ -30,7 +31,8 @@ from pgherd.plan.operations.migrate import migrate
 from pgherd.plan.operations.move import move
 from pgherd.plan.operations.pod_job import only_checks
 from pgherd.plan.operations.progress import RECHECK, Progress, failed, pending, running
-from pgherd.plan.operations.restore import confirm, restore, roll_back
+from pgherd.plan.operations.restore import restore
+from pgherd.plan.operations.rollback import roll_back
 from pgherd.plan.operations.rotate import rotate
 from pgherd.plan.operations.steps import ForOperation, NoteProgress
 from pgherd.plan.operations.transfer import transfer

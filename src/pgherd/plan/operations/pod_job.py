@@ -10,6 +10,7 @@ from pgherd.facts.instances import Instance
 from pgherd.facts.jobs import job_report
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.operations import OperationStep, PostgresOperation
+from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.progress import Progress, failed, running
 from pgherd.plan.operations.steps import PodStep
@@ -98,3 +99,8 @@ def end_pause(cluster: Cluster, operation: PostgresOperation) -> PatchDynamicCon
 
 def only_checks(operation: PostgresOperation) -> bool:
     return operation.spec.arguments.get("check") == "true"
+
+
+def is_paused(cluster: Cluster) -> bool:
+    patroni = cluster.observed.patroni
+    return not isinstance(patroni, Unknown) and patroni.paused

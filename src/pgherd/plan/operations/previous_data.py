@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pgherd.facts.instances import Instance
 from pgherd.facts.operations import PostgresOperation
-from pgherd.facts.upgrades import keeps_unique_rows, previous_data
+from pgherd.facts.upgrades import PreviousData, keeps_unique_rows, previous_data
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.pod_job import step_in
 from pgherd.plan.operations.steps import DeletePreviousData
@@ -45,3 +46,9 @@ def delete_previous_data(cluster: Cluster, operation: PostgresOperation) -> Iter
         if instance.running and (previous := previous_data(instance)) is not None:
             request = Request.of(DELETE_PREVIOUS_DATA, CutoverArguments(version=previous.version), goal=Goal.SWITCH)
             yield step_in(instance, operation, DeletePreviousData, request=request)
+
+
+def member_with_previous_data(cluster: Cluster) -> tuple[Instance, PreviousData] | None:
+    pairs = ((instance, previous_data(instance)) for instance in cluster.observed.instances)
+    kept = [(instance, previous) for instance, previous in pairs if previous is not None]
+    return min(kept, key=lambda pair: (pair[1].spare == "true", bool(pair[1].awaits)), default=None)

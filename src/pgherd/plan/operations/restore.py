@@ -1,4 +1,4 @@
-"""``Restore``, ``Revert`` and ``Confirm``: point-in-time recovery in place, its rollback, and the end of that option.
+"""``Restore``: point-in-time recovery in place.
 
 Invariant: the cluster runs on its current data until the restored copy is complete. The data that it replaces stays on
 the volume, as previous data, until the user confirms. The pod does the work and reports its progress
@@ -10,14 +10,9 @@ leader, and the others copy it.
 1. With a primary, that member restores next to its data and switches to the result.
 2. If no server is running, the member with the newest WAL restores, and reports the result as previous data. The
    operator writes its identifier. Every member keeps its old data, because any of them may have the latest rows.
-3. A rollback is a single write of the previous identifier. Later writes are lost; ``--back`` warns about this.
 
 A restore ends as soon as the restoring member's volume is replaced. It is never repeated on the member that leads next.
 Replicas that have not copied the restored data yet still have the previous data (:mod:`pgherd.plan.stranded`).
-
-An upgrade also leaves previous data, so ``Revert`` and ``Confirm`` serve it too. After a logical upgrade, the previous
-version can replicate from the new one. The rollback is then a reverse cutover and loses nothing (:mod:`.cutover`).
-With the argument ``lossless``, no other method is used.
 """
 
 from __future__ import annotations
@@ -31,36 +26,32 @@ from pgherd.facts.election import all_are_empty
 from pgherd.facts.instances import Instance
 from pgherd.facts.jobs import job_report
 from pgherd.facts.operations import OperationStep, PostgresOperation
-from pgherd.facts.unknown import Unknown
-from pgherd.facts.upgrades import PreviousData, previous_data
+from pgherd.facts.upgrades import previous_data
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.diagnosis import causes_of_all
-from pgherd.plan.operations.cutover import exchange_data
+from pgherd.plan.operations.cutover import exchange_data, switch_to
 from pgherd.plan.operations.pod_job import (
     await_preparation,
     end_pause,
     is_lost,
-    is_preparing,
+    is_paused,
     is_silent,
     job_id,
     only_checks,
     report_on,
     step_in,
 )
-from pgherd.plan.operations.previous_data import EXPIRED, delete_previous_data, kept_already
+from pgherd.plan.operations.previous_data import kept_already
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
-from pgherd.plan.operations.steps import NameData, StartRestore, TakeOver
-from pgherd.plan.operations.version import FAILED_AT, annotate
-from pgherd.plan.steps import Step
+from pgherd.plan.operations.steps import StartRestore
 from pgherd.plan.stranded import describe_stranded
-from pgjobs import RESTORE, ROLLBACK, Goal, Report, Request
+from pgjobs import RESTORE, Goal, Report, Request
 from pgjobs import Phase as JobPhase
-from pgjobs.cutover import CutoverArguments, CutoverResult, RestoreArguments
+from pgjobs.cutover import CutoverResult, RestoreArguments
 
 PREPARE, EXCHANGE = "restore beside the present data", "exchange the data"
 FIND_MEMBER = "find the member with the last rows"
 PREPARE_WITHOUT_SERVER, SWITCH_WITHOUT_SERVER = "restore while no server runs", "the restored data lead"
-ROLL_BACK = "the former data lead"
 SEARCHING = "searching the archive for the recovery target"
 ANSWERS_WITHIN = timedelta(minutes=3)
 
@@ -119,7 +110,7 @@ def _after_volume_loss(cluster: Cluster, operation: PostgresOperation) -> Progre
     else:
         outcome = "before the switch, so the cluster keeps its data. To fix: repeat the command"
     # The job pauses Patroni for the switch, and would have resumed it.
-    act = (end_pause(cluster, operation),) if operation.step(EXCHANGE) and _is_paused(cluster) else ()
+    act = (end_pause(cluster, operation),) if operation.step(EXCHANGE) and is_paused(cluster) else ()
     return Progress(Phase.FAILED, f"the volume of {member} was lost {outcome}", act=act, harmless=True)
 
 
@@ -246,7 +237,7 @@ def _prepare_without_server(cluster: Cluster, operation: PostgresOperation, begu
         return running(report.message)
     before = {**begun.before, "version": previous.version, "identifier": previous.identifier}
     step = OperationStep(name=SWITCH_WITHOUT_SERVER, before=before)
-    return running(report.message, step, _switch_to(cluster, operation, previous.version, previous.identifier))
+    return running(report.message, step, switch_to(cluster, operation, previous.version, previous.identifier))
 
 
 def _switch_without_server(cluster: Cluster, operation: PostgresOperation, taking: OperationStep) -> Progress:
@@ -254,7 +245,7 @@ def _switch_without_server(cluster: Cluster, operation: PostgresOperation, takin
     member, identifier, leader = taking.before["member"], taking.before["identifier"], cluster.observed.leader
     previous = next((previous_data(one) for one in cluster.observed.instances if one.name == member), None)
     if previous is not None and previous.identifier == identifier:
-        again = _switch_to(cluster, operation, taking.before["version"], identifier)
+        again = switch_to(cluster, operation, taking.before["version"], identifier)
         return running(f"{member} is switching to the restored data", None, again)
     if leader is None or not leader.is_healthy:
         return running(f"{member} starts with the restored data")
@@ -273,139 +264,3 @@ def _reachable(cluster: Cluster) -> list[Instance]:
 def _suggest_clone(cluster: Cluster, operation: PostgresOperation, reason: str) -> str:
     name, target_time = cluster.observed.key.name, operation.spec.arguments["at"]
     return f"{reason}. To fix: pgherd restore {name} --at {target_time} restores into a new cluster"
-
-
-def roll_back(cluster: Cluster, operation: PostgresOperation) -> Progress:
-    """Roll the cluster back to the data that a member kept."""
-    begun = operation.step(ROLL_BACK)
-    return _begin_rollback(cluster, operation) if begun is None else _continue_rollback(cluster, operation, begun)
-
-
-def _begin_rollback(cluster: Cluster, operation: PostgresOperation) -> Progress:
-    """Choose the method, and record it in the first step."""
-    arguments, leader = operation.spec.arguments, cluster.observed.leader
-    kept = _member_with_previous_data(cluster)
-    if kept is None or kept[1].spare == "true":
-        return failed("no member keeps previous data; restore from the archive instead")
-    instance, previous = kept
-    if arguments.get("identifier", previous.identifier) != previous.identifier:
-        return failed("the previous data has been replaced since the request. To fix: check the cluster, and ask again")
-    # A misspelled value must not permit a loss.
-    is_lossless = arguments.get("lossless", "false") != "false"
-    if is_lossless and not previous.follow:
-        return _would_lose_writes(cluster, previous)
-    if is_lossless and leader is None:
-        return pending("a rollback without a loss needs a primary")
-    # Without a leader, the member may be unhealthy only because it waits for data that was lost.
-    if not instance.is_healthy and leader is not None:
-        return pending(f"{instance.name}, which keeps the previous data, is not healthy")
-    if previous.catch_up:
-        return pending(f"the previous data in {instance.name} is catching up with recent writes")
-    if previous.follow and leader not in (None, instance):
-        return pending(f"{instance.name} is no longer the primary, and is completing its previous data")
-    before = {"member": instance.name, "version": previous.version, "identifier": previous.identifier}
-    if is_lossless or (previous.follow and instance.is_leader):
-        before["follow"] = "true"
-    elif leader is not None and _is_paused(cluster):
-        problem = "Patroni is paused, so the primary would keep accepting writes that the rollback discards"
-        return failed(f"{problem}. Nothing has changed. To fix: pgherd resume {cluster.observed.key.name}")
-    step = OperationStep(name=ROLL_BACK, before=before)
-    message = f"{instance.name} is rolling back to its previous data, PostgreSQL {previous.version}"
-    return running(message, step, *_rollback_steps(cluster, operation, instance, step))
-
-
-def _is_paused(cluster: Cluster) -> bool:
-    patroni = cluster.observed.patroni
-    return not isinstance(patroni, Unknown) and patroni.paused
-
-
-def _would_lose_writes(cluster: Cluster, previous: PreviousData) -> Progress:
-    event = f" ({previous.state})" if previous.state else ""
-    problem = f"the rollback would lose writes, because the previous data does not receive them{event}"
-    fix = f"pgherd upgrade {cluster.observed.key.name} --back lists the loss, and asks again"
-    return failed(f"{problem}. Nothing has changed. To fix: {fix}")
-
-
-def _continue_rollback(cluster: Cluster, operation: PostgresOperation, begun: OperationStep) -> Progress:
-    member, version = begun.before["member"], begun.before["version"]
-    leader = cluster.observed.leader
-    waits = _member_with_previous_data(cluster)  # the member reports the data until it has switched to it
-    if waits is not None and (waits[1].identifier != begun.before["identifier"] or waits[1].spare == "true"):
-        waits = None
-    if waits is not None or leader is None or leader.server_version != version or not leader.is_healthy:
-        report = report_on(cluster, operation, begun)
-        if report is not None and report.phase is JobPhase.FAILED:
-            return failed(f"{report.message}; the cluster still runs on the current data")
-        # A job that finds the replication ended does nothing, and reports no failure.
-        if report is not None and report.phase is JobPhase.DONE and waits is not None and not waits[1].follow:
-            return _would_lose_writes(cluster, waits[1])
-        pod = next((instance for instance in cluster.observed.instances if instance.name == member), None)
-        is_due = report is None or (is_preparing(report) and is_silent(cluster, report, begun))
-        again = _rollback_steps(cluster, operation, pod, begun) if is_due else ()
-        return running(f"{member} is rolling back to its previous data, PostgreSQL {version}", None, *again)
-    others = [
-        instance.name
-        for instance in cluster.observed.instances
-        if not (instance.is_healthy and instance.server_version == version)
-    ]
-    if others:
-        return running(f"rolled back; {', '.join(others)} is copying the data")
-    if cluster.postgresql.spec.postgresql.version == version:
-        return succeeded("rolled back to the previous data")
-    return succeeded(f"rolled back to PostgreSQL {version}; set spec.postgresql.version to {version}")
-
-
-def confirm(cluster: Cluster, operation: PostgresOperation) -> Progress:
-    """Delete the previous data."""
-    kept = _member_with_previous_data(cluster)
-    if kept is None:
-        return succeeded("no previous data remains")
-    if stranded := describe_stranded(cluster.observed):
-        return failed(f"the previous data may be the last copy: {stranded}")
-    if operation.spec.arguments.get(EXPIRED) and (unique := kept_already(cluster, "upgrade", unique_only=True)):
-        return failed(unique)
-    steps = tuple(delete_previous_data(cluster, operation))
-    if not steps:
-        return pending(f"{kept[0].name} keeps the previous data but is not running")
-    return Progress(Phase.RUNNING, f"{steps[0].member} is deleting the previous data", act=steps)
-
-
-def _member_with_previous_data(cluster: Cluster) -> tuple[Instance, PreviousData] | None:
-    pairs = ((instance, previous_data(instance)) for instance in cluster.observed.instances)
-    kept = [(instance, previous) for instance, previous in pairs if previous is not None]
-    return min(kept, key=lambda pair: (pair[1].spare == "true", bool(pair[1].awaits)), default=None)
-
-
-def _rollback_steps(
-    cluster: Cluster, operation: PostgresOperation, instance: Instance | None, begun: OperationStep
-) -> tuple[Step, ...]:
-    """Return the rollback steps. If the manifest has the new version, first block another automatic upgrade."""
-    version = begun.before["version"]
-    change: Step = _switch_to(cluster, operation, version, begun.before["identifier"])
-    if begun.before.get("follow"):
-        if instance is None or not instance.is_healthy:
-            return ()
-        request = Request.of(ROLLBACK, CutoverArguments(version=version), id=job_id(operation), goal=Goal.PAUSE)
-        change = step_in(instance, operation, TakeOver, request=request, address=instance.address, target=version)
-    resource = cluster.observed.resource
-    is_marked = operation.step(ROLL_BACK) and resource is not None and FAILED_AT in resource.metadata.annotations
-    if is_marked or cluster.postgresql.spec.postgresql.version == version:
-        return (change,)
-    return annotate(cluster, {FAILED_AT: cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ")}, operation.reason), change
-
-
-def _switch_to(cluster: Cluster, operation: PostgresOperation, version: str, identifier: str) -> NameData:
-    """Return the step that switches all members to the data with this system identifier."""
-    key = cluster.observed.key
-    members = sorted(cluster.observed.instances, key=lambda instance: not instance.is_leader)
-    return NameData(
-        reason=operation.reason,
-        kind=cluster.context.store.objects,
-        namespace=key.namespace,
-        name=f"{key.name}-config",
-        patch={"metadata": {"annotations": {"initialize": identifier}}},
-        what="",
-        version=version,
-        writers=tuple(one.name for one in members if one.running) if cluster.context.store.is_etcd else None,
-        addresses=tuple(instance.address for instance in members if instance.running),
-    )

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any
 
-from pgherd.plan.operations import backup, cutover, leadership, restore, upgrade
+from pgherd.plan.operations import backup, cutover, leadership, restore, rollback, upgrade
 from pgherd_instance.generations.journal import Phase as JournalPhase
 from tests.support.platform.platforms import eventually
 from tests.system.e2e.interruptions.phases import (
@@ -141,15 +141,15 @@ OPERATIONS = [
     Operation(
         "restore-rollback",
         _command("restore", NAME, "--back"),
-        [step(restore.ROLL_BACK), ONE_COPY],
+        [step(rollback.ROLL_BACK), ONE_COPY],
         "Revert",
         prepare=_completed(_restore),
     ),
-    Operation("upgrade-rollback", _roll_back_upgrade, [step(restore.ROLL_BACK)], "Revert", OLD, _completed(UPGRADE)),
+    Operation("upgrade-rollback", _roll_back_upgrade, [step(rollback.ROLL_BACK)], "Revert", OLD, _completed(UPGRADE)),
     Operation(
         "logical-rollback",
         _command("upgrade", NAME, "--back"),
-        [step(restore.ROLL_BACK), *JOURNAL],
+        [step(rollback.ROLL_BACK), *JOURNAL],
         "Revert",
         OLD_AND_LOGICAL,
         _completed(LOGICAL_UPGRADE),

@@ -1,0 +1,127 @@
+"""``Revert``: the cluster returns to the previous data, from before an upgrade or a restore.
+
+A rollback is a single write of the previous system identifier into Patroni's store. Later writes are lost, and
+``--back`` warns about this.
+
+After a logical upgrade, the previous version can replicate from the new one. The rollback is then a reverse cutover and
+loses nothing (:mod:`.cutover`). With the argument ``lossless``, no other method is used.
+"""
+
+from __future__ import annotations
+
+from pgherd.facts.instances import Instance
+from pgherd.facts.operations import OperationStep, PostgresOperation
+from pgherd.facts.upgrades import PreviousData
+from pgherd.plan.cluster import Cluster
+from pgherd.plan.operations.cutover import switch_to
+from pgherd.plan.operations.pod_job import (
+    is_paused,
+    is_preparing,
+    is_silent,
+    job_id,
+    report_on,
+    step_in,
+)
+from pgherd.plan.operations.previous_data import member_with_previous_data
+from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
+from pgherd.plan.operations.steps import TakeOver
+from pgherd.plan.operations.version import FAILED_AT, annotate
+from pgherd.plan.steps import Step
+from pgjobs import ROLLBACK, Goal, Request
+from pgjobs import Phase as JobPhase
+from pgjobs.cutover import CutoverArguments
+
+ROLL_BACK = "the former data lead"
+
+
+def roll_back(cluster: Cluster, operation: PostgresOperation) -> Progress:
+    """Roll the cluster back to the data that a member kept."""
+    begun = operation.step(ROLL_BACK)
+    return _begin_rollback(cluster, operation) if begun is None else _continue_rollback(cluster, operation, begun)
+
+
+def _begin_rollback(cluster: Cluster, operation: PostgresOperation) -> Progress:
+    """Choose the method, and record it in the first step."""
+    arguments, leader = operation.spec.arguments, cluster.observed.leader
+    kept = member_with_previous_data(cluster)
+    if kept is None or kept[1].spare == "true":
+        return failed("no member keeps previous data; restore from the archive instead")
+    instance, previous = kept
+    if arguments.get("identifier", previous.identifier) != previous.identifier:
+        return failed("the previous data has been replaced since the request. To fix: check the cluster, and ask again")
+    # A misspelled value must not permit a loss.
+    is_lossless = arguments.get("lossless", "false") != "false"
+    if is_lossless and not previous.follow:
+        return _would_lose_writes(cluster, previous)
+    if is_lossless and leader is None:
+        return pending("a rollback without a loss needs a primary")
+    # Without a leader, the member may be unhealthy only because it waits for data that was lost.
+    if not instance.is_healthy and leader is not None:
+        return pending(f"{instance.name}, which keeps the previous data, is not healthy")
+    if previous.catch_up:
+        return pending(f"the previous data in {instance.name} is catching up with recent writes")
+    if previous.follow and leader not in (None, instance):
+        return pending(f"{instance.name} is no longer the primary, and is completing its previous data")
+    before = {"member": instance.name, "version": previous.version, "identifier": previous.identifier}
+    if is_lossless or (previous.follow and instance.is_leader):
+        before["follow"] = "true"
+    elif leader is not None and is_paused(cluster):
+        problem = "Patroni is paused, so the primary would keep accepting writes that the rollback discards"
+        return failed(f"{problem}. Nothing has changed. To fix: pgherd resume {cluster.observed.key.name}")
+    step = OperationStep(name=ROLL_BACK, before=before)
+    message = f"{instance.name} is rolling back to its previous data, PostgreSQL {previous.version}"
+    return running(message, step, *_rollback_steps(cluster, operation, instance, step))
+
+
+def _would_lose_writes(cluster: Cluster, previous: PreviousData) -> Progress:
+    event = f" ({previous.state})" if previous.state else ""
+    problem = f"the rollback would lose writes, because the previous data does not receive them{event}"
+    fix = f"pgherd upgrade {cluster.observed.key.name} --back lists the loss, and asks again"
+    return failed(f"{problem}. Nothing has changed. To fix: {fix}")
+
+
+def _continue_rollback(cluster: Cluster, operation: PostgresOperation, begun: OperationStep) -> Progress:
+    member, version = begun.before["member"], begun.before["version"]
+    leader = cluster.observed.leader
+    waits = member_with_previous_data(cluster)  # the member reports the data until it has switched to it
+    if waits is not None and (waits[1].identifier != begun.before["identifier"] or waits[1].spare == "true"):
+        waits = None
+    if waits is not None or leader is None or leader.server_version != version or not leader.is_healthy:
+        report = report_on(cluster, operation, begun)
+        if report is not None and report.phase is JobPhase.FAILED:
+            return failed(f"{report.message}; the cluster still runs on the current data")
+        # A job that finds the replication ended does nothing, and reports no failure.
+        if report is not None and report.phase is JobPhase.DONE and waits is not None and not waits[1].follow:
+            return _would_lose_writes(cluster, waits[1])
+        pod = next((instance for instance in cluster.observed.instances if instance.name == member), None)
+        is_due = report is None or (is_preparing(report) and is_silent(cluster, report, begun))
+        again = _rollback_steps(cluster, operation, pod, begun) if is_due else ()
+        return running(f"{member} is rolling back to its previous data, PostgreSQL {version}", None, *again)
+    others = [
+        instance.name
+        for instance in cluster.observed.instances
+        if not (instance.is_healthy and instance.server_version == version)
+    ]
+    if others:
+        return running(f"rolled back; {', '.join(others)} is copying the data")
+    if cluster.postgresql.spec.postgresql.version == version:
+        return succeeded("rolled back to the previous data")
+    return succeeded(f"rolled back to PostgreSQL {version}; set spec.postgresql.version to {version}")
+
+
+def _rollback_steps(
+    cluster: Cluster, operation: PostgresOperation, instance: Instance | None, begun: OperationStep
+) -> tuple[Step, ...]:
+    """Return the rollback steps. If the manifest has the new version, first block another automatic upgrade."""
+    version = begun.before["version"]
+    change: Step = switch_to(cluster, operation, version, begun.before["identifier"])
+    if begun.before.get("follow"):
+        if instance is None or not instance.is_healthy:
+            return ()
+        request = Request.of(ROLLBACK, CutoverArguments(version=version), id=job_id(operation), goal=Goal.PAUSE)
+        change = step_in(instance, operation, TakeOver, request=request, address=instance.address, target=version)
+    resource = cluster.observed.resource
+    is_marked = operation.step(ROLL_BACK) and resource is not None and FAILED_AT in resource.metadata.annotations
+    if is_marked or cluster.postgresql.spec.postgresql.version == version:
+        return (change,)
+    return annotate(cluster, {FAILED_AT: cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ")}, operation.reason), change
