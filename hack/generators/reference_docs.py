@@ -16,6 +16,7 @@ sys.path.insert(0, str(Path(__file__).parent))
 from change_costs import change_costs
 from command_reference import commands_page
 from condition_reference import conditions_page
+from key_reference import keys_page
 from restart_causes import restarts_page
 
 from pgherd.api.reference.docs import annotated_example, compatibility_page, json_schema, reference_page, start_page
@@ -37,6 +38,7 @@ def documents() -> dict[str, str]:
         "docs/reference/start.md": start_page(),
         "docs/reference/restarts.md": restarts_page(),
         "docs/reference/conditions.md": conditions_page(),
+        "docs/reference/labels-and-annotations.md": keys_page(),
     }
     for kind in schemas():
         name = kind.lower()

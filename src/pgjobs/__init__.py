@@ -21,6 +21,8 @@ from typing import Any, TypeVar
 
 import msgspec
 
+from pgjobs.keys import JOB_REPORT
+
 SCRIPT = "job.sh"
 UPGRADE, RESTORE, ROLLBACK, COPY, TRANSFER = "upgrade", "restore", "rollback", "copy", "transfer"
 """Kinds of jobs. ``copy`` gives a replica the new version during a logical upgrade."""
@@ -154,4 +156,4 @@ def group_of(kind: str) -> str:
 
 def annotation_of(kind: str) -> str:
     """Return the pod annotation with the last report of this kind of job."""
-    return f"pgherd.io/{group_of(kind)}"
+    return JOB_REPORT.format(group_of(kind))

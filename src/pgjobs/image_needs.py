@@ -9,8 +9,6 @@ from pgjobs.sort_order import SortOrder
 
 NEEDS_VARIABLE = "PGHERD_NEEDS"
 """Variable of the pod that tries an image: a JSON list of :class:`Need`."""
-MISSING_FILES = "pgherd.io/missing-files"
-"""Annotation that a primary puts on its pod: database → the extensions and libraries that its image lacks, as JSON."""
 
 
 @dataclass(frozen=True)

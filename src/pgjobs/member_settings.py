@@ -32,10 +32,3 @@ class StopState(StrEnum):
     REPLAYING = "replaying"
     STOPPED = "stopped"
     TOO_LATE = "too late"
-
-
-TEMPLATE_DIGEST = "pgherd.io/template"
-"""Pod annotation with the digest of the template parts whose change requires a new pod. Each pod of pgherd has it."""
-
-DATA_GONE = "pgherd.io/data-gone"
-"""Pod annotation: no volume has the cluster's data. Until then, an empty member of 0.3.0 waits for another one."""

@@ -45,8 +45,6 @@ TAG = "unproven"
 """Tag of a member whose data is unproven."""
 STATUS_KEY = "election"
 """Key of a member's :class:`Report` in its ``GET /patroni``."""
-ANNOTATION = "pgherd.io/election"
-"""Pod annotation with the :class:`Report` of a member that waits for data before its Patroni starts."""
 
 
 @dataclass(frozen=True)

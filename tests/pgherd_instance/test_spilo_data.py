@@ -16,7 +16,7 @@ from pgherd_instance.jobs.bootstrap import own_extensions, post_init
 from pgherd_instance.postgres import obstacles, sessions
 from pgherd_instance.postgres.sessions import Session
 from pgjobs.image_needs import Needs
-from pgjobs.upkeep import CLOSED_GATE, MISORDERED_INDEXES, OUTDATED_EXTENSIONS
+from pgjobs.keys import CLOSED_GATE, MISORDERED_INDEXES, OUTDATED_EXTENSIONS
 from tests.pgherd_instance.image_checks import CURRENT, WITHOUT_PROGRAM, check
 from tests.pgherd_instance.pods import Pod, Pods, wait
 from tests.pgherd_instance.queries import conninfo, rows

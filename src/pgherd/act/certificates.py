@@ -8,13 +8,14 @@ from typing import Any
 from pgherd.certificates import AUTHORITY, CLIENT, Pair, make_pair, server_extensions
 from pgherd.desired.databases.secrets import encoded, encoded_secret
 from pgherd.errors import AlreadyExists, Conflict
-from pgherd.facts.certificates import AUTHORITIES, CHAIN, HOSTS, KEY, KEY_FOR_JDBC, RENEW_AFTER
+from pgherd.facts.certificates import AUTHORITIES, CHAIN, KEY, KEY_FOR_JDBC
 from pgherd.facts.config_and_storage import SecretObject
 from pgherd.facts.secret import Secret
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import SECRETS, Ref
 from pgherd.plan.children.server_certificate import RENEWED, MakeCertificate
 from pgherd.plan.steps import Manifest
+from pgjobs.keys import CERTIFICATE_HOSTS, RENEW_AFTER
 
 VALID = timedelta(days=90)
 AUTHORITY_VALID = timedelta(days=3650)
@@ -31,7 +32,7 @@ async def make_certificate(kube: Kube, step: MakeCertificate) -> None:
     else:
         pair = await make_pair(step.hosts[0], server_extensions(step.hosts), VALID, authority)
     due = (datetime.now(UTC) + RENEWED).strftime("%Y-%m-%dT%H:%M:%SZ")
-    marks = {RENEW_AFTER: due, HOSTS: ",".join(step.hosts)}
+    marks = {RENEW_AFTER: due, CERTIFICATE_HOSTS: ",".join(step.hosts)}
     manifest = _with(step.secret, pair, more)
     manifest["metadata"]["annotations"] = {**manifest["metadata"].get("annotations", {}), **marks}
     try:

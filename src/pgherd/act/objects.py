@@ -9,12 +9,10 @@ import msgspec
 
 from pgherd.desired.databases.rotation import NEXT_PASSWORD, NEXT_USERNAME
 from pgherd.desired.databases.secrets import encoded, encoded_secret
-from pgherd.desired.labels import ADDITIONAL_SERVICE
 from pgherd.errors import AlreadyExists, Conflict, Forbidden, Invalid, NotFound, Overloaded
 from pgherd.facts.fingerprint import stamped
-from pgherd.facts.instances import TEMPLATE_DIGEST
 from pgherd.facts.member_volumes import MemberVolumes
-from pgherd.facts.secret_owner import CLUSTER, claimed_by, other_controller
+from pgherd.facts.secret_owner import claimed_by, other_controller
 from pgherd.facts.services import Service
 from pgherd.facts.view import View
 from pgherd.facts.workloads import PodDisruptionBudget, StatefulSet
@@ -27,6 +25,7 @@ from pgherd.plan.databases.secrets import without_content
 from pgherd.plan.members.resize import ResizePod
 from pgherd.plan.steps import Adopt, Apply, CreateSecret, Delete, ForgetState, Manifest, PatchObject
 from pgherd.postgres.passwords import draw_password
+from pgjobs.keys import ADDITIONAL_SERVICE, SECRET_CLUSTER, TEMPLATE_DIGEST
 
 REPLACED = frozenset({"PodDisruptionBudget"})
 """Kinds that are safe to recreate if patching is forbidden, as under the Zalando role (spec deployment 2.4)."""
@@ -130,7 +129,7 @@ async def create_secret(kube: Kube, step: CreateSecret) -> None:
             metadata.pop("ownerReferences", None)
             _require_labels(current, metadata["labels"], controller)
         _refuse_foreign(current, step.manifest)
-        cluster = metadata.get("annotations", {}).get(CLUSTER)
+        cluster = metadata.get("annotations", {}).get(SECRET_CLUSTER)
         if cluster is None or cluster.startswith(f"{metadata['namespace']}/"):
             await kube.apply(resource, {**without_content(step.manifest), "metadata": metadata})
         raise Conflict(
@@ -232,11 +231,11 @@ def _refuse_foreign(current: View, manifest: Manifest) -> None:
     One without any labels counts as prepared for this cluster, unless the manifest is free to choose its name.
     """
     claimed = claimed_by(current)
-    if claimed and claimed != manifest["metadata"].get("annotations", {}).get(CLUSTER):
+    if claimed and claimed != manifest["metadata"].get("annotations", {}).get(SECRET_CLUSTER):
         metadata = manifest["metadata"]
         raise Conflict(
             f"{manifest['kind']} {metadata['namespace']}/{metadata['name']} belongs to cluster {claimed}; rename the "
-            f"role or, if that cluster is gone, change the annotation {CLUSTER}",
+            f"role or, if that cluster is gone, change the annotation {SECRET_CLUSTER}",
             code=409,
             reason="ForeignObject",
         )

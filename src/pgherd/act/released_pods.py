@@ -13,7 +13,6 @@ from typing import Any
 
 import pgjobs
 from pgherd.errors import JobError
-from pgherd.facts.jobs import SCRIPT, WALG_BACKUP
 from pgherd.facts.volume_layout import VolumeLayout
 from pgherd.kube.client import Kube
 from pgherd.kube.execute import Command, execute
@@ -21,10 +20,9 @@ from pgherd.kube.jobs import CONTAINER
 from pgherd.kube.resources import Ref
 from pgjobs import Goal, Phase, Report, Request, released
 from pgjobs.cutover import CutoverArguments, RestoreArguments, UpgradeArguments
+from pgjobs.keys import CRITICAL_OPERATION, UPGRADE_SCRIPT_REPORT, WALG_BACKUP
 from pgjobs.released_queries import error_in
 
-CRITICAL = "critical-operation"
-"""Label of pods that may not be evicted (spec objects 7). Patroni takes it off where it runs."""
 BY_SCRIPT = "by its script"
 """Output that identifies an image whose script does not report its progress."""
 # PGHERD_POD_ROOT is empty in a container; under localkube it holds the pod's files. Spilo may run as root. In
@@ -181,8 +179,8 @@ async def back_up_with_walg(kube: Kube, pod: Ref[Any], request: str, timeout: fl
 
 
 async def _publish(kube: Kube, pod: Ref[Any], report: Report) -> None:
-    annotations = {SCRIPT: json.dumps(released.encode(pgjobs.UPGRADE, report))}
-    labels = {CRITICAL: "true" if report.phase is Phase.RUN else None}
+    annotations = {UPGRADE_SCRIPT_REPORT: json.dumps(released.encode(pgjobs.UPGRADE, report))}
+    labels = {CRITICAL_OPERATION: "true" if report.phase is Phase.RUN else None}
     await kube.patch(pod, {"metadata": {"annotations": annotations, "labels": labels}})
 
 

@@ -6,10 +6,11 @@ from contextlib import suppress
 
 from pgherd.act.objects import LONGEST_REFUSAL, UNAUTHORIZED
 from pgherd.errors import AlreadyExists, Forbidden, Invalid
-from pgherd.facts.template_check import RECORD, without_result
+from pgherd.facts.template_check import without_result
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import PODS, POSTGRESQLS
 from pgherd.plan.check_steps import CheckTemplate
+from pgjobs.keys import CHECK_RESULT
 
 
 async def check_template(kube: Kube, step: CheckTemplate) -> None:
@@ -29,5 +30,5 @@ async def check_template(kube: Kube, step: CheckTemplate) -> None:
                 raise
             reason = f"its pod was refused: {str(refusal)[:LONGEST_REFUSAL]}"
             record = without_result(step.digest, reason, is_needed=step.is_needed)
-            patch = {"metadata": {"annotations": {RECORD: record.text}}}
+            patch = {"metadata": {"annotations": {CHECK_RESULT: record.text}}}
             await kube.patch(POSTGRESQLS.at(step.namespace, step.cluster), patch)

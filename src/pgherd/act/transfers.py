@@ -23,6 +23,7 @@ from pgherd.kube.reader import Selection
 from pgherd.kube.resources import PODS, SECRETS
 from pgherd.plan.operations.steps import AbandonTransfer, RedirectSecrets, RunTransfer
 from pgjobs import ABANDON_TRANSFER, TRANSFER, Phase, Report, annotation_of, released
+from pgjobs.keys import REDIRECT, REDIRECT_DATABASES
 from pgjobs.transfer import Stage, TransferRequest
 
 STARTED_WITHIN = 60.0
@@ -52,7 +53,7 @@ def arguments_of(
             if (keys := redirect.unnamed(secret, route)) and not redirect.stated(secret):
                 name = secret.metadata.name
                 problem = f"the key {keys[0]} of Secret {name} leads to the source, but its database is unknown"
-                fix = f"kubectl -n {namespace} annotate secret {name} {redirect.DATABASES}=DATABASE"
+                fix = f"kubectl -n {namespace} annotate secret {name} {REDIRECT_DATABASES}=DATABASE"
                 return msgspec.structs.replace(
                     arguments, refusal=f"{problem}. To fix: {fix}, then request the switch again"
                 )
@@ -117,4 +118,4 @@ async def _url(kube: Kube, step: TransferStep) -> Secret:
 
 
 async def _labelled(kube: Kube, step: RunTransfer | RedirectSecrets) -> list[SecretObject]:
-    return await kube.list(SECRETS, Selection(step.namespace, f"{redirect.LABEL}={step.cluster}"))
+    return await kube.list(SECRETS, Selection(step.namespace, f"{REDIRECT}={step.cluster}"))

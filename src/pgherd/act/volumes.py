@@ -18,8 +18,8 @@ from pgherd.facts.volume_layout import VolumeLayout
 from pgherd.kube.client import Kube
 from pgherd.kube.execute import Command, execute
 from pgherd.kube.resources import CLAIMS, PERSISTENT_VOLUMES, PODS
-from pgherd.plan.volumes.growth import ADJUSTED
-from pgherd.plan.volumes.provider import ASKED, LATER, AdjustVolume, VolumeSpec
+from pgherd.plan.volumes.provider import LATER, AdjustVolume, VolumeSpec
+from pgjobs.keys import VOLUME_ADJUSTED, VOLUME_ASKED
 
 GROW = f"""
 set -e
@@ -52,13 +52,13 @@ async def adjust(kube: Kube, step: AdjustVolume, provider: Volumes) -> None:
         present = await asyncio.to_thread(provider.describe, volume.ebs_id)
     if present.is_changing or differences(step.desired, present):
         asked = datetime.now(UTC).isoformat(timespec="seconds")
-        marks: dict[str, str | None] = {ASKED: f"{asked} {LATER}" if later else asked}
+        marks: dict[str, str | None] = {VOLUME_ASKED: f"{asked} {LATER}" if later else asked}
     else:
         if step.pod:
             await _grow_file_system(kube, step)
             capacity = {"spec": {"capacity": {"storage": f"{present.size}Gi"}}}
             await kube.patch(PERSISTENT_VOLUMES.at("", volume.metadata.name), capacity)
-        marks = {ASKED: None, ADJUSTED: str(step.desired)}
+        marks = {VOLUME_ASKED: None, VOLUME_ADJUSTED: str(step.desired)}
     await kube.patch(CLAIMS.at(step.namespace, step.claim), {"metadata": {"uid": step.uid, "annotations": marks}})
 
 

@@ -14,9 +14,10 @@ from typing import Any
 
 from pgherd.certificates import file_in_memory, make_pair, server_extensions
 from pgherd.errors import LocalError
-from pgherd.facts.certificates import AUTHORITIES, CHAIN, HOSTS, KEY, RENEW_AFTER, due
+from pgherd.facts.certificates import AUTHORITIES, CHAIN, KEY, due
 from pgherd.facts.config_and_storage import SecretObject
 from pgherd.facts.secret import Secret
+from pgjobs.keys import CERTIFICATE_HOSTS, RENEW_AFTER
 
 VALID = timedelta(days=365)
 RENEWED_AFTER = timedelta(days=240)
@@ -34,7 +35,7 @@ class Certificate:
 
     def is_due(self, hosts: Sequence[str], now: datetime) -> bool:
         """True if the certificate is due for renewal or covers other hosts."""
-        return bool(due({HOSTS: self.hosts, RENEW_AFTER: self.renew_after}, hosts, now))
+        return bool(due({CERTIFICATE_HOSTS: self.hosts, RENEW_AFTER: self.renew_after}, hosts, now))
 
     def manifest(self, namespace: str, name: str) -> dict[str, Any]:
         """The Secret that keeps it."""
@@ -44,7 +45,7 @@ class Certificate:
             "metadata": {
                 "namespace": namespace,
                 "name": name,
-                "annotations": {RENEW_AFTER: self.renew_after, HOSTS: self.hosts},
+                "annotations": {RENEW_AFTER: self.renew_after, CERTIFICATE_HOSTS: self.hosts},
             },
             "type": "kubernetes.io/tls",
             "stringData": {CHAIN: self.chain, KEY: self.key, AUTHORITIES: self.authorities},
@@ -59,7 +60,9 @@ def stored(secret: SecretObject) -> Certificate | None:
     chain = data[CHAIN].reveal()
     authorities = data[AUTHORITIES].reveal() if data.get(AUTHORITIES) else chain
     annotations = secret.metadata.annotations
-    return Certificate(chain, data[KEY], authorities, annotations.get(RENEW_AFTER, ""), annotations.get(HOSTS, ""))
+    return Certificate(
+        chain, data[KEY], authorities, annotations.get(RENEW_AFTER, ""), annotations.get(CERTIFICATE_HOSTS, "")
+    )
 
 
 async def make(hosts: Sequence[str], previous: Certificate | None = None) -> Certificate:

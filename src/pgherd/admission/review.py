@@ -19,8 +19,8 @@ from pgherd.api.manifest.postgresql import subject_of
 from pgherd.client.manifests.findings import Findings, findings
 from pgherd.client.manifests.line_numbers import Document
 from pgherd.errors import ManifestError
-from pgherd.facts.postgresql import CONTROLLER
 from pgherd.plan.deletion.tear_down import unconfirmed
+from pgjobs.keys import CONTROLLER
 
 NAMESPACE_CONTROLLER = "system:serviceaccount:kube-system:namespace-controller"
 """Empties deleted namespaces. Refusing it would protect nothing, because pods and volumes are deleted anyway."""

@@ -6,9 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from pgherd import __version__
-
-RELEASE = "pgherd.io/release"
-"""Annotation of a definition: the version of the operator that wrote it."""
+from pgjobs.keys import RELEASE
 
 
 def released(definition: Mapping[str, Any], version: str = __version__) -> dict[str, Any]:

@@ -15,8 +15,6 @@ from typing import Literal
 
 WindowOperation = Literal["upgrade", "node_departure", "rolling_update", "restart", "pooler_update"]
 """Operations that can be restricted to maintenance windows."""
-OPEN_UNTIL = "pgherd.io/maintenance-until"
-"""Cluster annotation: an RFC 3339 time until which maintenance is allowed outside the windows."""
 
 DAYS = ("Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun")
 _WINDOW = re.compile(r" *(?:(Mon|Tue|Wed|Thu|Fri|Sat|Sun):)?(\d{1,2}):(\d{1,2})-(\d{1,2}):(\d{1,2}) *", re.ASCII)
@@ -74,7 +72,7 @@ def next_opening(windows: Sequence[Window], when: datetime) -> datetime:
 
 
 def read_opening(annotation: str) -> datetime | None:
-    """The time that :data:`OPEN_UNTIL` names, in UTC; None when it cannot be read, or has no time zone."""
+    """Return the time in :data:`~pgjobs.keys.MAINTENANCE_UNTIL`, in UTC. None if it is invalid or has no time zone."""
     try:
         when = datetime.fromisoformat(annotation)
     except ValueError:

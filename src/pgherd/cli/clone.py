@@ -45,8 +45,9 @@ from pgherd.client.session import Session
 from pgherd.client.views.members import read_members, readable
 from pgherd.client.views.overview import find
 from pgherd.errors import Forbidden, PgherdError
-from pgherd.facts.temporary_clone import LIFETIME, expiry_of
+from pgherd.facts.temporary_clone import expiry_of
 from pgherd.kube.resources import POSTGRESQLS
+from pgjobs.keys import CLONE_LIFETIME
 
 
 @dataclass(frozen=True)
@@ -167,7 +168,7 @@ async def _extend(session: Session, name: str, new: str, present: Object | None,
     if present is None:
         raise PgherdError(f"postgresql {session.namespace}/{new} does not exist. To create it, pass a time with --at")
     require_temporary(present)
-    annotations = expiry_annotations(until, is_ready=LIFETIME not in present["metadata"]["annotations"])
+    annotations = expiry_annotations(until, is_ready=CLONE_LIFETIME not in present["metadata"]["annotations"])
     patch = {"metadata": {"annotations": annotations}}
     await change(session.kube, POSTGRESQLS.at(session.namespace, new), patch, present)
     _guide(name, await find(session, new))

@@ -17,8 +17,8 @@ from pgherd.client.objects import Object
 from pgherd.client.session import Session
 from pgherd.errors import Conflict
 from pgherd.facts.postgresql import PostgresqlResource
-from pgherd.facts.temporary_clone import REFRESH
 from pgherd.kube.resources import POSTGRESQLS
+from pgjobs.keys import CLONE_REFRESH
 
 ACCEPTED_WITHIN = 120.0
 
@@ -27,7 +27,7 @@ async def remove_for_refresh(session: Session, clone: Object) -> None:
     """Wait until the operator has deleted the clone. Raises PgherdError if it does not."""
     name = clone["metadata"]["name"]
     output.note(f"deleting the data of {name}; its Secrets stay")
-    request = {"metadata": {"annotations": {REFRESH: clone["metadata"]["uid"]}}}
+    request = {"metadata": {"annotations": {CLONE_REFRESH: clone["metadata"]["uid"]}}}
     fix = f"see pgherd status {name}, and check that the operator runs and is as new as this command"
     refusal = f"the operator has not begun to refresh {name}. To fix: {fix}"
     try:
@@ -46,8 +46,8 @@ async def _is_accepted(session: Session, clone: Object) -> bool | None:
 async def _withdraw(session: Session, clone: Object) -> None:
     """Take back a request that is not accepted yet. Later, no command would wait to create the next clone."""
     ref = POSTGRESQLS.at(session.namespace, clone["metadata"]["name"])
-    patch = {"metadata": {"annotations": {REFRESH: None}}}
-    while (present := await _undeleted(session, clone)) and REFRESH in present.metadata.annotations:
+    patch = {"metadata": {"annotations": {CLONE_REFRESH: None}}}
+    while (present := await _undeleted(session, clone)) and CLONE_REFRESH in present.metadata.annotations:
         with suppress(Conflict):
             await session.kube.patch(ref, patch, version=present.metadata.resource_version)
 

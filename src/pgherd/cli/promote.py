@@ -31,7 +31,7 @@ from pgherd.facts.replication_reports import data_age, replication_fault
 from pgherd.facts.unknown import Unknown
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.patroni.answers import view_of_pods
-from pgherd.plan.leadership.promised_data import PROMOTION_NEEDS, SOURCE_IS_GONE
+from pgjobs.keys import PROMOTION_NEEDS, SOURCE_IS_GONE
 from pgjobs.older_servers import TAG, harms, parse_version, promotion_refusal
 from pgjobs.replication import Cause
 from pgjobs.server_versions import COLUMN_VERSIONS

@@ -31,7 +31,8 @@ from pgherd.facts.upgrades import PreviousData, read_previous_data
 from pgherd.fields.operation_kinds import PAUSE_IMPACT
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import POSTGRESQLS
-from pgherd.plan.operations.version import FAILED_AT, upgrade_name
+from pgherd.plan.operations.version import upgrade_name
+from pgjobs.keys import UPGRADE_FAILED_AT
 
 TAKEN_UP_WITHIN = 60.0
 """Seconds to wait for the operator to create the upgrade operation."""
@@ -61,7 +62,10 @@ class Target:
 
     def patch(self) -> dict[str, Any]:
         """The change to the manifest. It also permits another attempt after a failure or a rollback."""
-        return {"metadata": {"annotations": {FAILED_AT: None}}, "spec": {"postgresql": {"version": self.version}}}
+        return {
+            "metadata": {"annotations": {UPGRADE_FAILED_AT: None}},
+            "spec": {"postgresql": {"version": self.version}},
+        }
 
 
 async def upgrade(invocation: Invocation, name: str, target: Target) -> None:

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Any
 
-from pgherd.facts.postgresql import CONTROLLER
+from pgjobs.keys import CONTROLLER
 
 Object = Mapping[str, Any]
 

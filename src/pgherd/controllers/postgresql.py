@@ -32,7 +32,6 @@ from pgherd.controllers.tenants.rounds import TenantRounds
 from pgherd.controllers.unfinished import Unfinished, all_transient
 from pgherd.errors import Fenced, PgherdError
 from pgherd.facts.catalogs import Catalogs
-from pgherd.facts.instances import ROLLING_UPDATE_FLAG
 from pgherd.facts.key import Key
 from pgherd.facts.observed import Observed
 from pgherd.facts.postgresql import PostgresqlResource
@@ -46,6 +45,7 @@ from pgherd.observe.observer import Observer
 from pgherd.observe.trials import Trials
 from pgherd.plan.plan import Plan, Section
 from pgherd.planning.passes import PlannedPass, is_deleting, plan_pass, plan_tear_down
+from pgjobs.keys import ROLLING_UPDATE_FLAG
 
 logger = logging.getLogger(__name__)
 

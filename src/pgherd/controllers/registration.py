@@ -20,13 +20,14 @@ from typing import Any
 
 from pgherd import __version__
 from pgherd.api.configuration.startup import DefinitionWait
-from pgherd.api.release import RELEASE, released
+from pgherd.api.release import released
 from pgherd.errors import Forbidden, KubernetesError, PgherdError
 from pgherd.facts import fingerprint
 from pgherd.facts.shared_objects import CustomResourceDefinition
 from pgherd.kube.adoption import adopt
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import CUSTOM_RESOURCE_DEFINITIONS
+from pgjobs.keys import APPLIED, RELEASE
 
 logger = logging.getLogger(__name__)
 
@@ -63,7 +64,7 @@ async def _register(
     current = await kube.find(ref)
     there = current.metadata.annotations if current is not None else {}
     overwritten = False
-    differs = there.get(fingerprint.APPLIED) != fingerprint.intent(manifest)
+    differs = there.get(APPLIED) != fingerprint.intent(manifest)
     if _numbers(there.get(RELEASE, "")) > _numbers(__version__):
         logger.log(level, "%s: belongs to pgherd %s, which is newer than this one; left unchanged", ref, there[RELEASE])
     elif current is not None and current.metadata.adoptable:

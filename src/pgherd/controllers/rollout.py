@@ -12,11 +12,11 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
-from pgherd.api.windows import OPEN_UNTIL, read_opening
+from pgherd.api.windows import read_opening
 from pgherd.errors import NotFound
 from pgherd.facts.key import Key
 from pgherd.facts.postgresql import PostgresqlResource
-from pgherd.facts.rollout_slots import ROLLOUT_SLOT, RolloutSlots, rollout_slots
+from pgherd.facts.rollout_slots import RolloutSlots, rollout_slots
 from pgherd.kube.caches import Caches
 from pgherd.kube.client import Kube
 from pgherd.kube.queue import Priority, Queue
@@ -25,6 +25,7 @@ from pgherd.kube.store import Change
 from pgherd.lanes import computed
 from pgherd.plan.rollout_slots import needs_rollout_slot
 from pgherd.planning.passes import PlannedPass, is_deleting
+from pgjobs.keys import MAINTENANCE_UNTIL, ROLLOUT_SLOT
 
 
 @dataclass
@@ -110,5 +111,5 @@ class Rollout:
 
 def _goes_at_once(resource: PostgresqlResource) -> bool:
     """True if no slot is needed: the manifest changed, or the user ran ``pgherd now``."""
-    until = read_opening(resource.metadata.annotations.get(OPEN_UNTIL, ""))
+    until = read_opening(resource.metadata.annotations.get(MAINTENANCE_UNTIL, ""))
     return resource.is_changing or (until is not None and datetime.now(UTC) < until)

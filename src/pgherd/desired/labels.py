@@ -11,8 +11,6 @@ LOGICAL_BACKUP = "spilo-logical-backup"
 """Value of the label ``application`` of the CronJob that makes dumps, of its Jobs and of their pods."""
 BACKUP_PROOF = "pgherd-backup-proof"
 """The same for restore tests."""
-ADDITIONAL_SERVICE, CLIENT_CERTIFICATE = "pgherd.io/additional-service", "pgherd.io/client-certificate"
-"""Labels of the children that a manifest names freely. By them, the operator finds those that are no longer listed."""
 
 
 def base_labels(ctx: Context) -> Labels:

@@ -1,10 +1,11 @@
 """Points an application's Secret at the target of an import or export, and back.
 
-Only a Secret with the label :data:`LABEL` is read or changed. No field of the manifest names it, so the author of a
-manifest cannot redirect an application without the right to edit its Secret.
+Only a Secret with the label :data:`~pgjobs.keys.REDIRECT` is read or changed. No field of the manifest names it, so the
+author of a manifest cannot redirect an application without the right to edit its Secret.
 
-A connection changes only if its database is known to move: it names that database, or the annotation :data:`DATABASES`
-does. Applications name their keys freely, so a key that is not understood may name any database.
+A connection changes only if its database is known to move: it names that database, or the annotation
+:data:`~pgjobs.keys.REDIRECT_DATABASES` does. Applications name their keys freely, so a key that is not understood may
+name any database.
 
 Only the address, the database's name and a disabled TLS change. The login stays, and no value of the cluster's own
 Secrets is copied. The previous values are written in the same update, under the key :data:`PREVIOUS`.
@@ -23,13 +24,9 @@ import msgspec
 
 from pgherd.desired.databases.secrets import encoded_secret
 from pgherd.facts.config_and_storage import SecretObject
-from pgherd.facts.fingerprint import APPLIED
 from pgherd.facts.secret import Secret
+from pgjobs.keys import APPLIED, REDIRECT, REDIRECT_DATABASES
 
-LABEL = "pgherd.io/redirect"
-"""Its value is the name of the cluster."""
-DATABASES = "pgherd.io/redirect-databases"
-"""Annotation with the databases, separated by commas, that the connections without a database's name may use."""
 PREVIOUS = ".pgherd-previous"
 PORT = "5432"
 _URL = re.compile(
@@ -116,12 +113,12 @@ def unusable(secret: SecretObject) -> str:
 
 def stated(secret: SecretObject) -> list[str]:
     """Return the databases of the annotation."""
-    return [name.strip() for name in secret.metadata.annotations.get(DATABASES, "").split(",") if name.strip()]
+    return [name.strip() for name in secret.metadata.annotations.get(REDIRECT_DATABASES, "").split(",") if name.strip()]
 
 
 def stating(secret: SecretObject, databases: Iterable[str]) -> SecretObject:
     """Return a copy with these databases in its annotation."""
-    annotations = {**secret.metadata.annotations, DATABASES: ",".join(databases)}
+    annotations = {**secret.metadata.annotations, REDIRECT_DATABASES: ",".join(databases)}
     return msgspec.structs.replace(secret, metadata=msgspec.structs.replace(secret.metadata, annotations=annotations))
 
 
@@ -204,7 +201,7 @@ def patch(secret: SecretObject, route: Route | None, *, is_last: bool) -> dict[s
 
 def released(secret: SecretObject) -> dict[str, Any]:
     """Return the merge patch of the metadata after which no transfer changes the Secret."""
-    return {"labels": {LABEL: None}} | ({"annotations": {DATABASES: None}} if stated(secret) else {})
+    return {"labels": {REDIRECT: None}} | ({"annotations": {REDIRECT_DATABASES: None}} if stated(secret) else {})
 
 
 def _previous(secret: SecretObject) -> Fields:

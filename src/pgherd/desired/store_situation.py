@@ -11,7 +11,8 @@ from pgherd.facts.instances import PATRONI_STATUS
 from pgherd.facts.no_data import never_started
 from pgherd.facts.observed import Observed
 from pgherd.facts.services import Service
-from pgherd.facts.store import MOVING, Store
+from pgherd.facts.store import Store
+from pgjobs.keys import STORE_MOVING
 
 
 def store_choice(observed: Observed, ctx: Context) -> StoreChoice:
@@ -38,7 +39,7 @@ def has_arrived(observed: Observed) -> bool:
 
 
 def _was_moved(observed: Observed) -> bool:
-    return observed.statefulset is not None and MOVING in observed.statefulset.metadata.annotations
+    return observed.statefulset is not None and STORE_MOVING in observed.statefulset.metadata.annotations
 
 
 def _is_unused(observed: Observed) -> bool:

@@ -26,9 +26,9 @@ from pgherd.desired.pods.security import container_security, pod_security
 from pgherd.desired.pods.store import FILE_VARIABLES
 from pgherd.desired.version import desired_version, may_upgrade, upgrade_target
 from pgherd.facts.extensions import VARIABLE
-from pgherd.facts.template_check import NEEDED, UNCHECKED
 from pgherd.facts.volume_layout import VolumeLayout
 from pgjobs.image_needs import NEEDS_VARIABLE, Needs
+from pgjobs.keys import CHECK_OMISSIONS, GUARDS_SORT_ORDER
 from pgjobs.older_servers import OVERRIDE, refusal, step_back
 from pgjobs.server_versions import COLUMN_VERSIONS, ServerVersion
 from pgjobs.sort_order import DIFFERS, OLD_LOCALES, SortOrder
@@ -239,7 +239,7 @@ def desired_check(ctx: Context, needs: Needs, *, is_needed: bool = False) -> Man
         "volumes": list(volumes),
         "securityContext": pod_security(ctx),
     }
-    notes = {UNCHECKED: "; ".join(needs.unchecked[:5]), NEEDED: "true" if is_needed else ""}
+    notes = {CHECK_OMISSIONS: "; ".join(needs.unchecked[:5]), GUARDS_SORT_ORDER: "true" if is_needed else ""}
     metadata = child_metadata(
         ctx,
         check_name(ctx, image_volumes=ctx.image_volumes),

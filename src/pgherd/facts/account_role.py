@@ -8,10 +8,9 @@ from typing import Any
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.facts.fingerprint import MANAGER, ZALANDO_MANAGERS
+from pgjobs.keys import WRITTEN_ROLE
 
 IRSA_ANNOTATION = "eks.amazonaws.com/role-arn"
-WRITTEN_ROLE = "pgherd.io/role-arn"
-"""Copy of the role that pgherd added. Kubernetes tracks no managers for an account that was created empty."""
 
 
 @dataclass(frozen=True)

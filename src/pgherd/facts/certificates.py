@@ -6,17 +6,17 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 
+from pgjobs.keys import CERTIFICATE_HOSTS, RENEW_AFTER
+
 CHAIN, KEY, AUTHORITIES = "tls.crt", "tls.key", "ca.crt"
 """Keys of the Secret, as in every one of type ``kubernetes.io/tls``."""
 KEY_FOR_JDBC = "tls.pk8"
 """The key in the form PKCS #8, DER. Only the Secrets of client certificates have it."""
-RENEW_AFTER, HOSTS = "pgherd.io/renew-after", "pgherd.io/hosts"
-"""Annotations of the Secret: when a new certificate is due, and the names that this one is for."""
 
 
 def due(annotations: Mapping[str, str], hosts: Sequence[str], now: datetime) -> str:
     """Return the reason for issuing a new certificate, or an empty string."""
-    if annotations.get(HOSTS) != ",".join(hosts):
+    if annotations.get(CERTIFICATE_HOSTS) != ",".join(hosts):
         return "it is for other names"
     renew_after = annotations.get(RENEW_AFTER, "")
     try:

@@ -14,7 +14,8 @@ from pgherd.facts.instances import Instance
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.observed import Observed
 from pgherd.facts.upgrades import previous_data
-from pgjobs.right_to_lead import ANNOTATION, EMPTY, Comparison, Report, compare, parse_report
+from pgjobs.keys import ELECTION_REPORT
+from pgjobs.right_to_lead import EMPTY, Comparison, Report, compare, parse_report
 
 
 @dataclass(frozen=True)
@@ -75,6 +76,6 @@ def _report(observed: Observed, instance: Instance) -> Report | None:
     if previous is not None and previous.awaits and previous.awaits == observed.known_state.identifier:
         return EMPTY
     try:
-        return parse_report(json.loads(instance.annotations.get(ANNOTATION, "null")))
+        return parse_report(json.loads(instance.annotations.get(ELECTION_REPORT, "null")))
     except ValueError:
         return None

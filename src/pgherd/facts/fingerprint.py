@@ -33,9 +33,9 @@ import msgspec
 
 from pgherd.facts.list_types import DEFINITIONS, KINDS
 from pgherd.facts.secret import Secret
+from pgjobs.keys import APPLIED
 
 MANAGER = "pgherd"
-APPLIED = "pgherd.io/applied"
 ZALANDO_MANAGERS = frozenset({"postgres-operator"})
 """Field managers of the Zalando operator: the name of its binary, as client-go sets it."""
 

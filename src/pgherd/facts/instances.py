@@ -11,23 +11,16 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from pgherd.facts.members import DOWN_STATES, STREAMING_SINCE, Member, MemberRole, MemberStatus
-from pgherd.facts.reads import CROSSED
-from pgherd.facts.requested_images import IMAGES
-from pgherd.facts.resizes import RESIZE
-from pgherd.facts.store import STORE_ERROR
 from pgherd.facts.unknown import Unknown
-from pgjobs import member_settings
-
-ROLLING_UPDATE_FLAG = "zalando-postgres-operator-rolling-update-required"
-"""Pod annotation; ``"true"`` requests that the pod be recreated (spec lifecycle 3.2). Users set it too."""
-
-ROLLING_UPDATE_REASON = "pgherd.io/rolling-update-reason"
-"""Pod annotation next to the flag: why pgherd set it."""
-
-TEMPLATE_DIGEST = member_settings.TEMPLATE_DIGEST
-
-FUTILE_RESTART = "pgherd.io/futile-restart"
-"""Pod annotation after restarts without effect: their number, the postmaster's start time, and their reason."""
+from pgjobs.keys import (
+    LAG_CROSSED_AT,
+    REQUESTED_IMAGES,
+    RESIZE,
+    ROLLING_UPDATE_FLAG,
+    ROLLING_UPDATE_REASON,
+    STORE_ERROR,
+    TEMPLATE_DIGEST,
+)
 
 PATRONI_STATUS = "status"
 """Pod annotation in which Patroni keeps all that the other members know of this one."""
@@ -39,7 +32,15 @@ START_FAILURE = "PostgreSQL does not start"
 """Beginning of the sentence with the reason."""
 
 WRITTEN_BY_OTHERS = frozenset(
-    {ROLLING_UPDATE_FLAG, ROLLING_UPDATE_REASON, TEMPLATE_DIGEST, IMAGES, PATRONI_STATUS, CROSSED, RESIZE}
+    {
+        ROLLING_UPDATE_FLAG,
+        ROLLING_UPDATE_REASON,
+        TEMPLATE_DIGEST,
+        REQUESTED_IMAGES,
+        PATRONI_STATUS,
+        LAG_CROSSED_AT,
+        RESIZE,
+    }
 )
 """Annotations that manifests and options must not set. Overwriting the status cuts replicas off from the primary, and a
 flag in the template would recreate pods forever.
@@ -57,7 +58,8 @@ class Instance:
     """A pod of the StatefulSet and its member.
 
     ``running``: the container of PostgreSQL runs, whatever the sidecars do. ``template``: value of the annotation
-    :data:`TEMPLATE_DIGEST`, empty when the pod has none. ``images``: container name → image after admission.
+    :data:`~pgjobs.keys.TEMPLATE_DIGEST`, empty when the pod has none. ``images``: container name → image after
+    admission.
     """
 
     name: str

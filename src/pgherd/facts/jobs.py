@@ -5,24 +5,21 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from pgjobs import UPGRADE, Phase, Report, annotation_of, released
+from pgjobs.keys import UPGRADE_SCRIPT_REPORT
 
-SCRIPT = "pgherd.io/upgrade-script"
-"""Report for Spilo's upgrade script, which sets no annotation itself. The operator derives it from the log."""
-WALG_BACKUP = "pgherd.io/walg-backup"
-"""The last request for a base backup that WAL-G has completed in this pod of Spilo. The operator sets it."""
 URL = "url"
 """Key of the Secret that an import or export names."""
 
 
 def job_report(annotations: Mapping[str, str], kind: str, job: str, *, check: bool = False) -> Report | None:
     """Return a pod's report on the job, or on its ``check``. None if the pod did not take part."""
-    reports = (released.decode(annotations.get(name, "")) for name in (SCRIPT, annotation_of(kind)))
+    reports = (released.decode(annotations.get(name, "")) for name in (UPGRADE_SCRIPT_REPORT, annotation_of(kind)))
     return next((one for one in reports if one is not None and released.is_about(one, job, check=check)), None)
 
 
 def runs_script(annotations: Mapping[str, str], job: str) -> bool:
     """True if Spilo's script is running, so the operator must poll its progress."""
-    report = job_report({SCRIPT: annotations.get(SCRIPT, "")}, UPGRADE, job)
+    report = job_report({UPGRADE_SCRIPT_REPORT: annotations.get(UPGRADE_SCRIPT_REPORT, "")}, UPGRADE, job)
     return report is not None and report.phase is Phase.RUN
 
 

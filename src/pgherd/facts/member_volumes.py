@@ -3,7 +3,7 @@
 The operator cannot inspect a volume without starting PostgreSQL on it. So the last leader's claim gets a :class:`Mark`
 before that member stops (:mod:`pgherd.plan.volumes.last_leader`).
 
-Only this module knows the annotations of a mark. They must not change: users are told to remove them, and a released
+Only this module uses the annotations of a mark. They must not change: users are told to remove them, and a released
 operator must still understand them after a downgrade. Released operators wrote subsets of them, which are read as the
 same marks. Pods never read them.
 """
@@ -18,10 +18,7 @@ from itertools import count
 
 from pgherd.facts.config_and_storage import PersistentVolumeClaim
 from pgherd.facts.volume_kinds import DATA, VolumeKind
-
-_NUMBER = "pgherd.io/led"
-_STARTS_ALONE = "pgherd.io/asleep"
-_POSTPONED = "pgherd.io/switchover-postponed"
+from pgjobs.keys import LAST_LEADER_NUMBER, STARTS_ALONE, SWITCHOVER_POSTPONED
 
 
 @dataclass(frozen=True)
@@ -117,7 +114,8 @@ class MemberVolumes:
         return (
             f"{self.cluster}-{last} was the leader when the earlier cluster was deleted. Member 0 starts first and may "
             f"lack rows, which would be lost. Replace {first} with a copy of {self._prefix}{last}, or accept the loss. "
-            f"Set numberOfInstances to 1 for the first start. Then remove the annotation {_NUMBER} from {marked}"
+            "Set numberOfInstances to 1 for the first start. "
+            f"Then remove the annotation {LAST_LEADER_NUMBER} from {marked}"
         )
 
     @property
@@ -128,16 +126,16 @@ class MemberVolumes:
 def mark_changes(claim: PersistentVolumeClaim, mark: Mark | None) -> dict[str, str | None]:
     """Return the merge patch of the claim's annotations that gives it this mark, or none."""
     desired = {
-        _NUMBER: str(mark.number) if mark else None,
-        _STARTS_ALONE: "true" if mark and mark.starts_alone else None,
-        _POSTPONED: "true" if mark and mark.switchover_postponed else None,
+        LAST_LEADER_NUMBER: str(mark.number) if mark else None,
+        STARTS_ALONE: "true" if mark and mark.starts_alone else None,
+        SWITCHOVER_POSTPONED: "true" if mark and mark.switchover_postponed else None,
     }
     return {key: value for key, value in desired.items() if claim.metadata.annotations.get(key) != value}
 
 
 def _read_mark(ordinal: int, annotations: Mapping[str, str]) -> Mark | None:
     """Decode a mark. Released operators wrote no number at hibernation, or at a deletion with member 0 leading."""
-    number, starts_alone = annotations.get(_NUMBER, ""), ordinal == 0 and _STARTS_ALONE in annotations
+    number, starts_alone = annotations.get(LAST_LEADER_NUMBER, ""), ordinal == 0 and STARTS_ALONE in annotations
     if not number.isdecimal() and not starts_alone:
         return None
-    return Mark(int(number) if number.isdecimal() else 0, starts_alone, _POSTPONED in annotations)
+    return Mark(int(number) if number.isdecimal() else 0, starts_alone, SWITCHOVER_POSTPONED in annotations)

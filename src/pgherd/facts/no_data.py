@@ -4,9 +4,7 @@ from __future__ import annotations
 
 from pgherd.facts.observed import Observed
 from pgherd.facts.unknown import Unknown
-
-NO_DATA = "pgherd.io/no-data"
-"""Annotation of the StatefulSet."""
+from pgjobs.keys import NO_DATA
 
 
 def never_started(observed: Observed) -> bool:

@@ -32,7 +32,7 @@ from pgherd.facts.refusals import Refusals
 from pgherd.facts.replication import Replication
 from pgherd.facts.secret_owner import Recipient
 from pgherd.facts.source import Server, Source, SourceCluster
-from pgherd.facts.store import ANNOTATION, Store, recorded_store
+from pgherd.facts.store import Store, recorded_store
 from pgherd.facts.teams import Teams
 from pgherd.facts.temporary_clone import is_temporary_clone
 from pgherd.facts.trials import NO_RESULTS, TrialResults
@@ -41,6 +41,7 @@ from pgherd.facts.view import View, fields
 from pgherd.facts.volume_kinds import DATA, KINDS, WAL, VolumeKind
 from pgherd.facts.workloads import Deployment, StatefulSet
 from pgjobs.image_needs import Needs
+from pgjobs.keys import RECORDED_STORE
 from pgjobs.wal_volume import Stage
 
 Children = Mapping[str, Mapping[str, View]]
@@ -147,7 +148,7 @@ class Observed:
         if not has_volumes:
             return None
         service = self.child("Service", self.key.name)
-        if service is not None and (store := recorded_store(service.metadata.annotations.get(ANNOTATION, ""))):
+        if service is not None and (store := recorded_store(service.metadata.annotations.get(RECORDED_STORE, ""))):
             return store
         return self.known_state.store
 

@@ -11,9 +11,7 @@ from msgspec.structs import force_setattr
 
 from pgherd.columns import UNPROCESSED
 from pgherd.facts.view import EMPTY, View
-
-CONTROLLER = "acid.zalan.do/controller"
-"""Annotation with the id of the operator that handles the resource (``CONTROLLER_ID``)."""
+from pgjobs.keys import CONTROLLER
 
 SETTLED = ("Running", "SyncFailed")
 """Status values of a cluster that has been fully reconciled at least once."""

@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 from pgherd.facts.observed import Observed
-
-REVIEWED = "pgherd.io/recovery-reviewed"
-"""Annotation with the time of the warning that the user has dealt with."""
+from pgjobs.keys import RECOVERY_REVIEWED
 
 
 def is_reviewed(observed: Observed, at: str) -> bool:
     annotations = observed.resource.metadata.annotations if observed.resource else {}
-    return annotations.get(REVIEWED) == at
+    return annotations.get(RECOVERY_REVIEWED) == at
 
 
 def review_command(observed: Observed, at: str) -> str:
-    return f"kubectl annotate --overwrite -n {observed.key.namespace} postgresql {observed.key.name} {REVIEWED}={at}"
+    key = observed.key
+    return f"kubectl annotate --overwrite -n {key.namespace} postgresql {key.name} {RECOVERY_REVIEWED}={at}"

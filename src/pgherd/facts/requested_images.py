@@ -8,8 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-IMAGES = "pgherd.io/images"
-"""Annotation of a pod and its template: ``container=image``, separated by commas."""
+from pgjobs.keys import REQUESTED_IMAGES
 
 
 def images_record(images: Mapping[str, str]) -> str:
@@ -18,5 +17,5 @@ def images_record(images: Mapping[str, str]) -> str:
 
 def requested_images(annotations: Mapping[str, str]) -> dict[str, str]:
     """Map containers to images; empty for the pods of earlier releases and of the Zalando operator."""
-    entries = (entry.partition("=") for entry in annotations.get(IMAGES, "").split(","))
+    entries = (entry.partition("=") for entry in annotations.get(REQUESTED_IMAGES, "").split(","))
     return {container: image for container, _, image in entries if image}

@@ -8,8 +8,7 @@ from typing import Annotated
 
 import msgspec
 
-RESIZE = "pgherd.io/resize"
-"""Pod annotation with a :class:`ResizeRequest` in JSON."""
+from pgjobs.keys import RESIZE
 
 
 class ResizeRequest(msgspec.Struct, frozen=True, omit_defaults=True):

@@ -1,8 +1,8 @@
 """Rollout slots limit how many clusters apply a new operator configuration or release at once.
 
-A cluster carries the annotation :data:`ROLLOUT_SLOT` from before its first disruptive step until all its members are
-healthy again, so slots survive a change of the operator's leader. An unhealthy cluster keeps its slot. After
-:data:`RECOVERY_TIMEOUT`, no further slots are granted until it is fixed or the annotation is removed.
+A cluster carries the annotation :data:`~pgjobs.keys.ROLLOUT_SLOT` from before its first disruptive step until all its
+members are healthy again, so slots survive a change of the operator's leader. An unhealthy cluster keeps its slot.
+After :data:`RECOVERY_TIMEOUT`, no further slots are granted until it is fixed or the annotation is removed.
 
 Counting all degraded clusters instead would let one neglected cluster block every change.
 """
@@ -16,9 +16,8 @@ from datetime import datetime, timedelta
 from pgherd.conditions.names import ConditionType
 from pgherd.facts.key import Key
 from pgherd.facts.postgresql import PostgresqlResource
+from pgjobs.keys import ROLLOUT_SLOT
 
-ROLLOUT_SLOT = "pgherd.io/update-turn"
-"""Annotation of a ``postgresql``; its value is the time at which the slot was taken."""
 RECOVERY_TIMEOUT = timedelta(minutes=5)
 """Longer than recreating a member normally takes. A slower image pull only delays the other clusters."""
 

@@ -17,11 +17,7 @@ from dataclasses import dataclass
 from pgherd.facts.key import Key
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import View
-
-CLUSTER = "pgherd.io/cluster"
-"""Annotation of a Secret: ``NAMESPACE/NAME`` of its cluster."""
-ORIGINAL = "pgherd.io/secret"
-"""Annotation of a Secret: ``NAMESPACE/NAME`` of the Secret that :data:`CLUSTER` was written on."""
+from pgjobs.keys import SECRET_CLUSTER, SECRET_ORIGINAL
 
 CONSENT = "pgherd-consent"
 """The ConfigMap with which a namespace accepts Secrets of clusters in other namespaces."""
@@ -48,14 +44,16 @@ class Recipient:
 
 def owner_record(cluster: Key, secret: Key) -> dict[str, str]:
     """Return the annotations that make a Secret the cluster's."""
-    return {CLUSTER: str(cluster), ORIGINAL: str(secret)}
+    return {SECRET_CLUSTER: str(cluster), SECRET_ORIGINAL: str(secret)}
 
 
 def claimed_by(view: View) -> str:
     """Return the cluster that a Secret names as its own; empty if it names none, or is a copy."""
     metadata = view.metadata
     here = f"{metadata.namespace}/{metadata.name}"
-    return metadata.annotations.get(CLUSTER, "") if metadata.annotations.get(ORIGINAL, here) == here else ""
+    return (
+        metadata.annotations.get(SECRET_CLUSTER, "") if metadata.annotations.get(SECRET_ORIGINAL, here) == here else ""
+    )
 
 
 def other_controller(view: View, parents: Container[tuple[str, str]]) -> str:

@@ -2,7 +2,7 @@
 
 Invariant: the store of a cluster is read from what its pods were given, never from the operator's options, which may
 have changed since. With etcd, that is the variable :data:`VARIABLE`. The primary Service has the same text in
-:data:`ANNOTATION`, for the time in which a stopped cluster has no StatefulSet.
+:data:`~pgjobs.keys.RECORDED_STORE`, for the time in which a stopped cluster has no StatefulSet.
 """
 
 from __future__ import annotations
@@ -13,11 +13,6 @@ from enum import StrEnum
 import msgspec
 
 VARIABLE = "PGHERD_STORE"
-ANNOTATION = "pgherd.io/store"
-MOVING = "pgherd.io/store-moving"
-"""Annotation of the StatefulSet: its template has a new store, in which member 0 has not led yet."""
-STORE_ERROR = "pgherd.io/store-error"
-"""Pod annotation with the reason why the member cannot use etcd."""
 ETCD3_ADDRESSES = ("ETCD3_HOST", "ETCD3_URL", "ETCD3_PROXY", "ETCD3_SRV", "ETCD3_DISCOVERY_")
 """Beginnings of the variables that select API version 3."""
 

@@ -9,9 +9,7 @@ from __future__ import annotations
 import msgspec
 
 from pgherd.facts.view import View
-
-REFUSALS = "pgherd.io/refusals"
-"""Annotation of the ``postgresql`` resource with the :class:`StoredRefusals`, as JSON."""
+from pgjobs.keys import REFUSALS
 
 
 class StoredRefusal(msgspec.Struct, frozen=True):

@@ -14,16 +14,9 @@ import msgspec
 
 from pgherd.api.manifest.extensions import Extension
 from pgherd.facts.view import View
+from pgjobs.keys import CHECK_RESULT
 
-OVERRIDE = "pgherd.io/check"
-"""Annotation that users set: :data:`SKIP`, ``skip-DIGEST`` for one change, or :data:`REQUIRE`."""
 SKIP, REQUIRE = "skip", "require"
-RECORD = "pgherd.io/check-result"
-"""Annotation with the :class:`Record`, as JSON."""
-UNCHECKED = "pgherd.io/unchecked"
-"""Annotation of the check's pod: what it was not given to try."""
-NEEDED = "pgherd.io/guards-sort-order"
-"""Annotation of a check's pod without whose result the change must not go ahead."""
 
 
 class Record(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -66,7 +59,7 @@ def recorded(resource: View | None, digest: str) -> Record:
 def record_in(annotations: Mapping[str, str]) -> Record:
     """Return the record of any change. It is empty if the annotation is missing or invalid."""
     try:
-        return msgspec.json.decode(annotations.get(RECORD, "{}"), type=Record)
+        return msgspec.json.decode(annotations.get(CHECK_RESULT, "{}"), type=Record)
     except msgspec.MsgspecError:
         return Record()
 

@@ -12,21 +12,13 @@ from collections.abc import Collection, Mapping
 from datetime import UTC, datetime, timedelta
 
 from pgherd.facts.view import View
-
-UNTIL = "pgherd.io/look-until"
-"""Annotation of a temporary clone: the RFC 3339 time at which it is deleted, with its volume."""
-LIFETIME = "pgherd.io/look-for"
-"""Annotation of a temporary clone that is not ready yet: the seconds that it lives once it is."""
-REFRESH = "pgherd.io/refresh"
-"""Annotation of a temporary clone, with its UID: delete it now, and keep its Secrets for the next clone of its name."""
-CREATED_FOR = "pgherd.io/look"
-"""Annotation of a claim: the UID of the temporary clone that it was created for."""
+from pgjobs.keys import CLONE_LIFETIME, CLONE_REFRESH, CLONE_UNTIL, CREATED_FOR_CLONE
 
 
 def expiry_of(annotations: Mapping[str, str]) -> datetime | None:
     """Return the expiry time in UTC; None if it is absent, invalid or has no time zone."""
     try:
-        when = datetime.fromisoformat(annotations.get(UNTIL, ""))
+        when = datetime.fromisoformat(annotations.get(CLONE_UNTIL, ""))
     except ValueError:
         return None
     return when.astimezone(UTC) if when.tzinfo is not None else None
@@ -34,22 +26,24 @@ def expiry_of(annotations: Mapping[str, str]) -> datetime | None:
 
 def lifetime_of(annotations: Mapping[str, str]) -> timedelta | None:
     """Return the lifetime that has yet to begin; None if there is none, or if it is invalid."""
-    text = annotations.get(LIFETIME, "")
+    text = annotations.get(CLONE_LIFETIME, "")
     return timedelta(seconds=int(text)) if re.fullmatch("[0-9]{1,10}", text) else None
 
 
 def awaits_refresh(resource: View | None) -> bool:
     """True if a refresh was requested for this very resource, and not for one whose manifest it copies."""
-    if resource is None or UNTIL not in resource.metadata.annotations:
+    if resource is None or CLONE_UNTIL not in resource.metadata.annotations:
         return False
-    return resource.metadata.annotations.get(REFRESH) == resource.metadata.uid
+    return resource.metadata.annotations.get(CLONE_REFRESH) == resource.metadata.uid
 
 
 def is_temporary_clone(resource: View | None, claims: Collection[View]) -> bool:
     """True if the cluster was created as a temporary clone and still expires. One without claims has no data to
     protect.
     """
-    if resource is None or UNTIL not in resource.metadata.annotations:
+    if resource is None or CLONE_UNTIL not in resource.metadata.annotations:
         return False
     uid = resource.metadata.uid
-    return not claims or (bool(uid) and all(claim.metadata.annotations.get(CREATED_FOR) == uid for claim in claims))
+    return not claims or (
+        bool(uid) and all(claim.metadata.annotations.get(CREATED_FOR_CLONE) == uid for claim in claims)
+    )

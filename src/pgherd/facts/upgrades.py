@@ -10,10 +10,8 @@ import msgspec
 from pgherd.facts.instances import Instance
 from pgherd.facts.observed import Observed
 from pgherd.facts.view import Part
+from pgjobs.keys import PREVIOUS_DATA, UPGRADE_SUCCEEDED_AT
 
-PREVIOUS_DATA = "pgherd.io/former-data"
-SUCCEEDED_AT = "last-major-upgrade-success"
-"""Annotation of the resource (spec lifecycle 0.4)."""
 T = TypeVar("T")
 
 
@@ -72,7 +70,9 @@ def keeps_unique_rows(observed: Observed, instance: Instance) -> bool:
     """
     if (previous := previous_data(instance)) is None:
         return False
-    has_succeeded = observed.resource is not None and bool(observed.resource.metadata.annotations.get(SUCCEEDED_AT))
+    has_succeeded = observed.resource is not None and bool(
+        observed.resource.metadata.annotations.get(UPGRADE_SUCCEEDED_AT)
+    )
     return previous.may_have_unique_rows or not has_succeeded
 
 

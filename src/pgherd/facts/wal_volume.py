@@ -10,9 +10,6 @@ from pgherd.api.manifest.volume import WalVolume
 from pgherd.facts.members import Member
 from pgjobs.wal_volume import TAG, VARIABLE, Stage
 
-CREATED_FOR_WAL = "pgherd.io/wal-volume"
-"""Annotation of the claims of ``spec.walVolume``. A user's own claim may have such a name too."""
-
 
 @dataclass(frozen=True)
 class WalSetup:

@@ -10,18 +10,13 @@ import msgspec
 
 from pgherd.desired.patroni.server_parameters import RESTART_PARAMETERS
 from pgherd.facts.archive import TAG
-from pgherd.facts.certificates import HOSTS, RENEW_AFTER
-from pgherd.facts.instances import ROLLING_UPDATE_FLAG, TEMPLATE_DIGEST, Instance
-from pgherd.facts.jobs import SCRIPT, WALG_BACKUP
+from pgherd.facts.instances import Instance
 from pgherd.facts.members import PatroniCluster, PendingChange
 from pgherd.facts.merge_patch import merged
 from pgherd.facts.metadata import OwnerReference
 from pgherd.facts.operations import OperationStatus, PostgresOperation
 from pgherd.facts.pods import Pod
-from pgherd.facts.reads import READS
-from pgherd.facts.resizes import RESIZE
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.upgrades import PREVIOUS_DATA
 from pgherd.forecast import databases
 from pgherd.forecast.members import promote_member, started
 from pgherd.forecast.objects import VIEWS, applied, by_others, created, finished_pod
@@ -72,9 +67,20 @@ from pgherd.plan.steps import (
     Wait,
 )
 from pgherd.plan.store_steps import ReleaseLock
-from pgherd.plan.volumes.growth import ADJUSTED
 from pgherd.plan.volumes.provider import AdjustVolume
 from pgjobs import TRANSFER, Goal, Phase, Report, annotation_of
+from pgjobs.keys import (
+    CERTIFICATE_HOSTS,
+    PREVIOUS_DATA,
+    READS,
+    RENEW_AFTER,
+    RESIZE,
+    ROLLING_UPDATE_FLAG,
+    TEMPLATE_DIGEST,
+    UPGRADE_SCRIPT_REPORT,
+    VOLUME_ADJUSTED,
+    WALG_BACKUP,
+)
 from pgjobs.transfer import Stage
 
 PATRONI_DEFAULTS = {
@@ -198,7 +204,7 @@ def _succeed(world: World, step: CheckTemplate | ResizePod) -> None:
 def _adjust_volume(world: World, step: AdjustVolume) -> None:
     """Modify the volume. In the model, AWS finishes immediately."""
     claim = world.observed.all_claims[step.claim]
-    annotations = {**claim.metadata.annotations, ADJUSTED: str(step.desired)}
+    annotations = {**claim.metadata.annotations, VOLUME_ADJUSTED: str(step.desired)}
     spec = {"resources": {"requests": {"storage": claim.spec.storage}}}
     kind = "PersistentVolumeClaim"
     world.put(kind, by_others(kind, step.claim, step.namespace, annotations, spec=spec))
@@ -243,7 +249,9 @@ def _advance(world: World, step: SubmitJob) -> None:
 def _finish_script(world: World, step: ReadUpgrade) -> None:
     """Let Spilo's upgrade script succeed."""
     _upgrade(world, int(world.manifest.spec.postgresql.version))
-    _annotate_member(world, step.member, SCRIPT, Report(id=step.job, phase=Phase.DONE, message="upgraded"))
+    _annotate_member(
+        world, step.member, UPGRADE_SCRIPT_REPORT, Report(id=step.job, phase=Phase.DONE, message="upgraded")
+    )
 
 
 def _annotate_member(world: World, member: str, name: str, value: object) -> None:
@@ -284,7 +292,7 @@ def _make_secret(world: World, step: CreateSecret | MakeCertificate) -> None:
         world.put("Secret", created(step.manifest, world.uid()))
         return
     metadata = step.secret["metadata"]
-    marks = {HOSTS: ",".join(step.hosts), RENEW_AFTER: (world.now + RENEWED).isoformat()}
+    marks = {CERTIFICATE_HOSTS: ",".join(step.hosts), RENEW_AFTER: (world.now + RENEWED).isoformat()}
     world.put("Secret", by_others("Secret", metadata["name"], metadata["namespace"], marks))
 
 

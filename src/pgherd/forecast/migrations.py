@@ -11,14 +11,14 @@ from pgherd.forecast.world import World
 from pgherd.plan.operations.pod_job import is_silent
 from pgjobs import MIGRATE, Phase, annotation_of, released
 
-ANNOTATION = annotation_of(MIGRATE)
+MIGRATION_REPORT = annotation_of(MIGRATE)
 
 
 def finish_migrations(world: World) -> None:
     """Call it before the model's clock advances. A guard that is already silent stays so."""
 
     def is_running(instance: Instance) -> bool:
-        report = released.decode(instance.annotations.get(ANNOTATION, ""))
+        report = released.decode(instance.annotations.get(MIGRATION_REPORT, ""))
         return report is not None and not report.phase.is_final and not is_silent(world.cluster, report)
 
     if any(map(is_running, world.observed.instances)):
@@ -26,6 +26,8 @@ def finish_migrations(world: World) -> None:
 
 
 def _finished(instance: Instance) -> Instance:
-    report = msgspec.json.decode(instance.annotations[ANNOTATION])
+    report = msgspec.json.decode(instance.annotations[MIGRATION_REPORT])
     report |= {"phase": Phase.DONE, "message": "once its command has finished"}
-    return replace(instance, annotations={**instance.annotations, ANNOTATION: msgspec.json.encode(report).decode()})
+    return replace(
+        instance, annotations={**instance.annotations, MIGRATION_REPORT: msgspec.json.encode(report).decode()}
+    )

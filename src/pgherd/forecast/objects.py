@@ -17,6 +17,7 @@ from pgherd.facts.workloads import CronJob, Deployment, PodDisruptionBudget, Sta
 from pgherd.plan.comparison.template import is_new_template
 from pgherd.plan.databases.secrets import without_content
 from pgherd.plan.steps import Manifest
+from pgjobs.keys import APPLIED
 
 VIEWS: dict[str, type[View]] = {
     "ConfigMap": ConfigMap,
@@ -49,7 +50,7 @@ def applied(manifest: Manifest, previous: View | None, uid: str) -> View:
 def created(manifest: Manifest, uid: str) -> View:
     """Return a Secret after its creation. No later apply owns its content."""
     marks = fingerprint.stamped(without_content(manifest))["metadata"]
-    owned: Manifest = {"f:metadata": {"f:annotations": {f"f:{fingerprint.APPLIED}": {}}}}
+    owned: Manifest = {"f:metadata": {"f:annotations": {f"f:{APPLIED}": {}}}}
     manager = {"manager": fingerprint.MANAGER, "operation": "Update", "fieldsV1": owned}
     return _view(decoding.plain({**manifest, "metadata": marks}), None, uid, manager)
 

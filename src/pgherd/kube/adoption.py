@@ -15,9 +15,10 @@ from typing import Any
 
 from pgherd.errors import Conflict, Invalid
 from pgherd.facts import fingerprint
-from pgherd.facts.fingerprint import APPLIED, MANAGER, ZALANDO_MANAGERS
+from pgherd.facts.fingerprint import MANAGER, ZALANDO_MANAGERS
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import resource_of
+from pgjobs.keys import APPLIED
 
 
 async def adopt(kube: Kube, manifest: Mapping[str, Any], managers: frozenset[str] = ZALANDO_MANAGERS) -> bool:

@@ -37,7 +37,8 @@ from pgherd.errors import AlreadyExists, Conflict, Fenced, Forbidden, NotFound, 
 from pgherd.facts.shared_objects import Lease
 from pgherd.kube.client import Kube
 from pgherd.kube.fence import Fence
-from pgherd.kube.lock import ADDRESS, KINDS, Lock
+from pgherd.kube.lock import KINDS, Lock
+from pgjobs.keys import OPERATOR_ADDRESS
 
 __all__ = ["Election", "Fence", "LeaseSettings", "lease_name", "own_identity"]
 
@@ -232,7 +233,7 @@ class Election:
         self._version = lease.metadata.resource_version
         self._seen_at = self._now()
         self.holder = lease.spec.holder_identity or ""
-        self.holder_address = lease.metadata.annotations.get(ADDRESS, "") if self.holder else ""
+        self.holder_address = lease.metadata.annotations.get(OPERATOR_ADDRESS, "") if self.holder else ""
 
     def _spec(self) -> dict[str, Any]:
         return {

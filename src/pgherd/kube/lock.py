@@ -16,10 +16,9 @@ from pgherd.errors import Forbidden
 from pgherd.facts.shared_objects import Lease, LeaseSpec
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, LEASES, Ref, Resource
+from pgjobs.keys import OPERATOR_ADDRESS
 
 LEADER = "control-plane.alpha.kubernetes.io/leader"
-ADDRESS = "pgherd.io/api"
-"""Annotation with the URL of the holder's HTTP API."""
 KINDS: tuple[Resource[Any], ...] = (LEASES, CONFIG_MAPS, ENDPOINTS)
 """Kinds that can hold the record, in order of preference."""
 
@@ -60,9 +59,9 @@ class Lock:
 
     def _body(self, spec: Mapping[str, Any], address: str) -> dict[str, Any]:
         if self.ref.resource is LEASES:
-            return {"metadata": {"annotations": {ADDRESS: address}}, "spec": spec}
+            return {"metadata": {"annotations": {OPERATOR_ADDRESS: address}}, "spec": spec}
         record = msgspec.json.encode(spec).decode()
-        return {"metadata": {"annotations": {LEADER: record, ADDRESS: address}}}
+        return {"metadata": {"annotations": {LEADER: record, OPERATOR_ADDRESS: address}}}
 
 
 def _lease(view: Any) -> Lease:

@@ -6,11 +6,11 @@ from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from types import MappingProxyType
 
-from pgherd.facts.instances import ROLLING_UPDATE_FLAG, TEMPLATE_DIGEST, Instance
+from pgherd.facts.instances import Instance
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.pods import Pod, has_container_error, troubles
-from pgherd.facts.reads import READS
 from pgherd.facts.unknown import Unknown
+from pgjobs.keys import READS, ROLLING_UPDATE_FLAG, TEMPLATE_DIGEST
 
 POSTGRES = "postgres"
 

@@ -21,9 +21,9 @@ from pgherd.facts.instances import Instance
 from pgherd.facts.key import Key
 from pgherd.facts.members import MemberStatus, PatroniCluster
 from pgherd.facts.pods import Pod
-from pgherd.facts.store import STORE_ERROR
 from pgherd.facts.unknown import Unknown
 from pgherd.patroni.client import PatroniClient
+from pgjobs.keys import STORE_ERROR
 
 TIMEOUT = 5.0
 """Seconds for one member to answer."""

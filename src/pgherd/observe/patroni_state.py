@@ -16,15 +16,12 @@ from pgherd.facts.patroni_state import NO_CONFIGURATION, Lock, PatroniState, Sta
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import View
 from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, Resource
+from pgjobs.keys import COPY_OF, LOCK_VERSION
 
 if TYPE_CHECKING:  # it imports the models, which reading commands avoid
     from pgherd.facts.observed import Children
 
 RESOURCES: tuple[Resource[Any], ...] = (CONFIG_MAPS, ENDPOINTS)
-COPY_OF = "pgherd.io/copy-of"
-"""Annotation of the ConfigMaps to which pgherd's image copies the state in etcd. Spilo makes no copies."""
-LOCK_VERSION = "pgherd.io/lock-version"
-"""Annotation of the copy of the leader lock: the version of that lock in etcd."""
 
 Annotations = Mapping[str, str]
 

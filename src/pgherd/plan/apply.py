@@ -18,7 +18,6 @@ from pgherd.desired.network.services import desired_service
 from pgherd.errors import Fault, ManifestError
 from pgherd.facts import fingerprint
 from pgherd.facts.config_and_storage import ConfigMap, SecretObject
-from pgherd.facts.secret_owner import CLUSTER
 from pgherd.facts.services import Endpoints
 from pgherd.facts.view import View, fields
 from pgherd.facts.workloads import CronJob, Deployment, StatefulSet
@@ -26,6 +25,7 @@ from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.zalando_children import child_differences
 from pgherd.plan.replica_reads import awaits_labels
 from pgherd.plan.steps import Apply, Manifest, Step
+from pgjobs.keys import APPLIED, SECRET_CLUSTER
 
 MISSING = "it does not exist"
 CHANGED = "the desired state changed"
@@ -40,12 +40,12 @@ def difference(current: View | None, manifest: Manifest, learned: Container[fing
     if current is None:
         return MISSING
     metadata = current.metadata
-    if metadata.annotations.get(fingerprint.APPLIED) != fingerprint.intent(manifest):
+    if metadata.annotations.get(APPLIED) != fingerprint.intent(manifest):
         return CHANGED
     if isinstance(current, SecretObject) and not fingerprint.same_data(current.data, manifest):
         return CHANGED  # the intent digest excludes Secret values
-    owner = manifest["metadata"].get("annotations", {}).get(CLUSTER)
-    if owner and metadata.annotations.get(CLUSTER) != owner:
+    owner = manifest["metadata"].get("annotations", {}).get(SECRET_CLUSTER)
+    if owner and metadata.annotations.get(SECRET_CLUSTER) != owner:
         return EDITED  # the ownership digest does not cover a Secret that was created and never applied
     return "" if fingerprint.is_current(metadata.annotations, metadata.ownership, manifest, learned) else EDITED
 
@@ -58,7 +58,7 @@ def is_foreign(current: View) -> bool:
     """
     metadata = current.metadata
     is_shared = isinstance(current, SecretObject | ConfigMap | Endpoints)
-    is_ours = is_shared and metadata.ownership and fingerprint.APPLIED in metadata.annotations
+    is_ours = is_shared and metadata.ownership and APPLIED in metadata.annotations
     return metadata.adoptable and not is_ours
 
 

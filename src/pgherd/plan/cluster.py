@@ -14,7 +14,6 @@ from pgherd.desired.databases.roles import DesiredRoles, desired_roles
 from pgherd.desired.databases.secrets import RoleSecret, role_secrets
 from pgherd.desired.pods.statefulset import desired_statefulset
 from pgherd.facts.observed import Observed
-from pgherd.facts.store import MOVING
 from pgherd.facts.view import View
 from pgherd.plan.comparison.amounts import with_resized_from
 from pgherd.plan.comparison.declared import with_declared
@@ -26,6 +25,7 @@ from pgherd.plan.comparison.template import with_change, with_digest
 from pgherd.plan.previous_secrets import PreviousSecrets, previous_secrets, with_previous_names
 from pgherd.plan.secret_access import with_contested
 from pgherd.plan.steps import Manifest
+from pgjobs.keys import STORE_MOVING
 
 
 @dataclass(frozen=True)
@@ -49,7 +49,7 @@ class Cluster:
         manifest = with_previous_names(self.observed, self.role_secrets, manifest)
         manifest = with_no_data(self.observed, self.context, manifest)
         if self.context.is_moving:
-            annotations = {**manifest["metadata"].get("annotations", {}), MOVING: "true"}
+            annotations = {**manifest["metadata"].get("annotations", {}), STORE_MOVING: "true"}
             manifest = {**manifest, "metadata": {**manifest["metadata"], "annotations": annotations}}
         current = self.observed.statefulset
         if current is None:

@@ -19,7 +19,6 @@ from pgherd.desired.store_situation import store_choice
 from pgherd.desired.streams.replication import PREFIX
 from pgherd.errors import Fault
 from pgherd.facts.event_streams import FabricEventStream
-from pgherd.facts.jobs import SCRIPT
 from pgherd.facts.no_data import never_started
 from pgherd.facts.observed import Observed
 from pgherd.facts.poolers import LABEL
@@ -34,6 +33,7 @@ from pgherd.plan.previous_secrets import PreviousSecrets, previous_secrets
 from pgherd.plan.secret_access import SecretAccess
 from pgherd.plan.secret_logins import without_foreign_logins
 from pgherd.plan.takeover import was_taken_over
+from pgjobs.keys import UPGRADE_SCRIPT_REPORT
 
 
 def build_context(
@@ -113,7 +113,7 @@ def _pod_version(observed: Observed) -> str:
     """
     if never_started(observed):
         return ""
-    if any(SCRIPT in instance.annotations for instance in observed.instances):
+    if any(UPGRADE_SCRIPT_REPORT in instance.annotations for instance in observed.instances):
         return max(observed.pod_version, observed.server_version, key=lambda version: int(version or 0))
     return observed.pod_version
 

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from pgherd.desired.context import Credential, NextLogin
-from pgherd.desired.databases.rotation import NEXT_PASSWORD, NEXT_USERNAME, ROTATED
+from pgherd.desired.databases.rotation import NEXT_PASSWORD, NEXT_USERNAME
 from pgherd.desired.databases.secrets import RoleOrigin, RoleSecret
 from pgherd.errors import Fault
 from pgherd.facts.config_and_storage import SecretObject
@@ -15,6 +15,7 @@ from pgherd.facts.secret import Secret
 from pgherd.facts.secret_owner import claimed_by
 from pgherd.plan.previous_secrets import PreviousSecrets
 from pgherd.plan.secret_access import secret_fault
+from pgjobs.keys import ROTATED
 
 
 def credential(

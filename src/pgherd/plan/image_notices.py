@@ -15,10 +15,10 @@ from pgherd.facts import verdicts
 from pgherd.facts.member_settings import knows_settings, lacks_pam
 from pgherd.facts.minor_versions import data_writer, older_members
 from pgherd.facts.observed import Observed
-from pgherd.facts.template_check import OVERRIDE, REQUIRE, SKIP, Outcome
+from pgherd.facts.template_check import REQUIRE, SKIP, Outcome
 from pgherd.plan.upkeep import upkeep_notices
 from pgjobs.access_rules import FIELD, without_pam
-from pgjobs.image_needs import MISSING_FILES
+from pgjobs.keys import CHECK_OVERRIDE, MISSING_FILES
 from pgjobs.older_servers import first_with_column_versions
 
 FILES_MISSING = "FilesMissing"
@@ -31,11 +31,11 @@ def image_notices(observed: Observed, ctx: Context) -> Iterator[Notice]:
         yield Notice("CheckIncomplete", fault)
     if check.outcome is Outcome.ASLEEP:
         problem = "is checked and applied once the cluster runs again"
-        fix = f"to start with it at once, set the annotation {OVERRIDE}={SKIP}-{check.record.digest}"
+        fix = f"to start with it at once, set the annotation {CHECK_OVERRIDE}={SKIP}-{check.record.digest}"
         yield Notice("CheckPostponed", Fault(" and ".join(check.changes), problem, fix))
-    value = ctx.annotations.get(OVERRIDE, SKIP)
+    value = ctx.annotations.get(CHECK_OVERRIDE, SKIP)
     if value not in (SKIP, REQUIRE) and not value.startswith(f"{SKIP}-"):
-        fault = Fault(f"metadata.annotations[{OVERRIDE}]", "is ignored", f"use {SKIP} or {REQUIRE}", value)
+        fault = Fault(f"metadata.annotations[{CHECK_OVERRIDE}]", "is ignored", f"use {SKIP} or {REQUIRE}", value)
         yield Notice("UnknownAnnotationValue", fault)
     if missing := _missing_files(observed):
         fix = "use an image that has them, or add them with spec.extensions"

@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pgherd.desired.advice.notice import Notice
-from pgherd.desired.labels import ADDITIONAL_SERVICE
 from pgherd.errors import Fault
 from pgherd.facts.observed import Observed
 from pgherd.facts.services import Service
+from pgjobs.keys import ADDITIONAL_SERVICE
 
 
 def load_balancer_notices(observed: Observed) -> Iterator[Notice]:

@@ -19,9 +19,7 @@ from pgherd.facts.config_and_storage import SecretObject
 from pgherd.facts.observed import Observed
 from pgherd.facts.secret_owner import claimed_by
 from pgherd.plan.steps import Manifest
-
-FORMS = "pgherd.io/previous-secret-names"
-"""Annotation of the StatefulSet: the forms of the names of previous Secrets, separated by commas."""
+from pgjobs.keys import PREVIOUS_SECRET_NAMES
 
 PreviousSecrets = Mapping[str, Sequence[SecretObject]]
 """Role → its Secrets under previous names or in a previous namespace, the newest first."""
@@ -40,7 +38,7 @@ def with_previous_names(observed: Observed, desired: Sequence[RoleSecret], state
     if not forms:
         return statefulset
     metadata = statefulset["metadata"]
-    annotations = {**metadata.get("annotations", {}), FORMS: ",".join(sorted(forms))}
+    annotations = {**metadata.get("annotations", {}), PREVIOUS_SECRET_NAMES: ",".join(sorted(forms))}
     return {**statefulset, "metadata": {**metadata, "annotations": annotations}}
 
 
@@ -94,4 +92,4 @@ def _forms_of_statefulset(observed: Observed) -> set[str]:
     statefulset = observed.statefulset
     if statefulset is None:
         return set()
-    return {*statefulset.metadata.annotations.get(FORMS, "").split(","), form_in_template(statefulset)}
+    return {*statefulset.metadata.annotations.get(PREVIOUS_SECRET_NAMES, "").split(","), form_in_template(statefulset)}

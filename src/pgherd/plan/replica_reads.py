@@ -22,10 +22,11 @@ from pgherd.api import quantity
 from pgherd.desired.names import ServiceRole, service_name
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import PatroniCluster
-from pgherd.facts.reads import CROSSED, LAGGING, READS, SERVING
+from pgherd.facts.reads import LAGGING, SERVING
 from pgherd.facts.services import Service
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.steps import PatchObject
+from pgjobs.keys import LAG_CROSSED_AT, READS
 
 GRACE = timedelta(seconds=5)
 PROBATION = timedelta(seconds=30)
@@ -75,7 +76,7 @@ def _selects_label(cluster: Cluster) -> bool:
 
 
 def _present(pod: Instance) -> _Marks:
-    return _Marks(pod.reads, crossed=pod.annotations.get(CROSSED, ""))
+    return _Marks(pod.reads, crossed=pod.annotations.get(LAG_CROSSED_AT, ""))
 
 
 def _desired(cluster: Cluster, pods: list[Instance], limit: str) -> dict[str, _Marks]:
@@ -118,13 +119,15 @@ def _within_limit(pod: Instance, limit: str, now: datetime, *, is_close: bool) -
         return _present(pod)
     if pod.reads != LAGGING:
         return serving
-    return _after(PROBATION, serving, pod, now) if is_close or CROSSED in pod.annotations else _present(pod)
+    return _after(PROBATION, serving, pod, now) if is_close or LAG_CROSSED_AT in pod.annotations else _present(pod)
 
 
 def _after(delay: timedelta, marks: _Marks, pod: Instance, now: datetime) -> _Marks:
     """Return ``marks`` once the delay has passed. The first call starts it."""
     try:
-        return marks if now - datetime.fromisoformat(pod.annotations.get(CROSSED, "")) >= delay else _present(pod)
+        return (
+            marks if now - datetime.fromisoformat(pod.annotations.get(LAG_CROSSED_AT, "")) >= delay else _present(pod)
+        )
     except (ValueError, TypeError):  # absent, or edited by a user
         return _Marks(pod.reads, marks.reason, now.isoformat(timespec="seconds"))
 
@@ -145,7 +148,7 @@ def _patch(cluster: Cluster, pod: Instance, marks: _Marks) -> PatchObject:
         what = f"{'stop' if pod.reads == SERVING else 'start'} serving the replica Service"
     else:
         what = "record the replica lag"
-    metadata = {"labels": {READS: marks.reads or None}, "annotations": {CROSSED: marks.crossed or None}}
+    metadata = {"labels": {READS: marks.reads or None}, "annotations": {LAG_CROSSED_AT: marks.crossed or None}}
     return PatchObject(
         reason=marks.reason,
         kind="Pod",

@@ -20,15 +20,12 @@ from pgherd.api.configuration.operator_configuration import OperatorConfiguratio
 from pgherd.desired.context import Context
 from pgherd.desired.databases.secrets import RoleSecret
 from pgherd.errors import Fault
-from pgherd.facts.fingerprint import APPLIED
 from pgherd.facts.observed import Observed
-from pgherd.facts.secret_owner import CLUSTER, CONSENT, ORIGINAL, SENDERS, Recipient, claimed_by, other_controller
+from pgherd.facts.secret_owner import CONSENT, SENDERS, Recipient, claimed_by, other_controller
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import View
 from pgherd.plan.steps import Manifest
-
-CONTESTED = "pgherd.io/contested-namespaces"
-"""Annotation of the StatefulSet: the namespaces in which another cluster had a Secret that this one wanted."""
+from pgjobs.keys import APPLIED, CONTESTED_NAMESPACES, SECRET_CLUSTER, SECRET_ORIGINAL
 
 
 @dataclass(frozen=True)
@@ -45,7 +42,7 @@ class SecretAccess:
         if owner := self._other_owner(secret):
             fix = (
                 "change secretNamespace or the role's name. If that cluster no longer needs the Secret, set its "
-                f"annotation {CLUSTER} to {key}"
+                f"annotation {SECRET_CLUSTER} to {key}"
             )
             return secret_fault(self.observed, secret, f"belongs to {owner}", fix)
         if secret.namespace == key.namespace or not (problem := self._why_consent_is_needed(secret)):
@@ -57,7 +54,9 @@ class SecretAccess:
     def contested(self) -> frozenset[str]:
         """The other namespaces in which this cluster has ever wanted another one's Secret, while it names them."""
         statefulset = self.observed.statefulset
-        recorded = statefulset.metadata.annotations.get(CONTESTED, "").split(",") if statefulset is not None else []
+        recorded = (
+            statefulset.metadata.annotations.get(CONTESTED_NAMESPACES, "").split(",") if statefulset is not None else []
+        )
         return frozenset(
             secret.namespace for secret in self._elsewhere if secret.namespace in recorded or self._other_owner(secret)
         )
@@ -114,7 +113,7 @@ class SecretAccess:
         if secret.namespace == key.namespace:
             return ""
         label = live.metadata.labels.get(self.config.kubernetes.cluster_name_label, "")
-        if APPLIED in live.metadata.annotations and ORIGINAL not in live.metadata.annotations:
+        if APPLIED in live.metadata.annotations and SECRET_ORIGINAL not in live.metadata.annotations:
             # Earlier versions named the cluster only in Secrets outside its namespace.
             return f"cluster {secret.namespace}/{label or key.name}"
         return "" if label in ("", key.name) else f"a cluster {label}"
@@ -134,7 +133,7 @@ def with_contested(ctx: Context, statefulset: Manifest) -> Manifest:
     if not ctx.contested_namespaces:
         return statefulset
     metadata = statefulset["metadata"]
-    annotations = {**metadata.get("annotations", {}), CONTESTED: ",".join(sorted(ctx.contested_namespaces))}
+    annotations = {**metadata.get("annotations", {}), CONTESTED_NAMESPACES: ",".join(sorted(ctx.contested_namespaces))}
     return {**statefulset, "metadata": {**metadata, "annotations": annotations}}
 
 

@@ -19,11 +19,9 @@ from pgherd.desired.names import ServiceRole
 from pgherd.desired.network.disruption_budgets import desired_critical_budget, desired_primary_budget
 from pgherd.desired.network.endpoints import desired_adopted, desired_master_endpoints
 from pgherd.desired.network.services import desired_service
-from pgherd.desired.pods.security import TAKEN_OVER
 from pgherd.desired.poolers.deployment import desired_pooler
 from pgherd.desired.poolers.settings import pooler_user, poolers
 from pgherd.desired.streams.event_streams import desired_event_streams
-from pgherd.facts.instances import ROLLING_UPDATE_FLAG, ROLLING_UPDATE_REASON, TEMPLATE_DIGEST
 from pgherd.facts.observed import Observed
 from pgherd.plan.apply import is_foreign
 from pgherd.plan.children.pooler_settings import with_present_template
@@ -33,6 +31,7 @@ from pgherd.plan.comparison.zalando_children import child_differences
 from pgherd.plan.databases.secrets import is_mirror, without_content
 from pgherd.plan.members.zalando_statefulset import is_unmarked, pod_reasons, statefulset_differences, unmarked_pods
 from pgherd.plan.steps import Adopt, Adoption, Manifest, PatchObject, Step
+from pgjobs.keys import ROLLING_UPDATE_FLAG, ROLLING_UPDATE_REASON, TAKEN_OVER, TEMPLATE_DIGEST
 
 
 def plan_takeover(cluster: Cluster) -> Iterator[Step]:

@@ -9,7 +9,7 @@ import msgspec
 from pgherd.desired.advice.notice import Notice
 from pgherd.errors import Fault
 from pgherd.facts.observed import Observed
-from pgjobs.upkeep import CLOSED_GATE, MISORDERED_INDEXES, MISSING_STATISTICS, OUTDATED_EXTENSIONS, UNCHECKED_INDEXES
+from pgjobs.keys import CLOSED_GATE, MISORDERED_INDEXES, MISSING_STATISTICS, OUTDATED_EXTENSIONS, UNCHECKED_INDEXES
 
 LISTED = 3
 REPAIR = "/scripts/repair_indexes.sh"

@@ -16,10 +16,11 @@ from __future__ import annotations
 from datetime import datetime, timedelta
 
 from pgherd.api.manifest.postgresql import Postgresql
-from pgherd.api.windows import OPEN_UNTIL, WindowOperation, is_open, next_opening, read_opening
+from pgherd.api.windows import WindowOperation, is_open, next_opening, read_opening
 from pgherd.desired.version import windows
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Blocked
+from pgjobs.keys import MAINTENANCE_UNTIL
 
 OPEN_FOR = timedelta(hours=1)
 """Duration for which ``pgherd now`` overrides the windows."""
@@ -54,10 +55,10 @@ def may_interrupt(cluster: Cluster) -> bool:
 
 def with_open_window(manifest: Postgresql, until: datetime) -> Postgresql:
     """Return the manifest with an annotation that overrides the windows until the given time."""
-    annotations = {**(manifest.metadata.annotations or {}), OPEN_UNTIL: until.isoformat(timespec="seconds")}
+    annotations = {**(manifest.metadata.annotations or {}), MAINTENANCE_UNTIL: until.isoformat(timespec="seconds")}
     return manifest.model_copy(update={"metadata": manifest.metadata.model_copy(update={"annotations": annotations})})
 
 
 def _is_overridden(cluster: Cluster) -> bool:
-    until = read_opening((cluster.postgresql.metadata.annotations or {}).get(OPEN_UNTIL, ""))
+    until = read_opening((cluster.postgresql.metadata.annotations or {}).get(MAINTENANCE_UNTIL, ""))
     return until is not None and cluster.now < until

@@ -4,5 +4,3 @@ from __future__ import annotations
 
 INITIALIZE = "initialize"
 """The key with the system identifier of the cluster's data. It is empty during a bootstrap."""
-OWNER = "pgherd.io/bootstrapped-by"
-"""Names the member that bootstraps. It is written together with the empty :data:`INITIALIZE`."""

@@ -16,13 +16,8 @@ from typing import Any
 from patroni.dcs import Cluster
 
 from pgherd_instance.dcs.kubernetes_api import Api, ApiError
+from pgjobs.keys import COPY_OF
 
-COPY_OF = "pgherd.io/copy-of"
-"""Marks a ConfigMap as a copy. The value is the prefix of the keys in etcd."""
-LOCK_VERSION = "pgherd.io/lock-version"
-"""The version of the leader lock in etcd. A request to release the lock must name it."""
-LAST_LEADER, LAST_ETCD = "pgherd.io/last-leader", "pgherd.io/last-etcd"
-"""The last holder of the lock, and its addresses of etcd. Both stay when the lock is released."""
 TRIES = 3
 
 Annotations = Mapping[str, str | None]

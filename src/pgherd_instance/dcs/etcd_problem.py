@@ -1,4 +1,4 @@
-"""Tells the operator why this member cannot use etcd, in the pod's annotation :data:`ANNOTATION`.
+"""Tells the operator why this member cannot use etcd, in the pod's annotation :data:`~pgjobs.keys.STORE_ERROR`.
 
 Patroni's client only logs the cause, and Patroni has no REST API until it has reached etcd. So the cause is noted where
 the client fails. The text stays the same as long as the cause does.
@@ -18,8 +18,8 @@ from patroni.dcs.etcd3 import Etcd3Client, Etcd3ClientError
 from pgherd_instance.dcs.copier import LAST_COPY, Copier
 from pgherd_instance.dcs.kubernetes_api import Api
 from pgherd_instance.system.patching import CHANGED, Original, wrap
+from pgjobs.keys import STORE_ERROR
 
-ANNOTATION = "pgherd.io/store-error"
 NO_ANSWER = "etcd does not answer"
 REQUEST = "patroni.dcs.etcd.AbstractEtcdClientWithFailover.api_execute"
 MEMBER_LISTS = ("patroni.dcs.etcd.EtcdClient._get_members", "patroni.dcs.etcd3.Etcd3Client._get_members")
@@ -59,7 +59,7 @@ class Problem:
     def _copy(self, _compare: bool) -> None:
         if (text := self._desired) != self._written:
             self._written = None
-            self._api.patch(f"pods/{self._api.member}", annotations={ANNOTATION: text or None})
+            self._api.patch(f"pods/{self._api.member}", annotations={STORE_ERROR: text or None})
             self._written = text
 
 

@@ -10,9 +10,10 @@ from patroni.dcs import Cluster
 from patroni.exceptions import DCSError
 
 from pgherd_instance.dcs import copies
-from pgherd_instance.dcs.bootstrap_keys import INITIALIZE, OWNER
+from pgherd_instance.dcs.bootstrap_keys import INITIALIZE
 from pgherd_instance.dcs.etcd_keys import ABSENT, keys_of
 from pgherd_instance.dcs.kubernetes_api import Api, ApiError
+from pgjobs.keys import BOOTSTRAPPED_BY
 
 logger = logging.getLogger(__name__)
 
@@ -46,16 +47,16 @@ class EtcdWrites:
 
     def begin_bootstrap(self) -> bool:
         """Create the empty :data:`INITIALIZE` and name its owner. Return False if another member was first."""
-        return self._keys.change({INITIALIZE: "", OWNER: self._dcs._name}, {INITIALIZE: ABSENT})
+        return self._keys.change({INITIALIZE: "", BOOTSTRAPPED_BY: self._dcs._name}, {INITIALIZE: ABSENT})
 
     def own_bootstrap(self) -> str | None:
         """Keys of one transaction have one version. So an owner of an earlier bootstrap does not count."""
-        key, owner = self._keys.get(INITIALIZE), self._keys.get(OWNER)
+        key, owner = self._keys.get(INITIALIZE), self._keys.get(BOOTSTRAPPED_BY)
         is_own = key and owner and (key.value, key.version, owner.value) == ("", owner.version, self._dcs._name)
         return key.version if key and is_own else None
 
     def release_bootstrap(self, version: str) -> None:
-        self._keys.change({INITIALIZE: None, OWNER: None}, {INITIALIZE: version})
+        self._keys.change({INITIALIZE: None, BOOTSTRAPPED_BY: None}, {INITIALIZE: version})
 
     def has_unlisted_members(self, cluster: Cluster) -> bool:
         """A member's key expires while it is down, but its pod stays."""

@@ -15,7 +15,7 @@ from patroni.dcs.kubernetes import SERVICE_CERT_FILENAME, K8sConfig
 
 from pgherd_instance.config.dcs import COPIES
 from pgherd_instance.system import old_authorities
-from pgjobs.member_settings import TEMPLATE_DIGEST
+from pgjobs.keys import TEMPLATE_DIGEST
 
 TIMEOUT = 5.0
 

@@ -7,7 +7,8 @@ from dataclasses import asdict
 from patroni.dcs import Cluster
 
 from pgherd_instance.dcs.client import Dcs
-from pgjobs.right_to_lead import ANNOTATION, Report
+from pgjobs.keys import ELECTION_REPORT
+from pgjobs.right_to_lead import Report
 
 
 def vacancy_of(cluster: Cluster) -> str:
@@ -36,7 +37,7 @@ class LackOfData:
 
     def report(self, cluster: Cluster) -> None:
         vacancy = vacancy_of(cluster)
-        if vacancy not in ("", self._reported) and self._dcs.annotate(ANNOTATION, asdict(Report(vacancy))):
+        if vacancy not in ("", self._reported) and self._dcs.annotate(ELECTION_REPORT, asdict(Report(vacancy))):
             self._reported = vacancy
 
     def __enter__(self) -> LackOfData:
@@ -44,4 +45,4 @@ class LackOfData:
 
     def __exit__(self, *_: object) -> None:
         if self._reported:
-            self._dcs.annotate(ANNOTATION, None)
+            self._dcs.annotate(ELECTION_REPORT, None)

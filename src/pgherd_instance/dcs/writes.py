@@ -8,8 +8,9 @@ from typing import Any, Protocol
 from patroni.dcs import Cluster
 from patroni.dcs.kubernetes import Kubernetes
 
-from pgherd_instance.dcs.bootstrap_keys import INITIALIZE, OWNER
+from pgherd_instance.dcs.bootstrap_keys import INITIALIZE
 from pgherd_instance.dcs.kubernetes_api import Api
+from pgjobs.keys import BOOTSTRAPPED_BY
 
 
 class Writes(Protocol):
@@ -68,7 +69,7 @@ class KubernetesWrites:
     def own_bootstrap(self) -> str | None:
         config = self._dcs._kinds.get(self._dcs.config_path)
         annotations = (config and config.metadata.annotations) or {}
-        is_own = annotations.get(INITIALIZE) == "" and annotations.get(OWNER) == self._dcs._name
+        is_own = annotations.get(INITIALIZE) == "" and annotations.get(BOOTSTRAPPED_BY) == self._dcs._name
         return str(config.metadata.resource_version) if is_own else None
 
     def release_bootstrap(self, version: str) -> None:

@@ -16,12 +16,10 @@ from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.system import lock, wal_volume
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.volume import VolumeLayout, major_of
+from pgjobs.keys import PREVIOUS_DATA
 
 if TYPE_CHECKING:
     from pgherd_instance.dcs.client import Dcs
-
-ANNOTATION = "pgherd.io/former-data"
-"""Pod annotation with the previous data, as JSON. ``pgherd.facts.upgrades.PreviousData`` describes its fields."""
 
 
 def find(layout: InstanceLayout, desired: str) -> Path | None:
@@ -68,7 +66,7 @@ def report(layout: InstanceLayout, dcs: Dcs, state: str = "") -> None:
     """
     directories = layout.all_previous()
     if not directories:
-        dcs.annotate(ANNOTATION, None)
+        dcs.annotate(PREVIOUS_DATA, None)
         return
     shown = min(directories, key=lambda directory: not _can_serve(layout, directory))
     if not state and (layout.directory / lock.FOLLOWS).exists():
@@ -79,9 +77,9 @@ def report(layout: InstanceLayout, dcs: Dcs, state: str = "") -> None:
         "spare": "" if _can_serve(layout, shown) else "true",
         "superseded": "" if any(Record.read(one).has_unique_rows for one in directories) else "true",
     }
-    dcs.annotate(ANNOTATION, describe(layout, shown) | {name: value for name, value in details.items() if value})
+    dcs.annotate(PREVIOUS_DATA, describe(layout, shown) | {name: value for name, value in details.items() if value})
 
 
 def describe(layout: InstanceLayout, directory: Path) -> dict[str, str]:
-    """Return the fields of :data:`ANNOTATION` that a rollback to this data needs."""
+    """Return the fields of :data:`~pgjobs.keys.PREVIOUS_DATA` that a rollback to this data needs."""
     return {"version": major_of(directory), "identifier": identifier(layout, directory)}

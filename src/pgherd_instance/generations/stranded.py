@@ -18,6 +18,7 @@ from pgherd_instance.dcs.client import Dcs
 from pgherd_instance.dcs.connect import in_background
 from pgherd_instance.generations import previous
 from pgherd_instance.postgres.programs import InstanceLayout
+from pgjobs.keys import PREVIOUS_DATA
 
 logger = logging.getLogger(__name__)
 
@@ -54,7 +55,7 @@ class Report:
         if self._search is None and time.monotonic() > self._next_search:
             self._search = in_background(lambda: _backup_state(self._archive, awaited))
         annotation = {**self._data, **({"backup": self._backup} if self._backup else {})}
-        if annotation != self._published and self._dcs.annotate(previous.ANNOTATION, annotation):
+        if annotation != self._published and self._dcs.annotate(PREVIOUS_DATA, annotation):
             self._published = annotation
 
     def withdraw(self) -> None:

@@ -14,8 +14,8 @@ from pgherd.cli.application import app
 from pgherd.cli.clone_refresh import remove_for_refresh
 from pgherd.cli.polling import until
 from pgherd.client.recovery.temporary_clone import clone_manifest
-from pgherd.facts.temporary_clone import LIFETIME, REFRESH, UNTIL
 from pgherd.kube.resources import POSTGRESQLS
+from pgjobs.keys import CLONE_LIFETIME, CLONE_REFRESH, CLONE_UNTIL
 from tests.pgherd.cli.servers import ROOT, Server
 
 NAME = "acid-minimal-cluster"
@@ -43,8 +43,8 @@ async def test_the_ttl_sets_the_expiry_of_an_existing_clone(server: Server, word
     ended = await server.pgherd(*words.split(), NAME)
     assert ended.code == 0, ended.err
     annotations = (await server.kube.get(POSTGRESQLS.at("default", f"{NAME}-look"))).metadata.annotations
-    assert before <= datetime.fromisoformat(annotations[UNTIL]) - timedelta(hours=hours) <= datetime.now(UTC)
-    assert round(int(annotations[LIFETIME]) / 3600) == hours, "the clone is not ready yet"
+    assert before <= datetime.fromisoformat(annotations[CLONE_UNTIL]) - timedelta(hours=hours) <= datetime.now(UTC)
+    assert round(int(annotations[CLONE_LIFETIME]) / 3600) == hours, "the clone is not ready yet"
 
 
 @pytest.mark.system
@@ -62,7 +62,7 @@ async def test_an_interrupted_refresh_leaves_no_request_for_a_later_operator(ser
     ref = POSTGRESQLS.whole().at("default", f"{NAME}-look")
 
     async def request() -> str | None:
-        return (await server.kube.get(ref))["metadata"]["annotations"].get(REFRESH)
+        return (await server.kube.get(ref))["metadata"]["annotations"].get(CLONE_REFRESH)
 
     async with server.invocation.session() as session:
         removal = asyncio.create_task(remove_for_refresh(session, await server.kube.get(ref)))

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 import yaml
 
-from pgherd.api.windows import OPEN_UNTIL, read_opening
+from pgherd.api.windows import read_opening
 from pgherd.cli.apply import ApplyOptions, apply
 from pgherd.cli.now import run_pending
 from pgherd.cli.operations import OperationRequest, ask
@@ -26,6 +26,7 @@ from pgherd.kube.resources import (
     SECRETS,
     SERVICES,
 )
+from pgjobs.keys import MAINTENANCE_UNTIL
 from tests.pgherd.cli.servers import ROOT, Server
 
 pytestmark = pytest.mark.system
@@ -94,10 +95,10 @@ async def test_now_is_recorded_on_the_cluster_with_its_expiry(server: Server) ->
     await make_cluster(server)
     await run_pending(server.invocation, NAME, yes=True, dry_run=True)
     before = await server.kube.get(POSTGRESQLS.at("default", NAME))
-    assert OPEN_UNTIL not in before.metadata.annotations
+    assert MAINTENANCE_UNTIL not in before.metadata.annotations
     await run_pending(server.invocation, NAME, yes=True, dry_run=False)
     after = await server.kube.get(POSTGRESQLS.at("default", NAME))
-    until = read_opening(after.metadata.annotations[OPEN_UNTIL])
+    until = read_opening(after.metadata.annotations[MAINTENANCE_UNTIL])
     assert until is not None
     assert timedelta(minutes=50) < until - datetime.now(UTC) <= timedelta(hours=1)
 
@@ -108,7 +109,7 @@ async def test_the_next_apply_is_another_change(server: Server) -> None:
     for now in (True, False):
         await apply(server.invocation, [file], ApplyOptions(yes=True, now=now))
         cluster = await server.kube.get(POSTGRESQLS.at("default", NAME))
-        assert (OPEN_UNTIL in cluster.metadata.annotations) is now
+        assert (MAINTENANCE_UNTIL in cluster.metadata.annotations) is now
 
 
 async def test_no_password_is_shown(server: Server, capsys: pytest.CaptureFixture[str]) -> None:

@@ -12,9 +12,9 @@ import yaml
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
 from pgherd.cli.plan_config import ConfigurationChange, show
-from pgherd.desired.pods.security import TAKEN_OVER
 from pgherd.errors import PgherdError
 from pgherd.kube.resources import CONFIG_MAPS, OPERATOR_CONFIGURATIONS, POSTGRESQLS, SERVICES, STATEFUL_SETS
+from pgjobs.keys import TAKEN_OVER
 from tests.pgherd.cli.servers import ROOT, Server
 
 MINIMAL = ROOT / "examples/minimal.yaml"

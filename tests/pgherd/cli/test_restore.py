@@ -24,7 +24,7 @@ from pgherd.client.recovery.restore import (
 from pgherd.client.recovery.temporary_clone import RestoreCost, clone_manifest, restore_cost
 from pgherd.client.recovery.timestamps import read_time
 from pgherd.errors import PgherdError
-from pgherd.facts.temporary_clone import LIFETIME, UNTIL
+from pgjobs.keys import CLONE_LIFETIME, CLONE_UNTIL
 
 TARGET_TIME = datetime(2026, 12, 17, 13, 57, 40, tzinfo=UTC)
 SOURCE = {
@@ -179,7 +179,7 @@ def test_a_clone_copies_required_settings_and_none_that_write_or_cost_money() ->
     }
     source = {**SOURCE, "spec": {**SOURCE["spec"], **busy}}  # type: ignore[dict-item]
     clone = clone_manifest(source, TARGET_TIME, "acid-shop-look", TARGET_TIME)
-    assert clone["metadata"]["annotations"] == {UNTIL: "2026-12-17T13:57:40Z", LIFETIME: "0"}
+    assert clone["metadata"]["annotations"] == {CLONE_UNTIL: "2026-12-17T13:57:40Z", CLONE_LIFETIME: "0"}
     assert clone["spec"] == {
         "teamId": "acid",
         "numberOfInstances": 1,

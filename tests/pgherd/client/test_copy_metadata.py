@@ -8,7 +8,7 @@ from pgherd.client.recovery.archive_pod import pod_metadata
 from pgherd.client.recovery.expiry import describe_clone
 from pgherd.client.recovery.inherited import with_inherited
 from pgherd.client.recovery.temporary_clone import clone_manifest, with_logins
-from pgherd.facts.postgresql import CONTROLLER
+from pgjobs.keys import CONTROLLER
 from tests.support.platform.clusters import manifest
 
 IDENTITY, ROLE = {"azure.workload.identity/use": "true"}, {"iam.amazonaws.com/role": "backups"}

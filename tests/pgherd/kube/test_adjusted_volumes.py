@@ -12,8 +12,8 @@ from pgherd.act.ebs import EbsVolume, NotYet
 from pgherd.act.volumes import adjust
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import CLAIMS, PERSISTENT_VOLUMES
-from pgherd.plan.volumes.growth import ADJUSTED
-from pgherd.plan.volumes.provider import ASKED, AdjustVolume, VolumeSpec
+from pgherd.plan.volumes.provider import AdjustVolume, VolumeSpec
+from pgjobs.keys import VOLUME_ADJUSTED, VOLUME_ASKED
 from tests.pgherd.kube.conftest import new_namespace
 
 SMALL = EbsVolume(size=5, type="gp3", iops=3000, throughput=125, is_changing=False)
@@ -74,5 +74,5 @@ async def test_a_volume_takes_one_change_at_a_time(local_kube: Kube, aws: Aws, a
     await adjust(kube, step, aws)
     assert len(aws.asked) == asked
     annotations = (await kube.get(CLAIMS.at(namespace, "pgdata-a-0"))).metadata.annotations
-    assert annotations.get(ASKED, "").partition(" ")[2] == mark
-    assert (annotations.get(ADJUSTED) == str(FASTER)) == (not mark)
+    assert annotations.get(VOLUME_ASKED, "").partition(" ")[2] == mark
+    assert (annotations.get(VOLUME_ADJUSTED) == str(FASTER)) == (not mark)

@@ -15,6 +15,7 @@ from hypothesis import strategies as st
 from pgherd.facts import fingerprint
 from pgherd.facts.metadata import Metadata
 from pgherd.facts.secret import Secret
+from pgjobs.keys import APPLIED
 from tests.pgherd.kube.manifests import config_map, service, stateful_set
 
 JSON = st.recursive(
@@ -42,7 +43,7 @@ def test_stamping_changes_neither_the_manifest_nor_its_intent() -> None:
     before = deepcopy(manifest)
     stamped = fingerprint.stamped(manifest)
     assert manifest == before
-    assert stamped["metadata"]["annotations"] == {fingerprint.APPLIED: fingerprint.intent(manifest)}
+    assert stamped["metadata"]["annotations"] == {APPLIED: fingerprint.intent(manifest)}
     del stamped["metadata"]["annotations"]
     assert stamped == manifest
 

@@ -9,10 +9,10 @@ import pytest
 from pgherd.act.objects import adopt, create_secret, delete, patch_object
 from pgherd.errors import Conflict, Invalid
 from pgherd.facts.secret import Secret
-from pgherd.facts.secret_owner import CLUSTER
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import CONFIG_MAPS, PODS, SECRETS
 from pgherd.plan.steps import Adopt, CreateSecret, Delete, PatchObject
+from pgjobs.keys import SECRET_CLUSTER
 from tests.pgherd.kube.conftest import new_namespace
 
 PREVIOUS = "5f0c2c0e-0000-4000-8000-000000000000"
@@ -97,7 +97,7 @@ async def test_a_secret_in_another_namespace_belongs_to_the_first_cluster(kube: 
             "name": "shop.reader.acid-demo",
             "namespace": namespace,
             "labels": {"application": "spilo", "cluster-name": "acid-demo"},
-            "annotations": {CLUSTER: cluster},
+            "annotations": {SECRET_CLUSTER: cluster},
         }
         data = {"password": Secret(password)}
         return CreateSecret(
@@ -110,5 +110,5 @@ async def test_a_secret_in_another_namespace_belongs_to_the_first_cluster(kube: 
         await create_secret(kube, desired("two/acid-demo", "Mg=="))
     assert refused.value.reason == "ForeignObject"
     live = await kube.get(SECRETS.at(namespace, "shop.reader.acid-demo"))
-    assert live.metadata.annotations[CLUSTER] == "one/acid-demo"
+    assert live.metadata.annotations[SECRET_CLUSTER] == "one/acid-demo"
     assert live.data["password"] == Secret("1")

@@ -13,6 +13,7 @@ from pgherd.kube.caches import Caches, Scope
 from pgherd.kube.call import Call
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import CONFIG_MAPS, SERVICES, STATEFUL_SETS, resource_of
+from pgjobs.keys import APPLIED
 from tests.pgherd.kube.conftest import new_namespace, patch_externally
 from tests.pgherd.kube.manifests import Manifest, config_map, every_kind, service, stateful_set
 
@@ -41,7 +42,7 @@ EDITS: list[tuple[str, Any]] = [
     ("a label", {"metadata": {"labels": {"cluster-name": "other"}}}),
     ("a label removed", {"metadata": {"labels": {"cluster-name": None}}}),
     ("the owner removed", {"metadata": {"ownerReferences": None}}),
-    ("the fingerprint", {"metadata": {"annotations": {fingerprint.APPLIED: "0" * 32}}}),
+    ("the fingerprint", {"metadata": {"annotations": {APPLIED: "0" * 32}}}),
     ("an atomic list", {"spec": {"updateStrategy": {"type": "RollingUpdate"}}}),
     ("a template label", {"spec": {"template": {"metadata": {"annotations": {"note": "y"}}}}}),
 ]

@@ -27,9 +27,9 @@ from pgherd.observe.databases import Databases
 from pgherd.observe.named_objects import NamedObjectsReader
 from pgherd.observe.observer import Observer
 from pgherd.observe.surroundings import Surroundings
-from pgherd.plan.members.refused_pods import RETRIED
 from pgherd.plan.status.derive import derive_status
 from pgherd.planning.passes import PlannedPass, plan_pass
+from pgjobs.keys import POD_RETRIED_AT
 from tests.pgherd.desired.contexts import configuration, manifest
 from tests.pgherd.kube.conftest import new_namespace, serve_postgresqls
 from tests.support.host.polling import until
@@ -113,7 +113,7 @@ async def test_refusals_are_quoted_until_their_cure(kubernetes: KubeServer, oper
     planned = await operator.plan()
     assert planned.context is not None
     assert planned.observed.statefulset is not None
-    assert RETRIED in planned.observed.statefulset.metadata.annotations
+    assert POD_RETRIED_AT in planned.observed.statefulset.metadata.annotations
     assert planned.observed.statefulset.metadata.generation == 1
     assert not planned.plan.effects
 

@@ -13,13 +13,14 @@ import pytest
 from pgherd import __version__
 from pgherd.api.configuration.startup import DefinitionWait
 from pgherd.api.crd import crds
-from pgherd.api.release import RELEASE, released
+from pgherd.api.release import released
 from pgherd.controllers import registration
 from pgherd.controllers.registration import register
 from pgherd.facts import fingerprint
 from pgherd.kube.call import Call
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import CUSTOM_RESOURCE_DEFINITIONS
+from pgjobs.keys import APPLIED, RELEASE
 from tests.pgherd.kube.conftest import Server
 
 
@@ -75,7 +76,7 @@ async def test_an_older_crd_is_updated(kube: Kube, definition: dict[str, Any], v
     await register(kube, [definition])
     found = await live(kube, definition)
     assert "fromTheFuture" not in fields_of(found)
-    assert found["metadata"]["annotations"][fingerprint.APPLIED] == fingerprint.intent(released(definition))
+    assert found["metadata"]["annotations"][APPLIED] == fingerprint.intent(released(definition))
 
 
 async def test_an_unmarked_crd_is_updated(kube: Kube, definition: dict[str, Any]) -> None:

@@ -10,7 +10,6 @@ from pgherd.controllers.rollout import Rollout
 from pgherd.errors import Overloaded
 from pgherd.facts.observed import Observed
 from pgherd.facts.postgresql import PostgresqlResource
-from pgherd.facts.rollout_slots import ROLLOUT_SLOT
 from pgherd.kube.caches import Scope
 from pgherd.kube.client import Kube
 from pgherd.kube.queue import Queue
@@ -18,6 +17,7 @@ from pgherd.kube.resources import POSTGRESQLS
 from pgherd.plan.plan import Plan, Section
 from pgherd.plan.steps import Apply
 from pgherd.planning.passes import PlannedPass
+from pgjobs.keys import ROLLOUT_SLOT
 from tests.pgherd.desired.contexts import configuration
 from tests.pgherd.kube.conftest import Server, new_namespace, serve_postgresqls
 from tests.pgherd.kube.following import caches_of

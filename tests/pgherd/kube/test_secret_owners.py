@@ -15,9 +15,7 @@ from pgherd.act.clients import Clients, Target
 from pgherd.act.executor import act
 from pgherd.act.objects import create_secret
 from pgherd.errors import Conflict
-from pgherd.facts.fingerprint import APPLIED
 from pgherd.facts.key import Key
-from pgherd.facts.secret_owner import CLUSTER
 from pgherd.kube.caches import Caches
 from pgherd.kube.client import Kube, Preconditions, Selection
 from pgherd.kube.resources import CHILDREN, CONFIG_MAPS, POSTGRESQLS, SECRETS
@@ -27,6 +25,7 @@ from pgherd.observe.observer import Observer
 from pgherd.observe.surroundings import Surroundings
 from pgherd.plan.steps import CreateSecret, Delete
 from pgherd.planning.passes import PlannedPass, plan_pass, plan_tear_down
+from pgjobs.keys import APPLIED, SECRET_CLUSTER
 from tests.pgherd.desired.contexts import configuration
 from tests.pgherd.kube.conftest import new_namespace, patch_externally, serve_postgresqls
 from tests.pgherd.plan.credential_secrets import CONTROLLER
@@ -90,7 +89,7 @@ class Team:
         return {one.metadata.name: one.metadata.resource_version for one in found}
 
     async def owner(self, secret: str = OWNER) -> str:
-        return (await self.kube.get(SECRETS.at(self.namespace, secret))).metadata.annotations.get(CLUSTER, "")
+        return (await self.kube.get(SECRETS.at(self.namespace, secret))).metadata.annotations.get(SECRET_CLUSTER, "")
 
     async def consent(self, senders: str) -> None:
         metadata = {"name": "pgherd-consent", "namespace": self.namespace}
@@ -126,7 +125,7 @@ async def test_a_copied_manifest_leaves_the_secrets_of_the_original_alone(teams:
     await prod.apply(prod.namespace)
     for name in await prod.secrets() if is_released else ():
         ref = SECRETS.at(prod.namespace, name)
-        added = (await prod.kube.get(ref)).metadata.annotations.keys() & {CLUSTER, "pgherd.io/secret"}
+        added = (await prod.kube.get(ref)).metadata.annotations.keys() & {SECRET_CLUSTER, "pgherd.io/secret"}
         await patch_externally(prod.kube, ref, {"metadata": {"annotations": dict.fromkeys(added)}})
     before = await prod.secrets()
 
@@ -213,7 +212,7 @@ async def test_a_copy_of_a_secret_belongs_to_the_cluster_beside_it(teams: list[T
     prod, standby, _ = teams
     await prod.apply(prod.namespace)
     metadata = (await prod.kube.get(SECRETS.at(prod.namespace, SUPERUSER))).metadata
-    assert {APPLIED, CLUSTER} <= metadata.annotations.keys()
+    assert {APPLIED, SECRET_CLUSTER} <= metadata.annotations.keys()
     await standby.prepare(SUPERUSER, labels=metadata.labels, annotations=metadata.annotations)
     planned = await standby.apply(standby.namespace)
     assert planned.context is not None

@@ -21,9 +21,7 @@ from pgherd.act.objects import adopt
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.desired.pods.statefulset import desired_statefulset
 from pgherd.facts import decoding
-from pgherd.facts.instances import ROLLING_UPDATE_FLAG, ROLLING_UPDATE_REASON, TEMPLATE_DIGEST
 from pgherd.facts.key import Key
-from pgherd.facts.requested_images import IMAGES
 from pgherd.kube import views
 from pgherd.kube.adoption import adopt as take_fields
 from pgherd.kube.caches import Caches
@@ -49,6 +47,7 @@ from pgherd.observe.observer import Observer
 from pgherd.observe.surroundings import Surroundings
 from pgherd.plan.steps import Adopt, Step
 from pgherd.planning.passes import PlannedPass, plan_pass
+from pgjobs.keys import REQUESTED_IMAGES, ROLLING_UPDATE_FLAG, ROLLING_UPDATE_REASON, TEMPLATE_DIGEST
 from tests.pgherd.desired.contexts import configuration
 from tests.pgherd.desired.golden.files import BEYOND, load, objects
 from tests.pgherd.desired.golden.normalise import normalised
@@ -228,7 +227,7 @@ async def test_only_the_adoption_is_planned(kube: Kube, http: aiohttp.ClientSess
     untouched(adopted.before, pods)
     after = await adopted.whole(STATEFUL_SETS, name)
     digest = after["spec"]["template"]["metadata"]["annotations"].pop(TEMPLATE_DIGEST)
-    del after["spec"]["template"]["metadata"]["annotations"][IMAGES]
+    del after["spec"]["template"]["metadata"]["annotations"][REQUESTED_IMAGES]
     assert {pod["metadata"]["annotations"][TEMPLATE_DIGEST] for pod in pods.values()} == {digest}
     assert normalised(after)["spec"] == normalised(statefulset)["spec"]
     for view in await kube.list(SECRETS, Selection(adopted.key.namespace)):

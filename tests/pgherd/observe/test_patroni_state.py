@@ -13,7 +13,8 @@ from pgherd.facts.patroni_state import PatroniState, SwitchoverRequest
 from pgherd.facts.store import IN_CONFIG_MAPS, IN_ENDPOINTS, Store
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import View
-from pgherd.observe.patroni_state import COPY_OF, read_patroni_state
+from pgherd.observe.patroni_state import read_patroni_state
+from pgjobs.keys import COPY_OF
 from tests.pgherd.plan.worlds import observed
 
 NOON = datetime(2026, 5, 4, 12, tzinfo=UTC)

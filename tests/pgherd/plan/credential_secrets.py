@@ -5,7 +5,7 @@ from __future__ import annotations
 import base64
 from typing import Any
 
-from pgherd.facts.secret_owner import CLUSTER
+from pgjobs.keys import SECRET_CLUSTER
 
 TEMPLATE = "{}.acid-demo.credentials.postgresql.acid.zalan.do"
 ACROSS = {"enable_cross_namespace_secret": True}
@@ -35,5 +35,5 @@ def secret(
 
 def claimed(by: str, **more: Any) -> dict[str, Any]:
     return secret(
-        "shop.reader", namespace="shop", labels={"cluster-name": "acid-demo"}, annotations={CLUSTER: by}, **more
+        "shop.reader", namespace="shop", labels={"cluster-name": "acid-demo"}, annotations={SECRET_CLUSTER: by}, **more
     )

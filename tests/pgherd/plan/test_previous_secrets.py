@@ -9,11 +9,10 @@ import pytest
 
 from pgherd.api.manifest.postgresql import parse_postgresql
 from pgherd.desired.context import Context
-from pgherd.facts import fingerprint
-from pgherd.facts.secret_owner import CLUSTER
 from pgherd.kube.caches import Caches
 from pgherd.kube.resources import POSTGRESQLS, SECRETS, STATEFUL_SETS
 from pgherd.observe.previous_secrets import claimed_elsewhere, clone_secret, previous_names
+from pgjobs.keys import APPLIED, SECRET_CLUSTER
 from tests.pgherd.desired.contexts import configuration, manifest
 from tests.pgherd.plan.worlds import KEY, LEADER, decoded, observed
 
@@ -28,7 +27,7 @@ def secret(name: str, username: str, namespace: str = KEY.namespace, cluster: st
         "namespace": namespace,
         "resourceVersion": "1",
         "labels": {"cluster-name": cluster},
-        "annotations": {fingerprint.APPLIED: "1", **more},
+        "annotations": {APPLIED: "1", **more},
     }
     encoded = {key: base64.b64encode(value.encode()).decode() for key, value in data.items()}
     return decoded({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": encoded})
@@ -52,7 +51,7 @@ def test_secrets_in_other_namespaces() -> None:
     caches = Caches()
     for claim in (str(KEY), "other/acid-demo"):
         name = TEMPLATE.format("shop.app", claim.partition("/")[0])
-        caches.store(SECRETS).put(secret(name, "shop.app", "shop", **{CLUSTER: claim}))
+        caches.store(SECRETS).put(secret(name, "shop.app", "shop", **{SECRET_CLUSTER: claim}))
     found = claimed_elsewhere(caches, KEY, context(users={"shop.app": []}))
     assert list(found) == [f"shop/{TEMPLATE.format('shop.app', 'pg-demo')}"]
     assert claimed_elsewhere(caches, KEY, context(users={"app": []})) == {}

@@ -9,10 +9,10 @@ import pytest
 
 from pgherd.api.manifest.postgresql import parse_postgresql
 from pgherd.errors import ManifestError
-from pgherd.facts.reads import CROSSED, READS
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.status.derive import StatusFacts, derive_status
 from pgherd.plan.steps import PatchObject
+from pgjobs.keys import LAG_CROSSED_AT, READS
 from tests.pgherd.desired.contexts import manifest
 from tests.pgherd.plan.worlds import (
     CRASHING,
@@ -35,7 +35,7 @@ FALLBACK = PRIMARY.but(reads="serving")
 
 def behind(megabytes: int, reads: str = "serving", *, since: int | None = None) -> One:
     """Return a replica that has received all WAL, so Patroni reports no lag, but has not replayed all of it."""
-    crossed = {} if since is None else {CROSSED: (NOW - timedelta(seconds=since)).isoformat()}
+    crossed = {} if since is None else {LAG_CROSSED_AT: (NOW - timedelta(seconds=since)).isoformat()}
     return REPLICA.but(position=(100 - megabytes) * MI, reads=reads, annotations=crossed)
 
 
@@ -61,9 +61,12 @@ def condition(*members: One, **around: Any) -> str:
 
 
 def test_a_short_burst_removes_no_replica() -> None:
-    assert patch(PRIMARY, behind(17)) == {"labels": {READS: "serving"}, "annotations": {CROSSED: NOW.isoformat()}}
+    assert patch(PRIMARY, behind(17)) == {
+        "labels": {READS: "serving"},
+        "annotations": {LAG_CROSSED_AT: NOW.isoformat()},
+    }
     assert labels(PRIMARY, behind(17, since=4)) == []
-    assert patch(PRIMARY, behind(16, since=9)) == {"labels": {READS: "serving"}, "annotations": {CROSSED: None}}
+    assert patch(PRIMARY, behind(16, since=9)) == {"labels": {READS: "serving"}, "annotations": {LAG_CROSSED_AT: None}}
 
 
 def test_a_replica_leaves_after_five_seconds_above_the_limit() -> None:
@@ -90,7 +93,7 @@ def test_a_lagging_replica_returns_thirty_seconds_after_it_came_within_half_of_t
     assert labels(FALLBACK, behind(9, "lagging")) == []
     assert patch(FALLBACK, behind(8, "lagging")) == {
         "labels": {READS: "lagging"},
-        "annotations": {CROSSED: NOW.isoformat()},
+        "annotations": {LAG_CROSSED_AT: NOW.isoformat()},
     }
     assert labels(FALLBACK, behind(0, "lagging", since=29)) == []
     assert labels(FALLBACK, behind(16, "lagging", since=30)) == [(1, "serving"), (0, None)]
@@ -99,13 +102,13 @@ def test_a_lagging_replica_returns_thirty_seconds_after_it_came_within_half_of_t
 def test_exceeding_the_limit_again_restarts_the_wait() -> None:
     assert patch(FALLBACK, behind(17, "lagging", since=60)) == {
         "labels": {READS: "lagging"},
-        "annotations": {CROSSED: None},
+        "annotations": {LAG_CROSSED_AT: None},
     }
 
 
 @pytest.mark.parametrize("text", ["soon", "2026-03-02T11:00:00"])
 def test_an_unreadable_time_restarts_the_wait(text: str) -> None:
-    assert labels(FALLBACK, behind(0, "lagging").but(annotations={CROSSED: text})) == [(1, "lagging")]
+    assert labels(FALLBACK, behind(0, "lagging").but(annotations={LAG_CROSSED_AT: text})) == [(1, "lagging")]
 
 
 def test_a_replica_that_does_not_stream_stays_but_does_not_join() -> None:

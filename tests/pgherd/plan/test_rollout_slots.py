@@ -13,10 +13,11 @@ from pgherd.conditions.details import details_of
 from pgherd.facts import decoding
 from pgherd.facts.key import Key
 from pgherd.facts.postgresql import PostgresqlResource
-from pgherd.facts.rollout_slots import ROLLOUT_SLOT, rollout_slots
+from pgherd.facts.rollout_slots import rollout_slots
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.rollout_slots import needs_rollout_slot
 from pgherd.plan.status.derive import StatusFacts, derive_status
+from pgjobs.keys import ROLLOUT_SLOT
 from tests.pgherd.plan.worlds import LEADER, NOW, PREVIOUS, REPLICA, One, checked, effects, make_cluster
 
 FIRST = "other clusters roll out the operator change first; pgherd now acid-d skips the wait"

@@ -10,8 +10,8 @@ import pytest
 from pgherd.desired.databases.contents import desired_contents
 from pgherd.desired.databases.secrets import encoded
 from pgherd.facts.catalogs import Catalogs, Membership, RoleFacts
-from pgherd.facts.secret_owner import CLUSTER
 from pgherd.plan.cluster import Cluster
+from pgjobs.keys import SECRET_CLUSTER
 from tests.pgherd.plan.credential_secrets import ACROSS, secret
 from tests.pgherd.plan.worlds import KEY, LEADER, context, make_cluster
 
@@ -23,7 +23,7 @@ def naming(logins: dict[str, str], *existing: RoleFacts, **spec: Any) -> Cluster
     """Return a cluster whose roles have these ``username`` keys."""
     secrets = []
     for role, login in logins.items():
-        marks: dict[str, Any] = {"labels": {"cluster-name": KEY.name}, "annotations": {CLUSTER: str(KEY)}}
+        marks: dict[str, Any] = {"labels": {"cluster-name": KEY.name}, "annotations": {SECRET_CLUSTER: str(KEY)}}
         written = secret(role.replace("_", "-"), namespace="shop" if "." in role else KEY.namespace, **marks)
         written["data"]["username"] = encoded(login)
         secrets.append(written)

@@ -11,12 +11,12 @@ import pytest
 from pgherd.controllers.events import event_of
 from pgherd.facts.observed import Observed
 from pgherd.facts.replication import Replication, Slot
-from pgherd.facts.temporary_clone import UNTIL
 from pgherd.facts.unknown import Unknown
 from pgherd.forecast.forecast import forecast
 from pgherd.history.recording import recorded
 from pgherd.plan.status.isolation import isolation_conditions
 from pgherd.plan.steps import Step
+from pgjobs.keys import CLONE_UNTIL
 from tests.pgherd.plan.worlds import LEADER, NOW, PREVIOUS, REPLICA, One, make_cluster, observed
 from tests.support.kube.operation_objects import operation
 
@@ -68,7 +68,7 @@ def with_pg_cron(*, runs: bool, **around: Any) -> Observed:
 def test_jobs_that_are_off_are_named_with_the_field() -> None:
     (off,) = isolation_conditions(with_pg_cron(runs=False), {})
     assert off.message == "the jobs of pg_cron are off. To run them: pgherd set acid-demo enableScheduledJobs=true"
-    (temporary,) = isolation_conditions(with_pg_cron(runs=False, metadata={"annotations": {UNTIL: ""}}), {})
+    (temporary,) = isolation_conditions(with_pg_cron(runs=False, metadata={"annotations": {CLONE_UNTIL: ""}}), {})
     assert temporary.message == "the jobs of pg_cron are off in a temporary clone"
 
 

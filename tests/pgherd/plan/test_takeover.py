@@ -14,15 +14,14 @@ from typing import Any
 
 import pytest
 
-from pgherd.desired.pods.security import TAKEN_OVER
 from pgherd.facts.declared import Declared
-from pgherd.facts.instances import ROLLING_UPDATE_FLAG, TEMPLATE_DIGEST
-from pgherd.plan.comparison.declared import DECLARED, declared
-from pgherd.plan.comparison.managed_keys import MANAGED, recorded
+from pgherd.plan.comparison.declared import declared
+from pgherd.plan.comparison.managed_keys import recorded
 from pgherd.plan.comparison.template import template_of
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import Adopt, PatchObject
 from pgherd.plan.takeover import was_taken_over
+from pgjobs.keys import DECLARED, MANAGED_KEYS, ROLLING_UPDATE_FLAG, TAKEN_OVER, TEMPLATE_DIGEST
 from tests.pgherd.plan.worlds import applied
 from tests.pgherd.plan.zalando_clusters import ST, Edit, Objects, ZalandoCluster, environment_of, set_, stored, variable
 
@@ -248,7 +247,7 @@ def test_objects_adopted_before_a_crash_are_skipped() -> None:
 
 def test_records_from_before_a_rollback_are_ignored() -> None:
     """Parameters and databases that were removed from the manifest under the Zalando operator are kept."""
-    records = {MANAGED: '{"parameters":["max_connections"]}', DECLARED: '{"databases":["kept"]}'}
+    records = {MANAGED_KEYS: '{"parameters":["max_connections"]}', DECLARED: '{"databases":["kept"]}'}
     live = ZalandoCluster(edit=set_(ST, "metadata.annotations", records)).planned.observed.statefulset
     assert live is not None
     assert live.metadata.annotations == records

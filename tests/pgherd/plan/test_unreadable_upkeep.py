@@ -1,6 +1,6 @@
 """A report of failed work stays a problem if its details cannot be read."""
 
-from pgjobs.upkeep import MISORDERED_INDEXES
+from pgjobs.keys import MISORDERED_INDEXES
 from tests.pgherd.plan.statuses import conditions
 from tests.pgherd.plan.worlds import LEADER
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from pgherd.plan.image_notices import image_notices
-from pgjobs.upkeep import CLOSED_GATE, MISORDERED_INDEXES, MISSING_STATISTICS, OUTDATED_EXTENSIONS, UNCHECKED_INDEXES
+from pgjobs.keys import CLOSED_GATE, MISORDERED_INDEXES, MISSING_STATISTICS, OUTDATED_EXTENSIONS, UNCHECKED_INDEXES
 from tests.pgherd.plan.statuses import conditions
 from tests.pgherd.plan.worlds import LEADER, REPLICA, make_cluster
 

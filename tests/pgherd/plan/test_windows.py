@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from pgherd.api.windows import OPEN_UNTIL
 from pgherd.plan.planner import plan_cluster
+from pgjobs.keys import MAINTENANCE_UNTIL
 from tests.pgherd.plan.claims import bound_claim
 from tests.pgherd.plan.worlds import LEADER, PREVIOUS, REPLICA, One, lines, make_cluster
 
@@ -32,7 +32,7 @@ CHANGES: dict[str, tuple[list[One], dict[str, Any], str]] = {
 
 
 def now_until(time: str) -> dict[str, Any]:
-    return {"annotations": {OPEN_UNTIL: time}}
+    return {"annotations": {MAINTENANCE_UNTIL: time}}
 
 
 @pytest.mark.parametrize("concern", CHANGES)

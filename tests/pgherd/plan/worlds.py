@@ -26,12 +26,10 @@ from pgherd.desired.patroni.dynamic_configuration import configuration_patch, ma
 from pgherd.desired.pods.wal_volume import wal_environment
 from pgherd.desired.template_check import desired_check
 from pgherd.facts import decoding, fingerprint
-from pgherd.facts.instances import ROLLING_UPDATE_FLAG, TEMPLATE_DIGEST
 from pgherd.facts.key import Key
 from pgherd.facts.members import HEALTHY_STATES, Member, MemberRole, MemberStatus, PatroniCluster, PendingChange
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.postgresql import PostgresqlResource
-from pgherd.facts.reads import READS
 from pgherd.facts.secret import Secret
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import View
@@ -49,6 +47,7 @@ from pgherd.plan.deletion.tear_down import FINALIZER
 from pgherd.plan.plan import Plan
 from pgherd.plan.planner import plan_cluster
 from pgjobs.image_needs import Needs
+from pgjobs.keys import READS, ROLLING_UPDATE_FLAG, TEMPLATE_DIGEST
 from pgjobs.right_to_lead import Report
 from tests.pgherd.desired.contexts import configuration
 from tests.pgherd.desired.contexts import manifest as resource_manifest

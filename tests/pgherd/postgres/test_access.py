@@ -18,7 +18,7 @@ from pgherd.desired.databases.roles import desired_roles
 from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.key import Key
 from pgherd.facts.observed import Observed
-from pgherd.plan.comparison.declared import DECLARED, declared, with_declared
+from pgherd.plan.comparison.declared import declared, with_declared
 from pgherd.plan.databases.access_steps import DropPrivileges
 from pgherd.plan.databases.grants import grant_changes
 from pgherd.plan.databases.removal import database_removal, role_removal
@@ -27,6 +27,7 @@ from pgherd.plan.plan import Blocked
 from pgherd.postgres.catalogs import read_catalogs
 from pgherd.postgres.connection import Connection, connect, fetch
 from pgherd.postgres.contents import read_contents
+from pgjobs.keys import DECLARED
 from tests.pgherd.plan.demo_context import context
 from tests.pgherd.plan.worlds import decoded
 from tests.pgherd.postgres.databases import drop_database

@@ -9,8 +9,8 @@ import pytest
 
 from pgherd.facts.metadata import Metadata
 from pgherd.facts.postgresql import PostgresqlResource
-from pgherd.facts.temporary_clone import UNTIL
 from pgherd.ui.fleet import Row, by_team, matters, row, search
+from pgjobs.keys import CLONE_UNTIL
 
 
 def cluster(
@@ -52,7 +52,7 @@ def summaries(rows: list[Row], *, needing: bool) -> list[str]:
 
 
 def test_a_temporary_clone_has_its_source_and_expiry() -> None:
-    metadata = Metadata(name="pr-1", namespace="prod", annotations={UNTIL: "2026-03-02T13:00:00+01:00"})
+    metadata = Metadata(name="pr-1", namespace="prod", annotations={CLONE_UNTIL: "2026-03-02T13:00:00+01:00"})
     spec = msgspec.Raw(b'{"clone": {"cluster": "shop"}}')
     found = row(msgspec.structs.replace(cluster("pr-1", **HEALTHY), metadata=metadata, spec=spec))
     assert (found.clone_of, str(found.expires)) == ("shop", "2026-03-02 12:00:00+00:00")

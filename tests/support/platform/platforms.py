@@ -27,7 +27,8 @@ import yaml
 from pgherd.api.crd import crds
 from pgherd.api.release import released
 from pgherd.facts.fingerprint import stamped
-from pgherd.kube.lock import ADDRESS, LEADER
+from pgherd.kube.lock import LEADER
+from pgjobs.keys import OPERATOR_ADDRESS
 from tests.support.host.releases import installed
 from tests.support.host.system_processes import Process, kill_at_once, signal_all, without_forks
 from tests.support.kube.api_client import Api, ApiRefusal, eventually
@@ -145,7 +146,7 @@ class Platform(ABC):
         """Poll the operator until all workers are idle, as clients of the Zalando operator do."""
 
         def work() -> list[Any]:
-            address = self.api.get(self.lease)["metadata"]["annotations"][ADDRESS]
+            address = self.api.get(self.lease)["metadata"]["annotations"][OPERATOR_ADDRESS]
             statuses = self.api.pool.request("GET", f"{address}/workers/all/status/", timeout=60.0).json()
             return [status for status in statuses.values() if status != "idle"]
 

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from pgherd.facts.stored_refusals import REFUSALS
+from pgjobs.keys import REFUSALS
 from tests.support.platform.platforms import ON_KUBERNETES, eventually
 from tests.system.random_user import changes, damage, recovery
 from tests.system.random_user.checks import check_step

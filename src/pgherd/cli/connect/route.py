@@ -20,9 +20,10 @@ from pgherd.client.session import Session
 from pgherd.client.views.members import Members, read_members
 from pgherd.client.views.overview import find
 from pgherd.errors import Forbidden, NotFound, PgherdError
-from pgherd.facts.reads import READS, SERVING
+from pgherd.facts.reads import SERVING
 from pgherd.kube.port_forward import forward
 from pgherd.kube.resources import PODS, SERVICES
+from pgjobs.keys import READS
 
 REACHABLE_WITHIN = 1.0
 """Timeout for probing the Service's address, in seconds."""

@@ -20,6 +20,7 @@ from pgherd.errors import PgherdError
 from pgherd.facts.secret import Secret
 from pgherd.kube.resources import POSTGRESQLS
 from pgjobs import Phase
+from pgjobs.keys import ADDED_USERS
 
 
 class Move:
@@ -119,7 +120,7 @@ class Move:
         await until(is_free, TAKEN_UP_WITHIN, f"no operator has answered. To fix: pgherd status {state.name}")
         added = await self._add_users(checked.hidden)
         await self._label(checked)
-        await stored_url.store(session, state.own_secret, url, {decisions.ADDED_USERS: ",".join(added)})
+        await stored_url.store(session, state.own_secret, url, {ADDED_USERS: ",".join(added)})
         self._state = await manifest.write(session, state, lambda _: self._new_section())
 
     async def _update(self, url: Secret | None) -> None:

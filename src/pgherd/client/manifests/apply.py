@@ -11,13 +11,11 @@ from pgherd.client.manifests.nulls import without_nulls
 from pgherd.errors import Conflict, Invalid, KubernetesError, NotFound, PgherdError
 from pgherd.facts.differences import SERVERS_OWN, compare
 from pgherd.facts.redaction import LAST_APPLIED
-from pgherd.facts.rollout_slots import ROLLOUT_SLOT
-from pgherd.facts.stored_refusals import REFUSALS
-from pgherd.facts.template_check import RECORD as CHECK_RESULT
 from pgherd.kube import views
 from pgherd.kube.call import Call
 from pgherd.kube.client import NO_VERSION, Kube
 from pgherd.kube.resources import Ref, resource_of
+from pgjobs.keys import CHECK_RESULT, REFUSALS, ROLLOUT_SLOT
 
 MANAGER = "pgherd-cli"
 CHANGED_MEANWHILE = "changed meanwhile. Run the command again to preview the current state"

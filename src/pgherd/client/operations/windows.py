@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from datetime import UTC, datetime
 
-from pgherd.api.windows import OPEN_UNTIL
 from pgherd.client.manifests.apply import change
 from pgherd.client.objects import Object
 from pgherd.client.session import Session
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.plan.windows import OPEN_FOR
+from pgjobs.keys import MAINTENANCE_UNTIL
 
 
 def open_window_annotation() -> dict[str, str]:
     """The annotation that opens a maintenance window for one hour."""
-    return {OPEN_UNTIL: (datetime.now(UTC) + OPEN_FOR).strftime("%Y-%m-%dT%H:%M:%SZ")}
+    return {MAINTENANCE_UNTIL: (datetime.now(UTC) + OPEN_FOR).strftime("%Y-%m-%dT%H:%M:%SZ")}
 
 
 async def open_window(session: Session, seen: Object) -> str:
@@ -22,4 +22,4 @@ async def open_window(session: Session, seen: Object) -> str:
     annotation = open_window_annotation()
     ref = POSTGRESQLS.at(session.namespace, seen["metadata"]["name"])
     await change(session.kube, ref, {"metadata": {"annotations": annotation}}, seen)
-    return annotation[OPEN_UNTIL]
+    return annotation[MAINTENANCE_UNTIL]

@@ -6,12 +6,15 @@ from datetime import datetime
 
 from pgherd.client.objects import Object, at_path
 from pgherd.errors import PgherdError
-from pgherd.facts.temporary_clone import LIFETIME, UNTIL, expiry_of
+from pgherd.facts.temporary_clone import expiry_of
+from pgjobs.keys import CLONE_LIFETIME, CLONE_UNTIL
 
 
 def require_temporary(resource: Object) -> None:
     """Raise PgherdError if the cluster is not a temporary clone."""
-    if UNTIL not in (resource["metadata"].get("annotations") or {}) or not at_path(resource, ".spec.clone.cluster"):
+    if CLONE_UNTIL not in (resource["metadata"].get("annotations") or {}) or not at_path(
+        resource, ".spec.clone.cluster"
+    ):
         raise PgherdError(
             f"{resource['metadata']['name']} is not a temporary clone. To fix: pgherd clone NAME --at TIME"
         )
@@ -34,7 +37,7 @@ def describe_clone(resource: Object) -> str:
     if until is None:
         return ""
     at = f" at {local_time(time)}" if (time := _target_time(resource)) else ""
-    later = ", plus the time of its restore" if LIFETIME in resource["metadata"]["annotations"] else ""
+    later = ", plus the time of its restore" if CLONE_LIFETIME in resource["metadata"]["annotations"] else ""
     return f"is a clone of {source.get('cluster', 'a cluster')}{at} and expires at {local_time(until)}{later}"
 
 

@@ -26,8 +26,8 @@ from pgherd.client.recovery.newest_wal import restorable_with
 from pgherd.client.recovery.timestamps import RecoveryTime, spelled
 from pgherd.client.session import Session
 from pgherd.errors import PgherdError
-from pgherd.facts.postgresql import CONTROLLER
 from pgherd.facts.template_check import record_in
+from pgjobs.keys import CONTROLLER
 
 OMITTED_FIELDS = (
     "clone", "standby", "hibernated", "streams", "enableLogicalBackup", "import", "export", "enableScheduledJobs",

@@ -18,7 +18,7 @@ from pgherd.client.recovery.location import Location
 from pgherd.client.recovery.restore import beside, restore_manifest
 from pgherd.client.recovery.timestamps import RecoveryTime
 from pgherd.errors import PgherdError
-from pgherd.facts.temporary_clone import LIFETIME, UNTIL
+from pgjobs.keys import CLONE_LIFETIME, CLONE_UNTIL
 
 DEFAULT_TTL = timedelta(hours=2)
 OMITTED_FIELDS = frozenset(
@@ -108,7 +108,7 @@ def with_logins(manifest: Object, source: Object) -> dict[str, Any]:
 def require_refreshable(clone: Object, source: str) -> None:
     """Raise PgherdError unless this is a writable temporary clone of the source. The operator checks its volumes."""
     origin = at_path(clone, ".spec.clone.cluster")
-    if UNTIL not in (clone["metadata"].get("annotations") or {}) or not origin:
+    if CLONE_UNTIL not in (clone["metadata"].get("annotations") or {}) or not origin:
         problem = "is not a temporary clone"
     elif origin != source:
         problem = f"is a clone of {origin}, not of {source}"
@@ -127,8 +127,8 @@ def is_writable(clone: Object) -> bool:
 def expiry_annotations(until: datetime, *, is_ready: bool) -> dict[str, str]:
     """Return the annotations of a clone that is to live for as long as it is from now to ``until``."""
     seconds = max(0, round((until - datetime.now(UTC)).total_seconds()))
-    return {UNTIL: until.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")} | (
-        {} if is_ready else {LIFETIME: str(seconds)}
+    return {CLONE_UNTIL: until.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")} | (
+        {} if is_ready else {CLONE_LIFETIME: str(seconds)}
     )
 
 

@@ -13,11 +13,12 @@ from typing import Any, NamedTuple
 
 from pgherd.client.session import Session
 from pgherd.desired import redirect
-from pgherd.desired.redirect import LABEL, Route
+from pgherd.desired.redirect import Route
 from pgherd.errors import Forbidden, PgherdError
 from pgherd.facts.config_and_storage import SecretObject
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import DEPLOYMENTS, SECRETS
+from pgjobs.keys import REDIRECT, REDIRECT_DATABASES
 
 RESTARTED = "kubectl.kubernetes.io/restartedAt"
 PAUSE = 0.3
@@ -37,7 +38,7 @@ class Review(NamedTuple):
 async def secrets_of(session: Session, cluster: str, names: Sequence[str] = ()) -> list[SecretObject]:
     """Return the labelled Secrets and the named ones. Raises PgherdError if one is missing."""
     try:
-        labelled = await session.kube.list(SECRETS, Selection(session.namespace, f"{LABEL}={cluster}"))
+        labelled = await session.kube.list(SECRETS, Selection(session.namespace, f"{REDIRECT}={cluster}"))
     except Forbidden as refusal:
         session.unread.add("the applications' Secrets that the switch redirects", refusal)
         labelled = []
@@ -72,9 +73,9 @@ def review(secrets: Sequence[SecretObject], route: Route, cluster: str, staying:
 
 def _obstacle(secret: SecretObject, route: Route, cluster: str, staying: Sequence[str]) -> str:
     name = secret.metadata.name
-    other = secret.metadata.labels.get(LABEL, cluster)
+    other = secret.metadata.labels.get(REDIRECT, cluster)
     it = f"Secret {name}"
-    leave = f"pass --no-app-secret {name}" if LABEL in secret.metadata.labels else "omit it"
+    leave = f"pass --no-app-secret {name}" if REDIRECT in secret.metadata.labels else "omit it"
     if reason := redirect.unusable(secret) or (other != cluster and f"it follows the cluster {other}"):
         return f"{it} cannot be redirected, because {reason}. To fix: name another Secret"
     renamed = [old for old, new in route.databases.items() if old != new]
@@ -109,8 +110,8 @@ async def label(session: Session, cluster: str, secrets: Sequence[SecretObject])
     """Allow the operator to redirect the Secrets, and store the databases that they state."""
     for secret in secrets:
         databases = ",".join(redirect.stated(secret))
-        if databases or secret.metadata.labels.get(LABEL) != cluster:
-            metadata = {"labels": {LABEL: cluster}, "annotations": {redirect.DATABASES: databases or None}}
+        if databases or secret.metadata.labels.get(REDIRECT) != cluster:
+            metadata = {"labels": {REDIRECT: cluster}, "annotations": {REDIRECT_DATABASES: databases or None}}
             await session.kube.patch(SECRETS.at(session.namespace, secret.metadata.name), {"metadata": metadata})
 
 

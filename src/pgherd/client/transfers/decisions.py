@@ -17,9 +17,10 @@ from pgherd.client.transfers.state import NEEDS_USER, Say, State, Stopped, Watch
 from pgherd.errors import Forbidden, PgherdError
 from pgherd.facts.operations import PostgresOperation
 from pgherd.kube.resources import POSTGRESQLS, SECRETS
-from pgherd.plan.operations.transfer import ABANDONED, has_returned, has_switched
+from pgherd.plan.operations.transfer import has_returned, has_switched
 from pgjobs import Phase
 from pgjobs.differences import unaccepted
+from pgjobs.keys import ADDED_USERS, TRANSFER_ABANDONED
 from pgjobs.transfer import Stage
 
 QUESTIONS = {
@@ -33,8 +34,6 @@ QUESTIONS = {
 CLEANUP_FAILS_FOR = 30.0
 """Seconds for which a cleanup may fail before the user gets its fixes."""
 WITHDRAWN_WITHIN = 30.0
-ADDED_USERS = "pgherd.io/added-users"
-"""Annotation of the Secret with the URL: the roles that the command has added to ``spec.users``."""
 
 
 @dataclass(frozen=True)
@@ -168,7 +167,7 @@ async def _steps(session: Session, decision: Decision, watch: Watch) -> str:
         # Until the status shows the switch, removing the section means a cancellation.
         state = await watch.until(lambda now: now.is_switched == now.is_redirected)
     elif mode == "abandon":
-        patch = {"metadata": {"annotations": {ABANDONED.format(state.direction): state.request.id}}}
+        patch = {"metadata": {"annotations": {TRANSFER_ABANDONED.format(state.direction): state.request.id}}}
         await session.kube.patch(POSTGRESQLS.at(session.namespace, state.name), patch)
 
     def removed(now: State) -> None:

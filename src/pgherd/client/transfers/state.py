@@ -19,6 +19,7 @@ from pgherd.facts.jobs import job_report
 from pgherd.facts.operations import PostgresOperation
 from pgherd.plan.operations import transfer
 from pgjobs import TRANSFER, Phase, Report
+from pgjobs.keys import TRANSFER_COMPLETED
 from pgjobs.released import transfer_result
 from pgjobs.transfer import Stage, TransferRequest, TransferResult
 
@@ -103,7 +104,7 @@ class State:
     def is_complete(self) -> bool:
         """True if the section is left from a transfer that has ended."""
         annotations = self.resource["metadata"].get("annotations") or {}
-        return self.operation is None and transfer.COMPLETED.format(self.direction) in annotations
+        return self.operation is None and TRANSFER_COMPLETED.format(self.direction) in annotations
 
 
 class Stopped(PgherdError):

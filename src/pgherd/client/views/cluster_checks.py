@@ -36,6 +36,7 @@ from pgherd.kube.resources import (
     STATEFUL_SETS,
     Resource,
 )
+from pgjobs.keys import APPLIED
 
 LISTED = 3
 """Number of missing permissions that a check names."""
@@ -69,7 +70,7 @@ async def _definition(session: Session, name: str, intent: str) -> Check:
         return await _discovered(session, title, name)
     except KubernetesError as error:
         return Check(title, CheckState.WARNING, str(error), "try again")
-    if definition.metadata.annotations.get(fingerprint.APPLIED) == intent:
+    if definition.metadata.annotations.get(APPLIED) == intent:
         return Check(title, CheckState.OK, "up to date")
     return Check(
         title, CheckState.OK, "another version is installed; pgherd run updates it unless CRD registration is off"

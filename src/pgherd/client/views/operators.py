@@ -10,10 +10,10 @@ from datetime import datetime
 from typing import Any
 
 from pgherd.client.session import ReadingSession
-from pgherd.kube.lock import ADDRESS
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import LEASES
 from pgherd.plain_http import http_get
+from pgjobs.keys import OPERATOR_ADDRESS
 
 WITHIN = 3.0
 """Timeout in seconds. The API is often unreachable from outside Kubernetes."""
@@ -52,12 +52,12 @@ class OperatorState:
 async def operators(session: ReadingSession) -> list[OperatorState]:
     """Operators with a Lease in the session's namespace. Raises Forbidden if Leases may not be listed."""
     leases = await session.kube.list(LEASES.whole(), Selection(session.namespace))
-    ours = [lease for lease in leases if ADDRESS in (lease["metadata"].get("annotations") or {})]
+    ours = [lease for lease in leases if OPERATOR_ADDRESS in (lease["metadata"].get("annotations") or {})]
     return list(await asyncio.gather(*(_state(lease) for lease in ours)))
 
 
 async def _state(lease: Mapping[str, Any]) -> OperatorState:
-    spec, address = lease["spec"], lease["metadata"]["annotations"][ADDRESS]
+    spec, address = lease["spec"], lease["metadata"]["annotations"][OPERATOR_ADDRESS]
     renewed = datetime.fromisoformat(spec["renewTime"]) if spec.get("renewTime") else None
     holder, duration = str(spec.get("holderIdentity") or ""), int(spec.get("leaseDurationSeconds") or 0)
     name = lease["metadata"]["name"]

@@ -9,7 +9,6 @@ from pgherd.desired.context import Context
 from pgherd.desired.databases.connection_keys import PORT, default_database
 from pgherd.desired.databases.secrets import RoleOrigin, RoleSecret, encoded, role_secrets
 from pgherd.desired.databases.uri_variants import CERTIFICATES, VERIFIED
-from pgherd.desired.labels import CLIENT_CERTIFICATE
 from pgherd.desired.manifest import Manifest
 from pgherd.desired.names import ServiceRole, client_certificate_secret, service_name
 from pgherd.desired.per_context import per_context
@@ -17,6 +16,7 @@ from pgherd.desired.server_certificate import makes_certificate, tls_secret
 from pgherd.errors import Fault
 from pgherd.facts.certificates import CHAIN, KEY, KEY_FOR_JDBC
 from pgherd.fields.paths import path_of
+from pgjobs.keys import CLIENT_CERTIFICATE
 
 
 @dataclass(frozen=True)

@@ -27,11 +27,10 @@ from pgherd.desired.poolers.settings import poolers
 from pgherd.desired.server_certificate import server_tls
 from pgherd.facts.config_and_storage import SecretObject
 from pgherd.facts.secret import Secret
+from pgjobs.keys import CONNECTION_KEYS
 
 Changes = dict[str, Secret | str | None]
 
-ENABLED = "pgherd.io/connection-keys"
-"""Annotation of a Secret. With ``"false"``, no keys are added. With ``"true"``, all are added at once."""
 PORT = "5432"
 POOLER = "pooler-"
 """Prefix of the keys that lead to the primary's pooler."""
@@ -63,7 +62,7 @@ def key_changes(ctx: Context, secret: RoleSecret, live: SecretObject, username: 
     changes = _changes(ctx, secret, present, username, password)
     newer = {key for edition in EDITIONS if edition.keys().isdisjoint(present) for key in edition}
     can_wait = all(key.removeprefix(POOLER) in newer and key not in present for key in changes)
-    if can_wait and live.metadata.annotations.get(ENABLED) != "true":
+    if can_wait and live.metadata.annotations.get(CONNECTION_KEYS) != "true":
         return {}
     return changes if _accepts_keys(live) else {key: value for key, value in changes.items() if key in present}
 
@@ -71,7 +70,7 @@ def key_changes(ctx: Context, secret: RoleSecret, live: SecretObject, username: 
 def _accepts_keys(live: SecretObject) -> bool:
     """False if keys must not be added. Another controller would remove them again, without end."""
     is_controlled = any(owner.controller and owner.kind != "postgresql" for owner in live.metadata.owner_references)
-    return not is_controlled and live.metadata.annotations.get(ENABLED) != "false"
+    return not is_controlled and live.metadata.annotations.get(CONNECTION_KEYS) != "false"
 
 
 def _changes(ctx: Context, secret: RoleSecret, present: Mapping[str, str], username: str, password: Secret) -> Changes:

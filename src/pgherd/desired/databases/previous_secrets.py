@@ -10,13 +10,10 @@ from collections.abc import Collection, Iterable, Iterator
 from typing import Any
 
 from pgherd.desired.databases.rotation import login_date
-from pgherd.facts import fingerprint
 from pgherd.facts.config_and_storage import SecretObject
 from pgherd.facts.view import fields
 from pgherd.facts.workloads import StatefulSet
-
-REPLACED_BY = "pgherd.io/replaced-by"
-"""Annotation of a previous Secret: the name of the Secret that replaced it."""
+from pgjobs.keys import APPLIED
 
 _DATE_LENGTH = len("261231")
 _ROLE = "{username}"
@@ -78,4 +75,4 @@ def _role_of(secret: SecretObject, roles: Collection[str]) -> str:
 
 def _is_written_by_operator(secret: SecretObject) -> bool:
     metadata = secret.metadata
-    return bool(metadata.ownership) or metadata.adoptable or fingerprint.APPLIED in metadata.annotations
+    return bool(metadata.ownership) or metadata.adoptable or APPLIED in metadata.annotations

@@ -20,8 +20,6 @@ from pgherd.desired.databases.secrets import RoleOrigin, RoleSecret
 
 NEXT_USERNAME, NEXT_PASSWORD = "nextUsername", "nextPassword"
 """Secret keys that hold the next credentials during a rotation."""
-ROTATED = "pgherd.io/rotated"
-"""Annotation of the Secret, and of pooler pods: when the login was rotated last."""
 
 _BY_NAME = (RoleOrigin.SYSTEM, RoleOrigin.STREAM)
 _DATE = re.compile(r"[0-9]{6}")

@@ -9,7 +9,7 @@ from __future__ import annotations
 from pgherd.api.manifest.services import AdditionalService
 from pgherd.desired.annotations import inherited_annotations
 from pgherd.desired.context import Context
-from pgherd.desired.labels import ADDITIONAL_SERVICE, full_labels
+from pgherd.desired.labels import full_labels
 from pgherd.desired.manifest import Manifest, present
 from pgherd.desired.names import ServiceRole, additional_service_name, pooler_name
 from pgherd.desired.network.address_ranges import without_host_bits
@@ -17,6 +17,7 @@ from pgherd.desired.network.services import Exposure, member_selector, service_s
 from pgherd.desired.owners import child_metadata
 from pgherd.desired.poolers.deployment import pooler_backend
 from pgherd.desired.poolers.settings import poolers
+from pgjobs.keys import ADDITIONAL_SERVICE
 
 POOLERS = {"pooler": ServiceRole.MASTER, "replicaPooler": ServiceRole.REPLICA}
 

@@ -8,6 +8,7 @@ from pgherd.desired.labels import Labels, base_labels, full_labels, pooler_label
 from pgherd.desired.manifest import Manifest
 from pgherd.desired.names import ServiceRole, critical_budget_name, pooler_name, primary_budget_name
 from pgherd.desired.owners import child_metadata
+from pgjobs.keys import CRITICAL_OPERATION
 
 
 def desired_primary_budget(ctx: Context) -> Manifest:
@@ -22,7 +23,7 @@ def desired_primary_budget(ctx: Context) -> Manifest:
 
 def desired_critical_budget(ctx: Context) -> Manifest:
     """Keep pods in bootstrap or in a major upgrade, which carry a label for that time, from being evicted."""
-    selector = {**base_labels(ctx), "critical-operation": "true"}
+    selector = {**base_labels(ctx), CRITICAL_OPERATION: "true"}
     bound = {"maxUnavailable": "100%" if _relaxed(ctx) else 0}
     return _budget(ctx, critical_budget_name(ctx.name), bound, selector, full_labels(ctx))
 

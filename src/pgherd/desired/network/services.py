@@ -16,8 +16,8 @@ from pgherd.desired.names import ServiceRole, expand, service_name
 from pgherd.desired.network.address_ranges import without_host_bits
 from pgherd.desired.owners import child_metadata
 from pgherd.desired.pods.security import taken_over_mark
-from pgherd.facts.reads import READS, SERVING
-from pgherd.facts.store import ANNOTATION as STORE
+from pgherd.facts.reads import SERVING
+from pgjobs.keys import READS, RECORDED_STORE
 
 
 def desired_service(ctx: Context, role: ServiceRole) -> Manifest:
@@ -30,7 +30,7 @@ def desired_service(ctx: Context, role: ServiceRole) -> Manifest:
     annotations = service_annotations(ctx, role, exposed)
     if role is ServiceRole.MASTER:
         annotations = {**annotations, **taken_over_mark(ctx)}
-        annotations |= {STORE: ctx.store.record} if ctx.store.is_etcd else {}
+        annotations |= {RECORDED_STORE: ctx.store.record} if ctx.store.is_etcd else {}
     return {
         "apiVersion": "v1",
         "kind": "Service",

@@ -12,7 +12,7 @@ from pgherd.desired.context import Context
 from pgherd.desired.names import secret_name
 from pgherd.desired.pods.archive_environment import bucket_environment
 from pgherd.desired.pods.environment import Environment, hidden_variable, secret_variable, variable
-from pgherd.facts.temporary_clone import UNTIL
+from pgjobs.keys import CLONE_UNTIL
 
 _TOKEN_FILE = "/var/run/secrets/eks.amazonaws.com/serviceaccount/token"  # a path, no token
 _SOURCE = re.compile(r"CLONE_WAL[GE]_\w+_PREFIX")
@@ -58,7 +58,7 @@ def jobs_environment(ctx: Context) -> Environment:
     enabled = ctx.postgresql.spec.enable_scheduled_jobs
     if enabled is None:
         return []
-    is_temporary = UNTIL in (ctx.postgresql.metadata.annotations or {})
+    is_temporary = CLONE_UNTIL in (ctx.postgresql.metadata.annotations or {})
     return [variable("PGHERD_SCHEDULED_JOBS", "true" if enabled and not is_temporary else "false")]
 
 

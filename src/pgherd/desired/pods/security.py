@@ -16,10 +16,7 @@ from collections.abc import Iterator
 
 from pgherd.desired.context import Context
 from pgherd.desired.manifest import Manifest, present
-
-TAKEN_OVER = "pgherd.io/taken-over"
-"""Marks a cluster created by another operator. Set on the StatefulSet and master Service, since either may be replaced.
-"""
+from pgjobs.keys import TAKEN_OVER
 
 #: The user and group ``postgres`` of the image, who own what is on the volumes (spec instance 1.1).
 USER, GROUP = 101, 103

@@ -24,9 +24,8 @@ from pgherd.desired.pods.volumes import POSTGRES, PodVolumes, data_mount, pod_vo
 from pgherd.desired.pods.wal_volume import wal_environment, wal_mounts
 from pgherd.desired.poolers.container import pooler_sidecars, sidecar_label, user_list_volumes
 from pgherd.desired.replicas import replica_count
-from pgherd.facts.temporary_clone import CREATED_FOR
 from pgherd.facts.volume_layout import VolumeLayout
-from pgherd.facts.wal_volume import CREATED_FOR_WAL
+from pgjobs.keys import CREATED_FOR_CLONE, CREATED_FOR_WAL
 
 _FIXED_PORTS = {"PGPORT": "5432", "APIPORT": "8008"}
 _POD_MANAGEMENT = {"ordered_ready": "OrderedReady", "parallel": "Parallel"}
@@ -128,7 +127,7 @@ def _init_containers(ctx: Context) -> list[Manifest]:
 
 
 def _claim_templates(ctx: Context) -> list[Manifest]:
-    annotations = inherited_annotations(ctx) | ({CREATED_FOR: ctx.uid} if ctx.is_temporary_clone else {})
+    annotations = inherited_annotations(ctx) | ({CREATED_FOR_CLONE: ctx.uid} if ctx.is_temporary_clone else {})
     metadata = {"name": VolumeLayout.VOLUME, "labels": full_labels(ctx), "annotations": annotations}
     templates = [{"metadata": present(metadata), "spec": claim_spec(ctx)}]
     if volume := ctx.wal.volume:

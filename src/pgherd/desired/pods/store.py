@@ -10,6 +10,7 @@ from pgherd.desired.manifest import Manifest
 from pgherd.desired.pods.environment import Environment, secret_variable, variable
 from pgherd.desired.pods.references import Reference
 from pgherd.facts.store import VARIABLE, Store, StoreKind
+from pgjobs.keys import CRITICAL_OPERATION
 
 _CA, _CLIENT = "/etcd/ca", "/etcd/client"
 FILE_VARIABLES = tuple(f"{family}_{name}" for family in ("ETCD", "ETCD3") for name in ("CACERT", "CERT", "KEY"))
@@ -20,7 +21,7 @@ def store_environment(ctx: Context) -> Environment:
     store = ctx.store
     environment = _etcd_environment(store) if store.is_etcd else [variable("DCS_ENABLE_KUBERNETES_API", "true")]
     if ctx.config.kubernetes.enable_pod_disruption_budget and not store.has_inherited_keys:
-        environment.append(variable("KUBERNETES_BOOTSTRAP_LABELS", '{"critical-operation":"true"}'))
+        environment.append(variable("KUBERNETES_BOOTSTRAP_LABELS", f'{{"{CRITICAL_OPERATION}":"true"}}'))
     if store.kind is StoreKind.CONFIG_MAPS:
         environment.append(variable("KUBERNETES_USE_CONFIGMAPS", "true"))
     return environment

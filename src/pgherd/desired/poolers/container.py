@@ -25,6 +25,7 @@ from pgherd.desired.pods.tls import certificates
 from pgherd.desired.poolers.settings import pooler_instances, pooler_section, pooler_user, sidecar_poolers
 from pgherd.desired.server_certificate import makes_certificate
 from pgherd.facts.poolers import GATE_BESIDE_PATRONI, SIDECAR
+from pgjobs.keys import SIDECAR_POOLER
 
 USER, GROUP = 100, 101
 """User and group IDs of the image."""
@@ -190,4 +191,4 @@ def user_list_volumes(ctx: Context) -> list[Manifest]:
 
 def sidecar_label(ctx: Context) -> Labels:
     """Return the label by which pooler Services select database pods with a sidecar."""
-    return {"pgherd.io/pooler": "sidecar"} if sidecar_poolers(ctx) else {}
+    return {SIDECAR_POOLER: "sidecar"} if sidecar_poolers(ctx) else {}

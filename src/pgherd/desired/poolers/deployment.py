@@ -10,7 +10,6 @@ from __future__ import annotations
 
 from pgherd.desired.annotations import inherited_annotations, shared_pod_annotations, workload_annotations
 from pgherd.desired.context import Context
-from pgherd.desired.databases.rotation import ROTATED
 from pgherd.desired.databases.secrets import encoded_secret
 from pgherd.desired.labels import base_labels, pooler_labels, pooler_selector
 from pgherd.desired.manifest import Manifest, present, without_nulls
@@ -32,6 +31,7 @@ from pgherd.desired.poolers.settings import (
 )
 from pgherd.facts.instances import WRITTEN_BY_OTHERS
 from pgherd.facts.secret import Secret
+from pgjobs.keys import ROTATED
 
 MIN_READY_SECONDS = 10
 """Time in which clients of a replaced pod connect to the others, before the next pod is replaced."""

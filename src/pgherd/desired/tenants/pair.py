@@ -19,11 +19,8 @@ from pgherd.desired.patroni.standby_section import SECTION
 from pgherd.facts.key import Key
 from pgherd.facts.observed import Observed
 from pgherd.facts.unknown import Unknown
+from pgjobs.keys import TENANTS_REVIEWED
 from pgjobs.writer import Record, record_in
-
-REVIEWED = "pgherd.io/tenants-reviewed"
-"""Annotation by which a cluster's owner ends the hold of its previous source. Its value is the turn of the record of
-the right to write, so it does not outlast the next switch."""
 
 
 @dataclass(frozen=True)
@@ -62,7 +59,7 @@ def lineage_of(observed: Observed, ctx: Context, uid: str) -> Lineage:
     follows, spec = ctx.is_standby, ctx.postgresql.spec
     if not isinstance(dynamic, Unknown):
         follows = bool(dynamic.get(SECTION))
-        past = _past(record_in(dynamic), uid, ctx.annotations.get(REVIEWED))
+        past = _past(record_in(dynamic), uid, ctx.annotations.get(TENANTS_REVIEWED))
     name, _, namespace = observed.source_cluster.name.partition(".")
     is_standby = follows or ctx.is_standby
     return Lineage(

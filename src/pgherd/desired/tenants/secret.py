@@ -16,9 +16,8 @@ from pgherd.desired.tenants.tenant import Tenant
 from pgherd.facts.certificates import AUTHORITIES
 from pgherd.facts.config_and_storage import SecretObject
 from pgherd.facts.secret import Secret
+from pgjobs.keys import SECRET_TENANT
 
-WRITTEN_FOR = "pgherd.io/database"
-"""Annotation with the ``NAMESPACE/NAME`` of the object. Backup tools restore a Secret without its owner reference."""
 USUAL_KEYS = frozenset(
     {"username", "password", "dbname", AUTHORITIES}
     | {prefix + key for prefix in ("", POOLER) for key in connection_values("", "", "", "")}
@@ -30,7 +29,7 @@ def belongs_to(secret: SecretObject, tenant: Tenant) -> bool:
     controllers = [(one.kind, one.name) for one in secret.metadata.owner_references if one.controller]
     if controllers:
         return controllers == [(KIND, tenant.record.owner.name)]
-    return secret.metadata.annotations.get(WRITTEN_FOR) == str(tenant.record.owner)
+    return secret.metadata.annotations.get(SECRET_TENANT) == str(tenant.record.owner)
 
 
 def secret_metadata(tenant: Tenant) -> Manifest:
@@ -40,7 +39,7 @@ def secret_metadata(tenant: Tenant) -> Manifest:
         "name": tenant.manifest.secret_name,
         "namespace": request.namespace,
         "labels": {tenant.offer.watched_label: ""},
-        "annotations": {WRITTEN_FOR: str(tenant.record.owner)},
+        "annotations": {SECRET_TENANT: str(tenant.record.owner)},
         "ownerReferences": [owner],
     }
 

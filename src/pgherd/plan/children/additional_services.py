@@ -4,14 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pgherd.desired.labels import ADDITIONAL_SERVICE
 from pgherd.desired.network.additional_services import desired_additional_services
-from pgherd.facts.reads import READS
 from pgherd.plan.apply import plan_apply
 from pgherd.plan.children.obsolete import plan_unlisted
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.replica_reads import awaits_labels
 from pgherd.plan.steps import Step
+from pgjobs.keys import ADDITIONAL_SERVICE, READS
 
 
 def plan_additional_services(cluster: Cluster) -> Iterator[Step]:

@@ -6,13 +6,13 @@ from collections.abc import Iterator
 
 from pgherd.desired.databases.client_certificates import client_certificates, desired_client_secret
 from pgherd.desired.databases.connection_keys import default_database
-from pgherd.desired.labels import CLIENT_CERTIFICATE
 from pgherd.desired.names import client_certificate_secret
 from pgherd.plan.children.obsolete import plan_unlisted
 from pgherd.plan.children.server_certificate import plan_certificate
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step
+from pgjobs.keys import CLIENT_CERTIFICATE
 
 
 def plan_client_certificates(cluster: Cluster) -> Iterator[Step | Blocked]:

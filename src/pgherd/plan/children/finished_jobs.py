@@ -13,11 +13,10 @@ from pgherd.desired.labels import BACKUP_PROOF, LOGICAL_BACKUP
 from pgherd.facts.pods import Pod
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.steps import PatchObject
+from pgjobs.keys import JOB_POD_ENDED
 
 CONTAINERS = {LOGICAL_BACKUP: "logical-backup", BACKUP_PROOF: "backup-proof"}
 """Label ``application`` of a Job's pod → the container that does the work."""
-ENDED = "pgherd.io/ended"
-"""Annotation that wakes the kubelet, which would overwrite a change of the status alone."""
 
 
 def plan_finished_jobs(cluster: Cluster) -> Iterator[PatchObject]:
@@ -39,6 +38,6 @@ def plan_finished_jobs(cluster: Cluster) -> Iterator[PatchObject]:
             name=pod.metadata.name,
             resource_version=attempt,
             subresource="status",
-            patch={"metadata": {"annotations": {ENDED: f"{phase} {attempt}"}}, "status": {"phase": phase}},
+            patch={"metadata": {"annotations": {JOB_POD_ENDED: f"{phase} {attempt}"}}, "status": {"phase": phase}},
             what=f"set phase {phase}",
         )

@@ -10,7 +10,6 @@ from collections.abc import Container, Iterable, Iterator
 
 import msgspec
 
-from pgherd.desired.databases.previous_secrets import REPLACED_BY
 from pgherd.desired.labels import base_labels
 from pgherd.desired.obsolete import Obsolete, obsolete_children
 from pgherd.desired.streams.event_streams import stream_object_names
@@ -19,6 +18,7 @@ from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.publications import leftovers
 from pgherd.plan.secret_access import controller_of
 from pgherd.plan.steps import Delete, Step
+from pgjobs.keys import REPLACED_BY
 
 
 def plan_obsolete(cluster: Cluster) -> Iterator[Step]:

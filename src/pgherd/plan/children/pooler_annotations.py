@@ -4,15 +4,14 @@ Invariant: no pooler pod is replaced for an annotation. A Deployment replaces al
 changes, so the template keeps the annotations that it has until something else in it changes. Pods that start from it
 meanwhile are patched, too.
 
-The Deployment records the keys that pgherd set on its pods (:data:`RECORD`). These are removed when they are no longer
-desired. Annotations from other sources are kept.
+The Deployment records the keys that pgherd set on its pods (:data:`~pgjobs.keys.POOLER_POD_ANNOTATIONS`). These are
+removed when they are no longer desired. Annotations from other sources are kept.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from pgherd.desired.databases.rotation import ROTATED
 from pgherd.desired.poolers.deployment import desired_pooler_deployment
 from pgherd.desired.poolers.settings import poolers, runs_beside_postgresql, unknown_users
 from pgherd.facts.pods import Pod
@@ -22,9 +21,7 @@ from pgherd.facts.workloads import Deployment
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.pooler_pods import changes_template
 from pgherd.plan.steps import Manifest, PatchObject, Step
-
-RECORD = "pgherd.io/pod-annotations"
-"""Annotation of the Deployment: keys, separated by spaces."""
+from pgjobs.keys import POOLER_POD_ANNOTATIONS, ROTATED
 
 
 def plan_pooler_annotations(cluster: Cluster) -> Iterator[Step]:
@@ -76,7 +73,7 @@ def _desired(manifest: Manifest) -> Mapping[str, str]:
 
 
 def _recorded(deployment: Deployment) -> set[str]:
-    return set(deployment.metadata.annotations.get(RECORD, "").split())
+    return set(deployment.metadata.annotations.get(POOLER_POD_ANNOTATIONS, "").split())
 
 
 def _pods(cluster: Cluster, pooler: str) -> Iterator[Pod]:
@@ -89,7 +86,7 @@ def _recording(manifest: Manifest, keys: set[str]) -> Manifest:
     if not keys:
         return manifest
     metadata = manifest["metadata"]
-    annotations = {**metadata.get("annotations", {}), RECORD: " ".join(sorted(keys))}
+    annotations = {**metadata.get("annotations", {}), POOLER_POD_ANNOTATIONS: " ".join(sorted(keys))}
     return {**manifest, "metadata": {**metadata, "annotations": annotations}}
 
 

@@ -2,7 +2,7 @@
 
 Invariant: no pooler pod is replaced for a pool size or a user, if its image can reload them. The Deployment's template
 keeps the previous values until something else in it changes, and each pod gets the current ones through its gate. The
-Deployment shows them in an annotation (:data:`RECORD`).
+Deployment shows them in an annotation (:data:`~pgjobs.keys.RELOADED_SETTINGS`).
 
 Two more settings are never part of a template, because adding them would replace existing pods: whether clients wait
 for a writable server, and the drain time.
@@ -14,13 +14,12 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from pgherd.desired.databases.rotation import ROTATED
 from pgherd.desired.names import ServiceRole, pooler_name
 from pgherd.desired.patroni.standby_section import SECTION
 from pgherd.desired.pods.containers import grace_period
 from pgherd.desired.poolers.deployment import desired_pooler_deployment
 from pgherd.desired.poolers.settings import pooler_section, poolers, runs_beside_postgresql, unknown_users
-from pgherd.facts.fingerprint import APPLIED, intent
+from pgherd.facts.fingerprint import intent
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.poolers import Gate
 from pgherd.facts.unknown import Unknown
@@ -31,8 +30,8 @@ from pgherd.plan.children.pooler_annotations import with_present_annotations
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.pooler_pods import changes_template
 from pgherd.plan.steps import Manifest, Step
+from pgjobs.keys import APPLIED, RELOADED_SETTINGS, ROTATED
 
-RECORD = "pgherd.io/reloaded-settings"
 RELOADED = (
     "CONNECTION_POOLER_DEFAULT_SIZE",
     "CONNECTION_POOLER_MIN_SIZE",
@@ -100,7 +99,7 @@ def _with_present_settings(cluster: Cluster, manifest: Manifest) -> Manifest:
 def _reloads(cluster: Cluster, deployment: Deployment) -> bool:
     """True if the image can reload. The record keeps this answer while no gate is reachable."""
     answers = any(gate.pooler == deployment.metadata.name and not gate.is_sidecar for gate in cluster.observed.gates)
-    return answers or RECORD in deployment.metadata.annotations
+    return answers or RELOADED_SETTINGS in deployment.metadata.annotations
 
 
 def _with_present_variables(current: Deployment, manifest: Manifest) -> Manifest:
@@ -114,7 +113,7 @@ def _with_present_variables(current: Deployment, manifest: Manifest) -> Manifest
         return manifest
     (container,) = template["spec"]["containers"]
     template = {**template, "spec": {**template["spec"], "containers": [{**container, "env": present}]}}
-    annotations = {**manifest["metadata"].get("annotations", {}), RECORD: _listed(_reloaded(desired))}
+    annotations = {**manifest["metadata"].get("annotations", {}), RELOADED_SETTINGS: _listed(_reloaded(desired))}
     metadata = {**manifest["metadata"], "annotations": annotations}
     return {**manifest, "metadata": metadata, "spec": {**manifest["spec"], "template": template}}
 

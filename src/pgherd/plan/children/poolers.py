@@ -19,7 +19,6 @@ from pgherd.desired.poolers.container import PLACES
 from pgherd.desired.poolers.deployment import ONE_AT_A_TIME, desired_pooler
 from pgherd.desired.poolers.settings import poolers, runs_beside_postgresql, unknown_users
 from pgherd.errors import Fault
-from pgherd.facts.instances import ROLLING_UPDATE_FLAG
 from pgherd.facts.pods import Pod
 from pgherd.facts.poolers import LABEL
 from pgherd.facts.view import fields
@@ -32,6 +31,7 @@ from pgherd.plan.comparison.template import flag_in_template
 from pgherd.plan.plan import Blocked
 from pgherd.plan.rollout_slots import held_back
 from pgherd.plan.steps import Apply, Delete, Manifest, Step, Wait
+from pgjobs.keys import ROLLING_UPDATE_FLAG
 
 RECHECK = 10.0
 _PRIORITY_CLASS = ("podPriorityClassName", "pod_priority_class_name")

@@ -15,11 +15,12 @@ from pgherd.desired.server_certificate import (
     desired_certificate_secret,
     makes_certificate,
 )
-from pgherd.facts.certificates import HOSTS, due
+from pgherd.facts.certificates import due
 from pgherd.plan.apply import MISSING
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Manifest, Step
+from pgjobs.keys import CERTIFICATE_HOSTS
 
 RENEWED = timedelta(days=60)
 """Age at which a certificate is renewed. It stays valid for another month, which leaves time to fix a failure."""
@@ -59,7 +60,7 @@ def plan_certificate(
 ) -> Iterator[Step | Blocked]:
     """Issue the certificate if it is missing or due."""
     current = cluster.live(secret)
-    if current is not None and HOSTS not in current.metadata.annotations:
+    if current is not None and CERTIFICATE_HOSTS not in current.metadata.annotations:
         fix = "delete it" if role else "name it in spec.tls.secretName, or delete it"
         what = f"issue a certificate in Secret/{current.metadata.name}"
         yield Blocked(what, f"pgherd did not create that Secret. To fix: {fix}", needs_user=True)

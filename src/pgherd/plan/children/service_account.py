@@ -12,13 +12,13 @@ from pgherd.desired.advice.notice import Notice
 from pgherd.desired.context import Context
 from pgherd.desired.pods.service_account import account_name, desired_shared
 from pgherd.errors import Fault
-from pgherd.facts.account_role import IRSA_ANNOTATION, WRITTEN_ROLE
-from pgherd.facts.instances import ROLLING_UPDATE_FLAG
+from pgherd.facts.account_role import IRSA_ANNOTATION
 from pgherd.facts.observed import Observed
 from pgherd.plan.apply import MISSING
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Apply, PatchObject, Step
+from pgjobs.keys import ROLLING_UPDATE_FLAG, WRITTEN_ROLE
 
 SHARED_KINDS = ("ServiceAccount", "RoleBinding")
 

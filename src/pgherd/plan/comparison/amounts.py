@@ -16,9 +16,8 @@ from pgherd.facts.view import fields
 from pgherd.facts.workloads import StatefulSet
 from pgherd.plan.comparison.template import template_digest, template_of
 from pgherd.plan.steps import Manifest
+from pgjobs.keys import RESIZED_FROM
 
-RESIZED_FROM = "pgherd.io/resized-from"
-"""Annotation of the StatefulSet: the digests of pods that only need a resize, separated by commas."""
 RESIZABLE = ("cpu", "memory")
 HALVES = ("requests", "limits")
 

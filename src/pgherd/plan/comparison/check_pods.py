@@ -8,7 +8,7 @@ from pgherd.desired.context import Context
 from pgherd.desired.template_check import CONTAINER, check_name
 from pgherd.facts.observed import Observed
 from pgherd.facts.pods import ContainerStatus, Pod, troubles
-from pgherd.facts.template_check import UNCHECKED
+from pgjobs.keys import CHECK_OMISSIONS
 
 _NO_IMAGE = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName")
 _INTERRUPTED = (128, 137, 143)
@@ -55,7 +55,7 @@ def warnings(pod: Pod) -> str:
     """Return what a pod that passed did not try, and what it found that stops no member."""
     status = pod.container(CONTAINER)
     ended = status.state.terminated if status is not None else None
-    parts = (pod.metadata.annotations.get(UNCHECKED, ""), " ".join(ended.message.split()) if ended else "")
+    parts = (pod.metadata.annotations.get(CHECK_OMISSIONS, ""), " ".join(ended.message.split()) if ended else "")
     return "; ".join(filter(None, parts))
 
 

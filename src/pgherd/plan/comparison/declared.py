@@ -27,8 +27,8 @@ from pgherd.facts.schemas import Kind
 from pgherd.facts.view import View
 from pgherd.plan.comparison.user_options import options_to_record
 from pgherd.plan.steps import Manifest
+from pgjobs.keys import DECLARED
 
-DECLARED = "pgherd.io/declared"
 LARGEST = 224 * 1024
 """Bytes for the record, of the 256 KiB that all annotations of an object may have."""
 COMPRESSED = "zlib:"

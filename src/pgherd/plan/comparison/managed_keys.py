@@ -17,8 +17,7 @@ from pgherd.facts.observed import Observed
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import View
 from pgherd.plan.steps import Manifest
-
-MANAGED = "pgherd.io/managed"
+from pgjobs.keys import MANAGED_KEYS
 
 
 def recorded(view: View | None) -> Keys:
@@ -27,7 +26,7 @@ def recorded(view: View | None) -> Keys:
     It also counts as empty if the Zalando operator has written the StatefulSet since. That operator does not reset
     parameters that are removed from the manifest.
     """
-    text = view.metadata.annotations.get(MANAGED, "") if view is not None and not view.metadata.adoptable else ""
+    text = view.metadata.annotations.get(MANAGED_KEYS, "") if view is not None and not view.metadata.adoptable else ""
     try:
         record: Any = json.loads(text or "{}")
         parts = {name: frozenset(map(str, record.get(name, ()))) for name in ("settings", "slots", "parameters")}
@@ -56,4 +55,7 @@ def written(manifest: Manifest, keys: Keys) -> Manifest:
     parts = {"parameters": keys.parameters, "settings": keys.settings, "slots": keys.slots}
     text = json.dumps({name: sorted(part) for name, part in parts.items() if part}, separators=(",", ":"))
     metadata = manifest["metadata"]
-    return {**manifest, "metadata": {**metadata, "annotations": {**metadata.get("annotations", {}), MANAGED: text}}}
+    return {
+        **manifest,
+        "metadata": {**metadata, "annotations": {**metadata.get("annotations", {}), MANAGED_KEYS: text}},
+    }

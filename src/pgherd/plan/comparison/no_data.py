@@ -7,9 +7,10 @@ sign of data. Clusters on kept volumes, of earlier releases and of other operato
 from __future__ import annotations
 
 from pgherd.desired.context import Context
-from pgherd.facts.no_data import NO_DATA, has_data, is_still_empty
+from pgherd.facts.no_data import has_data, is_still_empty
 from pgherd.facts.observed import Observed
 from pgherd.plan.steps import Manifest
+from pgjobs.keys import NO_DATA
 
 
 def with_no_data(observed: Observed, ctx: Context, statefulset: Manifest) -> Manifest:

@@ -10,11 +10,11 @@ from __future__ import annotations
 from typing import Any
 
 from pgherd.facts.fingerprint import intent
-from pgherd.facts.instances import TEMPLATE_DIGEST
 from pgherd.facts.view import fields
 from pgherd.facts.workloads import Deployment
 from pgherd.plan.comparison.zalando_template import Fields, amounts, roll_reasons, unordered
 from pgherd.plan.steps import Manifest
+from pgjobs.keys import TEMPLATE_DIGEST
 
 
 def replaces_pods(current: Deployment, manifest: Manifest) -> bool:

@@ -21,15 +21,13 @@ from hashlib import blake2b
 from typing import Any
 
 from pgherd.api.quantity import parse
-from pgherd.facts.instances import ROLLING_UPDATE_FLAG, TEMPLATE_DIGEST
-from pgherd.facts.requested_images import IMAGES, images_record
+from pgherd.facts.requested_images import images_record
 from pgherd.facts.view import fields
 from pgherd.facts.workloads import Deployment, StatefulSet
 from pgherd.plan.comparison.template_changes import template_changes
 from pgherd.plan.steps import Manifest
+from pgjobs.keys import REQUESTED_IMAGES, ROLLING_UPDATE_FLAG, TEMPLATE_CHANGE, TEMPLATE_DIGEST
 
-CHANGE = "pgherd.io/template-change"
-"""Annotation of the StatefulSet: the parts of the pod template that changed last, without their values."""
 _CONFIGURATION, _VERSION = "SPILO_CONFIGURATION", "PGVERSION"
 _SOURCE = frozenset({"STANDBY_HOST", "STANDBY_PORT", "STANDBY_PRIMARY_SLOT_NAME"})
 
@@ -47,7 +45,7 @@ def with_digest(statefulset: Manifest) -> Manifest:
     """Return the StatefulSet with the digest and the requested images as annotations of its pod template."""
     template = statefulset["spec"]["template"]
     metadata = template["metadata"]
-    records = {TEMPLATE_DIGEST: template_digest(template), IMAGES: images_record(images(statefulset))}
+    records = {TEMPLATE_DIGEST: template_digest(template), REQUESTED_IMAGES: images_record(images(statefulset))}
     annotations = {**metadata.get("annotations", {}), **records}
     marked = {**template, "metadata": {**metadata, "annotations": annotations}}
     return {**statefulset, "spec": {**statefulset["spec"], "template": marked}}
@@ -60,13 +58,16 @@ def with_change(current: StatefulSet, statefulset: Manifest, *, lazy: bool) -> M
     """
     template = current.requested_template
     if template_of({"spec": {"template": template}}) == template_of(statefulset):
-        change = current.metadata.annotations.get(CHANGE, "")
+        change = current.metadata.annotations.get(TEMPLATE_CHANGE, "")
     else:
         change = ", ".join(template_changes(template, statefulset["spec"]["template"], lazy=lazy))
     if not change:
         return statefulset
     metadata = statefulset["metadata"]
-    return {**statefulset, "metadata": {**metadata, "annotations": {**metadata.get("annotations", {}), CHANGE: change}}}
+    return {
+        **statefulset,
+        "metadata": {**metadata, "annotations": {**metadata.get("annotations", {}), TEMPLATE_CHANGE: change}},
+    }
 
 
 def is_written(current: StatefulSet, statefulset: Manifest) -> bool:

@@ -25,21 +25,13 @@ from pgherd.facts.instances import Instance
 from pgherd.facts.no_data import never_started
 from pgherd.facts.observed import Observed
 from pgherd.facts.pods import Pod
-from pgherd.facts.template_check import (
-    OVERRIDE,
-    RECORD,
-    REQUIRE,
-    SKIP,
-    Outcome,
-    Record,
-    TemplateCheck,
-    recorded,
-)
+from pgherd.facts.template_check import REQUIRE, SKIP, Outcome, Record, TemplateCheck, recorded
 from pgherd.facts.upgrades import previous_data
 from pgherd.facts.view import fields
 from pgherd.plan.comparison.check_pods import CheckPods, is_same_refusal, warnings
 from pgherd.plan.comparison.extensions import in_effect
 from pgherd.plan.steps import Manifest
+from pgjobs.keys import CHECK_OVERRIDE, CHECK_RESULT
 from pgjobs.sort_order import OLD_LOCALES
 
 EXTENSIONS = "spec.extensions"
@@ -76,7 +68,7 @@ def with_template_check(observed: Observed, ctx: Context) -> Context:
         difference = _difference(observed, ctx, present)
         if changes := tuple(difference.names(ctx)):
             return _checked(observed, ctx, present, difference, changes)
-        if observed.resource is None or RECORD not in observed.resource.metadata.annotations:
+        if observed.resource is None or CHECK_RESULT not in observed.resource.metadata.annotations:
             return ctx
         record = recorded(observed.resource, change_digest(ctx))
     except ManifestError:
@@ -127,7 +119,7 @@ def _verdict(
 ) -> tuple[Outcome, Record]:
     record, digest = check.record, check.record.digest
     if (override := _override(observed)) in (SKIP, f"{SKIP}-{digest}"):
-        return Outcome.CLEAR, Record(digest, unchecked=f"the annotation {OVERRIDE} is {override}")
+        return Outcome.CLEAR, Record(digest, unchecked=f"the annotation {CHECK_OVERRIDE} is {override}")
     if pods.passed is not None:
         return Outcome.CLEAR, Record(digest, unchecked=warnings(pods.passed))
     if refusal := pods.refusal(strict=check.strict):
@@ -191,7 +183,7 @@ def _leader_runs(observed: Observed, ctx: Context) -> bool:
 
 
 def _override(observed: Observed) -> str:
-    return observed.resource.metadata.annotations.get(OVERRIDE, "") if observed.resource is not None else ""
+    return observed.resource.metadata.annotations.get(CHECK_OVERRIDE, "") if observed.resource is not None else ""
 
 
 def _is_stopped(observed: Observed) -> bool:

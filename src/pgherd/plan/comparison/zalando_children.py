@@ -19,6 +19,7 @@ from pgherd.facts.view import View, fields
 from pgherd.facts.workloads import CronJob, Deployment, PodDisruptionBudget, StatefulSet
 from pgherd.plan.comparison.zalando_template import amounts, cleaned, container_differences, unordered
 from pgherd.plan.steps import Manifest
+from pgjobs.keys import PREFIX
 
 
 def child_differences(current: View, manifest: Manifest) -> tuple[str, ...]:
@@ -44,7 +45,7 @@ def _metadata(current: View, metadata: Mapping[str, Any]) -> Iterator[str]:
 
 def _annotations(path: str, current: Mapping[str, str] | None, metadata: Mapping[str, Any]) -> Iterator[str]:
     for key, value in sorted((metadata.get("annotations") or {}).items()):
-        if (current or {}).get(key) != value and not key.startswith("pgherd.io/"):
+        if (current or {}).get(key) != value and not key.startswith(PREFIX):
             yield f"{path}[{key}]"
 
 

@@ -9,11 +9,11 @@ from collections.abc import Iterator
 
 from pgherd.desired.databases.connection_keys import key_changes
 from pgherd.facts.config_and_storage import SecretObject
-from pgherd.facts.fingerprint import APPLIED
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.databases.rotation import plan_rotation
 from pgherd.plan.databases.secrets import plan_role_secrets
 from pgherd.plan.steps import PatchObject, Step
+from pgjobs.keys import APPLIED
 
 
 def plan_connection_keys(cluster: Cluster) -> Iterator[PatchObject]:

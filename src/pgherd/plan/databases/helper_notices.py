@@ -9,7 +9,7 @@ from pgherd.desired.advice.notice import Notice
 from pgherd.desired.context import Context
 from pgherd.facts.observed import Observed
 from pgherd.plan.upkeep import failed_work
-from pgjobs.helper_objects import INCOMPLETE_HELPERS
+from pgjobs.keys import INCOMPLETE_HELPERS
 
 
 def helper_notices(observed: Observed, ctx: Context) -> Iterator[Notice]:

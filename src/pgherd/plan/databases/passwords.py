@@ -18,9 +18,10 @@ from collections.abc import Iterator, Sequence
 
 from pgherd.desired.databases.secrets import RoleOrigin
 from pgherd.facts.catalogs import Catalogs
-from pgherd.facts.instances import ROLLING_UPDATE_FLAG, ROLLING_UPDATE_REASON, Instance
+from pgherd.facts.instances import Instance
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.steps import PatchObject, SetSuperuserPassword, Step, Wait
+from pgjobs.keys import ROLLING_UPDATE_FLAG, ROLLING_UPDATE_REASON
 
 RECHECK = 10.0
 

@@ -21,7 +21,6 @@ from pgherd.desired.databases.roles import LONGEST_NAME
 from pgherd.desired.databases.rotation import (
     NEXT_PASSWORD,
     NEXT_USERNAME,
-    ROTATED,
     Rotation,
     interval,
     login_date,
@@ -40,6 +39,7 @@ from pgherd.plan.databases.rotation_steps import DrawLogin, PublishLogin
 from pgherd.plan.databases.sql_steps import AlterRole, DropRole, HandOver, RoleStep
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Manifest, PatchObject, Step
+from pgjobs.keys import ROTATED
 
 
 def plan_rotation(cluster: Cluster) -> Iterator[Step | Blocked]:

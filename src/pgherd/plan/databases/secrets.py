@@ -13,7 +13,6 @@ from collections.abc import Iterator
 
 from pgherd.desired.context import Context
 from pgherd.desired.databases.connection_keys import key_changes, with_connection_keys
-from pgherd.desired.databases.previous_secrets import REPLACED_BY
 from pgherd.desired.databases.secrets import (
     RoleOrigin,
     RoleSecret,
@@ -33,6 +32,7 @@ from pgherd.plan.databases.rotation_steps import CopyPassword
 from pgherd.plan.plan import Blocked
 from pgherd.plan.secret_access import controller_of
 from pgherd.plan.steps import CreateSecret, Manifest, PatchObject, Step
+from pgjobs.keys import REPLACED_BY
 
 _CHOSEN_BY_PEOPLE = (RoleOrigin.MANIFEST, RoleOrigin.INFRASTRUCTURE)
 _OF_ANOTHER_CONCERN = (RoleOrigin.SYSTEM, RoleOrigin.POOLER)

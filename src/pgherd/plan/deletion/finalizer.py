@@ -5,11 +5,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pgherd.facts.temporary_clone import UNTIL
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.deletion.tear_down import FINALIZER
 from pgherd.plan.operations import transfer
 from pgherd.plan.steps import PatchObject, Step
+from pgjobs.keys import CLONE_UNTIL
 
 
 def plan_finalizer(cluster: Cluster) -> Iterator[Step]:
@@ -18,7 +18,7 @@ def plan_finalizer(cluster: Cluster) -> Iterator[Step]:
         return
     present = resource.metadata.finalizers
     # A temporary clone is deleted unattended and must leave nothing behind.
-    is_temporary_clone = UNTIL in resource.metadata.annotations
+    is_temporary_clone = CLONE_UNTIL in resource.metadata.annotations
     # Only the cluster's pods can drop its slots on the other server.
     transfers = transfer.unfinished(cluster.observed)
     is_enabled = bool(cluster.config.kubernetes.enable_finalizers or transfers) or is_temporary_clone

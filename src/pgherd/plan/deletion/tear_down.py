@@ -40,7 +40,7 @@ from pgherd.facts import volume_kinds
 from pgherd.facts.member_volumes import MemberVolumes
 from pgherd.facts.observed import Observed
 from pgherd.facts.pods import Pod
-from pgherd.facts.secret_owner import CLUSTER, claimed_by
+from pgherd.facts.secret_owner import claimed_by
 from pgherd.facts.temporary_clone import awaits_refresh
 from pgherd.facts.view import View
 from pgherd.plan.operations import transfer
@@ -49,6 +49,7 @@ from pgherd.plan.secret_access import controller_of
 from pgherd.plan.steps import Delete, PatchObject, Step, Switchover, Wait
 from pgherd.plan.store_steps import DeleteWithKeys
 from pgherd.plan.volumes.last_leader import awaits_member_0, before_deletion
+from pgjobs.keys import SECRET_CLUSTER
 
 FINALIZER = "postgres-operator.acid.zalan.do"
 DELETED = "the cluster was deleted"
@@ -160,7 +161,7 @@ def stays_because(secret: View, observed: Observed, config: OperatorConfiguratio
     if claimed:
         return "" if claimed == str(observed.key) else f"it belongs to cluster {claimed}"
     if metadata.namespace != observed.key.namespace:
-        return f"no annotation {CLUSTER} says that it belongs to this cluster"
+        return f"no annotation {SECRET_CLUSTER} says that it belongs to this cluster"
     if (
         metadata.ownership
         or not config.kubernetes.enable_cross_namespace_secret

@@ -10,11 +10,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from datetime import datetime, timedelta
 
-from pgherd.facts.temporary_clone import LIFETIME, UNTIL, awaits_refresh, expiry_of, lifetime_of
+from pgherd.facts.temporary_clone import awaits_refresh, expiry_of, lifetime_of
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.deletion.tear_down import confirmation, unconfirmed
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Delete, PatchObject, Step
+from pgjobs.keys import CLONE_LIFETIME, CLONE_UNTIL
 
 GIVEN_UP = timedelta(days=1)
 """A clone that is neither ready nor copying is deleted this long after it would have expired."""
@@ -23,20 +24,20 @@ GIVEN_UP = timedelta(days=1)
 def plan_clone_expiry(cluster: Cluster) -> Iterator[Step | Blocked]:
     """Delete the clone if it has expired. The controller schedules a pass for the expiry time."""
     observed, resource = cluster.observed, cluster.observed.resource
-    if resource is None or resource.metadata.deleting or UNTIL not in resource.metadata.annotations:
+    if resource is None or resource.metadata.deleting or CLONE_UNTIL not in resource.metadata.annotations:
         return
     subject, until = "deletion of the temporary clone", expiry_of(resource.metadata.annotations)
     lifetime = lifetime_of(resource.metadata.annotations)
     # Every member has a volume. If none is visible, the cluster's origin cannot be verified.
     if not observed.is_temporary_clone or (observed.instances and not observed.claims):
         doubt = "its volumes were not created for a temporary clone, or cannot be read"
-        yield Blocked(subject, f"{doubt}. To fix: remove the annotation {UNTIL}", needs_user=True)
+        yield Blocked(subject, f"{doubt}. To fix: remove the annotation {CLONE_UNTIL}", needs_user=True)
     elif awaits_refresh(resource):
         yield _end(cluster, "pgherd clone --refresh replaces the temporary clone")
     elif until is None:
         yield Blocked(
             subject,
-            f"the annotation {UNTIL} must be a time with a time zone. To fix: write it like 2026-12-31T14:05:00Z",
+            f"the annotation {CLONE_UNTIL} must be a time with a time zone. To fix: write it like 2026-12-31T14:05:00Z",
             needs_user=True,
         )
     elif lifetime is not None and observed.leader is not None and observed.leader.is_confirmed_leader:
@@ -58,7 +59,7 @@ def _begin_lifetime(cluster: Cluster, until: datetime) -> Step:
         kind="postgresql",
         namespace=key.namespace,
         name=key.name,
-        patch={"metadata": {"annotations": {UNTIL: f"{until:%Y-%m-%dT%H:%M:%SZ}", LIFETIME: None}}},
+        patch={"metadata": {"annotations": {CLONE_UNTIL: f"{until:%Y-%m-%dT%H:%M:%SZ}", CLONE_LIFETIME: None}}},
         what="set the expiry time",
         resource_version=resource.metadata.resource_version,
     )

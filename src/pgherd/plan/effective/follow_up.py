@@ -6,11 +6,12 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from pgherd.facts.observed import Observed
-from pgherd.facts.stored_refusals import REFUSALS, StoredRefusal, StoredRefusals, stored_refusals
+from pgherd.facts.stored_refusals import StoredRefusal, StoredRefusals, stored_refusals
 from pgherd.facts.trials import ObstacleKind
 from pgherd.facts.verdicts import Outcome, Verdicts
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.steps import PatchObject, Step, Wait
+from pgjobs.keys import REFUSALS
 
 RECHECK = 10.0
 MOST_STORED = 100

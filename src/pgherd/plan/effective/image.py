@@ -8,13 +8,14 @@ from pgherd.desired.context import Context
 from pgherd.errors import Fault
 from pgherd.facts import template_check
 from pgherd.facts.observed import Observed
-from pgherd.facts.template_check import OVERRIDE, RECORD, REQUIRE
+from pgherd.facts.template_check import REQUIRE
 from pgherd.facts.verdicts import FieldVerdict, Outcome, RunningValues, Scope
 from pgherd.plan.comparison.extensions import in_effect
+from pgjobs.keys import CHECK_OVERRIDE, CHECK_RESULT
 
 _DISMISS = (
-    f"to dismiss this, remove the annotation {RECORD}; "
-    f"to make later changes wait for their check, set the annotation {OVERRIDE}={REQUIRE}"
+    f"to dismiss this, remove the annotation {CHECK_RESULT}; "
+    f"to make later changes wait for their check, set the annotation {CHECK_OVERRIDE}={REQUIRE}"
 )
 
 

@@ -13,9 +13,9 @@ from pgherd.facts.replication_reports import timestamp
 from pgherd.facts.source import Server, SourceServer
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.comparison.managed_keys import dropped_keys
-from pgherd.plan.leadership.promised_data import SOURCE_IS_GONE
 from pgherd.plan.leadership.replay_stop import requested_stop
 from pgherd.plan.leadership.right_to_write import Own, is_undecided
+from pgjobs.keys import SOURCE_IS_GONE
 from pgjobs.writer import ZERO, record_in
 
 DURING_PAUSE, BEFORE_PAUSE, AFTER_HANDOVER, FOR_RIVAL = 0.5, 2.0, 5.0, 30.0

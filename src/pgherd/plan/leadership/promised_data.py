@@ -7,11 +7,7 @@ with that edit. It names the edit's generation, and therefore never holds back a
 from __future__ import annotations
 
 from pgherd.facts.observed import Observed
-
-PROMOTION_NEEDS = "pgherd.io/promotion-needs"
-"""Annotation of the manifest: a generation, a space, and a WAL position in bytes."""
-SOURCE_IS_GONE = "pgherd.io/source-is-gone"
-"""Annotation by which the command confirms that a silent source is gone. Each confirmation has a new value."""
+from pgjobs.keys import PROMOTION_NEEDS
 
 
 def lacks_promised_data(observed: Observed) -> str:

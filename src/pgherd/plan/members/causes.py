@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 
 from pgherd.api.manifest.checks import DATABASE_CONTAINER
 from pgherd.desired.version import desired_version
-from pgherd.facts.instances import ROLLING_UPDATE_FLAG, ROLLING_UPDATE_REASON, Instance
+from pgherd.facts.instances import Instance
 from pgherd.facts.members import Member
 from pgherd.facts.minor_versions import older_members
 from pgherd.facts.no_data import never_started
@@ -19,12 +19,13 @@ from pgherd.facts.pods import Pod
 from pgherd.facts.requested_images import requested_images
 from pgherd.facts.workloads import REVISION
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.comparison.template import CHANGE, images, template_of
+from pgherd.plan.comparison.template import images, template_of
 from pgherd.plan.members.failed_start import cannot_start
 from pgherd.plan.members.node_drain import moves_alone
 from pgherd.plan.members.resize import resizable, why_not_in_place
 from pgherd.plan.members.scaling import live_replicas
 from pgherd.plan.steps import Manifest
+from pgjobs.keys import ROLLING_UPDATE_FLAG, ROLLING_UPDATE_REASON, TEMPLATE_CHANGE
 
 
 @dataclass(frozen=True)
@@ -122,7 +123,7 @@ def template_reason(instance: Instance, statefulset: Manifest, *, lazy: bool) ->
     if instance.flagged:
         return FLAG.reason(instance.annotations.get(ROLLING_UPDATE_REASON, ""))
     if instance.template and instance.template != template_of(statefulset):
-        return TEMPLATE.reason((statefulset.get("metadata", {}).get("annotations") or {}).get(CHANGE, ""))
+        return TEMPLATE.reason((statefulset.get("metadata", {}).get("annotations") or {}).get(TEMPLATE_CHANGE, ""))
     if not lazy:
         requested = requested_images(instance.annotations)
         for name, image in images(statefulset).items():

@@ -11,9 +11,7 @@ from dataclasses import dataclass
 
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.steps import PatchObject
-
-RETRIED = "pgherd.io/retried"
-"""Annotation with the minute of the last retry, so that there is one per minute."""
+from pgjobs.keys import POD_RETRIED_AT
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -28,12 +26,12 @@ class RetryPod(PatchObject):
 def plan_refused_pods(cluster: Cluster) -> Iterator[RetryPod]:
     statefulset, minute = cluster.observed.statefulset, f"{cluster.now:%Y-%m-%dT%H:%MZ}"
     refusal = cluster.observed.refusal_of(statefulset)
-    if statefulset is not None and refusal and statefulset.metadata.annotations.get(RETRIED) != minute:
+    if statefulset is not None and refusal and statefulset.metadata.annotations.get(POD_RETRIED_AT) != minute:
         yield RetryPod(
             reason=refusal,
             kind="StatefulSet",
             namespace=statefulset.metadata.namespace,
             name=statefulset.metadata.name,
-            patch={"metadata": {"annotations": {RETRIED: minute}}},
+            patch={"metadata": {"annotations": {POD_RETRIED_AT: minute}}},
             what="ask for another attempt",
         )

@@ -8,12 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from pgherd.facts.instances import FUTILE_RESTART, Instance
+from pgherd.facts.instances import Instance
 from pgherd.facts.workloads import REVISION
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.template import flag_in_template, is_written
 from pgherd.plan.members.causes import creation_reason
 from pgherd.plan.plan import Blocked
+from pgjobs.keys import FUTILE_RESTART
 
 RESTARTS = 2
 """A replica may need a second restart, if it had not replayed the primary's lower values before the first."""

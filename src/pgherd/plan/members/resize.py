@@ -15,13 +15,14 @@ from datetime import timedelta
 from typing import Any
 
 from pgherd.api.manifest.checks import DATABASE_CONTAINER
-from pgherd.facts.instances import TEMPLATE_DIGEST, Instance
+from pgherd.facts.instances import Instance
 from pgherd.facts.pods import Pod
-from pgherd.facts.resizes import RESIZE, ResizeRequest, resize_request
+from pgherd.facts.resizes import ResizeRequest, resize_request
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.amounts import HALVES, amounts_of, desired_amounts, differing, obstacle, resized_from
 from pgherd.plan.comparison.template import is_written, template_of
 from pgherd.plan.steps import PatchObject, Step, Wait
+from pgjobs.keys import RESIZE, TEMPLATE_DIGEST
 
 PATIENCE = timedelta(minutes=2)
 """Time for a node to apply a resize. It defers one until other pods leave enough room."""

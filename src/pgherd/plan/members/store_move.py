@@ -12,10 +12,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pgherd.desired.store_situation import has_arrived
-from pgherd.facts.store import MOVING
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.steps import Delete, Step
 from pgherd.plan.store_steps import ReleaseLock
+from pgjobs.keys import STORE_MOVING
 
 _REASON = "the cluster has moved to another store"
 
@@ -24,7 +24,7 @@ def plan_previous_store(cluster: Cluster) -> Iterator[Step]:
     """Delete what the previous store has left in Kubernetes. The StatefulSet loses its mark after this."""
     observed, store = cluster.observed, cluster.context.store
     current, namespace = observed.statefulset, observed.key.namespace
-    if current is None or MOVING not in current.metadata.annotations or store != observed.store:
+    if current is None or STORE_MOVING not in current.metadata.annotations or store != observed.store:
         return
     if not has_arrived(observed):
         return

@@ -18,7 +18,7 @@ from pgherd.desired.template_check import NAME_SUFFIX, desired_check, postgres_i
 from pgherd.facts.minor_versions import data_writer
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.pods import Pod
-from pgherd.facts.template_check import NEEDED, OVERRIDE, RECORD, REQUIRE, SKIP, Outcome, Record, without_result
+from pgherd.facts.template_check import REQUIRE, SKIP, Outcome, Record, without_result
 from pgherd.facts.trials import PATIENCE
 from pgherd.facts.verdicts import Scope
 from pgherd.plan.check_steps import CheckTemplate, DeleteCheck
@@ -31,6 +31,7 @@ from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import PatchObject, Step, Wait
 from pgjobs import older_servers, sort_order
 from pgjobs.image_needs import Needs
+from pgjobs.keys import CHECK_OVERRIDE, CHECK_RESULT, GUARDS_SORT_ORDER
 
 RECHECK = 30.0
 LONGEST = timedelta(minutes=15)
@@ -115,7 +116,9 @@ def _needs(cluster: Cluster) -> Needs | None:
         )
     if observed.needs is NOT_ASKED and observed.leader is not None and observed.leader.is_healthy:
         return Needs()  # a forecast, in which every check passes
-    is_required = observed.resource is not None and observed.resource.metadata.annotations.get(OVERRIDE) == REQUIRE
+    is_required = (
+        observed.resource is not None and observed.resource.metadata.annotations.get(CHECK_OVERRIDE) == REQUIRE
+    )
     if is_required or not _is_older(check.record.since, PATIENCE, cluster.now):
         return None
     return Needs(unchecked=(f"the databases were not read: {observed.needs.reason}",), is_complete=False)
@@ -148,7 +151,7 @@ def _next_record(cluster: Cluster, pods: CheckPods) -> Record:
     if check.strict or not is_over:
         return Record(check.record.digest)
     reason = f"its pod gave no result: {problem or 'it took too long'}"
-    return without_result(check.record.digest, reason, is_needed=NEEDED in pod.metadata.annotations)
+    return without_result(check.record.digest, reason, is_needed=GUARDS_SORT_ORDER in pod.metadata.annotations)
 
 
 def _held(cluster: Cluster, pods: CheckPods) -> Blocked:
@@ -168,7 +171,7 @@ def _held(cluster: Cluster, pods: CheckPods) -> Blocked:
     source = "the manifest" if check.changes == (EXTENSIONS,) else "the manifest or the operator's configuration"
     names = " ".join(pod.metadata.name for pod in pods.existing)
     repeat = f", or repeat the check with kubectl delete pod -n {ctx.namespace} {names}" if names else ""
-    skip = f"{OVERRIDE}={SKIP}-{check.record.digest}"
+    skip = f"{CHECK_OVERRIDE}={SKIP}-{check.record.digest}"
     anyway = f"kubectl annotate --overwrite postgresql -n {ctx.namespace} {ctx.name} {skip}"
     if check.record.is_untried:
         fix = f"To fix: remove that obstacle{repeat}. If both images have the same glibc, ICU and locales: {anyway}"
@@ -180,14 +183,14 @@ def _held(cluster: Cluster, pods: CheckPods) -> Blocked:
 
 
 def _write(observed: Observed, record: Record) -> Iterator[PatchObject]:
-    if observed.resource is not None and observed.resource.metadata.annotations.get(RECORD, "") != record.text:
+    if observed.resource is not None and observed.resource.metadata.annotations.get(CHECK_RESULT, "") != record.text:
         yield PatchObject(
             reason="the state of the check changed",
             kind="postgresql",
             namespace=observed.key.namespace,
             name=observed.key.name,
-            patch={"metadata": {"annotations": {RECORD: record.text or None}}},
-            what=f"note {RECORD}",
+            patch={"metadata": {"annotations": {CHECK_RESULT: record.text or None}}},
+            what=f"note {CHECK_RESULT}",
         )
 
 

@@ -12,13 +12,13 @@ from datetime import timedelta
 
 from pgherd.facts.archive import Archive, archive_of
 from pgherd.facts.instances import Instance
-from pgherd.facts.jobs import WALG_BACKUP
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.operations import OperationStep, PostgresOperation
 from pgherd.facts.view import fields
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
 from pgherd.plan.operations.steps import RequestBackup
+from pgjobs.keys import WALG_BACKUP
 
 NAME = "base backup"
 NO_ARCHIVE = "no member reports an archive. To fix: set wal_s3_bucket or, with pgherd's image, spec.backup"

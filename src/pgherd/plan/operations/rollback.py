@@ -25,11 +25,12 @@ from pgherd.plan.operations.pod_job import (
 from pgherd.plan.operations.previous_data import member_with_previous_data
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
 from pgherd.plan.operations.steps import TakeOver
-from pgherd.plan.operations.version import FAILED_AT, annotate
+from pgherd.plan.operations.version import annotate
 from pgherd.plan.steps import Step
 from pgjobs import ROLLBACK, Goal, Request
 from pgjobs import Phase as JobPhase
 from pgjobs.cutover import CutoverArguments
+from pgjobs.keys import UPGRADE_FAILED_AT
 
 ROLL_BACK = "the former data lead"
 
@@ -121,7 +122,9 @@ def _rollback_steps(
         request = Request.of(ROLLBACK, CutoverArguments(version=version), id=job_id(operation), goal=Goal.PAUSE)
         change = step_in(instance, operation, TakeOver, request=request, address=instance.address, target=version)
     resource = cluster.observed.resource
-    is_marked = operation.step(ROLL_BACK) and resource is not None and FAILED_AT in resource.metadata.annotations
+    is_marked = (
+        operation.step(ROLL_BACK) and resource is not None and UPGRADE_FAILED_AT in resource.metadata.annotations
+    )
     if is_marked or cluster.postgresql.spec.postgresql.version == version:
         return (change,)
-    return annotate(cluster, {FAILED_AT: cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ")}, operation.reason), change
+    return annotate(cluster, {UPGRADE_FAILED_AT: cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ")}, operation.reason), change

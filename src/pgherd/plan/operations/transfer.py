@@ -35,18 +35,11 @@ from pgherd.plan.steps import Step
 from pgjobs import TRANSFER, Report
 from pgjobs import Phase as JobPhase
 from pgjobs.differences import unaccepted
+from pgjobs.keys import TRANSFER_ABANDONED, TRANSFER_COMPLETED, TRANSFER_ID, TRANSFER_MOVED
 from pgjobs.released import transfer_result
 from pgjobs.transfer import Stage, TransferRequest
 
 ACTIONS = ("Import", "Export")
-COMPLETED = "pgherd.io/{}-completed"
-"""Annotation that keeps a section from starting a second transfer. It is removed with the section."""
-MOVED = "pgherd.io/{}-moved"
-"""Annotation with a digest of what the completed section asked to move."""
-BEGUN = "pgherd.io/{}-id"
-"""Annotation with the id of the unfinished transfer. If its operation is deleted, the next one continues the work."""
-ABANDONED = "pgherd.io/{}-abandon"
-"""Annotation with the id of a transfer that may end without the other server."""
 STEPS = (JobPhase.START, JobPhase.COPY, JobPhase.COMPARE, JobPhase.READY, JobPhase.SWITCH)
 """Phases that are recorded as steps of the operation."""
 SWITCHED, BACK = "switched", "back"
@@ -74,7 +67,7 @@ def next_id(
     action: str, uid: str, generation: int, annotations: Mapping[str, str], operations: Iterable[PostgresOperation]
 ) -> str:
     """Return the id for a new operation of the cluster with this metadata."""
-    begun = annotations.get(BEGUN.format(action.lower()), "")
+    begun = annotations.get(TRANSFER_ID.format(action.lower()), "")
     # The annotation may have been copied from another cluster's manifest.
     is_own = re.fullmatch(transfer_id(uid, action) + "([0-9a-f]{6})?", begun)
     has_ended = any(one.is_finished and one.spec.arguments.get("id") == begun for one in operations)
@@ -111,7 +104,7 @@ def current_request(
     action = operation.spec.action
     identifier = operation.spec.arguments["id"]
     request = request_of(action, identifier, None if operation.step(END) else section, operation.metadata.uid)
-    if request.stage == Stage.END and annotations.get(ABANDONED.format(action.lower())) == identifier:
+    if request.stage == Stage.END and annotations.get(TRANSFER_ABANDONED.format(action.lower())) == identifier:
         return msgspec.structs.replace(request, abandons=True, token=_digest(request.token)[:16])
     return request
 
@@ -155,9 +148,11 @@ def _after_completion(cluster: Cluster, action: str, section: Transfer | None) -
     direction = action.lower()
     field = f"spec.{action.lower()}"
     if section is None:
-        notes: dict[str, str | None] = dict.fromkeys(name.format(direction) for name in (COMPLETED, MOVED))
+        notes: dict[str, str | None] = dict.fromkeys(
+            name.format(direction) for name in (TRANSFER_COMPLETED, TRANSFER_MOVED)
+        )
         yield annotate(cluster, notes, f"{field} was removed")
-    elif _annotations(cluster).get(MOVED.format(direction)) not in (None, _subject(section)):
+    elif _annotations(cluster).get(TRANSFER_MOVED.format(direction)) not in (None, _subject(section)):
         fix = "remove the section, then add it again"
         yield Blocked(
             field,
@@ -178,7 +173,7 @@ def transfer(cluster: Cluster, operation: PostgresOperation) -> Progress:
     if _section(cluster, action) is None and not operation.step(END):
         progress = replace(progress, steps=(OperationStep(name=END), *progress.steps))
     identifier = operation.spec.arguments["id"]
-    name = BEGUN.format(action.lower())
+    name = TRANSFER_ID.format(action.lower())
     if identifier.startswith(transfer_id(resource.metadata.uid, action)) and (
         resource.metadata.annotations.get(name) != identifier
     ):
@@ -312,7 +307,10 @@ def _ended(cluster: Cluster, operation: PostgresOperation, report: Report) -> Pr
     if report.phase is JobPhase.DONE:
         progress = succeeded(report.message)
         if section is not None:
-            notes = {COMPLETED.format(direction): operation.metadata.name, MOVED.format(direction): _subject(section)}
+            notes = {
+                TRANSFER_COMPLETED.format(direction): operation.metadata.name,
+                TRANSFER_MOVED.format(direction): _subject(section),
+            }
     elif report.phase is JobPhase.CANCELLED and transfer_result(report).moved is None and operation.step(SWITCHED):
         # A previous worker cleaned up, and was replaced before its report arrived.
         progress = succeeded("complete" if has_switched(operation) else "returned to the source")
@@ -324,7 +322,7 @@ def _ended(cluster: Cluster, operation: PostgresOperation, report: Report) -> Pr
         return None
     if progress.phase is Phase.SUCCEEDED and _is_cancellation(cluster, operation) and not has_returned(operation):
         progress = replace(progress, message=f"{TOO_LATE}: {progress.message}")
-    obsolete = (name.format(direction) for name in (BEGUN, ABANDONED))
+    obsolete = (name.format(direction) for name in (TRANSFER_ID, TRANSFER_ABANDONED))
     notes |= {name: None for name in obsolete if name in _annotations(cluster)}
     return replace(progress, act=(annotate(cluster, notes, report.message),) if notes else ())
 
@@ -348,7 +346,7 @@ def _own_section(cluster: Cluster, operation: PostgresOperation) -> Transfer | N
 
 
 def _is_completed(cluster: Cluster, action: str) -> bool:
-    return COMPLETED.format(action.lower()) in _annotations(cluster)
+    return TRANSFER_COMPLETED.format(action.lower()) in _annotations(cluster)
 
 
 def _annotations(cluster: Cluster) -> Mapping[str, str]:

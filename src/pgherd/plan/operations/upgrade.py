@@ -21,7 +21,6 @@ from pgherd.facts.jobs import runs_script
 from pgherd.facts.members import MemberRole, PatroniCluster
 from pgherd.facts.operations import OperationStep, PostgresOperation
 from pgherd.facts.template_check import Outcome
-from pgherd.facts.upgrades import SUCCEEDED_AT
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.extensions import lacking_members
 from pgherd.plan.operations.cutover import (
@@ -44,12 +43,13 @@ from pgherd.plan.operations.pod_job import (
 from pgherd.plan.operations.previous_data import delete_previous_data, kept_already, rollback_hint
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
 from pgherd.plan.operations.steps import ReadUpgrade, StartUpgrade
-from pgherd.plan.operations.version import FAILED_AT, annotate
+from pgherd.plan.operations.version import annotate
 from pgherd.plan.upkeep import UPDATE
 from pgherd.plan.windows import held_until_window
 from pgjobs import Goal, Report, Request
 from pgjobs import Phase as JobPhase
 from pgjobs.cutover import CutoverResult, UpgradeArguments
+from pgjobs.keys import UPGRADE_FAILED_AT, UPGRADE_SUCCEEDED_AT
 
 FIRST_CHECK = "check before the former data go"
 CHECK, UPGRADE, MEMBERS = "check", "upgrade the primary", "members follow"
@@ -220,7 +220,7 @@ def _follow(cluster: Cluster, operation: PostgresOperation, begun: OperationStep
         message = f"PostgreSQL {target} is running; {unfinished}"
     message = f"{message}; {rollback_hint(cluster)}"
     now = cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ")
-    mark = annotate(cluster, {SUCCEEDED_AT: now}, f"upgraded to PostgreSQL {target}")
+    mark = annotate(cluster, {UPGRADE_SUCCEEDED_AT: now}, f"upgraded to PostgreSQL {target}")
     return Progress(Phase.SUCCEEDED, message, act=(mark,), harmless=True)
 
 
@@ -228,7 +228,7 @@ def _keep_previous_data(cluster: Cluster, event: str) -> Progress:
     """Fail, and clear the success of any earlier upgrade, so that only the user can delete the previous data."""
     risk = "the commits of the seconds before the switch may be missing"
     advice = f"Compare the data before you run pgherd upgrade {cluster.observed.key.name} --confirm"
-    mark = annotate(cluster, {SUCCEEDED_AT: None}, risk)
+    mark = annotate(cluster, {UPGRADE_SUCCEEDED_AT: None}, risk)
     return Progress(Phase.FAILED, f"{event}, so {risk}. {advice}", act=(mark,), harmless=True)
 
 
@@ -249,4 +249,4 @@ def _refused(cluster: Cluster, operation: PostgresOperation, message: str) -> Pr
 def _fail(cluster: Cluster, message: str) -> Progress:
     """Fail, and set the annotation that prevents an automatic retry."""
     now = cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ")
-    return Progress(Phase.FAILED, message, act=(annotate(cluster, {FAILED_AT: now}, message),), harmless=True)
+    return Progress(Phase.FAILED, message, act=(annotate(cluster, {UPGRADE_FAILED_AT: now}, message),), harmless=True)

@@ -9,7 +9,7 @@ from datetime import datetime, timedelta
 from pgherd.api.operation import GROUP, KIND, VERSION, Phase
 from pgherd.desired.version import may_upgrade, raised_version
 from pgherd.facts.operations import PostgresOperation
-from pgherd.facts.upgrades import SUCCEEDED_AT, keeps_unique_rows, previous_data
+from pgherd.facts.upgrades import keeps_unique_rows, previous_data
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.pod_job import only_checks
 from pgherd.plan.operations.previous_data import EXPIRED, kept_already
@@ -17,10 +17,9 @@ from pgherd.plan.operations.steps import CreateOperation
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Manifest, PatchObject, Step
 from pgherd.plan.windows import held_until_window
+from pgjobs.keys import UPGRADE_FAILED_AT, UPGRADE_SUCCEEDED_AT
 
-FAILED_AT = "last-major-upgrade-failure"
-"""Annotation of the resource (spec lifecycle 0.4)."""
-FAILED, SUCCEEDED = f"note {FAILED_AT}", f"note {SUCCEEDED_AT}"
+FAILED, SUCCEEDED = f"note {UPGRADE_FAILED_AT}", f"note {UPGRADE_SUCCEEDED_AT}"
 """Descriptions of the steps that record the result of an upgrade."""
 ROLLBACK_PERIOD = timedelta(days=7)
 
@@ -34,8 +33,8 @@ def plan_version(cluster: Cluster) -> Iterator[Step | Blocked]:
         rolls_back = any(
             one.spec.action == "Revert" and not one.is_finished for one in cluster.observed.operations or ()
         )
-        if FAILED_AT in annotations and cluster.context.server_version and not rolls_back:
-            yield annotate(cluster, {FAILED_AT: None}, "no upgrade is pending")
+        if UPGRADE_FAILED_AT in annotations and cluster.context.server_version and not rolls_back:
+            yield annotate(cluster, {UPGRADE_FAILED_AT: None}, "no upgrade is pending")
         return
     present, target = version
     subject = f"PostgreSQL {present} → {target}"
@@ -45,8 +44,8 @@ def plan_version(cluster: Cluster) -> Iterator[Step | Blocked]:
         if unfinished[0].status.phase != Phase.RUNNING:
             yield _waiting(cluster, subject, unfinished[0].status.message)
         return
-    if reason := _refusal(cluster, annotations.get(FAILED_AT, "")):
-        yield Blocked(subject, f"{reason}; the members keep {present}", needs_user=FAILED_AT in annotations)
+    if reason := _refusal(cluster, annotations.get(UPGRADE_FAILED_AT, "")):
+        yield Blocked(subject, f"{reason}; the members keep {present}", needs_user=UPGRADE_FAILED_AT in annotations)
         return
     if operations is None:
         yield Blocked(subject, no_operations(cluster, "an upgrade"), needs_user=True)
@@ -81,7 +80,7 @@ def _confirmation(cluster: Cluster) -> Iterator[CreateOperation]:
     The previous data of a restore or a rollback can hold unique rows, so only the user deletes it.
     """
     resource, operations = cluster.observed.resource, cluster.observed.operations
-    upgraded = resource.metadata.annotations.get(SUCCEEDED_AT, "") if resource is not None else ""
+    upgraded = resource.metadata.annotations.get(UPGRADE_SUCCEEDED_AT, "") if resource is not None else ""
     keepers = [one for one in cluster.observed.instances if previous_data(one) is not None]
     if not keepers or any(keeps_unique_rows(cluster.observed, one) for one in keepers) or operations is None:
         return
@@ -122,7 +121,7 @@ def _refusal(cluster: Cluster, failed_at: str) -> str:
     if failed_at:
         return (
             f"an upgrade failed or was rolled back at {failed_at}{_last_message(cluster)}. To fix: remove the "
-            f"annotation {FAILED_AT} once it can succeed, or set spec.postgresql.version to the running version"
+            f"annotation {UPGRADE_FAILED_AT} once it can succeed, or set spec.postgresql.version to the running version"
         )
     return ""
 

@@ -9,8 +9,8 @@ from pgherd.api.conditions import ConditionType, Reason
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.replication import DisabledSubscription, Replication
-from pgherd.facts.temporary_clone import UNTIL
 from pgherd.plan.plan import DerivedCondition
+from pgjobs.keys import CLONE_UNTIL
 
 SHOWN = 10
 """Maximum number of subscriptions in one sentence."""
@@ -34,7 +34,7 @@ def isolation_conditions(observed: Observed, previous: Mapping[str, Any]) -> Seq
         )
         return (DerivedCondition(kind, False, Reason.JOBS_RUN, "; ".join([jobs, *sentences])),)
     if schedulers and not found.runs_jobs:
-        is_temporary = observed.resource is not None and UNTIL in observed.resource.metadata.annotations
+        is_temporary = observed.resource is not None and CLONE_UNTIL in observed.resource.metadata.annotations
         fix = f". To run them: pgherd set {observed.key.name} enableScheduledJobs=true"
         sentences.append(f"the jobs of {schedulers} are off{' in a temporary clone' if is_temporary else fix}")
     return (DerivedCondition(kind, True, Reason.TURNED_OFF, "; ".join(sentences)),) if sentences else ()

@@ -10,9 +10,10 @@ from pgherd.conditions.details import Details
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.observed import Observed
-from pgherd.facts.reads import LAGGING, READS, SERVING
+from pgherd.facts.reads import LAGGING, SERVING
 from pgherd.facts.services import Service
 from pgherd.plan.plan import DerivedCondition
+from pgjobs.keys import READS
 
 _KIND = ConditionType.REPLICA_SERVICE
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from pgherd.facts.instances import Instance
 from pgherd.facts.observed import Observed
 from pgherd.facts.services import Endpoints, Service
-from pgherd.facts.store import STORE_ERROR
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.leadership.stale_primaries import PRIMARY
+from pgjobs.keys import STORE_ERROR
 
 
 def store_outage(observed: Observed) -> str:

@@ -15,7 +15,7 @@ from collections.abc import Iterable, Iterator
 
 from pgherd.desired.databases.removal import DISABLE, DROP
 from pgherd.desired.tenants.offer import Offer
-from pgherd.desired.tenants.pair import REVIEWED, Pair, Past
+from pgherd.desired.tenants.pair import Pair, Past
 from pgherd.facts.key import Key
 from pgherd.facts.ownership import Ownership, TenantRecord
 from pgherd.facts.tenant_facts import RecordedObjects
@@ -24,6 +24,7 @@ from pgherd.facts.unknown import Unknown
 from pgherd.plan.databases.access_steps import CloseDatabase, DropDatabase
 from pgherd.plan.databases.sql_steps import AlterRole, DropRole, SqlStep
 from pgherd.plan.tenants.hold import Hold, hold_of
+from pgjobs.keys import TENANTS_REVIEWED
 
 _REASON = "its tenant is released, and spec.removal applies"
 
@@ -98,7 +99,7 @@ def _doubt(request: DatabaseRequest | Unknown | None, pair: Pair) -> str:
         return "an object of this standby's source may hold it"
     if own is None or not isinstance(own.past, Past):
         return "Patroni's configuration was not read, so another cluster may hold it"
-    fix = f"annotate this cluster with {REVIEWED}={own.past.turn}"
+    fix = f"annotate this cluster with {TENANTS_REVIEWED}={own.past.turn}"
     return f"an object of this cluster's previous source may hold it. If none does: {fix}"
 
 

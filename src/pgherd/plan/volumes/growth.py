@@ -17,6 +17,7 @@ from pgherd.facts.data_volume import data_volume
 from pgherd.facts.instances import Instance
 from pgherd.facts.volume_kinds import VolumeKind
 from pgherd.plan.cluster import Cluster
+from pgjobs.keys import VOLUME_ADJUSTED
 
 GIBIBYTE = 2**30
 FILLED = 80
@@ -63,14 +64,10 @@ def _used(instance: Instance, kind: VolumeKind, size: int) -> int:
     return volume.used
 
 
-ADJUSTED = "pgherd.io/volume"
-"""Annotation on a claim: the settings applied through the provider's API, starting with the size."""
-
-
 def claim_sizes(cluster: Cluster, kind: VolumeKind) -> Mapping[str, int]:
     """Return the size of each claim in whole GiB, as the Zalando operator compares them (spec objects 12)."""
     return {
-        name: max(parse(claim.spec.storage) // GIBIBYTE, _adjusted(claim.metadata.annotations.get(ADJUSTED, "")))
+        name: max(parse(claim.spec.storage) // GIBIBYTE, _adjusted(claim.metadata.annotations.get(VOLUME_ADJUSTED, "")))
         for name, claim in cluster.observed.volumes_of(kind).claims.items()
         if claim.spec.storage
     }

@@ -24,10 +24,9 @@ from pgherd.facts.unknown import Unknown
 from pgherd.facts.upgrades import keeps_unique_rows
 from pgherd.facts.volume_kinds import DATA, KINDS, VolumeKind
 from pgherd.plan.leadership.candidates import maximum_lag
+from pgjobs.keys import RELEASE_VOLUME
 
 CLAIM = "PersistentVolumeClaim"
-RELEASE_VOLUME = "pgherd.io/release-volume"
-"""Annotation of a deleted claim. With ``"true"``, the user allows its pod to end."""
 
 
 @dataclass(frozen=True)

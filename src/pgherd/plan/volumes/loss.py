@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pgherd.api.conditions import ConditionType, Reason
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.steps import PatchObject
-from pgjobs.member_settings import DATA_GONE
+from pgjobs.keys import DATA_GONE
 
 GONE = "the data is gone"
 

@@ -19,10 +19,9 @@ from pgherd.facts.volume_kinds import DATA, VolumeKind
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step, Wait
-from pgherd.plan.volumes.growth import ADJUSTED, Size, claim_sizes, desired_size
+from pgherd.plan.volumes.growth import Size, claim_sizes, desired_size
+from pgjobs.keys import VOLUME_ADJUSTED, VOLUME_ASKED
 
-ASKED = "pgherd.io/volume-asked"
-"""Annotation on a claim while AWS modifies its volume: the time at which this was observed."""
 LATER = "later"
 """Suffix of that annotation while AWS accepts no changes."""
 RECHECK, RECHECK_LATER = timedelta(seconds=30), timedelta(minutes=10)
@@ -89,9 +88,9 @@ def _plan_kind(cluster: Cluster, kind: VolumeKind, mode: str) -> Iterator[Step |
         if claim is None or name not in sizes or not claim.spec.volume_name:
             continue
         desired = _grown(size, sizes[name]) if mode == "ebs" else _adjusted(cluster, size, sizes[name])
-        if desired is None or claim.metadata.annotations.get(ADJUSTED) == str(desired):
+        if desired is None or claim.metadata.annotations.get(VOLUME_ADJUSTED) == str(desired):
             continue
-        asked, _, later = claim.metadata.annotations.get(ASKED, "").partition(" ")
+        asked, _, later = claim.metadata.annotations.get(VOLUME_ASKED, "").partition(" ")
         if (seconds := _patience(asked, cluster.now, RECHECK_LATER if later else RECHECK)) > 0:
             if later:
                 yield Blocked(f"adjust the volume of PersistentVolumeClaim/{name} ({desired})", OPTIMIZES)

@@ -24,10 +24,11 @@ from pgherd.facts.instances import Instance
 from pgherd.facts.observed import Observed
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.volume_kinds import WAL
-from pgherd.facts.wal_volume import CREATED_FOR_WAL, WalSetup, template_stage, wal_report
+from pgherd.facts.wal_volume import WalSetup, template_stage, wal_report
 from pgherd.plan.leadership.candidates import NoCandidate
 from pgherd.plan.leadership.handover import hand_over
-from pgherd.plan.volumes.last_copy import CLAIM, RELEASE_VOLUME
+from pgherd.plan.volumes.last_copy import CLAIM
+from pgjobs.keys import CREATED_FOR_WAL, RELEASE_VOLUME
 from pgjobs.wal_volume import VARIABLE, Stage
 
 NOT_IN_IMAGE = "the image of {} does not support spec.walVolume. To fix: use pgherd's current image"

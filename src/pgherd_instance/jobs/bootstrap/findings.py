@@ -12,10 +12,10 @@ from pathlib import Path
 
 from pgherd_instance.postgres import connection
 from pgherd_instance.system import lock, supervision, user, whole_files
+from pgjobs.keys import PREFIX
 
 logger = logging.getLogger(__name__)
 
-DOMAIN = "pgherd.io/"
 MOST = 20
 """Maximum number of databases in an annotation. The log has all."""
 REPORTED, LONGEST = 5, 300
@@ -55,7 +55,7 @@ def main(_: Sequence[str]) -> int:
     with lock.locked(_unpublished().with_name("lock")):
         for file in sorted(_unpublished().parent.glob("*.json")):
             findings = json.loads(file.read_text())
-            if not dcs.annotate(DOMAIN + file.stem, findings):
+            if not dcs.annotate(PREFIX + file.stem, findings):
                 return 1
             if not findings:
                 file.unlink()
@@ -68,4 +68,4 @@ def _unpublished() -> Path:
 
 
 def _file(annotation: str) -> Path:
-    return _unpublished().with_name(f"{annotation.removeprefix(DOMAIN)}.json")
+    return _unpublished().with_name(f"{annotation.removeprefix(PREFIX)}.json")

@@ -16,7 +16,7 @@ import psycopg
 from pgherd_instance.jobs.bootstrap import findings
 from pgherd_instance.postgres.image_trials import UNLOADABLE, load
 from pgherd_instance.postgres.sessions import Session
-from pgjobs.image_needs import MISSING_FILES
+from pgjobs.keys import MISSING_FILES
 
 logger = logging.getLogger(__name__)
 

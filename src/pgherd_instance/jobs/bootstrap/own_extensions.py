@@ -20,7 +20,7 @@ from pgherd_instance.postgres import connection, sessions
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.sessions import Session
 from pgherd_instance.system.errors import InstanceError
-from pgjobs.helper_objects import INCOMPLETE_HELPERS
+from pgjobs.keys import INCOMPLETE_HELPERS
 from pgjobs.spilo_objects import PYTHON, PYTHON_FUNCTION
 
 logger = logging.getLogger(__name__)

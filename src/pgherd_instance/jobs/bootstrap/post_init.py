@@ -32,7 +32,7 @@ from pgherd_instance.postgres.sessions import Session
 from pgherd_instance.replication import event_triggers
 from pgherd_instance.system import supervision
 from pgherd_instance.system.errors import InstanceError
-from pgjobs.helper_objects import INCOMPLETE_HELPERS
+from pgjobs.keys import INCOMPLETE_HELPERS
 
 logger = logging.getLogger(__name__)
 

@@ -9,7 +9,7 @@ from pgarchive.progress import Progress
 from pgherd_instance.jobs.bootstrap import findings
 from pgherd_instance.postgres import connection, gate, sessions, statistics
 from pgherd_instance.postgres.restarts import repeat_after_restart
-from pgjobs.upkeep import MISSING_STATISTICS
+from pgjobs.keys import MISSING_STATISTICS
 
 
 def main(_: Sequence[str]) -> int:

@@ -12,7 +12,7 @@ from pgherd_instance.jobs.bootstrap import findings, post_init
 from pgherd_instance.postgres import sessions
 from pgherd_instance.postgres.restarts import repeat_after_restart
 from pgherd_instance.postgres.sessions import Session
-from pgjobs.upkeep import OUTDATED_EXTENSIONS
+from pgjobs.keys import OUTDATED_EXTENSIONS
 
 PAUSES = (1.0, 10.0)
 """Seconds before each further attempt after a conflict with a client."""

@@ -14,7 +14,7 @@ from pgherd_instance.jobs.upkeep.repair import Repair
 from pgherd_instance.postgres import connection, gate, sessions
 from pgherd_instance.postgres.restarts import repeat_after_restart
 from pgherd_instance.system.volume import VolumeLayout
-from pgjobs.upkeep import CLOSED_GATE, MISORDERED_INDEXES, UNCHECKED_INDEXES
+from pgjobs.keys import CLOSED_GATE, MISORDERED_INDEXES, UNCHECKED_INDEXES
 
 LOCK = 6023498113
 """Advisory lock that prevents concurrent runs."""

@@ -24,6 +24,7 @@ from pgherd_instance.dcs.copier import LAST_COPY, Copier
 from pgherd_instance.dcs.etcd_keys import keys_of
 from pgherd_instance.dcs.kubernetes_api import Api
 from pgherd_instance.system.patching import Original, add, wrap
+from pgjobs.keys import LAST_ETCD, LAST_LEADER, LOCK_VERSION
 
 BOOTSTRAPPING = (
     PostgresqlState.INITDB,
@@ -83,7 +84,7 @@ class StateCopy:
 
     def __init__(self, dcs: Any, api: Api, addresses: list[str]) -> None:
         self._dcs, self._api = dcs, api
-        self._last = {copies.LAST_LEADER: api.member, copies.LAST_ETCD: ",".join(addresses)}
+        self._last = {LAST_LEADER: api.member, LAST_ETCD: ",".join(addresses)}
         self._written: copies.Copies = {}
         self._lock: dict[str, str] = {}
         self._may_be_named = True
@@ -109,9 +110,9 @@ class StateCopy:
     def _held_lock(self, leader: Any) -> copies.Annotations:
         """``renewTime`` is when this process first saw this version. So the version is dead if the process is."""
         version = keys_of(self._dcs).lock_version(leader)
-        if self._lock.get(copies.LOCK_VERSION) != version:
+        if self._lock.get(LOCK_VERSION) != version:
             now = datetime.now(UTC).isoformat()
-            self._lock = {"acquireTime": now, **self._lock, "renewTime": now, copies.LOCK_VERSION: version}
+            self._lock = {"acquireTime": now, **self._lock, "renewTime": now, LOCK_VERSION: version}
         return {"leader": leader.name, "ttl": str(self._dcs.ttl), **self._lock, **self._last}
 
 

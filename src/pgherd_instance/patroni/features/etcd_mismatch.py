@@ -22,9 +22,9 @@ from patroni.exceptions import DCSError
 
 from pgherd_instance.config.dcs import etcd_addresses
 from pgherd_instance.config.environment import host_port
-from pgherd_instance.dcs.copies import COPY_OF, LAST_ETCD, LAST_LEADER
 from pgherd_instance.dcs.kubernetes_api import Api, ApiError
 from pgherd_instance.system.patching import Original, wrap
+from pgjobs.keys import COPY_OF, LAST_ETCD, LAST_LEADER
 
 logger = logging.getLogger(__name__)
 

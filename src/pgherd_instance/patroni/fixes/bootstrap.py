@@ -29,11 +29,12 @@ from typing import Any
 import psycopg
 from patroni.exceptions import PostgresException
 
-from pgherd_instance.dcs.bootstrap_keys import INITIALIZE, OWNER
+from pgherd_instance.dcs.bootstrap_keys import INITIALIZE
 from pgherd_instance.dcs.writes import writes_of
 from pgherd_instance.jobs.copy import new_data
 from pgherd_instance.system import supervision
 from pgherd_instance.system.patching import Original, wrap
+from pgjobs.keys import BOOTSTRAPPED_BY
 
 
 def install() -> None:
@@ -76,7 +77,7 @@ def delete_marker(cancel: Original, ha: Any) -> None:
 def _write_owner(write: Original, dcs: Any, annotations: dict[str, Any], *arguments: Any, **options: Any) -> bool:
     """Write the annotations as Patroni does, and keep :data:`OWNER` in step with the key."""
     if INITIALIZE in annotations:
-        annotations = {**annotations, OWNER: dcs._name if annotations[INITIALIZE] == "" else None}
+        annotations = {**annotations, BOOTSTRAPPED_BY: dcs._name if annotations[INITIALIZE] == "" else None}
     return bool(write(dcs, annotations, *arguments, **options))
 
 

@@ -14,7 +14,7 @@ from typing import Any
 from pgherd.api.quantity import parse
 from pgherd.desired.manifest import revealed
 from pgherd.desired.poolers.deployment import MIN_READY_SECONDS, ONE_AT_A_TIME
-from pgherd.facts.secret_owner import CLUSTER, ORIGINAL
+from pgjobs.keys import SECRET_CLUSTER, SECRET_ORIGINAL
 
 _BOOKKEEPING = (
     "uid",
@@ -97,9 +97,9 @@ def _secret(object_: dict[str, Any]) -> None:
     """``stringData`` is only another way to write ``data``. Only pgherd records the owner of a local Secret."""
     metadata = object_["metadata"]
     annotations = metadata.get("annotations") or {}
-    annotations.pop(ORIGINAL, None)
-    if annotations.get(CLUSTER, "").startswith(f"{metadata.get('namespace')}/"):
-        del annotations[CLUSTER]
+    annotations.pop(SECRET_ORIGINAL, None)
+    if annotations.get(SECRET_CLUSTER, "").startswith(f"{metadata.get('namespace')}/"):
+        del annotations[SECRET_CLUSTER]
     data = {key: b64decode(value).decode() for key, value in (object_.pop("data", None) or {}).items()}
     object_["stringData"] = data | (object_.get("stringData") or {})
 

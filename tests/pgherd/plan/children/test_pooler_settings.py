@@ -7,15 +7,15 @@ from typing import Any
 
 import pytest
 
-from pgherd.facts.instances import ROLLING_UPDATE_FLAG
 from pgherd.facts.poolers import GATE, GATE_BESIDE_PATRONI, Gate
 from pgherd.forecast.forecast import until_settled
 from pgherd.forecast.world import World
-from pgherd.plan.children.pooler_settings import DRAIN, RECORD, RELOADED, WRITABLE, ConfigurePooler
+from pgherd.plan.children.pooler_settings import DRAIN, RELOADED, WRITABLE, ConfigurePooler
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import Impact
 from pgherd_pooler.pgbouncer import CHANGEABLE
+from pgjobs.keys import RELOADED_SETTINGS, ROLLING_UPDATE_FLAG
 from tests.pgherd.plan.poolers import POOLED, pod, written
 from tests.pgherd.plan.worlds import LEADER, STANDBY_LEADER, One, effects, make_cluster, plan
 
@@ -72,7 +72,10 @@ def test_a_pool_size_replaces_no_pod() -> None:
     assert [item.step.describe() for item in forecast.steps if isinstance(item.step, ConfigurePooler)] == [
         "reload PgBouncer in Pod/acid-demo-pooler-x (default_size=6 min_size=3 reserve_size=3 max_db_conn=12)"
     ]
-    assert "max_db_conn=12" in world.observed.child("Deployment", "acid-demo-pooler").metadata.annotations[RECORD]
+    assert (
+        "max_db_conn=12"
+        in world.observed.child("Deployment", "acid-demo-pooler").metadata.annotations[RELOADED_SETTINGS]
+    )
     world.observed = replace(world.observed, gates=())
     assert plan_cluster(world.cluster).effects == (), "also for a caller that cannot reach the gates"
 
@@ -87,7 +90,7 @@ def test_another_change_takes_the_sizes_along() -> None:
     (container,) = step.manifest["spec"]["template"]["spec"]["containers"]
     assert step.replaces_poolers
     assert {"name": "CONNECTION_POOLER_MAX_DB_CONN", "value": "12"} in container["env"]
-    assert RECORD not in step.manifest["metadata"].get("annotations", {})
+    assert RELOADED_SETTINGS not in step.manifest["metadata"].get("annotations", {})
 
 
 def flagged(name: str, ready: str = "True", **metadata: str) -> dict[str, Any]:

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from pgherd.facts.certificates import HOSTS, RENEW_AFTER
 from pgherd.plan.children.server_certificate import MakeCertificate
+from pgjobs.keys import CERTIFICATE_HOSTS, RENEW_AFTER
 from tests.pgherd.plan.worlds import LEADER, lines, plan
 
 ON = {"enable_server_certificates": True}
@@ -32,16 +32,16 @@ def test_the_certificate_is_created_once_for_all_service_names() -> None:
     made = plan([LEADER], spec={}, options=ON)
     [step] = [step for step in made.steps if isinstance(step, MakeCertificate)]
     assert ",".join(step.hosts) == FOR
-    assert steps(**{HOSTS: FOR, RENEW_AFTER: "2026-03-02T12:00:01Z"}) == []
+    assert steps(**{CERTIFICATE_HOSTS: FOR, RENEW_AFTER: "2026-03-02T12:00:01Z"}) == []
 
 
 def test_the_certificate_is_renewed_early_and_when_names_change() -> None:
     due = "2026-03-02T11:59:59Z"
-    assert steps(**{HOSTS: FOR, RENEW_AFTER: due}) == [
+    assert steps(**{CERTIFICATE_HOSTS: FOR, RENEW_AFTER: due}) == [
         f"issue a certificate for acid-demo in Secret/acid-demo-certificate (renewal has been due since {due})"
     ]
     pooled = {"enableConnectionPooler": True}
-    assert steps(pooled, **{HOSTS: FOR, RENEW_AFTER: "2026-04-02T12:00:00Z"}) == [
+    assert steps(pooled, **{CERTIFICATE_HOSTS: FOR, RENEW_AFTER: "2026-04-02T12:00:00Z"}) == [
         "issue a certificate for acid-demo in Secret/acid-demo-certificate (it is for other names)"
     ]
 
@@ -51,7 +51,7 @@ def test_a_foreign_secret_is_left_alone() -> None:
         "issue a certificate in Secret/acid-demo-certificate is held back: pgherd did not create that Secret. "
         "To fix: name it in spec.tls.secretName, or delete it"
     ]
-    assert steps(**{HOSTS: FOR, RENEW_AFTER: "soon"})[0].endswith("(it has no renewal date)")
+    assert steps(**{CERTIFICATE_HOSTS: FOR, RENEW_AFTER: "soon"})[0].endswith("(it has no renewal date)")
 
 
 @pytest.mark.parametrize(

@@ -11,13 +11,13 @@ import pytest
 
 from pgherd.facts.extensions import have_image_volumes
 from pgherd.facts.shared_objects import Node
-from pgherd.facts.template_check import RECORD
 from pgherd.forecast.effects import take_effect
 from pgherd.forecast.forecast import until_settled
 from pgherd.forecast.world import World
 from pgherd.plan.check_steps import CheckTemplate
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import Apply
+from pgjobs.keys import CHECK_RESULT
 from tests.pgherd.plan.template_checks import (
     CHECK,
     CHECKING,
@@ -33,7 +33,7 @@ from tests.pgherd.plan.template_checks import (
 from tests.pgherd.plan.worlds import CRASHING, LEADER, REPLICA, One
 
 IVM: dict[str, Any] = {"extensions": [{"name": "pg_ivm", "image": "ivm:1"}]}
-NOTE = f"note {RECORD} on postgresql/acid-demo"
+NOTE = f"note {CHECK_RESULT} on postgresql/acid-demo"
 
 
 def delivery(made: World) -> tuple[list[str], list[str]]:

@@ -6,9 +6,9 @@ import json
 from typing import Any
 
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.comparison.managed_keys import MANAGED
 from pgherd.plan.plan import Plan
 from pgherd.plan.steps import Apply, PatchDynamicConfiguration
+from pgjobs.keys import MANAGED_KEYS
 from tests.pgherd.plan.worlds import LEADER, REPLICA, effects, lines, make_cluster, plan
 
 
@@ -17,7 +17,7 @@ def parameters(**values: str) -> dict[str, Any]:
 
 
 def record(seen: Cluster) -> Any:
-    return json.loads(seen.statefulset["metadata"].get("annotations", {}).get(MANAGED, "null"))
+    return json.loads(seen.statefulset["metadata"].get("annotations", {}).get(MANAGED_KEYS, "null"))
 
 
 def patches(made: Plan) -> list[dict[str, Any]]:
@@ -31,7 +31,7 @@ def test_the_record_is_written_before_patroni_is_changed() -> None:
         "patch dynamic configuration (postgresql.parameters.work_mem)",
     ]
     (write,) = [step for step in made.steps if isinstance(step, Apply)]
-    assert write.manifest["metadata"]["annotations"][MANAGED] == '{"parameters":["work_mem"]}'
+    assert write.manifest["metadata"]["annotations"][MANAGED_KEYS] == '{"parameters":["work_mem"]}'
     (configuration,) = [section for section in made.sections if section.concern == "configuration"]
     assert "pods" in configuration.needs
 
@@ -54,7 +54,7 @@ def test_nothing_is_forgotten_while_patroni_is_unreachable() -> None:
     made = plan([LEADER, REPLICA], spec={}, was=parameters(work_mem="8MB"), patroni="no route to host")
     assert patches(made) == []
     (write,) = [step for step in made.steps if isinstance(step, Apply)]
-    assert write.manifest["metadata"]["annotations"][MANAGED] == '{"parameters":["work_mem"]}'
+    assert write.manifest["metadata"]["annotations"][MANAGED_KEYS] == '{"parameters":["work_mem"]}'
 
 
 def test_a_key_set_by_hand_stays() -> None:
@@ -71,7 +71,7 @@ def test_a_record_that_cannot_be_read_removes_nothing() -> None:
     for text in ("{", "[]", '{"parameters":5}', '"x"'):
         live = make_cluster([LEADER, REPLICA], spec={}, was=parameters(work_mem="8MB")).observed.statefulset
         assert live is not None
-        live.metadata.annotations[MANAGED] = text
+        live.metadata.annotations[MANAGED_KEYS] = text
         seen = make_cluster([LEADER, REPLICA], dynamic={"postgresql": {"parameters": {"work_mem": "8MB"}}})
         seen.observed.children["StatefulSet"]["acid-demo"] = live  # type: ignore[index]
         assert record(seen) is None

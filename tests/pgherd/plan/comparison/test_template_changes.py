@@ -7,8 +7,9 @@ from typing import Any
 import pytest
 
 from pgherd.desired.pods.statefulset import desired_statefulset
-from pgherd.plan.comparison.template import CHANGE, template_digest
+from pgherd.plan.comparison.template import template_digest
 from pgherd.plan.comparison.template_changes import template_changes
+from pgjobs.keys import TEMPLATE_CHANGE
 from tests.pgherd.desired.differences import contexts
 from tests.pgherd.desired.variations import VARIATIONS
 from tests.pgherd.plan.worlds import LEADER, REPLICA, make_cluster
@@ -44,4 +45,4 @@ TOLERATION = {"key": "a", "operator": "Equal", "value": "b", "effect": "NoSchedu
 )
 def test_the_changed_field_is_written_beside_the_template(was: Any, spec: Any, change: str) -> None:
     cluster = make_cluster([LEADER, REPLICA], spec=spec, was=was)
-    assert cluster.statefulset["metadata"]["annotations"][CHANGE] == change
+    assert cluster.statefulset["metadata"]["annotations"][TEMPLATE_CHANGE] == change

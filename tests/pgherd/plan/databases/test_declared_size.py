@@ -11,7 +11,8 @@ import pytest
 
 from pgherd.errors import ManifestError
 from pgherd.facts.declared import Declared, Grant
-from pgherd.plan.comparison.declared import DECLARED, declared, with_declared
+from pgherd.plan.comparison.declared import declared, with_declared
+from pgjobs.keys import DECLARED
 from tests.pgherd.plan.worlds import LEADER, decoded, make_cluster
 
 

@@ -11,7 +11,6 @@ import pytest
 
 from pgherd.desired.replicas import replica_count
 from pgherd.facts.catalogs import Catalogs, RoleFacts
-from pgherd.facts.instances import ROLLING_UPDATE_FLAG, ROLLING_UPDATE_REASON
 from pgherd.facts.secret import Secret
 from pgherd.facts.unknown import LoginRefused, Unknown
 from pgherd.facts.verifiers import Verifier
@@ -21,6 +20,7 @@ from pgherd.plan.planner import plan_cluster
 from pgherd.plan.status.derive import StatusFacts, derive_status
 from pgherd.plan.steps import PatchObject, SetSuperuserPassword
 from pgherd.planning.passes import superuser_address
+from pgjobs.keys import ROLLING_UPDATE_FLAG, ROLLING_UPDATE_REASON
 from tests.pgherd.controllers.told import events_of
 from tests.pgherd.desired.golden.files import PASSWORD
 from tests.pgherd.plan.worlds import LEADER, REPLICA, TERMINATING, One, effects, lines, make_cluster

@@ -14,10 +14,10 @@ from pgherd.facts.declared import Declared
 from pgherd.facts.named_objects import InfrastructureRole
 from pgherd.facts.secret import Secret
 from pgherd.facts.teams import Teams
-from pgherd.plan.comparison.declared import DECLARED as RECORD
 from pgherd.plan.comparison.declared import with_declared
 from pgherd.plan.databases.removal import plan_removal
 from pgherd.plan.steps import Step
+from pgjobs import keys
 from tests.pgherd.plan.worlds import LEADER, make_cluster
 
 DECLARED = Declared(roles=frozenset({"app", "shop_owner"}), databases=frozenset({"shop"}))
@@ -86,5 +86,5 @@ def test_a_role_that_now_belongs_to_the_configuration_is_forgotten() -> None:
     cluster = make_cluster([LEADER], spec=DROP)
     roles = {"app": InfrastructureRole(password=Secret("x"))}
     context = replace(cluster.context, declared=Declared(roles=frozenset({"app", "old"})), infrastructure_roles=roles)
-    record = with_declared(cluster.observed, context, {"metadata": {}})["metadata"]["annotations"][RECORD]
+    record = with_declared(cluster.observed, context, {"metadata": {}})["metadata"]["annotations"][keys.DECLARED]
     assert json.loads(record) == {"roles": ["old"]}

@@ -9,12 +9,10 @@ from typing import Any
 import msgspec
 import pytest
 
-from pgherd.desired.databases.previous_secrets import REPLACED_BY
-from pgherd.facts import fingerprint
-from pgherd.facts.secret_owner import CLUSTER
 from pgherd.plan.plan import Plan
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import CreateSecret, PatchObject
+from pgjobs.keys import APPLIED, REPLACED_BY, SECRET_CLUSTER
 from tests.pgherd.desired.golden.files import PASSWORD
 from tests.pgherd.plan.credential_secrets import ACROSS, APP, CONTROLLER, TEMPLATE, secret
 from tests.pgherd.plan.worlds import LEADER, REPLICA, decoded, effects, make_cluster, plan
@@ -24,7 +22,7 @@ RENAMED = {"secret_name_template": "{cluster}.{username}.login"}
 
 def previous(role: str, username: str = "", **annotations: str) -> dict[str, Any]:
     """Return a Secret that the operator wrote under the default name, with a password that no test generates."""
-    made = secret(role, labels={"cluster-name": "acid-demo"}, annotations={fingerprint.APPLIED: "1", **annotations})
+    made = secret(role, labels={"cluster-name": "acid-demo"}, annotations={APPLIED: "1", **annotations})
     return {**made, "data": {**made["data"], "username": base64.b64encode((username or role).encode()).decode()}}
 
 
@@ -113,7 +111,7 @@ def test_a_previous_secret_of_another_controller_is_only_read() -> None:
 def test_the_pooler_takes_its_previous_secret_along() -> None:
     marked = previous("pooler", **{REPLACED_BY: "acid-demo.pooler.login"})
     marked["metadata"]["labels"] |= {"application": "db-connection-pooler"}
-    written = {"f:metadata": {"f:annotations": {f"f:{fingerprint.APPLIED}": {}}}}
+    written = {"f:metadata": {"f:annotations": {f"f:{APPLIED}": {}}}}
     marked["metadata"]["managedFields"] = [{"manager": "pgherd", "operation": "Update", "fieldsV1": written}]
     made = plan([LEADER], options=RENAMED, was={"enableConnectionPooler": True}, extra=[marked])
     assert {"delete Secret/acid-demo.pooler.login", f"delete Secret/{TEMPLATE.format('pooler')}"} <= {*effects(made)}
@@ -133,7 +131,7 @@ def test_a_name_that_is_used_again_is_not_obsolete() -> None:
 
 def test_a_secret_in_another_namespace_cannot_set_the_password_of_another_role() -> None:
     """Users who can create Secrets in a namespace must not be able to choose the superuser's password."""
-    theirs = previous("postgres", **{CLUSTER: "pg-demo/acid-demo"})
+    theirs = previous("postgres", **{SECRET_CLUSTER: "pg-demo/acid-demo"})
     theirs["metadata"]["namespace"] = "shop"
     made = plan([LEADER], options={**RENAMED, **ACROSS}, had={}, without="everything", extra=[theirs])
     assert created(made)["acid-demo.postgres.login"] == ("postgres", PASSWORD)

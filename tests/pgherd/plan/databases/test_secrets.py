@@ -10,12 +10,12 @@ import pytest
 from pgherd.api.conditions import ClusterStatus
 from pgherd.desired.replicas import replica_count
 from pgherd.facts.catalogs import Catalogs, RoleFacts
-from pgherd.facts.secret_owner import CLUSTER, ORIGINAL
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import describe_blocked
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.status.derive import StatusFacts, derive_status
 from pgherd.plan.steps import CreateSecret
+from pgjobs.keys import SECRET_CLUSTER, SECRET_ORIGINAL
 from tests.pgherd.plan.credential_secrets import ACROSS, APP, SHOP, TEMPLATE, claimed, secret
 from tests.pgherd.plan.worlds import LEADER, REPLICA, context, effects, lines, make_cluster, plan
 
@@ -27,10 +27,10 @@ def test_every_secret_names_its_cluster() -> None:
     (desired,) = [step for step in made.steps if step.subject == SHOP]
     metadata = desired.manifest["metadata"]  # type: ignore[attr-defined]
     assert metadata["namespace"] == "shop"
-    assert metadata["annotations"] == {CLUSTER: "pg-demo/acid-demo", ORIGINAL: f"shop/{metadata['name']}"}
+    assert metadata["annotations"] == {SECRET_CLUSTER: "pg-demo/acid-demo", SECRET_ORIGINAL: f"shop/{metadata['name']}"}
     assert "ownerReferences" not in metadata
     (own,) = [step for step in made.steps if step.subject == APP]
-    assert own.manifest["metadata"]["annotations"][CLUSTER] == "pg-demo/acid-demo"  # type: ignore[attr-defined]
+    assert own.manifest["metadata"]["annotations"][SECRET_CLUSTER] == "pg-demo/acid-demo"  # type: ignore[attr-defined]
 
 
 def test_a_secret_of_another_cluster_is_left_alone_and_blocks_only_its_role() -> None:
@@ -61,7 +61,7 @@ def test_a_prepared_secret_in_another_namespace_is_used(labels: dict[str, str], 
 
 
 def test_the_status_gives_one_reason_for_many_secrets_once() -> None:
-    theirs = [secret(f"shop.r{n}", namespace="shop", annotations={CLUSTER: "other/acid-demo"}) for n in range(5)]
+    theirs = [secret(f"shop.r{n}", namespace="shop", annotations={SECRET_CLUSTER: "other/acid-demo"}) for n in range(5)]
     spec = {"users": {f"shop.r{n}": [] for n in range(5)}}
     seen = make_cluster([LEADER], spec=spec, was={}, options=ACROSS, had={}, extra=theirs)
     first = f"Secret/shop/{TEMPLATE.format('shop.r0')}"
@@ -83,7 +83,9 @@ def test_a_secret_that_moves_keeps_its_password() -> None:
 def test_the_cluster_in_that_namespace_does_not_write_it_either() -> None:
     """``pg-demo/acid-demo`` has a user ``pg-demo.reader``, and so has ``other/acid-demo``, which was first."""
     name = TEMPLATE.format("pg-demo.reader")
-    theirs = secret("pg-demo.reader", annotations={CLUSTER: "other/acid-demo"}, labels={"cluster-name": "acid-demo"})
+    theirs = secret(
+        "pg-demo.reader", annotations={SECRET_CLUSTER: "other/acid-demo"}, labels={"cluster-name": "acid-demo"}
+    )
     made = plan([LEADER], spec={"users": {"pg-demo.reader": []}}, was={}, options=ACROSS, had={}, extra=[theirs])
     assert effects(made) == []
     assert lines(made, "roles")[0].startswith(f"Secret/{name} is held back: belongs to cluster other/acid-demo")

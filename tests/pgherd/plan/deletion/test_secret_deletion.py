@@ -8,10 +8,9 @@ from typing import Any
 
 import pytest
 
-from pgherd.facts.fingerprint import APPLIED
 from pgherd.facts.observed import Observed
-from pgherd.facts.secret_owner import CLUSTER
 from pgherd.planning.passes import plan_tear_down
+from pgjobs.keys import APPLIED, SECRET_CLUSTER
 from tests.pgherd.controllers.told import events_of
 from tests.pgherd.desired.contexts import configuration
 from tests.pgherd.plan.credential_secrets import ACROSS, APP, CONTROLLER, SHOP, TEMPLATE, claimed, secret
@@ -79,7 +78,7 @@ def test_a_secret_in_another_namespace_stays_unless_it_is_certainly_ours(theirs:
 def test_a_local_secret_of_a_cluster_with_the_same_name_stays() -> None:
     """Clusters ``pg-demo/acid-demo`` and ``other/acid-demo``; the latter has a user ``pg-demo.reader``."""
     labels = {"cluster-name": "acid-demo"}
-    here = secret("pg-demo.reader", labels=labels, annotations={CLUSTER: "other/acid-demo"})
+    here = secret("pg-demo.reader", labels=labels, annotations={SECRET_CLUSTER: "other/acid-demo"})
     by_reference = secret("pg-demo.writer", labels=labels)
     prepared = secret("shop-owner-user", labels=labels)
     removed = secret("former", labels=labels)
@@ -126,7 +125,7 @@ def controlled(role: str, **labels: str) -> dict[str, Any]:
     return secret(
         role,
         labels={"cluster-name": "acid-demo", **labels},
-        annotations={CLUSTER: "pg-demo/acid-demo", APPLIED: "1"},
+        annotations={SECRET_CLUSTER: "pg-demo/acid-demo", APPLIED: "1"},
         ownerReferences=[CONTROLLER],
         managedFields=[{"manager": "pgherd", "operation": "Apply", "fieldsV1": written}],
     )

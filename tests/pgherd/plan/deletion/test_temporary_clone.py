@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
-from pgherd.facts.temporary_clone import CREATED_FOR, LIFETIME, REFRESH, UNTIL
 from pgherd.plan.plan import Plan
 from pgherd.plan.steps import Apply, Delete, PatchObject
 from pgherd.planning.passes import plan_tear_down
+from pgjobs.keys import CLONE_LIFETIME, CLONE_REFRESH, CLONE_UNTIL, CREATED_FOR_CLONE
 from tests.pgherd.desired.contexts import configuration, manifest
 from tests.pgherd.plan.worlds import KEY, LEADER, NOW, REPLICA, deleted, lines, observed, plan
 
@@ -21,14 +21,14 @@ CONFIRMED = {"delete_annotation_date_key": "delete-date", "delete_annotation_nam
 
 
 def claim(*, made_for: str = "", ordinal: int = 0) -> dict[str, Any]:
-    annotations = {CREATED_FOR: made_for} if made_for else {}
+    annotations = {CREATED_FOR_CLONE: made_for} if made_for else {}
     name = f"pgdata-{KEY.name}-{ordinal}"
     metadata = {"name": name, "labels": {"cluster-name": KEY.name}, "annotations": annotations}
     return {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata}
 
 
 def end(*claims: dict[str, Any], until: str = OVER, more: Any = None, **options: Any) -> Plan:
-    return plan([LEADER], extra=claims, metadata={"annotations": {UNTIL: until, **(more or {})}}, options=options)
+    return plan([LEADER], extra=claims, metadata={"annotations": {CLONE_UNTIL: until, **(more or {})}}, options=options)
 
 
 def test_it_is_deleted_after_its_expiry_and_only_as_observed() -> None:
@@ -41,15 +41,15 @@ def test_it_is_deleted_after_its_expiry_and_only_as_observed() -> None:
 
 def test_the_lifetime_begins_when_the_clone_is_ready() -> None:
     (step,) = [
-        one for one in end(claim(made_for=UID), more={LIFETIME: "7200"}).steps if one.reason.endswith("is ready")
+        one for one in end(claim(made_for=UID), more={CLONE_LIFETIME: "7200"}).steps if one.reason.endswith("is ready")
     ]
     until = f"{NOW + timedelta(hours=2):%Y-%m-%dT%H:%M:%SZ}"
-    assert step.patch == {"metadata": {"annotations": {UNTIL: until, LIFETIME: None}}}
+    assert step.patch == {"metadata": {"annotations": {CLONE_UNTIL: until, CLONE_LIFETIME: None}}}
 
 
 @pytest.mark.parametrize(("hours", "copying", "stays"), [(1, "", True), (30, "restoring", True), (30, "", False)])
 def test_a_clone_that_is_not_ready_is_deleted_only_when_it_has_failed(hours: int, copying: str, stays: bool) -> None:
-    annotations = {UNTIL: (NOW - timedelta(hours=hours)).isoformat(), LIFETIME: "45"}
+    annotations = {CLONE_UNTIL: (NOW - timedelta(hours=hours)).isoformat(), CLONE_LIFETIME: "45"}
     member = REPLICA.but(state="running custom bootstrap script", tags={"copying": copying})
     made = plan([member], extra=[claim(made_for=UID)], metadata={"annotations": annotations})
     assert (lines(made, "clone expiry") == []) is stays
@@ -81,10 +81,10 @@ def test_its_volumes_are_marked_from_the_start() -> None:
     def mark(made: Plan) -> str | None:
         (statefulset,) = [s for s in made.steps if isinstance(s, Apply) and s.manifest["kind"] == "StatefulSet"]
         (template,) = statefulset.manifest["spec"]["volumeClaimTemplates"]
-        found: str | None = template["metadata"].get("annotations", {}).get(CREATED_FOR)
+        found: str | None = template["metadata"].get("annotations", {}).get(CREATED_FOR_CLONE)
         return found
 
-    request = {"annotations": {UNTIL: AHEAD}}
+    request = {"annotations": {CLONE_UNTIL: AHEAD}}
     assert mark(plan([], without="everything", metadata=request)) == UID
     assert mark(plan([], without="everything")) is None
     # Volumes that are there decide, also where the StatefulSet has to be recreated.
@@ -111,7 +111,7 @@ def test_it_is_deleted_completely_regardless_of_retention_settings(made_for: str
     metadata = {
         "deletionTimestamp": "2026-03-02T11:59:00Z",
         "finalizers": ["postgres-operator.acid.zalan.do"],
-        "annotations": {UNTIL: OVER} if made_for else {"delete-date": "2026-03-02", "delete-name": KEY.name},
+        "annotations": {CLONE_UNTIL: OVER} if made_for else {"delete-date": "2026-03-02", "delete-name": KEY.name},
     }
     seen = observed([], without=["StatefulSet/acid-demo"], extra=[claim(made_for=made_for)], metadata=metadata)
     first = lines(plan_tear_down(seen, configuration(**kept), NOW).plan)[0]
@@ -132,10 +132,10 @@ def test_a_clone_that_the_user_keeps_is_a_cluster_like_any_other() -> None:
 @pytest.mark.parametrize(
     ("annotations", "made_for", "is_deleted"),
     [
-        pytest.param({UNTIL: AHEAD, REFRESH: UID}, UID, True, id="a temporary clone"),
-        pytest.param({UNTIL: AHEAD, REFRESH: UID}, "", False, id="a cluster with a clone's annotations"),
-        pytest.param({UNTIL: AHEAD, REFRESH: "of-another"}, UID, False, id="a copied request"),
-        pytest.param({REFRESH: UID}, UID, False, id="a clone that the user keeps"),
+        pytest.param({CLONE_UNTIL: AHEAD, CLONE_REFRESH: UID}, UID, True, id="a temporary clone"),
+        pytest.param({CLONE_UNTIL: AHEAD, CLONE_REFRESH: UID}, "", False, id="a cluster with a clone's annotations"),
+        pytest.param({CLONE_UNTIL: AHEAD, CLONE_REFRESH: "of-another"}, UID, False, id="a copied request"),
+        pytest.param({CLONE_REFRESH: UID}, UID, False, id="a clone that the user keeps"),
     ],
 )
 def test_a_refresh_deletes_only_a_temporary_clone(annotations: dict[str, str], made_for: str, is_deleted: bool) -> None:
@@ -145,6 +145,8 @@ def test_a_refresh_deletes_only_a_temporary_clone(annotations: dict[str, str], m
 
 @pytest.mark.parametrize("refreshed", [UID, "of-another"])
 def test_only_a_refresh_keeps_the_secrets(refreshed: str) -> None:
-    seen = observed([], without=["StatefulSet/acid-demo"], metadata=deleted(**{UNTIL: AHEAD, REFRESH: refreshed}))
+    seen = observed(
+        [], without=["StatefulSet/acid-demo"], metadata=deleted(**{CLONE_UNTIL: AHEAD, CLONE_REFRESH: refreshed})
+    )
     steps = plan_tear_down(seen, configuration(), NOW).plan.steps
     assert any(isinstance(step, Delete) and step.kind == "Secret" for step in steps) is (refreshed != UID)

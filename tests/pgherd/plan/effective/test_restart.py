@@ -12,7 +12,6 @@ from typing import Any
 
 import pytest
 
-from pgherd.facts.stored_refusals import REFUSALS
 from pgherd.facts.trials import PATIENCE, Obstacle, ObstacleKind, TrialResults
 from pgherd.facts.verdicts import Outcome
 from pgherd.kube.client import Kube, connect
@@ -21,6 +20,7 @@ from pgherd.plan.cluster import Cluster
 from pgherd.plan.effective.follow_up import StoreRefusals, plan_verdicts
 from pgherd.plan.planner import plan_cluster
 from pgherd.planning.passes import PlannedPass
+from pgjobs.keys import REFUSALS
 from tests.pgherd.plan.worlds import CRASHING, LEADER, NOW, REPLICA, One, make_cluster, seeing, written_manifest
 
 ANY = "host all all all md5"

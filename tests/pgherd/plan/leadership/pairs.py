@@ -7,7 +7,7 @@ from dataclasses import replace
 from pgherd.facts.members import MemberRole
 from pgherd.facts.source import Server, Source
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.leadership.promised_data import SOURCE_IS_GONE
+from pgjobs.keys import SOURCE_IS_GONE
 from pgjobs.writer import Position
 
 OWN = "7b0e4d0e-0d8d-4a46-9a5c-5a4f3f0a1c11"

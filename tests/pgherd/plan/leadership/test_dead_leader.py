@@ -18,11 +18,12 @@ from pgherd.facts.replica_streams import ReplicaStreams
 from pgherd.facts.shared_objects import Node, NodeSpec, Taint
 from pgherd.facts.store import Store, StoreKind
 from pgherd.facts.view import Condition
-from pgherd.observe.patroni_state import LOCK_VERSION, read_patroni_state
+from pgherd.observe.patroni_state import read_patroni_state
 from pgherd.observe.replica_streams import StreamEnds, published
 from pgherd.patroni.answers import member_status
 from pgherd.plan.leadership.dead_leader import plan_dead_leader
 from pgherd.plan.store_steps import ReleaseInEtcd
+from pgjobs.keys import LOCK_VERSION
 
 RUNS = ContainerState(running=Running())
 ENDED = ContainerState(terminated=Terminated(finished_at="2026-05-04T10:00:07Z"))

@@ -9,7 +9,8 @@ import pytest
 
 from pgherd.plan.leadership.election import describe_election
 from pgherd.plan.planner import plan_cluster
-from pgjobs.right_to_lead import ANNOTATION, Report
+from pgjobs.keys import ELECTION_REPORT
+from pgjobs.right_to_lead import Report
 from pgjobs.writer import Position
 from tests.pgherd.plan.claims import bound_claim, claim
 from tests.pgherd.plan.statuses import conditions
@@ -35,7 +36,7 @@ STATE = {
 }
 CLAIMS = [bound_claim(ordinal) for ordinal in range(3)]
 EMPTY = One(state="stopped", is_empty=True, report=Report("v"))
-BEFORE_PATRONI = One(role="", annotations={ANNOTATION: json.dumps(asdict(Report("v")))})
+BEFORE_PATRONI = One(role="", annotations={ELECTION_REPORT: json.dumps(asdict(Report("v")))})
 """An empty member that waits for the version of the data. It is not ready."""
 ASLEEP = {"annotations": {"pgherd.io/asleep": "true", "pgherd.io/led": "0"}}
 WAIT = "wait (comparing the data of all members)"

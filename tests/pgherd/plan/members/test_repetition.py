@@ -8,13 +8,13 @@ from typing import Any
 import msgspec
 import pytest
 
-from pgherd.facts.instances import ROLLING_UPDATE_FLAG
 from pgherd.facts.pods import Toleration
 from pgherd.facts.workloads import REVISION
 from pgherd.forecast.forecast import until_settled
 from pgherd.forecast.world import World
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.planner import plan_cluster
+from pgjobs.keys import ROLLING_UPDATE_FLAG
 from tests.pgherd.plan.poolers import POOLED, pod
 from tests.pgherd.plan.worlds import LEADER, MEMBERS, REPLICA, effects, lines, make_cluster, plan
 

@@ -7,11 +7,10 @@ from typing import Any
 import msgspec
 import pytest
 
-from pgherd.facts.instances import TEMPLATE_DIGEST
-from pgherd.facts.resizes import RESIZE
 from pgherd.forecast.forecast import until_settled
 from pgherd.plan.members.resize import FALLBACK, KEPT_BUFFERS, FinishResize
 from pgherd.plan.planner import plan_cluster
+from pgjobs.keys import RESIZE, TEMPLATE_DIGEST
 from tests.pgherd.plan.resizing import ONE, WAITS, ZERO, Resizing, sized
 from tests.pgherd.plan.worlds import (
     CRASHING,

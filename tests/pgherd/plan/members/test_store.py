@@ -21,15 +21,15 @@ from pgherd.desired.pods.postgres_environment import postgres_environment
 from pgherd.desired.pods.statefulset import desired_statefulset
 from pgherd.desired.store import StoreChoice
 from pgherd.facts.pods import Pod
-from pgherd.facts.store import IN_CONFIG_MAPS, MOVING, STORE_ERROR, Store, StoreKind
+from pgherd.facts.store import IN_CONFIG_MAPS, Store, StoreKind
 from pgherd.facts.view import View
-from pgherd.observe.patroni_state import COPY_OF
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.template import with_digest
 from pgherd.plan.configuration_change import Disruption, consequence
 from pgherd.plan.members.scaling import plan_scale
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.status.derive import StatusFacts, derive_status
+from pgjobs.keys import COPY_OF, STORE_ERROR, STORE_MOVING
 from tests.pgherd.desired.contexts import configuration, context, manifest
 from tests.pgherd.plan import statuses, worlds
 from tests.pgherd.plan.life import Life
@@ -153,7 +153,7 @@ def test_one_member_moves_and_stays_alone_until_it_leads_there(
     assert (moved.context.store, plan_scale(moved).replicas) == (new, 1)
     arrived = with_pod_in(moved, new)
     assert (arrived.context.store, plan_scale(arrived).replicas) == (new, 2)
-    assert MOVING not in arrived.statefulset["metadata"]["annotations"]
+    assert STORE_MOVING not in arrived.statefulset["metadata"]["annotations"]
 
 
 def test_the_previous_store_is_deleted_after_the_move() -> None:

@@ -11,7 +11,6 @@ import msgspec
 import pytest
 
 from pgherd.client.recovery.restore import beside
-from pgherd.facts.template_check import OVERRIDE, RECORD
 from pgherd.facts.unknown import Unknown
 from pgherd.forecast.effects import take_effect
 from pgherd.forecast.forecast import until_settled
@@ -21,7 +20,8 @@ from pgherd.plan.comparison.template import images
 from pgherd.plan.image_notices import image_notices
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import PatchObject
-from pgjobs.image_needs import MISSING_FILES, Need, Needs
+from pgjobs.image_needs import Need, Needs
+from pgjobs.keys import CHECK_OVERRIDE, CHECK_RESULT, MISSING_FILES
 from pgjobs.older_servers import TAG
 from pgjobs.sort_order import Collation, SortOrder
 from tests.pgherd.desired.contexts import manifest
@@ -51,7 +51,7 @@ from tests.pgherd.plan.worlds import (
 
 NEW: dict[str, Any] = {"dockerImage": "new:2"}
 OLD: dict[str, Any] = {"dockerImage": "old:1"}
-APPLY, NOTE = "apply StatefulSet/acid-demo", f"note {RECORD} on postgresql/acid-demo"
+APPLY, NOTE = "apply StatefulSet/acid-demo", f"note {CHECK_RESULT} on postgresql/acid-demo"
 LACKS = {"terminated": {"exitCode": 1, "message": "the image has no PostgreSQL 18, only 19"}}
 UNREAD = f"{HELD}its check waits until the databases can be read"
 UNCOMPARED = "may sort text differently, and cannot be checked"
@@ -85,7 +85,7 @@ def annotate(made: World, value: str) -> None:
     resource = made.observed.resource
     assert resource is not None
     metadata = msgspec.structs.replace(
-        resource.metadata, annotations={**resource.metadata.annotations, OVERRIDE: value}
+        resource.metadata, annotations={**resource.metadata.annotations, CHECK_OVERRIDE: value}
     )
     made.observed = replace(made.observed, resource=msgspec.structs.replace(resource, metadata=metadata))
 
@@ -169,9 +169,9 @@ def test_a_refusal_outlives_its_pod_and_the_only_member(member: One) -> None:
 
 def test_the_command_in_the_message_applies_one_refused_change() -> None:
     made = refused()
-    annotate(made, told(made)[0].rpartition(f"{OVERRIDE}=")[2])
+    annotate(made, told(made)[0].rpartition(f"{CHECK_OVERRIDE}=")[2])
     assert image(made) == "new:2"
-    assert f"the annotation {OVERRIDE} is skip-" in notices(made)
+    assert f"the annotation {CHECK_OVERRIDE} is skip-" in notices(made)
     made.manifest = world({"dockerImage": "new:3"}).manifest
     assert CHECK in told(made)
 
@@ -224,7 +224,7 @@ def test_the_check_waits_for_the_databases_and_then_says_that_they_were_not_read
 def test_a_pod_without_a_result_holds_nothing_back_unless_required(
     state: dict[str, Any], phase: str, minutes: int, required: bool
 ) -> None:
-    made = world(NEW, was=OLD, metadata={"annotations": {OVERRIDE: "require"} if required else {}})
+    made = world(NEW, was=OLD, metadata={"annotations": {CHECK_OVERRIDE: "require"} if required else {}})
     check(made, state, phase)
     assert image(made) == "old:1"
     made.now += timedelta(minutes=minutes)
@@ -329,7 +329,7 @@ def test_an_unchecked_image_needs_members_that_compare_the_order(
 def test_the_wait_for_a_comparison_ends(event: str) -> None:
     made = without_a_result(LEADER, UNRECORDED, "new:2")
     if event == "skip":
-        annotate(made, told(made)[-1].rpartition(f"{OVERRIDE}=")[2])
+        annotate(made, told(made)[-1].rpartition(f"{CHECK_OVERRIDE}=")[2])
     elif event == "result":
         become(made, LEADER)
         check(made, PASSED)

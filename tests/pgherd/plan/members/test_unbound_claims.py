@@ -8,8 +8,8 @@ from typing import Any
 import msgspec
 import pytest
 
-from pgherd.facts.no_data import NO_DATA
 from pgherd.plan.planner import plan_cluster
+from pgjobs.keys import NO_DATA
 from tests.pgherd.plan.claims import claim
 from tests.pgherd.plan.worlds import KEY, LEADER, STARTING, One, effects, make_cluster
 

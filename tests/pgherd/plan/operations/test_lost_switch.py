@@ -11,14 +11,15 @@ import pytest
 from pgherd.facts.patroni_state import PatroniState
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.stranded import describe_emptiness, describe_stranded
-from pgjobs.right_to_lead import ANNOTATION, Report
+from pgjobs.keys import ELECTION_REPORT
+from pgjobs.right_to_lead import Report
 from tests.pgherd.plan.worlds import LEADER, REPLICA, One, lines, make_cluster, observed, seeing
 from tests.support.kube.operation_objects import operation
 
 ZERO, ONE = "acid-demo-0", "acid-demo-1"
 OLD, NEW = "7", "8"
 EMPTY = One(role="", answers=False)
-REPORTS_EMPTY = EMPTY.but(annotations={ANNOTATION: json.dumps(asdict(Report("vacancy")))})
+REPORTS_EMPTY = EMPTY.but(annotations={ELECTION_REPORT: json.dumps(asdict(Report("vacancy")))})
 BACK = "pgherd restore acid-demo --back"
 PREPARE, EXCHANGE = "restore beside the present data", "exchange the data"
 CLAIM = {

@@ -8,11 +8,11 @@ from typing import Any, get_args
 import pytest
 
 from pgherd.api.operation import Action
-from pgherd.facts.jobs import WALG_BACKUP
 from pgherd.plan.operations.backup import NO_ARCHIVE
 from pgherd.plan.operations.operations import KEPT, PLANNERS
 from pgherd.plan.operations.steps import ForOperation
 from pgherd.plan.steps import PatchObject, Switchover
+from pgjobs.keys import WALG_BACKUP
 from tests.pgherd.plan.worlds import CRASHING, LEADER, PREVIOUS, REPLICA, lines, plan
 from tests.support.kube.operation_objects import operation
 

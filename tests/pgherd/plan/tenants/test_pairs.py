@@ -12,7 +12,7 @@ import pytest
 from pgherd.api.manifest.tenants import Tenants
 from pgherd.desired.tenants.admission import admit
 from pgherd.desired.tenants.offer import Offer, offer_of
-from pgherd.desired.tenants.pair import REVIEWED, Lineage, Pair, Past, lineage_of
+from pgherd.desired.tenants.pair import Lineage, Pair, Past, lineage_of
 from pgherd.facts.key import Key
 from pgherd.facts.ownership import OwnedDatabase, OwnedRole, Ownership, TenantRecord
 from pgherd.facts.source import SourceCluster
@@ -21,6 +21,7 @@ from pgherd.facts.tenants import Answer, DatabaseRequest, ListedTenant, TenantRe
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.tenants.directions import with_directions
 from pgherd.plan.tenants.removal import held_records, list_tenants
+from pgjobs.keys import TENANTS_REVIEWED
 from pgjobs.writer import Record, as_patch
 from tests.pgherd.plan.demo_context import context
 from tests.pgherd.plan.worlds import LEADER, make_cluster
@@ -127,7 +128,7 @@ def test_a_standby_that_was_promoted_without_a_record_keeps_the_tenants_of_its_s
 @pytest.mark.parametrize("asked", [None, request(A, A), request(C, C, ready=True)], ids=["absent", "lost", "other"])
 def test_only_the_owner_ends_the_hold_of_a_hidden_partner(asked: DatabaseRequest | None, consent: Tenants) -> None:
     promoted = primary(B, "a cluster elsewhere", consent=consent)
-    assert entry(asked, promoted, primary(C)).endswith(f"If none does: annotate this cluster with {REVIEWED}=3")
+    assert entry(asked, promoted, primary(C)).endswith(f"If none does: annotate this cluster with {TENANTS_REVIEWED}=3")
     assert entry(asked, replace(promoted, past=Unknown("no answer")), primary(C)).startswith("Missing")
     assert entry(asked, standby(B, None, consent=consent), primary(C)).startswith("Missing")
     is_still_unknown = asked is not None and asked.cluster == A and consent is WIKI
@@ -208,7 +209,7 @@ def test_a_partner_without_the_assignment_asks_for_it() -> None:
 )
 def test_a_review_lasts_until_the_next_switch(record: Record | None, reviewed: str, past: Past | None) -> None:
     dynamic = as_patch(record) if record else {}
-    cluster = make_cluster([LEADER], metadata={"annotations": {REVIEWED: reviewed}}, dynamic=dynamic)
+    cluster = make_cluster([LEADER], metadata={"annotations": {TENANTS_REVIEWED: reviewed}}, dynamic=dynamic)
     lineage = lineage_of(cluster.observed, cluster.context, "own")
     assert (lineage.past, lineage.accepts_writes) == (past, True)
 

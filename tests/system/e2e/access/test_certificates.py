@@ -15,7 +15,7 @@ import psycopg
 import pytest
 
 from pgherd.certificates import AUTHORITY, make_pair, server_extensions
-from pgherd.facts.certificates import RENEW_AFTER
+from pgjobs.keys import RENEW_AFTER
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.platforms import Platform, eventually
 

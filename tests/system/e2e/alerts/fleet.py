@@ -10,7 +10,7 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from pgherd.certificates import make_pair, server_extensions
-from pgherd.kube.lock import ADDRESS
+from pgjobs.keys import OPERATOR_ADDRESS
 from tests.support.kube.api_client import eventually
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.localkube_platform import OPERATOR_IMAGE, LocalkubePlatform
@@ -87,7 +87,7 @@ class Fleet:
     def leading_operator(self) -> str:
         """Return the name of the pod that the Lease names."""
         api = self.platform.api
-        address = urlsplit(api.get(self.platform.lease)["metadata"]["annotations"][ADDRESS]).hostname
+        address = urlsplit(api.get(self.platform.lease)["metadata"]["annotations"][OPERATOR_ADDRESS]).hostname
         pods = api.get(f"{self.platform.core}/pods")["items"]
         return next(pod["metadata"]["name"] for pod in pods if pod["status"].get("podIP") == address)
 

@@ -14,8 +14,8 @@ from pgherd.client.recovery.lost_database import longer
 from pgherd.client.recovery.transfer import copy, server
 from pgherd.client.session import Session
 from pgherd.errors import PgherdError
-from pgherd.facts.temporary_clone import UNTIL
 from pgherd.kube.client import connect
+from pgjobs.keys import CLONE_UNTIL
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.platforms import Platform, broken_invariants, eventually, platform
 from tests.system.e2e.commands import done, pgherd
@@ -142,7 +142,7 @@ def goes_by_itself(archived: Platform, running: Cluster, observe: Cluster) -> No
     """Check that the clone expires, and that the same annotation does not delete an ordinary cluster."""
     soon = (datetime.now(UTC) + timedelta(seconds=2)).isoformat()
     for cluster in (running, observe):
-        archived.api.merge(cluster.path, {"metadata": {"annotations": {UNTIL: soon}}})
+        archived.api.merge(cluster.path, {"metadata": {"annotations": {CLONE_UNTIL: soon}}})
     eventually(lambda: archived.api.find(observe.path) is None, "the look is gone")
     eventually(lambda: not observe.children("persistentvolumeclaims"), "its volume is deleted")
     claims = archived.api.get(f"{archived.core}/persistentvolumeclaims")["items"]

@@ -7,7 +7,7 @@ import base64
 import psycopg
 import pytest
 
-from pgherd.facts.certificates import RENEW_AFTER
+from pgjobs.keys import RENEW_AFTER
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.platforms import eventually
 from tests.system.e2e.commands import command

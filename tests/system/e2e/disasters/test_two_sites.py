@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 import pytest
 
-from pgherd.plan.leadership.promised_data import SOURCE_IS_GONE
+from pgjobs.keys import SOURCE_IS_GONE
 from tests.support.host.releases import VERSION_0_3
 from tests.support.platform.clusters import SYNCHRONOUS, Cluster
 from tests.support.platform.disasters import delete_volumes, excuse_lost_volumes, power_cut

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from pgherd.facts.template_check import OVERRIDE
+from pgjobs.keys import CHECK_OVERRIDE
 from tests.support.kube.kubectl import Kubectl, kubectl_path
 from tests.support.platform.clusters import Cluster, Writer
 from tests.support.platform.platforms import ApiRefusal, Platform, eventually
@@ -55,7 +55,7 @@ def test_image_that_cannot_be_pulled(two: Cluster) -> None:
         two.change(dockerImage="registry.invalid/pgherd/postgres:absent")
         eventually(lambda: "absent failed the check" in two.condition("Progressing").get("message", ""), "held")
         assert two.uids() == uids
-        two.annotate(OVERRIDE, re.findall(r"skip-\w+", two.condition("Progressing")["message"])[0])
+        two.annotate(CHECK_OVERRIDE, re.findall(r"skip-\w+", two.condition("Progressing")["message"])[0])
         eventually(
             lambda: "ImagePullBackOff" in two.condition("Degraded").get("message", ""), "the status says what ails"
         )
@@ -64,7 +64,7 @@ def test_image_that_cannot_be_pulled(two: Cluster) -> None:
         assert (two.primary(), two.uids()[primary]) == (primary, uid)
         writer.progress()
         two.change(dockerImage=None)
-        two.annotate(OVERRIDE, None)
+        two.annotate(CHECK_OVERRIDE, None)
         two.wait_healthy()
         assert (two.primary(), two.uids()[primary]) == (primary, uid)
         assert writer.lost() == set()

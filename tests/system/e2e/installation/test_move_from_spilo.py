@@ -13,8 +13,8 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from pgherd.facts.template_check import OVERRIDE
 from pgjobs import older_servers
+from pgjobs.keys import CHECK_OVERRIDE
 from pgjobs.server_versions import COLUMN_VERSIONS, ServerVersion
 from tests.support.kube.kubectl import Kubectl, kubectl_path
 from tests.support.permissions.namespace_user import Person
@@ -64,7 +64,7 @@ class Move:
             found = eventually(
                 lambda: re.search(refusal, self.cluster.condition("Progressing")["message"]), "a refusal"
             )
-            self.cluster.annotate(OVERRIDE, found[1])
+            self.cluster.annotate(CHECK_OVERRIDE, found[1])
         wait_for_image(self.cluster, image("postgres"))
         if old_locales:
             self.kubectl("exec", self.cluster.primary(), "--", "/scripts/repair_indexes.sh", "--all")

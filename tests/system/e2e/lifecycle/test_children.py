@@ -8,7 +8,7 @@ from collections.abc import Iterator
 import pytest
 
 from pgherd.api.crd import crds
-from pgherd.facts.fingerprint import APPLIED
+from pgjobs.keys import APPLIED
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.localkube_platform import LocalkubePlatform
 from tests.support.platform.platforms import Platform, eventually

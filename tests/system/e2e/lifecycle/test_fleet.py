@@ -10,8 +10,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from pgherd.facts.rollout_slots import ROLLOUT_SLOT
-from pgherd.facts.template_check import OVERRIDE, SKIP
+from pgherd.facts.template_check import SKIP
+from pgjobs.keys import CHECK_OVERRIDE, ROLLOUT_SLOT
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.platforms import Platform, eventually, platform
 
@@ -41,7 +41,7 @@ def test_a_configuration_rolls_out_through_the_fleet(place: Platform) -> None:
     clusters = [Cluster(place.api, name).create(numberOfInstances=1, users={}, databases={}) for name in NAMES]
     for cluster in clusters:
         cluster.wait_settled(members=1)
-        cluster.annotate(OVERRIDE, SKIP)  # stands for a mistake that the check cannot find
+        cluster.annotate(CHECK_OVERRIDE, SKIP)  # stands for a mistake that the check cannot find
     path = f"{place.api.root('acid.zalan.do/v1')}/operatorconfigurations/operator"
     image = place.api.get(path)["configuration"]["docker_image"]
 

@@ -15,7 +15,8 @@ from typing import Any
 import pytest
 import yaml
 
-from pgherd.facts.template_check import OVERRIDE, SKIP
+from pgherd.facts.template_check import SKIP
+from pgjobs.keys import CHECK_OVERRIDE
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.comparison import ForecastStep, apply, compared
 from tests.support.platform.platforms import Platform, eventually
@@ -150,7 +151,7 @@ def test_waiting_changes_match_their_forecasts(
 
         comparison.forecast({"maintenanceWindows": None, "dockerImage": "missing.invalid/has-it:1"})
         apply(cluster, comparison.resource)
-        cluster.annotate(OVERRIDE, SKIP)  # stands for a mistake that the check cannot find
+        cluster.annotate(CHECK_OVERRIDE, SKIP)  # stands for a mistake that the check cannot find
         eventually(
             lambda: "missing.invalid" in cluster.condition("Degraded").get("message", ""), "a member is unhealthy"
         )

@@ -9,7 +9,8 @@ import pytest
 
 from pgherd.api.operation import GROUP, KIND, VERSION
 from pgherd.facts.last_working import record_name
-from pgherd.facts.template_check import OVERRIDE, SKIP
+from pgherd.facts.template_check import SKIP
+from pgjobs.keys import CHECK_OVERRIDE
 from tests.support.platform.clusters import Cluster, Writer
 from tests.support.platform.localkube_platform import IMAGE
 from tests.support.platform.platforms import Platform, eventually, platform
@@ -45,7 +46,7 @@ def place() -> Iterator[Platform]:
 @pytest.fixture(scope="module")
 def alone(place: Platform) -> Cluster:
     cluster = Cluster(place.api, "acid-alone").create(**ALONE)
-    cluster.annotate(OVERRIDE, SKIP)  # stands for mistakes that the check cannot find
+    cluster.annotate(CHECK_OVERRIDE, SKIP)  # stands for mistakes that the check cannot find
     cluster.wait_settled(members=1)
     return cluster
 

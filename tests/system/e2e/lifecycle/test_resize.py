@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from pgherd.facts.resizes import RESIZE
+from pgjobs.keys import RESIZE
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.comparison import compared
 from tests.support.platform.platforms import Platform

@@ -8,7 +8,7 @@ from collections.abc import Callable
 
 import pytest
 
-from pgherd.facts.template_check import RECORD
+from pgjobs.keys import CHECK_RESULT
 from tests.support.platform.clusters import Cluster, Writer
 from tests.support.platform.localkube_platform import IMAGE
 from tests.support.platform.platforms import Platform, eventually, platform
@@ -66,7 +66,7 @@ def test_an_image_is_tried_against_the_data(shared: Platform, new_cluster: Calla
     shared.api.call("DELETE", f"{cluster.core}/pods/{failed}")
     eventually(lambda: member(cluster)[1] == f"{IMAGE}-2" and cluster.settled(), "it gets the image")
     assert list(cluster.children("pods")) == [f"{cluster.name}-0"]
-    assert RECORD not in cluster.resource["metadata"].get("annotations", {})
+    assert CHECK_RESULT not in cluster.resource["metadata"].get("annotations", {})
 
 
 @pytest.mark.long  # test_template_check.py of the planner and test_image_check.py have the two halves
