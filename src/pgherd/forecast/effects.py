@@ -81,7 +81,8 @@ from pgjobs.keys import (
     VOLUME_ADJUSTED,
     WALG_BACKUP,
 )
-from pgjobs.transfer import Stage
+from pgjobs.reporting import report_of
+from pgjobs.transfer import Stage, TransferResult
 
 PATRONI_DEFAULTS = {
     "max_connections": "100",
@@ -242,8 +243,7 @@ def _advance(world: World, step: SubmitJob) -> None:
         _upgrade(world, int(step.target))
     if isinstance(step, StartRestore) and phase is Phase.READY:
         _annotate_member(world, step.member, PREVIOUS_DATA, {"version": step.version, "identifier": request.id})
-    report = Report(id=request.id, goal=request.goal, phase=phase, message="all checks passed")
-    _annotate_member(world, step.member, annotation_of(request.kind), report)
+    _annotate_member(world, step.member, annotation_of(request.kind), report_of(request, phase, "all checks passed"))
 
 
 def _finish_script(world: World, step: ReadUpgrade) -> None:
@@ -279,7 +279,7 @@ def _transfer(world: World, step: RunTransfer) -> None:
     """Let the worker reach the requested stage."""
     phase = {Stage.FOLLOW: Phase.READY, Stage.SWITCH: Phase.SWITCHED}.get(step.request.stage, Phase.DONE)
     moved = {"database": "database"} if phase is Phase.SWITCHED else None
-    report = Report(id=step.request.token, phase=phase, message=str(phase), result={"moved": moved})
+    report = report_of(step.request.as_job(TRANSFER), phase, str(phase), TransferResult(moved=moved))
     _annotate_member(world, step.member, annotation_of(TRANSFER), report)
 
 

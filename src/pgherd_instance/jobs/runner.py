@@ -24,6 +24,7 @@ from pgherd_instance.postgres import connection
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.system import imports, lock, whole_files
 from pgjobs import HEARTBEAT, UPGRADE, Goal, Phase, Report, Request, group_of, released
+from pgjobs.reporting import report_of
 
 if TYPE_CHECKING:
     from pgherd_instance.dcs.client import Dcs
@@ -97,11 +98,9 @@ class Job:
 
     def say(self, phase: Phase, message: str, fields: msgspec.Struct | None = None, /) -> None:
         """Report progress. A new phase or result is published at once, and a new message at a limited rate."""
-        request, message = self.request, message[:LONGEST_MESSAGE]
-        result = {} if fields is None else msgspec.to_builtins(fields)
         with self._lock:
-            self.report = Report(id=request.id, goal=request.goal, phase=phase, message=message, result=result)
-            is_news = self._published is None or (self._published.phase, self._published.result) != (phase, result)
+            self.report, last = report_of(self.request, phase, message[:LONGEST_MESSAGE], fields), self._published
+            is_news = last is None or (last.phase, last.result) != (phase, self.report.result)
             self._publish(at_once=is_news)
 
     def beat(self) -> None:

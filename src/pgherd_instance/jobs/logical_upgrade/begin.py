@@ -16,7 +16,6 @@ from pgherd_instance.jobs.cutover import checks
 from pgherd_instance.jobs.cutover.prepare import job_type
 from pgherd_instance.jobs.cutover.stop import stop_the_server
 from pgherd_instance.jobs.logical_upgrade import differences, obstacles, preparation, publisher, rollback
-from pgherd_instance.jobs.logical_upgrade.replica_copies import CATCHES_UP
 from pgherd_instance.jobs.runner import Job
 from pgherd_instance.postgres import older_target, postmaster, sessions
 from pgherd_instance.postgres.data_directory import delete_data
@@ -42,7 +41,7 @@ def upgrade(job: Job, request: Journal) -> None:
     if job.only_checks:
         note = differences.note(sessions.local()) + older_target.note_on_age(layout.bin_dir(request.target))
         passed = f"all checks passed; the previous version will replicate from the new one{note}"
-        job.say(Phase.DONE, passed, CATCHES_UP)
+        job.say(Phase.DONE, passed)
         return
 
     def may_end() -> bool:
@@ -50,7 +49,7 @@ def upgrade(job: Job, request: Journal) -> None:
         if request.members == 1:
             # A member that was added meanwhile gets a copy, which rules out a return to the old data.
             request = replace(request, members=max(1, len(dcs.read().members)))
-        job.say(Phase.READY, f"PostgreSQL {request.target} has caught up and can take over", CATCHES_UP)
+        job.say(Phase.READY, f"PostgreSQL {request.target} has caught up and can take over")
         return job.may_reach(Goal.PAUSE)
 
     source = sessions.local()

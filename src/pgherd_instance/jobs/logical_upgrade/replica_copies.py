@@ -25,10 +25,7 @@ from pgherd_instance.system import whole_files
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.lock import COPY
 from pgjobs import Phase
-from pgjobs.cutover import CutoverResult
 
-CATCHES_UP = CutoverResult(copy_catches_up=True)
-"""Tells the operator that replicas with this image lose no rows."""
 PAUSE = 1.0
 DISCONNECT_TIMEOUT = 600.0
 """Seconds without a connection to the new server after which the copy is discarded."""
@@ -82,6 +79,6 @@ def _stay(conninfo: str, job: Job, version: str) -> None:
         with publisher.connected(conninfo, "postgres") as server:
             if server.execute(RECEIVES).fetchone() != (0,):
                 received = time.monotonic()
-                job.say(Phase.READY, f"a standby of PostgreSQL {version} is streaming", CATCHES_UP)
+                job.say(Phase.READY, f"a standby of PostgreSQL {version} is streaming")
         time.sleep(PAUSE)
     raise InstanceError("the server of the new version is unreachable")
