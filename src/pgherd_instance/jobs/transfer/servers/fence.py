@@ -19,7 +19,7 @@ from typing import LiteralString
 
 from psycopg import errors, sql
 
-from pgherd_instance.jobs.transfer.servers import tables
+from pgherd_instance.jobs.transfer.servers import pauses, tables
 from pgherd_instance.jobs.transfer.servers.sides import Database
 from pgherd_instance.system.errors import FixableError
 from pgjobs.transfer import PREFIX
@@ -141,6 +141,7 @@ def reopen(database: Database) -> None:
         database.run("ALTER DATABASE {it} RESET default_transaction_read_only", it=sql.Identifier(database.name))
         database.state.fence_token.set("")
         database.state.has_stale_sessions.set(True)
+        pauses.end(database)
 
 
 def has_triggers(database: Database) -> bool:

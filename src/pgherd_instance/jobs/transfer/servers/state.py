@@ -56,6 +56,17 @@ class Refusal(msgspec.Struct, frozen=True, kw_only=True):
     is_unvalidated: bool = False
 
 
+class Pause(msgspec.Struct, frozen=True, kw_only=True):
+    """The time without writes in one attempt to reach the decision ``move``.
+
+    While it lasts, the time from ``since`` adds to ``seconds``. That is a Unix time by the clock of the storing server.
+    """
+
+    move: Decision
+    seconds: float = 0.0
+    since: float | None = None
+
+
 DECISION = Codec[Decision](Decision, str)
 PROOF = Codec[Proof | None](
     lambda text: Proof(*text.split(" ", 1)) if text else None, lambda proof: " ".join(proof or ())
@@ -78,6 +89,8 @@ class TransferState(State):
     """A random text while the fence is closed. It is committed together with the fence."""
     has_stale_sessions = Key("stale sessions", FLAG)
     """True after the fence has opened, until the read-only sessions are disconnected."""
+    pauses = Key("pauses", as_json(list[Pause]))
+    """The attempts to move the writes (:mod:`pauses`). The record of the side that takes writes counts."""
 
     # At the publisher.
     subscriber_id = Key("subscriber", NUMBER)

@@ -21,7 +21,7 @@ from pgherd_instance.jobs.transfer.properties import logins
 from pgherd_instance.jobs.transfer.rows import compare, direct, replication
 from pgherd_instance.jobs.transfer.schema import definitions, refusals, restore, views
 from pgherd_instance.jobs.transfer.schema.definitions import Definitions, Entry
-from pgherd_instance.jobs.transfer.servers import fence, tables
+from pgherd_instance.jobs.transfer.servers import fence, pauses, tables
 from pgherd_instance.jobs.transfer.servers.failures import Failure
 from pgherd_instance.jobs.transfer.servers.sides import Database, Link, Transfer
 from pgherd_instance.jobs.transfer.servers.state import REHEARSAL_OUTDATED
@@ -61,7 +61,7 @@ def forward(transfer: Transfer, followers: Sequence[Follower], last: Callable[[S
         raise InstanceError(str(refused))
     for follower in followers:
         follower.definitions.of(follower.link.source)  # now, so that the pause needs no dump
-    with _paused(links, replicates=request.replicates) as began:
+    with _paused(links, Decision.SWITCHED, replicates=request.replicates) as began:
         for follower in followers:
             stray_writes.record(follower.link)
             with _as_rehearsed(follower.link):
@@ -126,7 +126,7 @@ def back(links: Sequence[Link], current: Sequence[Definitions], accepted: Collec
             compare.run(link, table)
         views.require_refreshed(link, views.unchanged(link.back))
         fence.install(link.source)
-    with _paused(returning, replicates=True) as began, stray_writes.none_during_return(links):
+    with _paused(returning, Decision.RETURNED, replicates=True) as began, stray_writes.none_during_return(links):
         for link, known in zip(links, current, strict=True):
             if reason := way_back.watch(link, known):
                 raise InstanceError(reason)
@@ -180,14 +180,14 @@ def undo(link: Link) -> None:
 
 
 @contextlib.contextmanager
-def _paused(links: Sequence[Link], *, replicates: bool) -> Iterator[float]:
+def _paused(links: Sequence[Link], move: Decision, *, replicates: bool) -> Iterator[float]:
     """Stop the writes, and wait for the last change. If the block fails, the writes continue."""
     if replicates:
         for link in links:
             _require_current(link)
     began = time.monotonic()
     try:
-        tokens = [fence.close(link.source) for link in links]
+        tokens = [_stop_writes(link.source, move) for link in links]
         for link in links:
             fence.drain(link.source)
             if unfenced := fence.unfenced(link.source):
@@ -197,6 +197,8 @@ def _paused(links: Sequence[Link], *, replicates: bool) -> Iterator[float]:
             for link in links:
                 _require_current(link)
         yield began
+        for link in links:
+            pauses.hand_over(link)
         for link, token in zip(links, tokens, strict=True):
             if not fence.has_held(link.source, token):
                 raise InstanceError(f"{link.source} was opened for writes in between")
@@ -206,6 +208,12 @@ def _paused(links: Sequence[Link], *, replicates: bool) -> Iterator[float]:
             with contextlib.suppress(psycopg.Error), link.source.with_new_session() as source:
                 fence.open_(source)
         raise
+
+
+def _stop_writes(source: Database, move: Decision) -> str:
+    with source.session.transaction():
+        pauses.begin(source, move)
+        return fence.close(source)
 
 
 def _require_current(link: Link) -> None:

@@ -31,7 +31,7 @@ from pgherd_instance.jobs.transfer.report import Report, Say
 from pgherd_instance.jobs.transfer.rows import replication, subscription_limit
 from pgherd_instance.jobs.transfer.rows.publisher_guard import PublisherGuard
 from pgherd_instance.jobs.transfer.schema.definitions import Definitions
-from pgherd_instance.jobs.transfer.servers import failures, fence
+from pgherd_instance.jobs.transfer.servers import failures, fence, pauses
 from pgherd_instance.jobs.transfer.servers.sides import Link, Transfer, first_line
 from pgherd_instance.jobs.transfer.switch import handover, stray_writes, way_back
 from pgherd_instance.jobs.transfer.worker import schedule
@@ -80,6 +80,7 @@ class Worker:
         self._refusal = transfer.request.refusal
         self._moved: dict[str, str] | None = None
         self._stopped_for: float | None = None
+        self._pause_notes: dict[Decision, str] = {}
 
     def run(self, goes_on: Callable[[Report], bool]) -> None:
         """Work until the transfer ends or ``goes_on`` returns False."""
@@ -238,7 +239,7 @@ class Worker:
         """Report at once, because clients cannot write until the operator has changed their Secrets."""
         self._moved = moved
         self._stopped_for = time.monotonic() - began
-        self._say(Report(Phase.SWITCH, f"the writes have moved{self._pause_note}"))
+        self._say(Report(Phase.SWITCH, "the writes have moved"))
 
     # After the switch
 
@@ -266,7 +267,7 @@ class Worker:
             with self._stray_search.attempt():
                 self._stray_writes = stray_writes.find(links, self._accepted)
         outlook = f"{NO_WAY_BACK}{reason}" if reason else f"{self._transfer.source} follows it"
-        message = f"{self._transfer.target} takes the writes{self._pause_note}; {outlook}"
+        message = f"{self._transfer.target} takes the writes{self._pause_note(Decision.SWITCHED)}; {outlook}"
         return Report(Phase.SWITCHED, message + stray_writes.warning(self._stray_writes), no_way_back=reason)
 
     # The end
@@ -284,7 +285,8 @@ class Worker:
         found = stray_writes.find_since_return(self._links())
         rows = "" if found else " with every row"
         warning = stray_writes.warning(found, has_ended=True) + since_switch.warning(self._links())
-        return self._end(Phase.DONE, f"returned to {self._transfer.source}{rows}{self._pause_note}{warning}")
+        pause = self._pause_note(Decision.RETURNED)
+        return self._end(Phase.DONE, f"returned to {self._transfer.source}{rows}{pause}{warning}")
 
     def _end(self, phase: Phase, message: str) -> Report:
         self._release_databases()
@@ -349,10 +351,12 @@ class Worker:
             links = [one.link for one in self._followers]
             schedule.pause(links, phase, PAUSES.get(phase, IDLE_PAUSE))
 
-    @property
-    def _pause_note(self) -> str:
-        seconds = self._stopped_for
-        return "" if seconds is None else f"; writes paused for at most {seconds:.1f} s at the servers"
+    def _pause_note(self, move: Decision) -> str:
+        """Describe the pause of a settled move. It is read once, because the cleanup drops its record."""
+        if move not in self._pause_notes:
+            links = self._links() if move is Decision.SWITCHED else self._links_back()
+            self._pause_notes[move] = pauses.note((link.target for link in links), move)
+        return self._pause_notes[move]
 
     def _with_facts(self, report: Report) -> Report:
         return report._replace(moved=self._moved, stopped_for=self._stopped_for, stray_writes=tuple(self._stray_writes))
