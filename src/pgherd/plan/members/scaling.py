@@ -111,13 +111,13 @@ def _before_shrinking(cluster: Cluster, current: int, desired: int) -> Iterator[
     elif never_started(observed):
         return
     elif leader is None:
-        yield Blocked(subject, "Patroni reports no leader")
+        yield Blocked(subject, f"Patroni reports no leader{_cure_when_awake(cluster)}")
         yield Wait(reason="the leader is not known", seconds=RECHECK)
     elif not leader.is_healthy:
-        yield Blocked(subject, f"the leader {leader.name} is not healthy")
+        yield Blocked(subject, f"the leader {leader.name} is not healthy{_cure_when_awake(cluster)}")
         yield Wait(reason="the leader is not healthy", seconds=RECHECK)
     elif not leader.is_confirmed_leader:
-        yield Blocked(subject, f"the leader {leader.name} does not answer", seconds=RECHECK)
+        yield Blocked(subject, f"the leader {leader.name} does not answer{_cure_when_awake(cluster)}", seconds=RECHECK)
     elif current == 2 and not cluster.postgresql.spec.hibernated and (why := _needs_standby(observed)):
         yield Blocked(subject, why, seconds=RECHECK)
     elif not cluster.postgresql.spec.hibernated and (why := _has_unique_rows(cluster, current - 1)):
@@ -184,5 +184,21 @@ def _hand_over(cluster: Cluster, desired: int) -> Iterator[Step | Blocked]:
     }
     step = hand_over(cluster.observed, patroni, f"{leader.name} is the leader and is about to be removed", going)
     subject = f"switch over from {leader.name} to a member that stays"
-    yield step if isinstance(step, Switchover) else Blocked(subject, str(step))
+    yield step if isinstance(step, Switchover) else Blocked(subject, f"{step}{_cure_of_successor(cluster, desired)}")
     yield Wait(reason="switching over to a member that stays", seconds=RECHECK)
+
+
+def _cure_when_awake(cluster: Cluster) -> str:
+    """Return the cure for a hibernation that is held back. The status diagnoses only a cluster that is awake."""
+    name, is_hibernating = cluster.observed.key.name, cluster.postgresql.spec.hibernated
+    return f". If that lasts: pgherd wake {name}, then pgherd status {name}" if is_hibernating else ""
+
+
+def _cure_of_successor(cluster: Cluster, staying: int) -> str:
+    """Return the cure if none of the ``staying`` lowest members can lead. One that copies its data needs none."""
+    for one in cluster.observed.instances:
+        if one.ordinal < staying and not _is_copy(one):
+            is_copying = one.member is not None and one.member.state == "creating replica"
+            rebuild = f"pgherd rebuild {cluster.observed.key.name} {one.ordinal}"
+            return "" if is_copying else f". If {one.name} does not recover: {rebuild}"
+    return _cure_when_awake(cluster)

@@ -207,12 +207,9 @@ def _primary(observed: Observed) -> Instance | None:
 
 def _ready(facts: StatusFacts, now: datetime) -> DerivedCondition:
     kind, observed = ConditionType.READY, facts.observed
-    if facts.desired == 0:
-        if isinstance(observed.manifest, Postgresql) and observed.manifest.spec.hibernated:
-            message = f"the cluster is hibernated (spec.hibernated); pgherd wake {observed.key.name} starts it"
-            return DerivedCondition(kind, False, Reason.HIBERNATED, message)
-        return DerivedCondition(kind, False, Reason.NO_INSTANCES, "spec.numberOfInstances is 0")
     primary = _primary(observed)
+    if primary is None and facts.desired == 0:
+        return _stopped(observed)
     if primary is None:
         missing = observed.named.missing or observed.named.unloadable
         if missing and not any(instance.running for instance in observed.instances):
@@ -242,6 +239,15 @@ def _ready(facts: StatusFacts, now: datetime) -> DerivedCondition:
     if pending and not facts.was_ready and not facts.created:
         return DerivedCondition(kind, False, Reason.DATABASES_PENDING, _missing_databases(facts))
     return _writable(facts, primary)
+
+
+def _stopped(observed: Observed) -> DerivedCondition:
+    """Return ``Ready`` for a cluster that has no primary, and whose manifest asks for none."""
+    if not (isinstance(observed.manifest, Postgresql) and observed.manifest.spec.hibernated):
+        return DerivedCondition(ConditionType.READY, False, Reason.NO_INSTANCES, "spec.numberOfInstances is 0")
+    state = f"{_NO_WRITES}, and the hibernation is not complete" if observed.instances else "the cluster is hibernated"
+    message = f"{state} (spec.hibernated); pgherd wake {observed.key.name} starts it"
+    return DerivedCondition(ConditionType.READY, False, Reason.HIBERNATED, message)
 
 
 def _writable(facts: StatusFacts, primary: Instance) -> DerivedCondition:

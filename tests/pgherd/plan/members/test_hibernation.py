@@ -40,9 +40,15 @@ def test_members_are_removed_from_the_top_after_member_0_leads() -> None:
 def test_hibernation_waits_until_the_leader_is_known() -> None:
     assert pods(CRASHING, CRASHING) == [
         "wait (the leader is not known)",
-        "scale from 2 to 1 is held back: Patroni reports no leader",
+        "scale from 2 to 1 is held back: Patroni reports no leader. "
+        "If that lasts: pgherd wake acid-demo, then pgherd status acid-demo",
     ]
     assert "acid-demo-0: it lags by more than" in pods(REPLICA.but(lag=99999999), LEADER)[-1]
+
+
+def test_a_hibernation_that_waits_for_member_0_names_the_cure() -> None:
+    assert pods(CRASHING, LEADER)[-1].endswith("If acid-demo-0 does not recover: pgherd rebuild acid-demo 0")
+    assert "rebuild" not in pods(REPLICA.but(state="creating replica"), LEADER)[-1]
 
 
 def test_a_strictly_synchronous_cluster_may_hibernate() -> None:

@@ -155,12 +155,13 @@ def test_a_patroni_that_reports_all_members_as_running_is_trusted() -> None:
     ids=str,
 )
 def test_no_remaining_member_can_lead(stays: One, why: str) -> None:
+    cure = "" if stays.state == "streaming" else ". If acid-demo-0 does not recover: pgherd rebuild acid-demo 0"
     assert scaling(stays, LEADER, to=1) == (
         None,
         [
             MOVES,
             "switch over from acid-demo-1 to a member that stays is held back: "
-            f"no member can take over; acid-demo-0: {why}",
+            f"no member can take over; acid-demo-0: {why}{cure}",
         ],
     )
 

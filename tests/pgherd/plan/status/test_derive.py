@@ -162,6 +162,13 @@ def test_no_instances() -> None:
     assert summary(previous="Creating", spec={"numberOfInstances": 0}) == "Running"
 
 
+def test_a_cluster_is_ready_until_its_primary_has_stopped() -> None:
+    asleep: dict[str, Any] = {"spec": {"numberOfInstances": 2, "hibernated": True}, "was": {"numberOfInstances": 2}}
+    assert conditions(CRASHING, LEADER, **asleep)["Ready"] == "True PrimaryUp: acid-demo-1 accepts writes"
+    assert "the hibernation is not complete" in conditions(CRASHING, CRASHING, **asleep)["Ready"]
+    assert conditions(**asleep)["Ready"].startswith("False Hibernated: the cluster is hibernated")
+
+
 def test_standby_cluster() -> None:
     standby = {"spec": {"standby": {"standby_host": "10.9.9.9"}}}
     assert conditions(STANDBY_LEADER, **standby)["Ready"] == "True PrimaryUp: acid-demo-0 is the standby leader"
