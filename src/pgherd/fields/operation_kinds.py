@@ -104,7 +104,7 @@ KINDS: Mapping[str, OperationKind] = {
         {"member": "the replica to reinitialize"},
         required=("member",),
         consequence="Its data is deleted and copied again. Until then, the cluster has one replica fewer.",
-        restarts="Stops one replica and copies its data again.",
+        restarts="Stops one replica and copies its data again. In a crash loop, it gets a new pod and new volumes.",
         button="Rebuild",
         menu="Rebuild a member",
         intent=("reinitialize", "{member}"),

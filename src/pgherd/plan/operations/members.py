@@ -1,4 +1,4 @@
-"""``Restart``, ``Reload`` and ``Rebuild``: PostgreSQL in one member or all.
+"""``Restart`` and ``Reload``: PostgreSQL in one member or all.
 
 Invariant: a restart is complete when the postmaster's start time has changed. A member is therefore restarted only
 once, even if the operator crashes. A restart for another reason also counts.
@@ -14,13 +14,11 @@ from pgherd.facts.operations import OperationStep, PostgresOperation
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.only_standby import is_only_standby
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
-from pgherd.plan.operations.steps import COPYING, RebuildMember, ReloadMember
+from pgherd.plan.operations.steps import ReloadMember
 from pgherd.plan.steps import RestartMember
 
 RESTARTED_WITHIN = timedelta(minutes=10)
 """The shutdown checkpoint and the recovery after it can take a long time."""
-REBUILD_SHOWS_WITHIN = timedelta(seconds=20)
-"""Until then, a member may still report that it streams. A second request would cancel the first one."""
 
 
 def restart(cluster: Cluster, operation: PostgresOperation) -> Progress:
@@ -86,54 +84,6 @@ def reload(cluster: Cluster, operation: PostgresOperation) -> Progress:
     if not steps:
         return pending("no member runs")
     return succeeded(f"reloaded: {', '.join(step.member for step in steps)}", *steps)
-
-
-def rebuild(cluster: Cluster, operation: PostgresOperation) -> Progress:
-    """Reinitialize a replica: discard its data and copy it again from a healthy leader."""
-    name = operation.spec.arguments.get("member", "")
-    instance = next((instance for instance in cluster.observed.instances if instance.name == name), None)
-    if instance is None:
-        return failed(f"there is no member {name}")
-    begun, leader = operation.step("copy"), cluster.observed.leader
-    can_copy = leader is not None and leader.is_confirmed_leader
-    if begun is not None:
-        restarted = instance.started_at not in ("", begun.before.get("started"))
-        if restarted and instance.is_healthy and instance.streams:
-            return succeeded(f"{name} has a new copy and follows the leader")
-        state = instance.member.state if instance.member else "not started yet"
-        is_lost = not restarted and state not in COPYING and begun.age(cluster.now) > REBUILD_SHOWS_WITHIN
-        again = (_rebuild(operation, instance, repeated=True),) if is_lost and can_copy else ()
-        copying = instance.member.copying if instance.member else ""
-        has_begun = restarted or state in COPYING
-        return running(f"{name} copies the data: {copying or (state if has_begun else 'not begun yet')}", None, *again)
-    if instance.is_leader:
-        return failed(f"{name} is the leader; request a Switchover first")
-    if leader is None or not can_copy:
-        return pending("there is no healthy leader to copy from")
-    if not instance.running:
-        return pending(f"the container of {name} does not run{f' ({instance.trouble})' if instance.trouble else ''}")
-    if awaited := _only_follower_until(cluster, instance):
-        return pending(f"{name} is the only replica with the data until {awaited} has finished its copy")
-    copy = OperationStep(name="copy", before={"started": instance.started_at, "leader": leader.name})
-    return running(f"{name} copies the data of {leader.name}", copy, _rebuild(operation, instance))
-
-
-def _only_follower_until(cluster: Cluster, instance: Instance) -> str:
-    """Name a member whose copy is under way, if a rebuild now would leave the data on the leader's volume alone."""
-    others = [one for one in cluster.observed.instances if one is not instance and not one.is_leader]
-    if not (instance.is_healthy and instance.streams) or any(one.is_healthy and one.streams for one in others):
-        return ""
-    return next((one.name for one in others if one.status is not None and one.member and one.member.copying), "")
-
-
-def _rebuild(operation: PostgresOperation, instance: Instance, *, repeated: bool = False) -> RebuildMember:
-    return RebuildMember(
-        reason=operation.reason,
-        member=instance.name,
-        address=instance.address,
-        started_at=instance.started_at,
-        repeated=repeated,
-    )
 
 
 def _members(cluster: Cluster, operation: PostgresOperation) -> Sequence[Instance] | str:

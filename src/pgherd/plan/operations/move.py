@@ -23,10 +23,10 @@ from pgherd.facts.volume_kinds import KINDS, VolumeKind
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.candidates import NoCandidate, maximum_lag
 from pgherd.plan.leadership.handover import hand_over
-from pgherd.plan.leadership.only_standby import is_only_standby
+from pgherd.plan.operations.new_volumes import replace_volumes
 from pgherd.plan.operations.previous_data import kept_already
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
-from pgherd.plan.steps import Delete, RecreatePod, Step
+from pgherd.plan.steps import Step
 from pgherd.plan.volumes.last_copy import volumes_at_risk
 
 
@@ -113,19 +113,14 @@ def _unready(cluster: Cluster, chosen: Instance | None) -> str:
 
 
 def _renew(cluster: Cluster, instance: Instance, reason: str) -> Iterator[Step]:
-    """Delete the claims and the pod that holds them. The StatefulSet recreates them.
+    """Replace the member's volumes.
 
     All claims go, because one that stays would tie the member to its zone. A wrong one goes last, so that an
     interrupted move is repeated.
     """
-    claims, namespace = cluster.observed.claims_of(instance.name), cluster.observed.key.namespace
+    claims = cluster.observed.claims_of(instance.name)
     kinds = sorted(claims, key=lambda kind: _must_move(cluster, kind, claims[kind].spec))
-    for claim in (claims[kind] for kind in kinds if not claims[kind].metadata.deleting):
-        name, uid = claim.metadata.name, claim.metadata.uid
-        yield Delete(reason=reason, kind="PersistentVolumeClaim", namespace=namespace, name=name, uid=uid)
-    if not instance.terminating:
-        alone = is_only_standby(cluster.observed, instance.name)
-        yield RecreatePod(reason=reason, namespace=namespace, name=instance.name, uid=instance.uid, stops_writes=alone)
+    return replace_volumes(cluster.observed, instance, [claims[kind] for kind in kinds], reason)
 
 
 def _hand_over(cluster: Cluster, operation: PostgresOperation, reason: str) -> Progress:

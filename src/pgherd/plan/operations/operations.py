@@ -26,11 +26,12 @@ from pgherd.plan.operations.cluster_role import demote, promote
 from pgherd.plan.operations.confirm import confirm
 from pgherd.plan.operations.leadership import fail_over, pause, resume, switch_over
 from pgherd.plan.operations.manifest_wait import wait_for_manifest
-from pgherd.plan.operations.members import rebuild, reload, restart
+from pgherd.plan.operations.members import reload, restart
 from pgherd.plan.operations.migrate import migrate
 from pgherd.plan.operations.move import move
 from pgherd.plan.operations.pod_job import only_checks
 from pgherd.plan.operations.progress import RECHECK, Progress, failed, pending, running
+from pgherd.plan.operations.rebuild import rebuild
 from pgherd.plan.operations.restore import restore
 from pgherd.plan.operations.rollback import roll_back
 from pgherd.plan.operations.rotate import rotate

@@ -24,7 +24,7 @@ def test_no_replica_is_reinitialized(action: str, arguments: dict[str, Any]) -> 
     around = {**SMALLER, "extra": [*SMALLER["extra"], operation(action, **arguments)]}
     assert len(lines(plan([LEADER, REPLICA], **around), "operations")) > 2
     told, waits = lines(plan([DEAD, REPLICA], **around), "operations")
-    assert "set the phase to Pending on PostgresOperation/wish (there is no healthy leader to copy from)" in told
+    assert "set the phase to Pending on PostgresOperation/wish (there is no healthy leader to copy from" in told
     assert waits.startswith("wait")
 
 

@@ -13,30 +13,16 @@ from pgherd.plan.operations.operations import KEPT, PLANNERS
 from pgherd.plan.operations.steps import ForOperation
 from pgherd.plan.steps import PatchObject, Switchover
 from pgjobs.keys import WALG_BACKUP
+from tests.pgherd.plan.operation_lines import running, told, write
 from tests.pgherd.plan.worlds import CRASHING, LEADER, PREVIOUS, REPLICA, lines, plan
 from tests.support.kube.operation_objects import operation
 
 ZERO, ONE = "acid-demo-0", "acid-demo-1"
 
 
-def running(step: str, since: str = "11:59:50", **before: str) -> dict[str, Any]:
-    begun = {"name": step, "state": "Running", "startTime": f"2026-03-02T{since}Z", "before": before}
-    return {"phase": "Running", "startTime": f"2026-03-02T{since}Z", "steps": [begun]}
-
-
-def told(members: list[Any], *requests: Mapping[str, Any], **around: Any) -> list[str]:
-    """The concern's lines without the waits."""
-    made = lines(plan(members, extra=requests, **around), "operations")
-    return [line for line in made if not line.startswith("wait")]
-
-
 def waits(members: list[Any], request: Mapping[str, Any]) -> bool:
     """True if the operation is checked again without an event."""
     return any(line.startswith("wait") for line in lines(plan(members, extra=[request]), "operations"))
-
-
-def write(phase: str, message: str, name: str = "wish") -> str:
-    return f"set the phase to {phase} on PostgresOperation/{name} ({message})"
 
 
 def test_every_action_of_the_api_can_be_carried_out() -> None:
@@ -161,34 +147,6 @@ def test_a_reload_runs_before_it_is_recorded() -> None:
         f"reload {ZERO} (requested by PostgresOperation wish)",
         write("Succeeded", f"reloaded: {ZERO}"),
     ]
-
-
-def test_a_rebuild_needs_a_healthy_leader_and_never_takes_the_leader() -> None:
-    assert told([LEADER, REPLICA], operation("Rebuild", member=ONE)) == [
-        write("Running", f"{ONE} copies the data of {ZERO}"),
-        f"reinitialize {ONE} (requested by PostgresOperation wish)",
-    ]
-    assert told([LEADER, REPLICA], operation("Rebuild", member=ZERO)) == [
-        write("Failed", f"{ZERO} is the leader; request a Switchover first")
-    ]
-    assert told([REPLICA, REPLICA], operation("Rebuild", member=ONE)) == [
-        write("Pending", "there is no healthy leader to copy from")
-    ]
-
-
-@pytest.mark.parametrize(("began", "requests"), [("11:59:58", 0), ("11:59:00", 1)])
-def test_a_rebuild_is_requested_again_only_if_the_member_shows_no_reaction(began: str, requests: int) -> None:
-    rebuild = operation("Rebuild", member=ONE, status=running("copy", began, started=REPLICA.postmaster))
-    steps = told([LEADER, REPLICA], rebuild)
-    assert steps.count(f"reinitialize {ONE} (requested by PostgresOperation wish)") == requests
-
-
-def test_a_rebuild_ends_when_postgresql_has_restarted_and_streams() -> None:
-    request = operation("Rebuild", member=ONE, status=running("copy", started=REPLICA.postmaster, leader=ZERO))
-    copying = REPLICA.but(state="creating replica")
-    assert told([LEADER, copying], request) == [write("Running", f"{ONE} copies the data: creating replica")]
-    back = REPLICA.but(postmaster="2026-03-02 11:59:55+00:00")
-    assert told([LEADER, back], request) == [write("Succeeded", f"{ONE} has a new copy and follows the leader")]
 
 
 def test_pause_and_resume() -> None:
