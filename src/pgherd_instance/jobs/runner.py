@@ -126,7 +126,8 @@ def change_goal(job: Job) -> bool:
         if request.goal is not Goal.CANCEL:
             reports.publish_again(job.layout, job.dcs, request.kind)
         return False
-    if request.id and stored is not None and not released.is_about(stored, request.id, check=False):
+    is_other = stored is not None and request.id not in ("", stored.id)
+    if stored is not None and is_other and not released.is_about(stored, request.id, check=False):
         return False
     if request.goal is Goal.CANCEL:
         os.kill(lock.holder(job.directory), signal.SIGTERM)

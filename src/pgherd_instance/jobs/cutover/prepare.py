@@ -16,7 +16,6 @@ from pgherd_instance.dcs.client import Dcs
 from pgherd_instance.generations import journal
 from pgherd_instance.generations.journal import Journal
 from pgherd_instance.jobs.bootstrap import own_extensions
-from pgherd_instance.jobs.cutover import checks
 from pgherd_instance.jobs.runner import Job, JobType
 from pgherd_instance.postgres.data_directory import delete_data
 from pgherd_instance.postgres.programs import InstanceLayout
@@ -31,6 +30,10 @@ Prepare = Callable[[Job, Journal], None]
 """Prepares one kind of switch. It gets the first journal entry, whose target is still the running version."""
 
 
+class _Cancelled(BaseException):
+    """Raised by a signal handler. It is no Exception, because logging and retries would swallow that."""
+
+
 def job_type(prepare: Prepare) -> JobType:
     return JobType(functools.partial(_run, prepare), first=(Phase.CHECK, "running the checks"))
 
@@ -43,8 +46,10 @@ def _run(prepare: Prepare, job: Job) -> None:
         version = major_of(layout.data)
         _end_interrupted(layout, job.dcs)
         prepare(job, Journal(journal.Phase.PAUSE, version, version, members=members, operation=job.request.id))
-    except (InstanceError, InvalidArguments, psycopg.Error, OSError) as error:
-        if not layout.has_unfinished_restore():
+    except (_Cancelled, InstanceError, InvalidArguments, psycopg.Error, OSError) as error:
+        _ignore_cancellations()
+        # The next restore continues one that has failed.
+        if isinstance(error, _Cancelled) or not layout.has_unfinished_restore():
             delete_data(layout.new)
         own_extensions.create_again(layout)
         job.say(Phase.FAILED, str(error).strip())
@@ -52,7 +57,16 @@ def _run(prepare: Prepare, job: Job) -> None:
 
 
 def _cancelled(*_: object) -> None:
-    raise checks.Refused("the operation was cancelled")
+    _ignore_cancellations()
+    raise _Cancelled("the operation was cancelled")
+
+
+def _ignore_cancellations() -> None:
+    """The operator repeats its request until the job has ended, which must not interrupt the cleanup.
+
+    The programs that the cleanup starts would inherit ``SIG_IGN``.
+    """
+    signal.signal(signal.SIGTERM, lambda *_: None)
 
 
 def _end_interrupted(layout: InstanceLayout, dcs: Dcs) -> None:

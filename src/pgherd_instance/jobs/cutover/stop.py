@@ -13,7 +13,7 @@ from pgherd_instance.dcs.client import Dcs
 from pgherd_instance.generations import journal
 from pgherd_instance.generations.journal import Journal, Kind, Phase
 from pgherd_instance.jobs.cutover import slots
-from pgherd_instance.jobs.cutover.checks import Refused
+from pgherd_instance.jobs.cutover.checks import Refused, require_leader
 from pgherd_instance.jobs.runner import Job
 from pgherd_instance.postgres import sessions
 from pgherd_instance.postgres.data_directory import identifier
@@ -31,6 +31,7 @@ def stop_the_server(job: Job, request: Journal) -> None:
     while not job.may_reach(Goal.PAUSE):
         job.say(pgjobs.Phase.READY, "ready to switch")
         time.sleep(0.1)
+    require_leader(dcs)
     identifiers = identifier(layout, layout.data), identifier(layout, request.origin(layout))
     started = replace(request, identifiers=identifiers)
     journal.write(layout, started)

@@ -55,7 +55,6 @@ def upgrade(job: Job, request: Journal) -> None:
     source = sessions.local()
     preparation.prepare(layout, source, request.target, lambda text: job.say(Phase.CHECK, text), may_end)
     try:
-        checks.require_leader(dcs)
         stop_the_server(job, request)
     except BaseException:
         preparation.delete_preparation(layout, source)

@@ -35,7 +35,6 @@ def _restore(job: Job, entry: Journal) -> None:
     job.say(Phase.CHECK, beside)
     with listening(lambda line: job.say(Phase.CHECK, f"{beside}: {line}")):
         timeline = restore_in_place.restore_data(job.layout, entry.target_time, arguments.backup)
-    checks.require_leader(job.dcs)
     stop_the_server(job, replace(entry, timeline=timeline))
 
 
