@@ -39,6 +39,7 @@ rules:
   - create
   - list
   - watch
+  - patch
   - delete
 - apiGroups:
   - pgherd.io

@@ -18,6 +18,7 @@ from command_reference import commands_page
 from condition_reference import conditions_page
 from key_reference import keys_page
 from restart_causes import restarts_page
+from stage_reference import stages_page
 
 from pgherd.api.reference.docs import annotated_example, compatibility_page, json_schema, reference_page, start_page
 from pgherd.api.reference.fields import fields, schemas
@@ -37,6 +38,7 @@ def documents() -> dict[str, str]:
         "docs/reference/commands.md": commands_page(),
         "docs/reference/start.md": start_page(),
         "docs/reference/restarts.md": restarts_page(),
+        "docs/reference/stages.md": stages_page(),
         "docs/reference/conditions.md": conditions_page(),
         "docs/reference/labels-and-annotations.md": keys_page(),
     }

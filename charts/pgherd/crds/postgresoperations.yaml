@@ -124,6 +124,9 @@ spec:
               phase:
                 type: string
                 description: Pending, Running, Succeeded or Failed.
+              stage:
+                type: string
+                description: 'The stage that it has reached: Preparing, Switching, Rejoining, Copying, Working.'
               message:
                 type: string
                 description: Progress or result.
@@ -131,6 +134,13 @@ spec:
                 type: string
                 format: date-time
                 description: Time at which the operation started.
+              progressTime:
+                type: string
+                format: date-time
+                description: Time of the last progress, to within a minute.
+              progressMark:
+                type: string
+                description: Digest of that progress, with which the next is compared.
               completionTime:
                 type: string
                 format: date-time
@@ -179,6 +189,9 @@ spec:
     - name: Phase
       type: string
       jsonPath: .status.phase
+    - name: Stage
+      type: string
+      jsonPath: .status.stage
     - name: Message
       type: string
       jsonPath: .status.message

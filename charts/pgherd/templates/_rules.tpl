@@ -21,9 +21,10 @@ and patch. Caching it needs list and watch.
   verbs: [update]
 {{- end }}
 # Users request switchovers, restarts and other operations. The operator records the results.
+# With patch, it sets the finalizer that lets an upgrade or a restore complete after its deletion.
 - apiGroups: [pgherd.io]
   resources: [postgresoperations]
-  verbs: [create, list, watch, delete]
+  verbs: [create, list, watch, patch, delete]
 - apiGroups: [pgherd.io]
   resources: [postgresoperations/status]
   verbs: [patch]

@@ -51,6 +51,7 @@ from pgherd.plan.operations.steps import (
     Failover,
     ForOperation,
     NameData,
+    ProtectOperation,
     ReadUpgrade,
     RebuildMember,
     RedirectSecrets,
@@ -166,6 +167,8 @@ async def _run(step: Step, clients: Clients, target: Target) -> None:
             await _delete(clients, patroni, step)
         case ReleaseLock():
             await release_lock(clients.kube, step)
+        case CreateOperation() | ProtectOperation():
+            await operations.write(clients.kube, step)
         case PatchObject():
             await objects.patch_object(clients.kube, step)
         case CheckTemplate():
@@ -188,8 +191,6 @@ async def _run(step: Step, clients: Clients, target: Target) -> None:
             await operations.request_backup(clients.kube, step)
         case RunTransfer() | RedirectSecrets() | AbandonTransfer():
             await transfers.run(clients.kube, step)
-        case CreateOperation():
-            await operations.create(clients.kube, step)
         case ForOperation():
             await operations.run_for(clients, step, lambda inner: _run(inner, clients, target))
         case _:

@@ -21,6 +21,7 @@ from pgherd.api.manifest.spec import PostgresqlSpec
 from pgherd.api.schema import structural
 from pgherd.api.types import GROUP
 from pgherd.columns import POSTGRESQL_COLUMNS, UNPROCESSED
+from pgherd.fields.operation_stages import StageName
 
 LABELS = {"app.kubernetes.io/name": "postgres-operator"}
 CATEGORIES = ("all",)
@@ -246,8 +247,11 @@ def postgres_operation_crd() -> dict[str, Any]:
         "description": "Written by the operator only.",
         "properties": {
             "phase": {**text, "description": "Pending, Running, Succeeded or Failed."},
+            "stage": {**text, "description": f"The stage that it has reached: {', '.join(StageName)}."},
             "message": {**text, "description": "Progress or result."},
             "startTime": {**timestamp, "description": "Time at which the operation started."},
+            "progressTime": {**timestamp, "description": "Time of the last progress, to within a minute."},
+            "progressMark": {**text, "description": "Digest of that progress, with which the next is compared."},
             "completionTime": {**timestamp, "description": "Time at which the operation finished."},
             "preconditions": {
                 "type": "array",
@@ -265,6 +269,7 @@ def postgres_operation_crd() -> dict[str, Any]:
         ("Cluster", "string", ".spec.cluster"),
         ("Action", "string", ".spec.action"),
         ("Phase", "string", ".status.phase"),
+        ("Stage", "string", ".status.stage"),
         ("Message", "string", ".status.message"),
         ("Age", "date", ".metadata.creationTimestamp"),
     )

@@ -15,6 +15,8 @@ GROUP = "pgherd.io"
 VERSION = "v1alpha1"
 KIND = "PostgresOperation"
 PLURAL = "postgresoperations"
+FINALIZER = f"{GROUP}/operation"
+"""Keeps a deleted upgrade, restore or rollback until it is cancelled or complete."""
 
 
 if TYPE_CHECKING:

@@ -16,6 +16,7 @@ from functools import partial
 
 from pgherd.act.clients import Clients
 from pgherd.act.executor import act
+from pgherd.act.operations import release_orphans
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.controllers.counters import PassCounters, PassResult
 from pgherd.controllers.current import CLUSTER
@@ -36,7 +37,15 @@ from pgherd.facts.key import Key
 from pgherd.facts.observed import Observed
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.kube.queue import Priority, Queue
-from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, NODES, PODS, POSTGRES_DATABASES, POSTGRESQLS
+from pgherd.kube.resources import (
+    CONFIG_MAPS,
+    ENDPOINTS,
+    NODES,
+    PODS,
+    POSTGRES_DATABASES,
+    POSTGRES_OPERATIONS,
+    POSTGRESQLS,
+)
 from pgherd.kube.store import Change
 from pgherd.lanes import COSTLY_BYTES, computed, metered
 from pgherd.observe.databases import Databases
@@ -159,13 +168,10 @@ class Controller:
         resource = self.observer.caches.get(POSTGRESQLS, *key)
         tombstone = await self._tombstone(key) if resource is None else None
         target = resource or tombstone
+        if target is None:
+            await release_orphans(self.clients.kube, self.observer.caches.children(POSTGRES_OPERATIONS, key))
         if target is None or not self.is_managed(target):
-            self.counters.evict(key)
-            self.surveys.evict(key)
-            self.roll_call.evict(key)
-            self.second_writers.evict(key)
-            self.reporter.gaps.pop(key, None)
-            self.unfinished.evict(key)
+            self._evict(key)
             return None
         if tombstone is not None and await self.clients.kube.find(POSTGRESQLS.at(*key)) is not None:
             return None  # it was recreated; the event is still to come
@@ -208,6 +214,15 @@ class Controller:
         schedule(self.queue, planned, end)
         self.unfinished.follow(planned, end)
         return result
+
+    def _evict(self, key: Key) -> None:
+        """Drop the state about a cluster that is gone, or that another operator manages."""
+        self.counters.evict(key)
+        self.surveys.evict(key)
+        self.roll_call.evict(key)
+        self.second_writers.evict(key)
+        self.reporter.gaps.pop(key, None)
+        self.unfinished.evict(key)
 
     async def _tombstone(self, key: Key) -> PostgresqlResource | None:
         """Return the last known state of a deleted resource, if its cluster must be torn down."""

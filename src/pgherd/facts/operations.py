@@ -6,6 +6,7 @@ from datetime import datetime, timedelta
 
 from pgherd.facts.view import Part, View
 from pgherd.fields.operation_kinds import KINDS, UNKNOWN, OperationKind, Queueing
+from pgherd.fields.operation_stages import STAGE_AFTER_STEP, StageName, stage_of
 
 
 class OperationStep(Part, frozen=True, kw_only=True):
@@ -39,8 +40,11 @@ class OperationStatus(Part, frozen=True, kw_only=True):
     """Written by the operator only. An empty phase is that of an object that no operator has seen yet."""
 
     phase: str = ""
+    stage: str = ""
     message: str = ""
     start_time: str | None = None
+    progress_time: str | None = None
+    progress_mark: str = ""
     completion_time: str | None = None
     steps: tuple[OperationStep, ...] = ()
     preconditions: tuple[str, ...] = ()
@@ -63,6 +67,15 @@ class PostgresOperation(View, frozen=True, kw_only=True):
     @property
     def is_running(self) -> bool:
         return self.status.phase == "Running"
+
+    @property
+    def stage(self) -> StageName | None:
+        """The stage that it has reached; None if it has not begun."""
+        status = self.status
+        if not (status.start_time or status.steps or self.is_running):
+            return None
+        after_steps = (STAGE_AFTER_STEP[step.name] for step in reversed(status.steps) if step.name in STAGE_AFTER_STEP)
+        return stage_of(self.spec.action, status.stage or next(after_steps, "")).name
 
     @property
     def is_finished(self) -> bool:

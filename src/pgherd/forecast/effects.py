@@ -241,7 +241,7 @@ def _advance(world: World, step: SubmitJob) -> None:
     if isinstance(step, ExchangeData | TakeOver):
         phase = Phase.DONE
         _upgrade(world, int(step.target))
-    if isinstance(step, StartRestore) and phase is Phase.READY:
+    if isinstance(step, StartRestore) and step.arguments.no_server and phase is Phase.READY:
         _annotate_member(world, step.member, PREVIOUS_DATA, {"version": step.version, "identifier": request.id})
     _annotate_member(world, step.member, annotation_of(request.kind), report_of(request, phase, "all checks passed"))
 
@@ -365,7 +365,10 @@ def _patch_owners(world: World, step: PatchObject) -> None:
 
 def _patch_operation(world: World, step: PatchObject) -> None:
     operation = world.observed.child(step.kind, step.name)
-    if isinstance(operation, PostgresOperation):
+    if isinstance(operation, PostgresOperation) and "metadata" in step.patch:
+        metadata = msgspec.structs.replace(operation.metadata, finalizers=tuple(step.patch["metadata"]["finalizers"]))
+        world.put(step.kind, msgspec.structs.replace(operation, metadata=metadata))
+    elif isinstance(operation, PostgresOperation):
         status = msgspec.convert(step.patch["status"], OperationStatus)
         world.put(step.kind, msgspec.structs.replace(operation, status=status))
 

@@ -2,7 +2,7 @@
 
 =  ==============  ==========================================================================================
 1  operation       Requested by a user, so it waits for nothing below.
-2  node drain      Waits for 1.
+2  node drain      Waits for 1, like a requested switchover.
 3  scaling down    Waits for 1 and 2.
 4  cluster role    Promotion, demotion and the handover between them. Waits only for its source.
 5  configuration   Waits for 3, and while the new pod template is held back.
@@ -28,9 +28,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from functools import cached_property
 
-from pgherd.api.operation import Phase
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.unknown import Unknown
+from pgherd.fields.operation_stages import SWITCHING_DATA
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.cluster_role import plan_cluster_role
 from pgherd.plan.leadership.pair import RoleChange, needs_source_archive, role_change
@@ -44,7 +44,8 @@ from pgherd.plan.members.rolling_update import plan_rolling_update
 from pgherd.plan.members.scaling import Scale, is_shrinking, live_replicas, plan_scale
 from pgherd.plan.members.statefulset import plan_pods
 from pgherd.plan.members.template_check import NEW_TEMPLATE
-from pgherd.plan.operations.operations import Queue, plan_operations
+from pgherd.plan.operations.cancellation import plan_cancellations
+from pgherd.plan.operations.operations import Turn, plan_operations, queue
 from pgherd.plan.plan import Blocked
 from pgherd.plan.releases import objection, released_by_scaling
 from pgherd.plan.start_obstacles import why_not_stop
@@ -76,10 +77,14 @@ class Pass(Cluster):
         return tuple(plan_operations(self, self._queue))
 
     @cached_property
+    def cancellations(self) -> Items:
+        return tuple(plan_cancellations(self, [turn.operation for turn in self._queue if turn.needs_its_jobs]))
+
+    @cached_property
     def node_drain(self) -> Items:
         if not leader_must_leave(self):
             return ()
-        return self._wait_for_operation() or tuple(plan_node_drain(self))
+        return self._wait_for_operation(action="Switchover") or tuple(plan_node_drain(self))
 
     @cached_property
     def scaling(self) -> Scale:
@@ -146,20 +151,22 @@ class Pass(Cluster):
         """Return why the step must not run, whichever concern has planned it; empty if it may."""
         return objection(self.observed, step) or why_not_stop(self.observed, step)
 
-    def disturbing_operation(self, *, now: bool = False) -> str:
-        """Return the name of the running operation if it changes the leader or restarts members; otherwise empty.
+    def disturbing_operation(self, *, now: bool = False, action: str = "") -> str:
+        """Return the name of a running operation that changes the leader or restarts members; otherwise empty.
 
-        With ``now``, it counts only if it does so in this pass, not while it waits.
+        With ``now``, it counts only if it does so in this pass, not while it waits. With an ``action``, it does not
+        count in a stage that would let such an operation go first.
         """
-        for operation, progress in self._queue.of(self):
-            if progress.phase is Phase.RUNNING and not operation.runs_beside_queue:
-                is_noticed = any(step.impact not in (Impact.NONE, Impact.RELOAD) for step in progress.act)
-                disturbs = is_noticed or (not now and operation.kind.disturbs)
-                return operation.metadata.name if disturbs else ""
+        for turn in self._queue:
+            if turn.holds_queue:
+                acts = any(step.impact not in (Impact.NONE, Impact.RELOAD) for step in turn.progress.act)
+                is_noticed = acts or turn.stage is SWITCHING_DATA
+                if is_noticed or (not now and turn.operation.kind.disturbs and action not in turn.stage.first):
+                    return turn.operation.metadata.name
         return ""
 
-    def _wait_for_operation(self, *, now: bool = False) -> Items:
-        name = self.disturbing_operation(now=now)
+    def _wait_for_operation(self, *, now: bool = False, action: str = "") -> Items:
+        name = self.disturbing_operation(now=now, action=action)
         return _wait(f"PostgresOperation {name} goes first") if name else ()
 
     def _is_busy(self) -> bool:
@@ -181,8 +188,8 @@ class Pass(Cluster):
         return any(isinstance(item, Blocked) and item.what == NEW_TEMPLATE for item in self.pods)
 
     @cached_property
-    def _queue(self) -> Queue:
-        return Queue(self.objection)
+    def _queue(self) -> list[Turn]:
+        return queue(self, self.objection)
 
     @cached_property
     def _role_change(self) -> RoleChange | None:

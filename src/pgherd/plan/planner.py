@@ -101,7 +101,9 @@ CONCERNS = (
     # Without the finalizer, a temporary clone could leave its volume behind.
     Concern("clone expiry", plan_clone_expiry, needs=(finalizer,)),
     # Requested operations go first. While one changes the leader or restarts a member, no concern below does.
-    Concern("operations", lambda this: this.operations),
+    operations := Concern("operations", lambda this: this.operations),
+    # If the end of an operation was not recorded, that operation still needs its jobs.
+    Concern("cancellations", lambda this: this.cancellations, needs=(operations,), independent=True),
     # No dependencies, because the cluster accepts no writes until it has a leader.
     Concern("election", plan_election),
     # No dependencies, because a node drain waits for this switchover.

@@ -10,6 +10,7 @@ from tests.pgherd.plan.worlds import LEADER, REPLICA, plan
 STARTS_PODS = {"pods", "refused pods", "resize", "configuration", "role of the cluster", "rolling update", "removal"}
 FOLLOWS = {
     "finalizer": {"clone expiry"},
+    "operations": {"cancellations"},
     "discovery": STARTS_PODS
     | {"marks", "takeover", "endpoints", "services", "disruption budgets", "network policy", "poolers"}
     | {"additional services"},

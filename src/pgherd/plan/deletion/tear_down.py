@@ -44,6 +44,7 @@ from pgherd.facts.secret_owner import claimed_by
 from pgherd.facts.temporary_clone import awaits_refresh
 from pgherd.facts.view import View
 from pgherd.plan.operations import transfer
+from pgherd.plan.operations.cancellation import release_operation
 from pgherd.plan.plan import Blocked, Plan, Section
 from pgherd.plan.secret_access import controller_of
 from pgherd.plan.steps import Delete, PatchObject, Step, Switchover, Wait
@@ -135,6 +136,7 @@ def _next_group(observed: Observed, config: OperatorConfiguration, now: datetime
     for group in groups(observed, config):
         if views := members_of(group, observed, config):
             for kind, view in views:
+                yield from release_operation(view, DELETED)
                 if not view.metadata.deleting and not (kind == "Pod" and view.metadata.name in last):
                     yield _with_keys(observed, _delete(kind, view, group))
             yield Wait(reason=f"{len(views)} objects are being deleted", seconds=RECHECK)

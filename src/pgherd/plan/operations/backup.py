@@ -70,7 +70,8 @@ def _go_on(cluster: Cluster, operation: PostgresOperation, begun: OperationStep,
     is_late = begun.age(cluster.now) > ACKNOWLEDGED_WITHIN
     again = (_request(operation, instance),) if is_late and not archive.backup_pending else ()
     progress = f": {archive.progress}" if archive.progress else ""
-    return running(f"{name} is taking a full base backup{progress}", None, *again)
+    evidence = archive.progress or (str(cluster.now) if is_working or archive.backup_pending else "")
+    return replace(running(f"{name} is taking a full base backup{progress}", None, *again), evidence=evidence)
 
 
 def _may_have_archive(cluster: Cluster) -> bool:
@@ -97,7 +98,7 @@ def _poll_walg(cluster: Cluster, operation: PostgresOperation, name: str) -> Pro
     if instance is None or not instance.running:
         return failed(f"{name} is no longer running")
     request = replace(_request(operation, instance), with_walg=True, polls=True)
-    return running(f"{name} is taking a full base backup", None, request)
+    return replace(running(f"{name} is taking a full base backup", None, request), evidence=str(cluster.now))
 
 
 def _maker(cluster: Cluster) -> Instance | None:

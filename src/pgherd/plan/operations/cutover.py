@@ -10,17 +10,21 @@ Invariant: the cutover begins only if each replica has reported that its copy wi
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Sequence
+from dataclasses import replace
 
-from pgherd.api.operation import Phase
+from pgherd.facts.instances import Instance
 from pgherd.facts.jobs import job_report
 from pgherd.facts.operations import OperationStep, PostgresOperation
 from pgherd.plan.cluster import Cluster
+from pgherd.plan.diagnosis import state
+from pgherd.plan.operations import evidence
 from pgherd.plan.operations.pod_job import is_silent, job_id, step_in
 from pgherd.plan.operations.progress import Progress, failed, running
-from pgherd.plan.operations.steps import CopyBeside, ExchangeData, GiveUp, NameData, TakeOver
+from pgherd.plan.operations.steps import CopyBeside, TakeOver
+from pgherd.plan.operations.switch import Switch, commit, go_ahead
 from pgherd.plan.windows import held_until_window
-from pgjobs import COPY, UPGRADE, Goal, Report, Request
+from pgjobs import COPY, Goal, Report, Request
 from pgjobs import Phase as JobPhase
 from pgjobs.cutover import CutoverArguments, CutoverResult
 
@@ -42,71 +46,52 @@ def image_refusal(cluster: Cluster, member: str, report: Report) -> str:
     return f"{risk}. To fix: update the database image to pgherd 0.3.0 or later, or upgrade in place"
 
 
-def may_have_lost_rows(operation: PostgresOperation, switching: OperationStep) -> bool:
+def may_have_lost_rows(operation: PostgresOperation, switching: OperationStep | None) -> bool:
     """True if a replica that leads after the cutover may have been promoted without the last rows."""
-    return is_logical(operation) and switching.before != COPIES_CATCH_UP
+    return is_logical(operation) and (switching is None or switching.before != COPIES_CATCH_UP)
 
 
-def take_over(cluster: Cluster, operation: PostgresOperation, message: str, name: str) -> Progress:
-    """Copy the caught-up new version to the replicas, then cut over in the next window, as the step ``name``."""
-    leader, version, copy = cluster.observed.leader, operation.spec.arguments["to"], job_id(operation, ":copy")
-    if leader is None or not leader.is_healthy:
+def take_over(switch: Switch, message: str, step: OperationStep) -> Progress:
+    """Copy the caught-up new version to the replicas, then cut over in the next window, as ``step``."""
+    cluster, operation = switch.cluster, switch.operation
+    version, copy = operation.spec.arguments["to"], job_id(operation, ":copy")
+    if switch.primary is None:
         return running(message)
-    reports = [
-        (one, job_report(one.annotations, COPY, copy)) for one in cluster.observed.instances if one is not leader
-    ]
+    replicas = (one for one in cluster.observed.instances if one is not switch.primary)
+    reports = [(one, job_report(one.annotations, COPY, copy)) for one in replicas]
     if failure := next((report for _, report in reports if report and report.phase is JobPhase.FAILED), None):
         return failed(f"a replica cannot get the new version: {failure.message}")
-    if waiting := [(one, report) for one, report in reports if report is None or report.phase is not JobPhase.READY]:
-        begun, request = (
-            operation.step(COPIES),
-            Request.of(COPY, CutoverArguments(version=version), id=copy, goal=Goal.PREPARE),
-        )
-        asked = (one for one, report in waiting if one.is_healthy and (not report or is_silent(cluster, report, begun)))
-        return running(
-            f"{', '.join(one.name for one, _ in waiting)} is copying PostgreSQL {version}; clients are not affected",
-            None if begun else OperationStep(name=COPIES),
-            *(step_in(one, operation, CopyBeside, request=request) for one in asked),
-        )
+    if waiting := [(one, report) for one, report in reports if not _has_copy(one, report)]:
+        return _await_copies(cluster, operation, waiting)
     for member, report in reports:
         if report is not None and (refusal := image_refusal(cluster, member.name, report)):
             return failed(refusal)
     if held := held_until_window(cluster, "upgrade", "the change of the version"):
-        return running(f"{message}; {held.because}")
-    request = Request(kind=UPGRADE, id=job_id(operation), goal=Goal.PAUSE)
-    step = step_in(leader, operation, TakeOver, request=request, address=leader.address, target=version)
-    begins = None if operation.step(name) else OperationStep(name=name, before=COPIES_CATCH_UP)
-    return running(f"PostgreSQL {version} takes over", begins, step)
+        proof = evidence.of_job(cluster, switch.member, switch.report)
+        return replace(running(f"{message}; {held.because}"), evidence=proof)
+    return commit(f"PostgreSQL {version} takes over", step, *go_ahead(switch, version, TakeOver))
 
 
-def given_up(cluster: Cluster, operation: PostgresOperation, message: str) -> Progress:
-    """Fail the operation and cancel the pods' preparations. The current version was never interrupted."""
-    request, members = Request(kind=UPGRADE, goal=Goal.CANCEL), cluster.observed.instances
-    steps = tuple(step_in(one, operation, GiveUp, request=request, reason=message) for one in members if one.running)
-    return Progress(Phase.FAILED, message, act=steps, harmless=True)
+def _has_copy(replica: Instance, report: Report | None) -> bool:
+    """The report of a replica that is away says nothing about its copy."""
+    return replica.is_healthy and report is not None and report.phase is JobPhase.READY
 
 
-def exchange_data(cluster: Cluster, operation: PostgresOperation, report: Report | None) -> Iterator[ExchangeData]:
-    """Trigger the swap once the member waits for the poolers to pause. Without this, it proceeds after a timeout."""
-    leader = cluster.observed.leader
-    if leader is not None and report is not None and report.phase is JobPhase.STOP:
-        request = Request(kind=UPGRADE, id=job_id(operation), goal=Goal.SWITCH)
-        target = operation.spec.arguments.get("to") or leader.server_version
-        yield step_in(leader, operation, ExchangeData, request=request, address=leader.address, target=target)
-
-
-def switch_to(cluster: Cluster, operation: PostgresOperation, version: str, identifier: str) -> NameData:
-    """Return the step that switches all members to the data with this system identifier."""
-    key = cluster.observed.key
-    members = sorted(cluster.observed.instances, key=lambda instance: not instance.is_leader)
-    return NameData(
-        reason=operation.reason,
-        kind=cluster.context.store.objects,
-        namespace=key.namespace,
-        name=f"{key.name}-config",
-        patch={"metadata": {"annotations": {"initialize": identifier}}},
-        what="",
-        version=version,
-        writers=tuple(one.name for one in members if one.running) if cluster.context.store.is_etcd else None,
-        addresses=tuple(instance.address for instance in members if instance.running),
+def _await_copies(
+    cluster: Cluster, operation: PostgresOperation, waiting: Sequence[tuple[Instance, Report | None]]
+) -> Progress:
+    version, begun = operation.spec.arguments["to"], operation.step(COPIES)
+    request = Request.of(COPY, CutoverArguments(version=version), id=job_id(operation, ":copy"), goal=Goal.PREPARE)
+    asked = (one for one, report in waiting if one.is_healthy and (not report or is_silent(cluster, report, begun)))
+    names = ", ".join(one.name for one, _ in waiting)
+    away = [f"{one.name} is not healthy: {state(cluster.observed, one)}" for one, _ in waiting if not one.is_healthy]
+    progress = running(
+        "; ".join([f"{names} is copying PostgreSQL {version}", *(away or ["clients are not affected"])]),
+        None if begun else OperationStep(name=COPIES),
+        *(step_in(one, operation, CopyBeside, request=request) for one in asked),
     )
+    proofs = (
+        evidence.of_job(cluster, one, report) if one.is_healthy else evidence.of_member(cluster, one)
+        for one, report in waiting
+    )
+    return replace(progress, evidence="".join(proofs))

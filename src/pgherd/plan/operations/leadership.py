@@ -7,7 +7,7 @@ cluster without a leader, and is refused while the leader is healthy. It loses a
 
 from __future__ import annotations
 
-from datetime import timedelta
+from dataclasses import replace
 
 from pgherd.facts.members import DOWN_STATES
 from pgherd.facts.operations import OperationStep, PostgresOperation
@@ -15,13 +15,12 @@ from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.candidates import NoCandidate
 from pgherd.plan.leadership.handover import hand_over
+from pgherd.plan.operations import evidence
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
 from pgherd.plan.operations.steps import Failover
 from pgherd.plan.steps import PatchDynamicConfiguration, Step, Switchover
 
 HAND_OVER = "hand over"
-DECIDED_WITHIN = timedelta(seconds=120)
-"""Patroni responds within 90 seconds (:mod:`pgherd.patroni.client`), so the result is final after this time."""
 
 
 def switch_over(cluster: Cluster, operation: PostgresOperation) -> Progress:
@@ -136,16 +135,13 @@ def _outcome(cluster: Cluster, begun: OperationStep, again: Step | None) -> Prog
     previous, candidate = begun.before.get("leader", ""), begun.before.get("candidate", "")
     leader = cluster.observed.leader
     if leader is not None and leader.name == candidate:
-        return (
-            succeeded(f"{candidate} is the leader")
-            if leader.is_healthy
-            else running(f"{candidate} is starting as leader")
-        )
+        if leader.is_healthy:
+            return succeeded(f"{candidate} is the leader")
+        return replace(running(f"{candidate} is starting as leader"), evidence=evidence.of_member(cluster, leader))
     if leader is not None and leader.name != previous:
         return failed(f"{leader.name} is now the leader, not {candidate}")
-    if begun.age(cluster.now) > DECIDED_WITHIN:
-        return failed(f"{leader.name} is still the leader" if leader else f"{candidate} was not promoted")
-    return running(f"promoting {candidate}", None, *filter(None, (again,)))
+    outcome = failed(f"{leader.name} is still the leader" if leader else f"{candidate} was not promoted")
+    return replace(running(f"promoting {candidate}", None, *filter(None, (again,))), when_stalled=outcome)
 
 
 def pause(cluster: Cluster, operation: PostgresOperation) -> Progress:

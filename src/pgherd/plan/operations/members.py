@@ -7,18 +7,16 @@ once, even if the operator crashes. A restart for another reason also counts.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from datetime import timedelta
+from dataclasses import replace
 
 from pgherd.facts.instances import Instance
 from pgherd.facts.operations import OperationStep, PostgresOperation
 from pgherd.plan.cluster import Cluster
+from pgherd.plan.diagnosis import state
 from pgherd.plan.leadership.only_standby import is_only_standby
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
 from pgherd.plan.operations.steps import ReloadMember
 from pgherd.plan.steps import RestartMember
-
-RESTARTED_WITHIN = timedelta(minutes=10)
-"""The shutdown checkpoint and the recovery after it can take a long time."""
 
 
 def restart(cluster: Cluster, operation: PostgresOperation) -> Progress:
@@ -31,9 +29,9 @@ def restart(cluster: Cluster, operation: PostgresOperation) -> Progress:
         if begun is None:
             return _begin_restart(cluster, operation, instance)
         if instance.started_at in ("", begun.before.get("started")) or not instance.is_healthy:
-            if begun.age(cluster.now) > RESTARTED_WITHIN:
-                return failed(f"{instance.name} is not back after {RESTARTED_WITHIN.total_seconds():.0f} s")
-            return running(f"{instance.name} restarts", None, *_again(cluster, operation, instance, begun))
+            progress = running(f"{instance.name} restarts", None, *_again(cluster, operation, instance, begun))
+            outcome = failed(f"{instance.name} is not back: {state(cluster.observed, instance)}")
+            return replace(progress, when_stalled=outcome)
     return succeeded(f"restarted: {', '.join(instance.name for instance in members)}")
 
 

@@ -10,9 +10,11 @@ A member whose claim was deleted moves too, and before the others, because their
 from __future__ import annotations
 
 from collections.abc import Container, Iterator
+from dataclasses import replace
 
 import msgspec
 
+from pgherd.api.manifest.volume import Volume, WalVolume
 from pgherd.api.quantity import parse
 from pgherd.desired.replicas import replica_count
 from pgherd.facts.config_and_storage import PersistentVolumeClaim, PersistentVolumeClaimSpec
@@ -20,6 +22,8 @@ from pgherd.facts.instances import Instance
 from pgherd.facts.operations import OperationStep, PostgresOperation
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.volume_kinds import KINDS, VolumeKind
+from pgherd.fields.operation_stages import StageName
+from pgherd.plan import diagnosis
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.candidates import NoCandidate, maximum_lag
 from pgherd.plan.leadership.handover import hand_over
@@ -29,9 +33,16 @@ from pgherd.plan.operations.progress import Progress, failed, pending, running, 
 from pgherd.plan.steps import Step
 from pgherd.plan.volumes.last_copy import volumes_at_risk
 
+VOLUMES = "volumes"
+
 
 def move(cluster: Cluster, operation: PostgresOperation) -> Progress:
     """Move the next member whose claim differs from the manifest."""
+    progress = _move(cluster, operation)
+    return replace(progress, stage=progress.stage or StageName.COPYING)
+
+
+def _move(cluster: Cluster, operation: PostgresOperation) -> Progress:
     instances, at_risk = cluster.observed.instances, volumes_at_risk(cluster.observed)
     wait = running if operation.status.steps else pending
     left = [one for one in instances if one.name in at_risk or _has_wrong_claim(cluster, one)]
@@ -48,8 +59,28 @@ def move(cluster: Cluster, operation: PostgresOperation) -> Progress:
     reason = f"requested by PostgresOperation {operation.metadata.name}"
     if chosen.is_leader:
         return _hand_over(cluster, operation, reason)
-    step = OperationStep(name=_move_of(chosen)) if operation.step(_move_of(chosen)) is None else None
+    name = _move_of(chosen)
+    step = OperationStep(name=name, before=_target(cluster)) if operation.step(name) is None else None
     return running(f"{chosen.name} gets a new volume and copies the data", step, *_renew(cluster, chosen, reason))
+
+
+def withdrawal(cluster: Cluster, operation: PostgresOperation) -> str:
+    """Return how the manifest has stopped requesting these volumes; empty if it still does."""
+    recorded = next((step.before[VOLUMES] for step in operation.status.steps if VOLUMES in step.before), None)
+    if recorded in (None, _target(cluster)[VOLUMES]):
+        return ""
+    return "the class or the size of the volumes was changed again in the manifest"
+
+
+def _target(cluster: Cluster) -> dict[str, str]:
+    """Return what a step records about the volumes that the manifest requests."""
+    volumes = cluster.context.volumes.items()
+    described = (f"{kind.template}: {one.storage_class or 'any'}, {_largest(one)}" for kind, one in volumes)
+    return {VOLUMES: "; ".join(described)}
+
+
+def _largest(volume: Volume | WalVolume) -> int:
+    return int(max(parse(volume.size), parse(volume.max_size or "0")))
 
 
 def _order(operation: PostgresOperation, instance: Instance, at_risk: Container[str]) -> tuple[bool, bool, bool, int]:
@@ -75,9 +106,8 @@ def _must_move(cluster: Cluster, kind: VolumeKind, spec: PersistentVolumeClaimSp
     volume = cluster.context.volumes.get(kind)
     if volume is None:
         return False
-    largest = max(parse(volume.size), parse(volume.max_size or "0"))
     other_class = bool(volume.storage_class) and spec.storage_class_name != volume.storage_class
-    return other_class or parse(spec.storage or "0") > largest
+    return other_class or parse(spec.storage or "0") > _largest(volume)
 
 
 def _outdated_template(cluster: Cluster) -> str:
@@ -102,12 +132,14 @@ def _unready(cluster: Cluster, chosen: Instance | None) -> str:
     if len(observed.instances) < replica_count(cluster.context):
         return "a member is being created and has no data yet"
     if patroni.paused:
-        return "Patroni is paused. To fix: pgherd resume"
+        return f"Patroni is paused. To fix: pgherd resume {observed.key.name}"
     for instance in observed.instances:
         follows = instance.streams and instance.follows(leader.member.timeline, maximum_lag(patroni.dynamic))
         if instance is not chosen and instance is not leader and not follows:
             if instance.member and instance.member.copying:
                 return f"{instance.name}: {instance.member.copying}"
+            if cause := diagnosis.cause(observed, instance):
+                return f"{instance.name} is not healthy: {cause}"
             return f"{instance.name} is still copying data or catching up"
     return ""
 
@@ -130,5 +162,6 @@ def _hand_over(cluster: Cluster, operation: PostgresOperation, reason: str) -> P
     if isinstance(handover, NoCandidate):
         return running(str(handover)) if operation.status.steps else pending(str(handover))
     name = f"hand over to {handover.candidate}"
-    step = OperationStep(name=name) if operation.step(name) is None else None
-    return running(f"{handover.leader} switches over to {handover.candidate} and moves last", step, handover)
+    step = OperationStep(name=name, before=_target(cluster)) if operation.step(name) is None else None
+    progress = running(f"{handover.leader} switches over to {handover.candidate} and moves last", step, handover)
+    return replace(progress, stage=StageName.SWITCHING)

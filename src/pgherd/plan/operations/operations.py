@@ -1,25 +1,23 @@
-"""Runs the operations of a cluster one at a time, oldest first. A failover skips the queue.
+"""Runs the operations of a cluster one at a time, oldest first.
 
-An import or export runs next to the queue, and holds back only the operations that replace the data.
+Each stage names the actions that need not wait for it (:mod:`pgherd.fields.operation_stages`), so that a cure never
+waits for what it cures. An operation that cannot start yet does not block later ones. An import or export runs next to
+the queue, and holds back only the operations that replace the data.
 
-An operation that cannot start yet does not block later ones. Operations take precedence over the planner's own
-switchovers and restarts (:mod:`pgherd.plan.disturbance`). The newest :data:`KEPT` finished operations of a cluster are
-kept, for at most :data:`KEPT_FOR`.
+Operations take precedence over the planner's own switchovers and restarts (:mod:`pgherd.plan.disturbance`). The newest
+:data:`KEPT` finished operations of a cluster are kept, for at most :data:`KEPT_FOR`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
-from dataclasses import replace
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
-from typing import Any
-
-import msgspec
 
 from pgherd.api.operation import KIND, Phase
-from pgherd.facts.operations import OperationStep, PostgresOperation
-from pgherd.facts.unknown import Unknown
+from pgherd.facts.operations import PostgresOperation
 from pgherd.fields.operation_kinds import Queueing
+from pgherd.fields.operation_stages import RESCUES, Stage, StageName, stage_of
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.backup import back_up
 from pgherd.plan.operations.cluster_role import demote, promote
@@ -35,11 +33,12 @@ from pgherd.plan.operations.rebuild import rebuild
 from pgherd.plan.operations.restore import restore
 from pgherd.plan.operations.rollback import roll_back
 from pgherd.plan.operations.rotate import rotate
-from pgherd.plan.operations.steps import ForOperation, NoteProgress
+from pgherd.plan.operations.stages import apply_stage
+from pgherd.plan.operations.status import write_status
+from pgherd.plan.operations.steps import ForOperation
 from pgherd.plan.operations.transfer import transfer
-from pgherd.plan.operations.upgrade import upgrade
-from pgherd.plan.steps import Delete, PatchObject, Step, Wait
-from pgherd.plan.stranded import describe_stranded
+from pgherd.plan.operations.upgrade import prevent_retry, upgrade
+from pgherd.plan.steps import Delete, Step, Wait
 
 KEPT = 20
 KEPT_FOR = timedelta(days=30)
@@ -67,90 +66,117 @@ PLANNERS: Mapping[str, Callable[[Cluster, PostgresOperation], Progress]] = {
 }
 """The planning function for each action of :data:`pgherd.fields.operation_kinds.KINDS`."""
 
+Objection = Callable[[Step], str]
+"""Returns why a step must not run, or an empty string. The operation then waits with that message."""
 
-class Queue:
-    """The unfinished operations in the order in which they run. The progress of each is computed once, on demand.
 
-    ``objection`` returns why a step must not run, or an empty string. The operation then waits with that message.
+@dataclass(frozen=True)
+class Turn:
+    """An unfinished operation, and what it does in this pass."""
+
+    operation: PostgresOperation
+    progress: Progress
+
+    @property
+    def stage(self) -> Stage:
+        return stage_of(self.operation.spec.action, self.progress.stage or self.operation.stage or "")
+
+    @property
+    def needs_its_jobs(self) -> bool:
+        """False if it ends in this pass without a switch."""
+        return self.progress.phase in (Phase.PENDING, Phase.RUNNING) or self.stage.name is StageName.REJOINING
+
+    @property
+    def holds_queue(self) -> bool:
+        return self.progress.phase is Phase.RUNNING and not self.operation.runs_beside_queue
+
+
+def queue(cluster: Cluster, objection: Objection) -> list[Turn]:
+    """Decide what each unfinished operation does in this pass."""
+    turns: list[Turn] = []
+    for operation in _unfinished(cluster):
+        progress = _next(cluster, operation, objection)
+        needs_turn = not (operation.is_running or operation.runs_beside_queue or progress.phase is Phase.FAILED)
+        ahead = (turn for turn in turns if turn.holds_queue and not _goes_first(cluster, operation, turn))
+        if needs_turn and (holder := next(ahead, None)):
+            progress = pending(f"waits for {holder.operation.metadata.name}", recheck=False)
+        turns.append(Turn(operation, progress))
+    return [_giving_way(cluster, turn, turns) for turn in turns]
+
+
+def plan_operations(cluster: Cluster, turns: Sequence[Turn]) -> Iterator[Step]:
+    """Update the status of each operation, and then advance the running ones.
+
+    A step that fails ends the section. So each operation has its answer first, and one that went first acts first.
     """
-
-    def __init__(self, objection: Callable[[Step], str]) -> None:
-        self._objection = objection
-        self._progress: dict[str, Progress] = {}
-
-    def of(self, cluster: Cluster) -> Iterator[tuple[PostgresOperation, Progress]]:
-        for operation in _unfinished(cluster):
-            name = operation.metadata.name
-            if name not in self._progress:
-                self._progress[name] = _next(cluster, operation, self._objection)
-            yield operation, self._progress[name]
-
-
-def plan_operations(cluster: Cluster, queue: Queue) -> Iterator[Step]:
-    """Update the status of each operation and advance the running one."""
-    present = None
-    for operation, progress in queue.of(cluster):
-        if operation.runs_beside_queue:
-            pass
-        elif present is not None and progress.phase is not Phase.FAILED:
-            progress = pending(f"waits for {present.metadata.name}", recheck=False)
-        elif progress.phase is Phase.RUNNING:
-            present = operation
-        yield from _carry_out(cluster, operation, progress)
+    turns = [Turn(turn.operation, prevent_retry(cluster, turn.operation, turn.progress)) for turn in turns]
+    for turn in turns:
+        yield from _acts(turn) if turn.progress.harmless else ()
+        yield from write_status(cluster, turn.operation, turn.progress)
+    for turn in reversed(turns):
+        yield from () if turn.progress.harmless else _acts(turn)
+        if turn.progress.phase in (Phase.RUNNING, Phase.PENDING) and turn.progress.recheck:
+            name = turn.operation.metadata.name
+            yield Wait(reason=f"PostgresOperation {name}: {turn.progress.message}", seconds=RECHECK)
     yield from _delete_finished(cluster)
 
 
 def _unfinished(cluster: Cluster) -> list[PostgresOperation]:
-    """Return the unfinished operations, sorted by rank and then by age."""
-    unfinished = [operation for operation in cluster.observed.operations or () if not operation.is_finished]
-    return sorted(unfinished, key=lambda one: (_rank(cluster, one), _created(one), one.metadata.name))
+    """Return the running operations, then a failover, which the others may need, and then those by age."""
+
+    def rank(one: PostgresOperation) -> tuple[bool, bool, str, str]:
+        return not one.is_running, one.kind.queueing is not Queueing.FIRST, _created(one), one.metadata.name
+
+    return sorted((one for one in cluster.observed.operations or () if not one.is_finished), key=rank)
 
 
-def _rank(cluster: Cluster, operation: PostgresOperation) -> int:
-    """Rank running operations before pending ones, and a failover before both, because they may need a leader.
-
-    A data swap outranks a failover, because a member promoted during the swap would accept writes that are discarded.
-    """
-    if operation.is_running and _exchanges_data(cluster, operation):
-        return 0
-    if operation.kind.queueing is Queueing.FIRST:
-        return 1
-    return 2 if operation.is_running else 3
+def _goes_first(cluster: Cluster, operation: PostgresOperation, turn: Turn) -> bool:
+    """True if the operation need not wait for the one that has the turn."""
+    action, kind, leader = operation.spec.action, turn.operation.kind, cluster.observed.leader
+    has_primary = leader is not None and leader.is_healthy
+    may_be_rescued = not (has_primary or kind.replaces_data or kind.queueing is Queueing.FIRST)
+    return action in turn.stage.first or (may_be_rescued and action in RESCUES)
 
 
-def _exchanges_data(cluster: Cluster, operation: PostgresOperation) -> bool:
-    """True if the operation may be swapping data directories. Upgrades and restores pause Patroni for that."""
-    patroni = cluster.observed.patroni
-    is_paused = isinstance(patroni, Unknown) or patroni.paused
-    return operation.spec.action == "Revert" or (is_paused and operation.kind.replaces_data)
+def _giving_way(cluster: Cluster, turn: Turn, turns: Sequence[Turn]) -> Turn:
+    """Hold an operation while one that went first stops a member. End it if that one replaces the data."""
+    operation = turn.operation
+    if not turn.holds_queue or not operation.is_running:
+        return turn
+    # It can still be kept from crossing the point of no return.
+    before = Turn(operation, running("")) if turn.progress.commits else turn
+    for other in (one.operation for one in turns if one.holds_queue and _began_later(one.operation, operation)):
+        if (other.kind.restarts or other.kind.disturbs) and _goes_first(cluster, other, before):
+            name = other.metadata.name
+            if other.kind.replaces_data and not only_checks(other):
+                return Turn(operation, failed(f"{name} has taken over: {turn.progress.message}"))
+            held = Progress(Phase.RUNNING, f"waits for {name}", stage=before.stage.name, evidence=str(cluster.now))
+            return Turn(operation, held)
+    return turn
 
 
-def _next(cluster: Cluster, operation: PostgresOperation, objection: Callable[[Step], str]) -> Progress:
+def _began_later(one: PostgresOperation, other: PostgresOperation) -> bool:
+    if not one.is_running:
+        return True
+    return (one.status.start_time or "", _created(one)) > (other.status.start_time or "", _created(other))
+
+
+def _next(cluster: Cluster, operation: PostgresOperation, objection: Objection) -> Progress:
     spec, planner = operation.spec, PLANNERS.get(operation.spec.action)
     if planner is None:
         return failed(f"this release of pgherd knows no action {spec.action}; it knows {', '.join(PLANNERS)}")
-    precheck = _superseded if operation.is_running else _not_startable
-    progress = precheck(cluster, operation) or planner(cluster, operation)
+    obstacle = None if operation.is_running else _not_startable(cluster, operation)
+    progress = obstacle or planner(cluster, operation)
     if reason := next(filter(None, map(objection, progress.act)), ""):
         progress = running(reason) if operation.is_running else pending(reason)
+    progress = apply_stage(cluster, operation, progress)
     if ignored := sorted(spec.arguments.keys() - operation.kind.arguments.keys()):
         progress = replace(progress, message=f"{progress.message}; unknown arguments are ignored: {', '.join(ignored)}")
     if progress.phase not in (Phase.PENDING, Phase.RUNNING) or not _is_late(cluster, operation):
         return progress
     could_begin = operation.status.message or "no operator processed it"
-    obstacle = progress.message if progress.phase is Phase.PENDING else could_begin
-    return failed(f"it could not begin within {spec.starting_deadline_seconds} s: {obstacle}")
-
-
-def _superseded(cluster: Cluster, operation: PostgresOperation) -> Progress | None:
-    """End a switch whose new data has no leader, once the user asks for a rollback. That would wait for it forever."""
-    if not operation.kind.replaces_data or not describe_stranded(cluster.observed):
-        return None
-    for other in cluster.observed.operations or ():
-        is_requested = not (other.is_finished or other.is_running) and other.spec.approved is not False
-        if other.spec.action == "Revert" and is_requested and _created(other) > _created(operation):
-            return failed(f"no member runs on the new data, and {other.metadata.name} rolls back")
-    return None
+    cause = progress.message if progress.phase is Phase.PENDING else could_begin
+    return failed(f"it could not begin within {spec.starting_deadline_seconds} s: {cause}")
 
 
 def _not_startable(cluster: Cluster, operation: PostgresOperation) -> Progress | None:
@@ -175,75 +201,16 @@ def _is_late(cluster: Cluster, operation: PostgresOperation) -> bool:
     return cluster.now - datetime.fromisoformat(created) > timedelta(seconds=deadline)
 
 
-def _carry_out(cluster: Cluster, operation: PostgresOperation, progress: Progress) -> Iterator[Step]:
-    status = _status(cluster, operation, progress)
-    metadata = operation.metadata
-    is_progress = operation.runs_beside_queue and operation.status.phase == progress.phase
-    write = (NoteProgress if is_progress else PatchObject)(
-        reason=progress.message,
-        kind=KIND,
-        namespace=metadata.namespace,
-        name=metadata.name,
-        patch={"status": status | _preconditions(operation)},
-        what=f"set the phase to {progress.phase}",
-        resource_version=metadata.resource_version,
-        subresource="status",
-    )
-    writes = () if status == _present_status(operation) else (write,)
-    acts = tuple(
-        ForOperation(reason=step.reason, namespace=metadata.namespace, operation=metadata.name, step=step)
-        for step in progress.act
-    )
-    yield from (*acts, *writes) if progress.harmless else (*writes, *acts)
-    if progress.phase in (Phase.RUNNING, Phase.PENDING) and progress.recheck:
-        yield Wait(reason=f"PostgresOperation {metadata.name}: {progress.message}", seconds=RECHECK)
-
-
-def _status(cluster: Cluster, operation: PostgresOperation, progress: Progress) -> dict[str, Any]:
-    """Return the new status. A step is complete when the next one starts or the operation ends.
-
-    The name of a step is an identifier, so the step also keeps the message with which it began.
-    """
-    now = cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ")
-    ended = progress.phase in (Phase.SUCCEEDED, Phase.FAILED)
-    steps = [_ended(step, now, progress.phase) if ended or progress.steps else step for step in operation.status.steps]
-    steps += [
-        msgspec.structs.replace(step, state="Running", message=progress.message, start_time=now)
-        for step in progress.steps
-    ]
-    began = operation.status.start_time or (None if progress.phase is Phase.PENDING else now)
-    status: dict[str, Any] = {"phase": str(progress.phase), "message": progress.message}
-    if began:
-        status["startTime"] = began
-    if ended:
-        status["completionTime"] = now
-    if steps:
-        status["steps"] = [_written(step) for step in steps]
-    return status
-
-
-def _preconditions(operation: PostgresOperation) -> dict[str, list[str]]:
-    """Tell the command which preconditions are checked. An older CRD drops this field, so it never causes a write."""
-    names = [name for name in operation.kind.preconditions if name in operation.spec.arguments]
-    return {"preconditions": names} if names else {}
-
-
-def _ended(step: OperationStep, now: str, phase: Phase) -> OperationStep:
-    if step.completion_time:
-        return step
-    state = "Failed" if phase is Phase.FAILED else "Succeeded"
-    return msgspec.structs.replace(step, state=state, completion_time=now)
-
-
-def _present_status(operation: PostgresOperation) -> dict[str, Any]:
-    written: dict[str, Any] = msgspec.to_builtins(operation.status)
-    written["steps"] = [_written(step) for step in operation.status.steps]
-    return {key: value for key, value in written.items() if value and key != "preconditions"}
-
-
-def _written(step: OperationStep) -> dict[str, Any]:
-    written: dict[str, Any] = msgspec.to_builtins(step)
-    return {key: value for key, value in written.items() if value}
+def _acts(turn: Turn) -> Iterator[ForOperation]:
+    metadata = turn.operation.metadata
+    for step in turn.progress.act:
+        yield ForOperation(
+            reason=step.reason,
+            namespace=metadata.namespace,
+            operation=metadata.name,
+            step=step,
+            is_retried=turn.stage.is_irreversible,
+        )
 
 
 def _delete_finished(cluster: Cluster) -> Iterator[Step]:

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 
 from pgherd.api.operation import Phase
 from pgherd.facts.operations import OperationStep
+from pgherd.fields.operation_stages import StageName
 from pgherd.plan.steps import Step
 
 RECHECK = 5.0
@@ -32,6 +33,16 @@ class Progress:
     act: tuple[Step, ...] = ()
     harmless: bool = False
     recheck: bool = True
+    stage: StageName | None = None
+    """The stage after this pass. None keeps the recorded one."""
+    commits: bool = False
+    """This pass crosses the point of no return, so a cancellation can still prevent that."""
+    evidence: str = ""
+    """Any text that changes while the work advances. Empty if nothing is known to work."""
+    when_stalled: Progress | None = None
+    """What happens instead at the stage's limit. By default, the operation fails."""
+    has_lost_member: bool = False
+    """The member that switches is away, so a cure may end the stage before its limit."""
 
 
 def pending(message: str, *, recheck: bool = True) -> Progress:

@@ -11,41 +11,46 @@ leader, and the others copy it.
 2. If no server is running, the member with the newest WAL restores, and reports the result as previous data. The
    operator writes its identifier. Every member keeps its old data, because any of them may have the latest rows.
 
-A restore ends as soon as the restoring member's volume is replaced. It is never repeated on the member that leads next.
-Replicas that have not copied the restored data yet still have the previous data (:mod:`pgherd.plan.stranded`).
+A restore is never repeated on the member that leads next. If the restoring member's volume is lost after the switch,
+replicas that have not copied the restored data yet still have the previous data (:mod:`pgherd.plan.stranded`).
 """
 
 from __future__ import annotations
 
+from dataclasses import replace
 from datetime import datetime, timedelta
 from functools import partial
 
 from pgherd.api.manifest.clone import LATEST
-from pgherd.api.operation import Phase
 from pgherd.facts.election import all_are_empty
 from pgherd.facts.instances import Instance
 from pgherd.facts.jobs import job_report
 from pgherd.facts.operations import OperationStep, PostgresOperation
 from pgherd.facts.upgrades import previous_data
+from pgherd.fields.operation_stages import StageName
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.diagnosis import causes_of_all
-from pgherd.plan.operations.cutover import exchange_data, switch_to
-from pgherd.plan.operations.pod_job import (
-    await_preparation,
-    end_pause,
-    is_lost,
-    is_paused,
-    is_silent,
-    job_id,
-    only_checks,
-    report_on,
-    step_in,
-)
+from pgherd.plan.operations import evidence
+from pgherd.plan.operations.pod_job import is_silent, job_id, only_checks, report_on, step_in
 from pgherd.plan.operations.previous_data import kept_already
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
+from pgherd.plan.operations.rollback import awaits_swap, switch_to_previous_data
 from pgherd.plan.operations.steps import StartRestore
+from pgherd.plan.operations.switch import (
+    Switch,
+    await_members,
+    await_preparation,
+    commit,
+    continue_switch,
+    go_ahead,
+    identifier_of,
+    interruption,
+    is_replaced,
+    name_data,
+    origin,
+)
 from pgherd.plan.stranded import describe_stranded
-from pgjobs import RESTORE, Goal, Report, Request
+from pgjobs import RESTORE, Goal, Request
 from pgjobs import Phase as JobPhase
 from pgjobs.cutover import CutoverResult, RestoreArguments
 
@@ -58,60 +63,61 @@ ANSWERS_WITHIN = timedelta(minutes=3)
 
 def restore(cluster: Cluster, operation: PostgresOperation) -> Progress:
     """Advance the restore. With the argument ``check``, run only the preflight checks."""
-    if (ended := _after_volume_loss(cluster, operation)) is not None:
-        return ended
-    if (without_server := operation.step(FIND_MEMBER)) is not None:
-        return _continue_without_server(cluster, operation, without_server)
-    if (begun := operation.step(PREPARE)) is None:
+    if operation.stage is None:
         return _begin(cluster, operation)
-    report = report_on(cluster, operation, begun, check=only_checks(operation))
-    has_swapped = operation.step(EXCHANGE) is not None and kept_already(cluster, "restore")
-    if report is None and (has_swapped or _has_switched(cluster, begun)):
-        return _follow(cluster, operation, begun, None)
-    if (
-        waiting := await_preparation(cluster, begun, report, partial(_start, cluster, operation), SEARCHING)
-    ) is not None:
+    if (switch := _switch(cluster, operation)) is None:
+        return _find_member(cluster, operation)
+    match switch.stage:
+        case StageName.PREPARING:
+            return _prepare(switch) if switch.pauses else _prepare_without_server(switch)
+        case StageName.SWITCHING:
+            return _continue(switch) if switch.pauses else _continue_without_server(switch)
+        case _:
+            return await_members(switch, f"restored to {operation.spec.arguments['at']}", partial(_conclude, switch))
+
+
+def _switch(cluster: Cluster, operation: PostgresOperation) -> Switch | None:
+    """Return the switch; None until a restore without a server has found its member."""
+    if (begun := operation.step(SWITCH_WITHOUT_SERVER)) is not None:
+        return switch_to_previous_data(cluster, operation, begun)
+    if (begun := operation.step(PREPARE_WITHOUT_SERVER)) is not None:
+        return Switch(cluster, operation, begun, is_committed=False, is_new=lambda _: False, pauses=False)
+    if (begun := operation.step(PREPARE)) is None:
+        return None
+    report = report_on(cluster, operation, begun)
+    is_done = report is not None and report.phase is JobPhase.DONE
+    # 0.3.0 has not recorded the identifier, and a released pod loses its report when it is replaced.
+    has_swapped = report is None and operation.stage is not StageName.PREPARING and kept_already(cluster, "restore")
+    is_committed = is_replaced(cluster, begun) or is_done or ("replaces" not in begun.before and bool(has_swapped))
+
+    def is_new(member: Instance) -> bool:
+        return is_committed and (is_done or identifier_of(member) != begun.before.get("replaces"))
+
+    return Switch(cluster, operation, begun, is_committed, is_new)
+
+
+def _prepare(switch: Switch) -> Progress:
+    cluster, operation, report = switch.cluster, switch.operation, switch.report
+    if (waiting := await_preparation(switch, partial(_start, cluster, operation), SEARCHING)) is not None:
         return waiting
     assert report is not None
-    if report.phase is JobPhase.FAILED:
-        return failed(report.message)
-    return succeeded(report.message) if only_checks(operation) else _follow(cluster, operation, begun, report)
+    if only_checks(operation):
+        return succeeded(report.message)
+    switches = go_ahead(switch, cluster.context.server_version)
+    return commit(f"the data of {operation.spec.arguments['at']} takes over", OperationStep(name=EXCHANGE), *switches)
 
 
-def _origin(cluster: Cluster, member: Instance) -> dict[str, str]:
-    """Return the facts that a step records about the restoring member, to recognize the switch and a lost volume."""
-    claim = cluster.observed.claim_used_by(member.name)
-    facts = {"member": member.name, "claim": claim.metadata.uid if claim else "", "replaces": _identifier(cluster)}
-    return {name: value for name, value in facts.items() if value}
+def _continue(switch: Switch) -> Progress:
+    message = switch.report.message if switch.report is not None else "the restored data has no leader"
+    return continue_switch(switch, message, *go_ahead(switch, switch.cluster.context.server_version))
 
 
-def _identifier(cluster: Cluster) -> str:
-    """Return the system identifier of the cluster's data; empty if unknown."""
-    leader = cluster.observed.leader
-    running = leader.status.system_identifier if leader is not None and leader.is_healthy and leader.status else ""
-    return cluster.observed.known_state.identifier or running
-
-
-def _has_switched(cluster: Cluster, begun: OperationStep) -> bool:
-    return "replaces" in begun.before and _identifier(cluster) not in ("", begun.before["replaces"])
-
-
-def _after_volume_loss(cluster: Cluster, operation: PostgresOperation) -> Progress | None:
-    """End the restore if the member has another claim than at the start. Its job and its report are gone too."""
-    begun = operation.step(PREPARE) or operation.step(PREPARE_WITHOUT_SERVER)
-    if begun is None or "claim" not in begun.before:
-        return None
-    member, name = begun.before["member"], cluster.observed.key.name
-    claim = cluster.observed.claim_used_by(member)
-    if claim is None or claim.metadata.uid == begun.before["claim"]:
-        return None
-    if _has_switched(cluster, begun):
-        outcome = f"after the switch to the restored data. pgherd status {name} shows whether that data has a leader"
-    else:
-        outcome = "before the switch, so the cluster keeps its data. To fix: repeat the command"
-    # The job pauses Patroni for the switch, and would have resumed it.
-    act = (end_pause(cluster, operation),) if operation.step(EXCHANGE) and is_paused(cluster) else ()
-    return Progress(Phase.FAILED, f"the volume of {member} was lost {outcome}", act=act, harmless=True)
+def _conclude(switch: Switch, missing: str) -> Progress:
+    name, target_time = switch.cluster.observed.key.name, switch.operation.spec.arguments["at"]
+    back = f"pgherd restore {name} --back rolls back to the previous data, --confirm deletes it"
+    if not kept_already(switch.cluster, "restore") and switch.has_lost_volume:
+        back = f"the previous data was lost with the volume of {switch.name}"
+    return succeeded("; ".join(filter(None, (f"restored to {target_time}", missing, back))))
 
 
 def _start(cluster: Cluster, operation: PostgresOperation, member: Instance, goal: Goal | None = None) -> StartRestore:
@@ -123,7 +129,7 @@ def _start(cluster: Cluster, operation: PostgresOperation, member: Instance, goa
         backup=operation.spec.arguments.get("backup", ""),
         no_server=goal is not None,
     )
-    goal = goal or (Goal.CHECK if only_checks(operation) else Goal.PAUSE)
+    goal = goal or (Goal.CHECK if only_checks(operation) else Goal.PREPARE)
     request = Request.of(RESTORE, arguments, id=job_id(operation), goal=goal)
     return step_in(member, operation, StartRestore, request=request)
 
@@ -144,7 +150,7 @@ def _begin(cluster: Cluster, operation: PostgresOperation) -> Progress:
         if causes := causes_of_all(cluster.observed):
             return _begin_without_server(cluster, operation, causes)
         return pending("there is no healthy primary")
-    step = OperationStep(name=PREPARE, before=_origin(cluster, leader))
+    step = OperationStep(name=PREPARE, before=origin(cluster, leader))
     return running(SEARCHING, step, _start(cluster, operation, leader))
 
 
@@ -153,30 +159,6 @@ def _has_zone(text: str) -> bool:
         return datetime.fromisoformat(text).tzinfo is not None
     except ValueError:
         return False
-
-
-def _follow(cluster: Cluster, operation: PostgresOperation, begun: OperationStep, report: Report | None) -> Progress:
-    """Track the restore from the primary's shutdown until all members run on the restored data.
-
-    A released pod loses its report when it is replaced. Then the members' health decides alone.
-    """
-    exchanging, leader = operation.step(EXCHANGE), cluster.observed.leader
-    message = report.message if report is not None else "the cluster runs on the restored data"
-    exchange = list(exchange_data(cluster, operation, report))
-    if exchanging is None or exchange:
-        return running(message, None if exchanging else OperationStep(name=EXCHANGE), *exchange)
-    if (report is not None and report.phase is not JobPhase.DONE) or leader is None or not leader.is_healthy:
-        if is_lost(cluster, begun, exchanging):
-            gone = "the member that was swapping its data is gone; another one takes over with the previous data"
-            return Progress(Phase.FAILED, gone, act=(end_pause(cluster, operation),), harmless=True)
-        waits = message if report is not None else "the restored data has no leader"
-        return running(describe_stranded(cluster.observed) or waits)
-    others = [instance.name for instance in cluster.observed.instances if not instance.is_healthy]
-    if others:
-        return running(f"{message}; {', '.join(others)} is copying the data")
-    name = cluster.observed.key.name
-    back = f"pgherd restore {name} --back rolls back to the previous data, --confirm deletes it"
-    return succeeded(f"{message}; {back}")
 
 
 def _begin_without_server(cluster: Cluster, operation: PostgresOperation, causes: str) -> Progress:
@@ -188,12 +170,10 @@ def _begin_without_server(cluster: Cluster, operation: PostgresOperation, causes
     return running("finding the member with the newest WAL", OperationStep(name=FIND_MEMBER), *act)
 
 
-def _continue_without_server(cluster: Cluster, operation: PostgresOperation, finding: OperationStep) -> Progress:
-    """Advance the restore. ``finding`` is its recorded step :data:`FIND_MEMBER`."""
-    if (taking := operation.step(SWITCH_WITHOUT_SERVER)) is not None:
-        return _switch_without_server(cluster, operation, taking)
-    if (begun := operation.step(PREPARE_WITHOUT_SERVER)) is not None:
-        return _prepare_without_server(cluster, operation, begun)
+def _find_member(cluster: Cluster, operation: PostgresOperation) -> Progress:
+    """Let the member with the newest WAL restore, once all have answered."""
+    if (finding := operation.step(FIND_MEMBER)) is None:
+        return _begin(cluster, operation)
     asked = {
         one.name: job_report(one.annotations, RESTORE, job_id(operation), check=True) for one in _reachable(cluster)
     }
@@ -214,46 +194,41 @@ def _continue_without_server(cluster: Cluster, operation: PostgresOperation, fin
     if only_checks(operation):
         return succeeded(best.message)
     member = next(one for one in cluster.observed.instances if one.name == name)
-    step = OperationStep(name=PREPARE_WITHOUT_SERVER, before=_origin(cluster, member))
+    step = OperationStep(name=PREPARE_WITHOUT_SERVER, before=origin(cluster, member))
     message = f"{name} has the newest WAL and is restoring into a second directory"
     return running(message, step, _start(cluster, operation, member, Goal.PREPARE))
 
 
-def _prepare_without_server(cluster: Cluster, operation: PostgresOperation, begun: OperationStep) -> Progress:
-    name, report = begun.before["member"], report_on(cluster, operation, begun)
-    member = next((one for one in _reachable(cluster) if one.name == name), None)
+def _prepare_without_server(switch: Switch) -> Progress:
+    cluster, operation, begun, report = switch.cluster, switch.operation, switch.begun, switch.report
+    member = next((one for one in _reachable(cluster) if one.name == switch.name), None)
+    if switch.has_lost_volume:
+        return failed(interruption(switch))
     if report is None or report.phase is JobPhase.CHECK:
         if report is None and begun.age(cluster.now) > ANSWERS_WITHIN:
-            return failed(_suggest_clone(cluster, operation, f"{name} does not answer"))
+            return failed(_suggest_clone(cluster, operation, f"{switch.name} does not answer"))
         act = [_start(cluster, operation, member, Goal.PREPARE)] if member and is_silent(cluster, report, begun) else []
-        return running(report.message if report else f"{name} is {SEARCHING}", None, *act)
+        progress = running(report.message if report else f"{switch.name} is {SEARCHING}", None, *act)
+        return replace(progress, evidence=evidence.of_job(cluster, member, report))
     if report.phase is JobPhase.FAILED:
         return failed(report.message)
-    if (leader := cluster.observed.leader) is not None and leader.is_healthy:
+    if switch.primary is not None:
         fix = f"pgherd restore {cluster.observed.key.name} --confirm removes what was restored; then repeat the command"
-        return failed(f"{leader.name} accepts writes again, so its data was not replaced. To fix: {fix}")
+        return failed(f"{switch.primary.name} accepts writes again, so its data was not replaced. To fix: {fix}")
     previous = previous_data(member) if member is not None else None
     if previous is None:
         return running(report.message)
     before = {**begun.before, "version": previous.version, "identifier": previous.identifier}
     step = OperationStep(name=SWITCH_WITHOUT_SERVER, before=before)
-    return running(report.message, step, switch_to(cluster, operation, previous.version, previous.identifier))
+    return commit(report.message, step, name_data(cluster, operation, previous.version, previous.identifier))
 
 
-def _switch_without_server(cluster: Cluster, operation: PostgresOperation, taking: OperationStep) -> Progress:
-    """Switch to the restored data. The member reports it as its previous data until the swap is done."""
-    member, identifier, leader = taking.before["member"], taking.before["identifier"], cluster.observed.leader
-    previous = next((previous_data(one) for one in cluster.observed.instances if one.name == member), None)
-    if previous is not None and previous.identifier == identifier:
-        again = switch_to(cluster, operation, taking.before["version"], identifier)
-        return running(f"{member} is switching to the restored data", None, again)
-    if leader is None or not leader.is_healthy:
-        return running(f"{member} starts with the restored data")
-    target_time, name = operation.spec.arguments["at"], cluster.observed.key.name
-    if others := [instance.name for instance in cluster.observed.instances if not instance.is_healthy]:
-        return running(f"restored to {target_time}; {', '.join(others)} is copying the data")
-    back = f"pgherd restore {name} --back rolls back to the previous data, --confirm deletes it"
-    return succeeded(f"restored to {target_time}; {back}")
+def _continue_without_server(switch: Switch) -> Progress:
+    if not awaits_swap(switch):
+        return continue_switch(switch, f"{switch.name} starts with the restored data")
+    before = switch.begun.before
+    again = name_data(switch.cluster, switch.operation, before["version"], before["identifier"])
+    return continue_switch(switch, f"{switch.name} is switching to the restored data", again)
 
 
 def _reachable(cluster: Cluster) -> list[Instance]:

@@ -9,22 +9,23 @@ loses nothing (:mod:`.cutover`). With the argument ``lossless``, no other method
 
 from __future__ import annotations
 
+from functools import partial
+
 from pgherd.facts.instances import Instance
 from pgherd.facts.operations import OperationStep, PostgresOperation
-from pgherd.facts.upgrades import PreviousData
+from pgherd.facts.upgrades import PreviousData, previous_data
+from pgherd.fields.operation_stages import StageName
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.operations.cutover import switch_to
 from pgherd.plan.operations.pod_job import (
     is_paused,
-    is_preparing,
     is_silent,
     job_id,
-    report_on,
     step_in,
 )
 from pgherd.plan.operations.previous_data import member_with_previous_data
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
 from pgherd.plan.operations.steps import TakeOver
+from pgherd.plan.operations.switch import Switch, await_members, continue_switch, identifier_of, name_data, origin
 from pgherd.plan.operations.version import annotate
 from pgherd.plan.steps import Step
 from pgjobs import ROLLBACK, Goal, Request
@@ -37,8 +38,36 @@ ROLL_BACK = "the former data lead"
 
 def roll_back(cluster: Cluster, operation: PostgresOperation) -> Progress:
     """Roll the cluster back to the data that a member kept."""
-    begun = operation.step(ROLL_BACK)
-    return _begin_rollback(cluster, operation) if begun is None else _continue_rollback(cluster, operation, begun)
+    if (begun := operation.step(ROLL_BACK)) is None:
+        return _begin_rollback(cluster, operation)
+    switch = switch_to_previous_data(cluster, operation, begun)
+    if switch.stage is StageName.SWITCHING:
+        return _continue_rollback(switch)
+    return await_members(switch, "rolled back", partial(_conclude, switch))
+
+
+def switch_to_previous_data(cluster: Cluster, operation: PostgresOperation, begun: OperationStep) -> Switch:
+    """Return the switch to data that a member keeps, whose ``identifier`` and ``version`` the step has recorded."""
+    target, version = begun.before["identifier"], begun.before["version"]
+    is_unused = any(_keeps(one, target) for one in cluster.observed.instances if one.name == begun.before["member"])
+    stored = cluster.observed.known_state.identifier
+
+    def is_new(member: Instance) -> bool:
+        serves = identifier_of(member)
+        return member.server_version == version and (serves == target if serves else not is_unused)
+
+    is_committed = stored == target if stored else not is_unused
+    return Switch(cluster, operation, begun, is_committed, is_new, pauses=bool(begun.before.get("follow")))
+
+
+def awaits_swap(switch: Switch) -> bool:
+    """True while the member reports the data to which it switches as its previous data."""
+    return switch.member is not None and _keeps(switch.member, switch.begun.before["identifier"])
+
+
+def _keeps(member: Instance, identifier: str) -> bool:
+    previous = previous_data(member)
+    return previous is not None and previous.identifier == identifier and previous.spare != "true"
 
 
 def _begin_rollback(cluster: Cluster, operation: PostgresOperation) -> Progress:
@@ -63,7 +92,7 @@ def _begin_rollback(cluster: Cluster, operation: PostgresOperation) -> Progress:
         return pending(f"the previous data in {instance.name} is catching up with recent writes")
     if previous.follow and leader not in (None, instance):
         return pending(f"{instance.name} is no longer the primary, and is completing its previous data")
-    before = {"member": instance.name, "version": previous.version, "identifier": previous.identifier}
+    before = {**origin(cluster, instance), "version": previous.version, "identifier": previous.identifier}
     if is_lossless or (previous.follow and instance.is_leader):
         before["follow"] = "true"
     elif leader is not None and is_paused(cluster):
@@ -81,33 +110,28 @@ def _would_lose_writes(cluster: Cluster, previous: PreviousData) -> Progress:
     return failed(f"{problem}. Nothing has changed. To fix: {fix}")
 
 
-def _continue_rollback(cluster: Cluster, operation: PostgresOperation, begun: OperationStep) -> Progress:
-    member, version = begun.before["member"], begun.before["version"]
-    leader = cluster.observed.leader
-    waits = member_with_previous_data(cluster)  # the member reports the data until it has switched to it
-    if waits is not None and (waits[1].identifier != begun.before["identifier"] or waits[1].spare == "true"):
-        waits = None
-    if waits is not None or leader is None or leader.server_version != version or not leader.is_healthy:
-        report = report_on(cluster, operation, begun)
-        if report is not None and report.phase is JobPhase.FAILED:
-            return failed(f"{report.message}; the cluster still runs on the current data")
-        # A job that finds the replication ended does nothing, and reports no failure.
-        if report is not None and report.phase is JobPhase.DONE and waits is not None and not waits[1].follow:
-            return _would_lose_writes(cluster, waits[1])
-        pod = next((instance for instance in cluster.observed.instances if instance.name == member), None)
-        is_due = report is None or (is_preparing(report) and is_silent(cluster, report, begun))
-        again = _rollback_steps(cluster, operation, pod, begun) if is_due else ()
-        return running(f"{member} is rolling back to its previous data, PostgreSQL {version}", None, *again)
-    others = [
-        instance.name
-        for instance in cluster.observed.instances
-        if not (instance.is_healthy and instance.server_version == version)
-    ]
-    if others:
-        return running(f"rolled back; {', '.join(others)} is copying the data")
-    if cluster.postgresql.spec.postgresql.version == version:
-        return succeeded("rolled back to the previous data")
-    return succeeded(f"rolled back to PostgreSQL {version}; set spec.postgresql.version to {version}")
+def _continue_rollback(switch: Switch) -> Progress:
+    cluster, report, begun = switch.cluster, switch.report, switch.begun
+    previous = previous_data(switch.member) if switch.member is not None and awaits_swap(switch) else None
+    if report is not None and report.phase is JobPhase.FAILED:
+        return failed(f"{report.message}; the cluster still runs on the current data")
+    # A job that finds the replication ended does nothing, and reports no failure.
+    if switch.phase is JobPhase.DONE and previous is not None and not previous.follow:
+        return _would_lose_writes(cluster, previous)
+    is_due = report is None or (report.phase is JobPhase.CHECK and is_silent(cluster, report, begun))
+    # Nothing names the data of a member that is away, because the cluster would stop until it returns.
+    may_repeat = is_due and previous is not None and (switch.is_committed or not switch.absence or not switch.primary)
+    again = _rollback_steps(cluster, switch.operation, switch.member, begun) if may_repeat else ()
+    message = f"{switch.name} is rolling back to its previous data, PostgreSQL {begun.before['version']}"
+    return continue_switch(switch, message, *again)
+
+
+def _conclude(switch: Switch, missing: str) -> Progress:
+    version = switch.begun.before["version"]
+    message = f"rolled back to PostgreSQL {version}; set spec.postgresql.version to {version}"
+    if switch.cluster.postgresql.spec.postgresql.version == version:
+        message = "rolled back to the previous data"
+    return succeeded("; ".join(filter(None, (message, missing))))
 
 
 def _rollback_steps(
@@ -115,7 +139,7 @@ def _rollback_steps(
 ) -> tuple[Step, ...]:
     """Return the rollback steps. If the manifest has the new version, first block another automatic upgrade."""
     version = begun.before["version"]
-    change: Step = switch_to(cluster, operation, version, begun.before["identifier"])
+    change: Step = name_data(cluster, operation, version, begun.before["identifier"])
     if begun.before.get("follow"):
         if instance is None or not instance.is_healthy:
             return ()

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 from pgherd.plan.steps import Impact, Manifest, PatchObject, Step
 from pgjobs import ROLLBACK, Goal, Request
-from pgjobs.cutover import CutoverArguments, RestoreArguments
+from pgjobs.cutover import CutoverArguments, RestoreArguments, UpgradeArguments
 from pgjobs.migration import MigrationSettings
 from pgjobs.transfer import Stage, TransferRequest
 
@@ -19,7 +19,7 @@ def is_bookkeeping(step: Step) -> bool:
 
 @dataclass(frozen=True, kw_only=True)
 class NoteProgress(PatchObject):
-    """Update the status of a running import or export. That happens every few seconds, for hours."""
+    """Update only the progress in the status of a running operation. That can happen every few seconds, for hours."""
 
     @property
     def is_routine(self) -> bool:
@@ -27,15 +27,29 @@ class NoteProgress(PatchObject):
 
 
 @dataclass(frozen=True, kw_only=True)
+class ProtectOperation(PatchObject):
+    """Set the ``finalizers`` of an operation, and then its status. Without that permission, set only the status."""
+
+    finalizers: tuple[str, ...]
+    notes_progress: bool = False
+
+    @property
+    def is_routine(self) -> bool:
+        return self.notes_progress
+
+
+@dataclass(frozen=True, kw_only=True)
 class ForOperation(Step):
     """``step``, done because a ``PostgresOperation`` needs it.
 
-    A refusal ends the operation and is written into its status; the health of the cluster does not depend on it.
+    A refusal ends the operation and is written into its status; the health of the cluster does not depend on it. After
+    the point of no return, the step ``is_retried`` instead.
     """
 
     namespace: str
     operation: str
     step: Step
+    is_retried: bool = False
 
     @property
     def impact(self) -> Impact:
@@ -160,26 +174,40 @@ class SubmitJob(PodStep):
 
 
 class StartUpgrade(SubmitJob):
+    """Check and prepare an upgrade. In place, this step counts the write pause, which :class:`BeginSwitch` begins."""
+
+    @property
+    def is_logical(self) -> bool:
+        return self.request.arguments_as(UpgradeArguments).logical
+
+    @property
+    def impact(self) -> Impact:
+        return Impact.NONE if self.only_check or self.is_logical else Impact.RESTART_PRIMARY
+
     def describe(self) -> str:
         if self.only_check:
             return f"check whether {self.member} can be upgraded to PostgreSQL {self.version}"
-        if self.request.goal is Goal.PREPARE:
+        if self.is_logical:
             return f"replicate to PostgreSQL {self.version} in {self.member}, once every check has passed"
         return f"upgrade {self.member} to PostgreSQL {self.version}, once every check has passed"
 
 
 class StartRestore(SubmitJob):
-    """Restore from the archive. If no server is running, the restored data waits for a :class:`NameData`."""
+    """Restore from the archive, and wait for a :class:`BeginSwitch`, or without a server a :class:`NameData`."""
 
     @property
     def arguments(self) -> RestoreArguments:
         return self.request.arguments_as(RestoreArguments)
 
+    @property
+    def impact(self) -> Impact:
+        return Impact.NONE if self.only_check or self.arguments.no_server else Impact.RESTART_PRIMARY
+
     def describe(self) -> str:
         data = f"the data of {self.arguments.time}"
         if self.only_check:
             return f"check whether {data} can be restored in {self.member}"
-        then = "" if self.request.goal is Goal.PREPARE else ", then swap them"
+        then = "" if self.arguments.no_server else ", then swap them"
         return f"restore {data} in {self.member}, next to the current data{then}"
 
 
@@ -191,10 +219,10 @@ class CopyBeside(SubmitJob):
 
 
 class GiveUp(SubmitJob):
-    """Cancel a pod's upgrade preparations. The current version keeps running."""
+    """Stop a pod's job, which then deletes what it has prepared. The current data keeps serving."""
 
     def describe(self) -> str:
-        return f"cancel the upgrade preparations in {self.member}"
+        return f"cancel the preparations in {self.member}"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -237,6 +265,17 @@ class TakeOver(SubmitJob):
     def describe(self) -> str:
         again = " again" if self.request.kind == ROLLBACK else ""
         return f"PostgreSQL {self.target} takes over{again} in {self.member}, with every row"
+
+
+class BeginSwitch(TakeOver):
+    """Let the job of an upgrade in place or a restore stop the server. The step that started it counts the pause."""
+
+    @property
+    def impact(self) -> Impact:
+        return Impact.NONE
+
+    def describe(self) -> str:
+        return f"switch to the prepared data in {self.member}"
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -1,11 +1,10 @@
 """``Upgrade``: a major version upgrade, usually requested by :mod:`pgherd.plan.operations.version`.
 
-Invariant: the operator keeps no state, so it can crash at any point. The primary's pod reports the progress of each
-operation, and the members report their version. The pod runs all preflight checks while the server is up
-(``pgherd_instance.jobs.upgrade``), so a refused upgrade causes no downtime.
+The primary's pod runs all preflight checks while the server is up (``pgherd_instance.jobs.upgrade``), so a refused
+upgrade causes no downtime. :mod:`.switch` follows its stages, and :mod:`.cutover` has what a logical upgrade adds.
 
-A failed upgrade is not retried until the user removes the annotation :data:`FAILED_AT` or reverts the version in the
-manifest (spec lifecycle 6.3).
+A failed or cancelled upgrade is not retried until the user removes the annotation :data:`UPGRADE_FAILED_AT`, or
+reverts the version in the manifest (spec lifecycle 6.3).
 """
 
 from __future__ import annotations
@@ -15,44 +14,42 @@ from functools import partial
 
 import pgjobs
 from pgherd.api.operation import Phase
-from pgherd.desired.version import raised_version
+from pgherd.desired.version import raised_version, upgrade_target
 from pgherd.facts.instances import Instance
 from pgherd.facts.jobs import runs_script
 from pgherd.facts.members import MemberRole, PatroniCluster
 from pgherd.facts.operations import OperationStep, PostgresOperation
 from pgherd.facts.template_check import Outcome
+from pgherd.fields.operation_stages import StageName
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.extensions import lacking_members
-from pgherd.plan.operations.cutover import (
-    exchange_data,
-    given_up,
-    image_refusal,
-    is_logical,
-    may_have_lost_rows,
-    take_over,
-)
-from pgherd.plan.operations.pod_job import (
-    await_preparation,
-    end_pause,
-    is_lost,
-    job_id,
-    only_checks,
-    report_on,
-    step_in,
-)
+from pgherd.plan.operations.cutover import COPIES_CATCH_UP, image_refusal, is_logical, may_have_lost_rows, take_over
+from pgherd.plan.operations.pod_job import job_id, only_checks, step_in
 from pgherd.plan.operations.previous_data import delete_previous_data, kept_already, rollback_hint
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
 from pgherd.plan.operations.steps import ReadUpgrade, StartUpgrade
+from pgherd.plan.operations.switch import (
+    Switch,
+    await_members,
+    await_preparation,
+    commit,
+    continue_switch,
+    go_ahead,
+    interruption,
+    is_replaced,
+    origin,
+)
 from pgherd.plan.operations.version import annotate
 from pgherd.plan.upkeep import UPDATE
 from pgherd.plan.windows import held_until_window
-from pgjobs import Goal, Report, Request
+from pgjobs import Goal, Request
 from pgjobs import Phase as JobPhase
-from pgjobs.cutover import CutoverResult, UpgradeArguments
+from pgjobs.cutover import UpgradeArguments
 from pgjobs.keys import UPGRADE_FAILED_AT, UPGRADE_SUCCEEDED_AT
 
 FIRST_CHECK = "check before the former data go"
-CHECK, UPGRADE, MEMBERS = "check", "upgrade the primary", "members follow"
+CHECK, UPGRADE = "check", "upgrade the primary"
+WITHDRAWN = "spec.postgresql.version no longer requests this version"
 CHECKING = "running preflight checks"
 NO_VERSION = "no server reports its version"
 MAX_LAG = 16 * 1024 * 1024
@@ -70,47 +67,88 @@ def upgrade(cluster: Cluster, operation: PostgresOperation) -> Progress:
     return replace(progress, act=(*progress.act, *reads))
 
 
+def withdrawal(cluster: Cluster, operation: PostgresOperation) -> str:
+    """Return how the manifest has stopped requesting this upgrade; empty if it still does."""
+    is_wanted = only_checks(operation) or upgrade_target(cluster.context) == operation.spec.arguments.get("to")
+    return "" if is_wanted else WITHDRAWN
+
+
+def prevent_retry(cluster: Cluster, operation: PostgresOperation, progress: Progress) -> Progress:
+    """Add the annotation to a failed upgrade that the manifest still requests. Otherwise one in place would follow.
+
+    That is right only for an upgrade in place that has not begun, or whose primary has changed during its checks.
+    """
+    if operation.spec.action != "Upgrade" or progress.phase is not Phase.FAILED or only_checks(operation):
+        return progress
+    if withdrawal(cluster, operation) or cluster.context.server_version == operation.spec.arguments.get("to"):
+        return progress
+    if not (is_logical(operation) or operation.metadata.deleting) and _may_repeat(cluster, operation):
+        return progress
+    mark = annotate(cluster, {UPGRADE_FAILED_AT: cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ")}, progress.message)
+    return replace(progress, act=(*progress.act, mark), harmless=True)
+
+
+def _may_repeat(cluster: Cluster, operation: PostgresOperation) -> bool:
+    if operation.stage is None:
+        return True
+    begun = operation.step(CHECK) or operation.step(FIRST_CHECK)
+    switch = _switch(cluster, operation, begun) if begun is not None else None
+    return switch is not None and switch.stage is StageName.PREPARING and bool(interruption(switch))
+
+
 def _upgrade(cluster: Cluster, operation: PostgresOperation) -> Progress:
-    arguments = operation.spec.arguments
-    target, only_check = arguments.get("to", ""), only_checks(operation)
+    target = operation.spec.arguments.get("to", "")
     if not target.isdecimal():
         return failed("arguments.to is not a major version")
-    version = raised_version(cluster.context)
-    is_known = bool(cluster.context.server_version)
     if (begun := operation.step(CHECK)) is None:
-        if not only_check and not is_known:
-            return pending(NO_VERSION)
-        if not only_check and (version is None or version[1] != target):
-            if is_logical(operation) and cluster.context.server_version == target:
-                return succeeded(f"PostgreSQL {target} is already running")
-            return failed("spec.postgresql.version no longer requests this version")
-        return _begin(cluster, operation, only_check=only_check)
-    report = report_on(cluster, operation, begun, check=only_check)
-    phase = report.phase if report is not None else None
-    is_withdrawn = is_known and version is None
-    if is_logical(operation) and is_withdrawn and not only_check and phase in (JobPhase.CHECK, JobPhase.READY):
-        return given_up(cluster, operation, "spec.postgresql.version no longer requests this version")
-    if report is None and not only_check and cluster.context.server_version == target:
-        return _follow(cluster, operation, begun, None)
-    start = partial(_start, cluster, operation, only_check=only_check)
-    if (waiting := await_preparation(cluster, begun, report, start, CHECKING)) is not None:
-        # An in-place upgrade is retried on the new primary. A logical one is not, because the retry would be in place.
-        is_final = waiting.phase is Phase.FAILED and is_logical(operation)
-        return _refused(cluster, operation, waiting.message) if is_final else waiting
+        return _refusal(cluster, operation) or _begin(cluster, operation, only_check=only_checks(operation))
+    switch = _switch(cluster, operation, begun)
+    match switch.stage:
+        case StageName.PREPARING:
+            return _prepare(switch)
+        case StageName.SWITCHING:
+            message = switch.report.message if switch.report is not None else f"PostgreSQL {target} takes over"
+            return continue_switch(switch, message, *go_ahead(switch, target))
+        case _:
+            state = f"PostgreSQL {target} is running"
+            return _doubt_rows(switch, state) or await_members(switch, state, partial(_conclude, switch))
+
+
+def _switch(cluster: Cluster, operation: PostgresOperation, begun: OperationStep) -> Switch:
+    target = operation.spec.arguments["to"]
+    is_committed = is_replaced(cluster, begun) or cluster.context.server_version == target
+    return Switch(cluster, operation, begun, is_committed, is_new=lambda member: member.server_version == target)
+
+
+def _refusal(cluster: Cluster, operation: PostgresOperation) -> Progress | None:
+    """Keep an upgrade from beginning that the manifest does not request."""
+    target, version = operation.spec.arguments["to"], raised_version(cluster.context)
+    if only_checks(operation) or (version is not None and version[1] == target):
+        return None
+    if not cluster.context.server_version:
+        return pending(NO_VERSION)
+    if is_logical(operation) and cluster.context.server_version == target:
+        return succeeded(f"PostgreSQL {target} is already running")
+    return failed(WITHDRAWN)
+
+
+def _prepare(switch: Switch) -> Progress:
+    cluster, operation, report = switch.cluster, switch.operation, switch.report
+    start = partial(_start, cluster, operation, only_check=only_checks(operation))
+    if (waiting := await_preparation(switch, start, CHECKING)) is not None:
+        return waiting
     assert report is not None
-    if phase is JobPhase.FAILED:
-        return _refused(cluster, operation, report.message)
-    has_passed = phase is (JobPhase.DONE if only_check else JobPhase.READY)
-    if has_passed and is_logical(operation) and (refusal := image_refusal(cluster, begun.before["member"], report)):
-        return _refused(cluster, operation, refusal)
-    if phase is JobPhase.READY:
-        if not is_known:
-            return running(f"{report.message}; {NO_VERSION}")
-        progress = take_over(cluster, operation, report.message, UPGRADE)
-        return _refused(cluster, operation, progress.message) if progress.phase is Phase.FAILED else progress
-    if only_check:
-        return Progress(Phase.SUCCEEDED, report.message, harmless=True)
-    return _follow(cluster, operation, begun, report)
+    if is_logical(operation) and (refusal := image_refusal(cluster, switch.name, report)):
+        return failed(refusal)
+    if only_checks(operation):
+        return succeeded(report.message)
+    if not cluster.context.server_version:
+        return running(f"{report.message}; {NO_VERSION}")
+    if is_logical(operation):
+        return take_over(switch, report.message, OperationStep(name=UPGRADE, before=COPIES_CATCH_UP))
+    target = operation.spec.arguments["to"]
+    message = f"all checks passed; PostgreSQL {target} takes over"
+    return commit(message, OperationStep(name=UPGRADE), *go_ahead(switch, target))
 
 
 def _begin(cluster: Cluster, operation: PostgresOperation, *, only_check: bool) -> Progress:
@@ -147,13 +185,13 @@ def _begin(cluster: Cluster, operation: PostgresOperation, *, only_check: bool) 
         return pending(f"not caught up with the primary: {', '.join(behind)}")
     if not only_check and kept_already(cluster, "upgrade"):
         return _confirm_last_upgrade(cluster, operation, leader)
-    step = OperationStep(name=CHECK, before={"member": leader.name})
+    step = OperationStep(name=CHECK, before=origin(cluster, leader))
     return running(CHECKING, step, _start(cluster, operation, leader, only_check=only_check))
 
 
 def _start(cluster: Cluster, operation: PostgresOperation, leader: Instance, *, only_check: bool) -> StartUpgrade:
     given, logical = operation.spec.arguments, is_logical(operation)
-    goal = Goal.CHECK if only_check else Goal.PREPARE if logical else Goal.PAUSE
+    goal = Goal.CHECK if only_check else Goal.PREPARE
     arguments = UpgradeArguments(
         version=given["to"],
         members=len(cluster.observed.instances),
@@ -172,11 +210,9 @@ def _confirm_last_upgrade(cluster: Cluster, operation: PostgresOperation, leader
     start = partial(_start, cluster, operation, only_check=True)
     if (begun := operation.step(FIRST_CHECK)) is None:
         return running(CHECKING, OperationStep(name=FIRST_CHECK, before={"member": leader.name}), start(leader))
-    report = report_on(cluster, operation, begun, check=True)
-    if (waiting := await_preparation(cluster, begun, report, start, CHECKING)) is not None:
+    check = replace(_switch(cluster, operation, begun), is_check=True)
+    if (waiting := await_preparation(check, start, CHECKING)) is not None:
         return waiting
-    if report is not None and report.phase is JobPhase.FAILED:
-        return _refused(cluster, operation, report.message)
     return running("deleting the data from before the last upgrade", None, *delete_previous_data(cluster, operation))
 
 
@@ -185,68 +221,30 @@ def _timeline(leader: Instance) -> int:
     return timeline if isinstance(timeline, int) else 0
 
 
-def _follow(cluster: Cluster, operation: PostgresOperation, begun: OperationStep, report: Report | None) -> Progress:
-    """Track the upgrade from the primary's shutdown until all members run the new version.
-
-    A released pod or Spilo's loses its report when it is replaced. Then the members' versions decide alone.
-    """
-    upgrading, target = operation.step(UPGRADE), operation.spec.arguments["to"]
-    message = report.message if report is not None else f"PostgreSQL {target} is running"
-    exchange = list(exchange_data(cluster, operation, report))
-    if upgrading is None or exchange:
-        return running(message, None if upgrading else OperationStep(name=UPGRADE), *exchange)
-    leader = cluster.observed.leader
-    if leader is None or leader.server_version != target or not leader.is_healthy:
-        return _give_up(cluster, operation) if is_lost(cluster, begun, upgrading) else running(message)
-    upgraded, has_finished = begun.before.get("member"), report is not None and report.phase is JobPhase.DONE
-    if leader.name != upgraded and not has_finished and may_have_lost_rows(operation, upgrading):
-        return _keep_previous_data(cluster, f"PostgreSQL {target} is running, but {upgraded} lost the lead")
-    if operation.step(MEMBERS) is None:
-        return running(f"{leader.name} runs PostgreSQL {target}", OperationStep(name=MEMBERS))
-    others = [
-        instance.name
-        for instance in cluster.observed.instances
-        if instance is not leader and not (instance.is_healthy and instance.server_version == target)
-    ]
-    if others:
-        return running(f"PostgreSQL {target} is running; {', '.join(others)} is rejoining")
-    if report is not None and not has_finished:
-        if leader.name == upgraded:
-            has_progress = report.result_as(CutoverResult).progress
-            last_step = report.message if has_progress else "statistics and extensions follow"
-            return running(f"PostgreSQL {target} is running; {last_step}")
+def _conclude(switch: Switch, missing: str) -> Progress:
+    """Record the success. ``missing`` is what has not caught up within the stage's limit."""
+    cluster, operation, primary = switch.cluster, switch.operation, switch.new_primary
+    assert primary is not None
+    target = operation.spec.arguments["to"]
+    message = f"PostgreSQL {target} is running"
+    if switch.report is not None and switch.report.phase is JobPhase.DONE:
+        message = switch.report.message
+    elif primary.name != switch.name and (switch.report is not None or switch.has_lost_volume):
         # Only that member runs the last step, and only while it leads. Each promotion collects statistics.
-        unfinished = f"{upgraded} lost the lead before it had finished, so run {UPDATE} in {leader.name}"
-        message = f"PostgreSQL {target} is running; {unfinished}"
-    message = f"{message}; {rollback_hint(cluster)}"
+        message += f"; {switch.name} lost the lead before it had finished, so run {UPDATE} in {primary.name}"
     now = cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ")
     mark = annotate(cluster, {UPGRADE_SUCCEEDED_AT: now}, f"upgraded to PostgreSQL {target}")
-    return Progress(Phase.SUCCEEDED, message, act=(mark,), harmless=True)
+    return succeeded("; ".join(filter(None, (message, missing, rollback_hint(cluster)))), mark)
 
 
-def _keep_previous_data(cluster: Cluster, event: str) -> Progress:
-    """Fail, and clear the success of any earlier upgrade, so that only the user can delete the previous data."""
+def _doubt_rows(switch: Switch, state: str) -> Progress | None:
+    """Fail if a replica may lead without the last rows. Only the user can delete the previous data then."""
+    cluster, operation, primary = switch.cluster, switch.operation, switch.new_primary
+    has_other_primary = primary is not None and primary.name != switch.name and switch.phase is not JobPhase.DONE
+    if not has_other_primary or not may_have_lost_rows(operation, operation.step(UPGRADE)):
+        return None
+    event = f"{state}, but {switch.name} lost the lead"
     risk = "the commits of the seconds before the switch may be missing"
     advice = f"Compare the data before you run pgherd upgrade {cluster.observed.key.name} --confirm"
     mark = annotate(cluster, {UPGRADE_SUCCEEDED_AT: None}, risk)
     return Progress(Phase.FAILED, f"{event}, so {risk}. {advice}", act=(mark,), harmless=True)
-
-
-def _give_up(cluster: Cluster, operation: PostgresOperation) -> Progress:
-    failure = _fail(cluster, "the member that was being upgraded is gone; another one takes over")
-    return replace(failure, act=(end_pause(cluster, operation), *failure.act))
-
-
-def _refused(cluster: Cluster, operation: PostgresOperation, message: str) -> Progress:
-    """Fail with the current version still running, and cancel any copies that replicas are making."""
-    if only_checks(operation):
-        return failed(message)
-    ends = given_up(cluster, operation, message).act if is_logical(operation) else ()
-    failure = _fail(cluster, message)
-    return replace(failure, act=(*failure.act, *ends))
-
-
-def _fail(cluster: Cluster, message: str) -> Progress:
-    """Fail, and set the annotation that prevents an automatic retry."""
-    now = cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ")
-    return Progress(Phase.FAILED, message, act=(annotate(cluster, {UPGRADE_FAILED_AT: now}, message),), harmless=True)

@@ -121,7 +121,8 @@ def _refusal(cluster: Cluster, failed_at: str) -> str:
     if failed_at:
         return (
             f"an upgrade failed or was rolled back at {failed_at}{_last_message(cluster)}. To fix: remove the "
-            f"annotation {UPGRADE_FAILED_AT} once it can succeed, or set spec.postgresql.version to the running version"
+            f"annotation {UPGRADE_FAILED_AT} once an upgrade in place can succeed, or set "
+            "spec.postgresql.version to the running version"
         )
     return ""
 

@@ -11,6 +11,8 @@ from tests.pgherd.plan.upgrades import CHECKING, NAME, ONE, SPEC, WAS, ZERO, beg
 from tests.pgherd.plan.worlds import LEADER, REPLICA, One, lines, plan
 from tests.support.kube.operation_objects import operation
 
+CONCERNS = ("operations", "cancellations")
+WITHDRAWN = "cancelled: spec.postgresql.version no longer requests this version"
 OLD_IMAGE = (
     "with the image of {}, a logical upgrade with replicas can lose the last commits. "
     "To fix: update the database image to pgherd 0.3.0 or later, or upgrade in place"
@@ -19,7 +21,7 @@ OLD_IMAGE = (
 
 def logical(members: list[One], status: Mapping[str, Any] | None = None, **around: Any) -> list[str]:
     request = operation("Upgrade", NAME, status=status, strategy="logical", to="18")
-    made = lines(plan(members, **{"spec": SPEC, "was": WAS, "extra": [request], **around}), "operations")
+    made = lines(plan(members, **{"spec": SPEC, "was": WAS, "extra": [request], **around}), *CONCERNS)
     return [line for line in made if not line.startswith("wait")]
 
 
@@ -52,20 +54,20 @@ def test_a_logical_upgrade_switches_when_replicas_are_ready_and_the_window_is_op
 
 
 def test_a_logical_upgrade_is_abandoned_if_its_version_is_no_longer_requested() -> None:
-    reason = "spec.postgresql.version no longer requests this version"
     ready = says(LEADER, "ready", "PostgreSQL 18 follows closely")
-    assert logical([ready, REPLICA], begun("check"), spec=WAS) == [
-        f"cancel the upgrade preparations in {ZERO} ({reason})",
-        f"cancel the upgrade preparations in {ONE} ({reason})",
-        write("Failed", reason),
+    copying = says(REPLICA, "check", "it copies", asked=f"{NAME}:copy")
+    assert logical([ready, copying], begun("check"), spec=WAS) == [
+        write("Failed", WITHDRAWN),
+        f"cancel the preparations in {ZERO} (PostgresOperation {NAME} has ended)",
+        f"cancel the preparations in {ONE} (PostgresOperation {NAME} has ended)",
     ]
 
 
 def test_a_withdrawn_version_does_not_take_over_while_no_server_answers() -> None:
     ready = says(LEADER.but(answers=False), "ready", "it is ready")
     copied = says(REPLICA.but(answers=False), "ready", "it follows", asked=f"{NAME}:copy")
-    waits = write("Running", "it is ready; no server reports its version")
-    assert logical([ready, copied], begun("check"), spec=WAS) == [waits]
+    assert logical([ready, copied], begun("check"), spec=WAS)[0] == write("Failed", WITHDRAWN)
+    assert logical([ready, copied], begun("check")) == [write("Running", "it is ready; no server reports its version")]
 
 
 def test_a_logical_upgrade_outlasts_a_pass_in_which_no_server_answers() -> None:
@@ -91,12 +93,10 @@ def test_a_logical_upgrade_outlasts_a_pass_in_which_no_server_answers() -> None:
 )
 def test_no_upgrade_in_place_replaces_a_logical_upgrade(members: list[One], reason: str) -> None:
     """Its pause grows with the tables, and the user chose to have none."""
-    assert logical(members, begun("check", since="11:59:00")) == [
-        f"note last-major-upgrade-failure on postgresql/acid-demo ({reason})",
-        f"cancel the upgrade preparations in {ZERO} ({reason})",
-        f"cancel the upgrade preparations in {ONE} ({reason})",
-        write("Failed", reason),
-    ]
+    noted, written, *cancelled = logical(members, begun("check", since="11:59:00"))
+    assert noted == f"note last-major-upgrade-failure on postgresql/acid-demo ({reason})"
+    assert written == write("Failed", reason)
+    assert len(cancelled) == sum('"ready"' in "".join(member.annotations.values()) for member in members)
 
 
 def test_the_check_refuses_an_old_image_only_if_there_are_replicas() -> None:

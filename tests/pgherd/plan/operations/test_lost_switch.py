@@ -58,12 +58,16 @@ def test_an_ordinary_switch_and_a_running_member_need_no_cure() -> None:
     assert not describe_stranded(observed([REPLICA, waiting("missing")]))
 
 
-@pytest.mark.parametrize(("identifier", "outcome"), [(NEW, "after the switch"), (OLD, "before the switch")])
-def test_a_restore_ends_with_its_volume_and_resumes_patroni(identifier: str, outcome: str) -> None:
+@pytest.mark.parametrize(
+    ("identifier", "phase", "outcome"), [(NEW, "Running", "after the switch"), (OLD, "Failed", "before the switch")]
+)
+def test_a_switch_ends_with_its_volume_once_patroni_has_resumed(identifier: str, phase: str, outcome: str) -> None:
     restore = begun("Restore", PREPARE, EXCHANGE, claim="first-claim", replaces=OLD)
-    plan = told([EMPTY, REPLICA], restore, CLAIM, identifier=identifier, paused=True)
-    assert f"the volume of {ZERO} was lost {outcome}" in plan
-    assert "patch dynamic configuration (pause)" in plan
+    paused = told([EMPTY, REPLICA], restore, CLAIM, identifier=identifier, paused=True)
+    assert "patch dynamic configuration (pause)" in paused
+    assert outcome not in paused
+    resumed = told([EMPTY, REPLICA], restore, CLAIM, identifier=identifier)
+    assert f"{phase} on PostgresOperation/first (the volume of {ZERO} was lost {outcome}" in resumed
 
 
 def test_a_restore_that_has_switched_is_not_repeated() -> None:
@@ -83,7 +87,7 @@ def test_a_rollback_does_not_wait_for_a_switch_without_a_leader(first: dict[str,
     members = [EMPTY, waiting("missing")]
     assert "Failed" not in told(members, first)
     plan = told(members, first, operation("Revert", identifier=OLD))
-    assert "no member runs on the new data, and wish rolls back" in plan
+    assert "Failed on PostgresOperation/first (wish has taken over" in plan
     assert f"{ONE} is rolling back" in plan
 
 

@@ -14,6 +14,7 @@ from pgherd.plan.operations.steps import ForOperation
 from pgherd.plan.steps import PatchObject, Switchover
 from pgjobs.keys import WALG_BACKUP
 from tests.pgherd.plan.operation_lines import running, told, write
+from tests.pgherd.plan.upgrades import WAS
 from tests.pgherd.plan.worlds import CRASHING, LEADER, PREVIOUS, REPLICA, lines, plan
 from tests.support.kube.operation_objects import operation
 
@@ -174,8 +175,8 @@ def test_one_operation_at_a_time_the_oldest_first() -> None:
     requests = [operation("Restart", "late", created="11:59:40"), operation("Switchover", "early")]
     assert told([LEADER, REPLICA], *requests) == [
         write("Running", f"switching over from {ZERO} to {ONE}", "early"),
-        f"switch over from {ZERO} to {ONE} (requested by PostgresOperation early)",
         write("Pending", "waits for early", "late"),
+        f"switch over from {ZERO} to {ONE} (requested by PostgresOperation early)",
     ]
 
 
@@ -189,10 +190,10 @@ def test_one_operation_at_a_time_the_oldest_first() -> None:
 def test_a_failover_does_not_wait_for_an_operation_that_needs_a_leader(first: Mapping[str, Any]) -> None:
     """Each would wait for the other, and no client could write."""
     copying = REPLICA.but(state="creating replica")
-    assert told([REPLICA, REPLICA, copying], first, operation("Failover", "late", to=ONE)) == [
+    assert told([REPLICA, REPLICA, copying], first, operation("Failover", "late", to=ONE), was=WAS) == [
+        write("Running", "waits for late", "early"),
         write("Running", f"promoting {ONE}", "late"),
         f"fail over to {ONE} (requested by PostgresOperation late)",
-        write("Pending", "waits for late", "early"),
     ]
 
 
@@ -201,8 +202,9 @@ def test_a_failover_waits_while_the_data_is_swapped(action: str) -> None:
     """Patroni is paused then, and an interim leader would accept writes that are later discarded."""
     before = {"member": ZERO, "version": "18", "identifier": "7"}
     names = {"Upgrade": "check", "Revert": "the former data lead", "Restore": "restore beside the present data"}
-    first = operation(action, "early", status=running(names[action], **before), at="2026-03-02T10:00:00Z", to="18")
-    made = told([REPLICA, REPLICA], first, operation("Failover", "late", to=ONE), paused=action != "Revert")
+    status = running(names[action], **before) | {"stage": "Switching"}
+    first = operation(action, "early", status=status, at="2026-03-02T10:00:00Z", to="18")
+    made = told([REPLICA, REPLICA], first, operation("Failover", "late", to=ONE), paused=action != "Revert", was=WAS)
     assert write("Pending", "waits for early", "late") in made
     assert not any("fail over" in line for line in made)
 
@@ -320,7 +322,6 @@ def test_a_backup_runs_until_the_members_report_a_new_one(
     facts: dict[str, Any], since: str, expected: list[str]
 ) -> None:
     begun = running("base backup", since, backup=PREVIOUS_BACKUP["backup"], tried="", member=ONE)
-    made = told(
-        archiving(**facts), operation("Backup", status={**begun, "message": f"{ONE} is taking a full base backup"})
-    )
-    assert made == expected
+    message = f"{ONE} is taking a full base backup"
+    made = told(archiving(**facts), operation("Backup", status={**begun, "message": message}))
+    assert [line for line in made if line != write("Running", message)] == expected

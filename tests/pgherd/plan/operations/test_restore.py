@@ -85,7 +85,7 @@ def test_the_restored_data_leads_once_the_dcs_names_it() -> None:
     status["steps"][2]["before"] = {"member": ZERO, "version": "18", "identifier": "8"}
     assert any("return to the data" in line for line in steps([prepared(DOWN), DOWN], status))
     (written,) = steps([prepared(LEADER, "7"), DOWN], status)
-    assert written.endswith(f"(restored to {TARGET_TIME}; acid-demo-1 is copying the data)")
+    assert f"(restored to {TARGET_TIME}; acid-demo-1 cannot rejoin: PostgreSQL does not start" in written
     (written,) = steps([prepared(LEADER, "7"), REPLICA], status)
     assert "Succeeded" in written
 
@@ -156,14 +156,14 @@ def test_the_restore_is_not_repeated_when_its_pod_is_recreated() -> None:
     """The report is lost with the pod. The next pod reports that it keeps the previous data."""
     status = begun(FIRST, SECOND, since="11:40:00")
     (written,) = steps([LEADER.but(annotations=KEPT), CRASHING], status)
-    assert written.endswith("(the cluster runs on the restored data; acid-demo-1 is copying the data)")
+    assert f"(restored to {TARGET_TIME}; acid-demo-1 cannot rejoin" in written
     assert "Succeeded" in steps([LEADER.but(annotations=KEPT), REPLICA], status)[0]
 
 
 def test_the_pause_ends_when_the_member_that_swaps_the_data_is_lost() -> None:
     """The others have every committed row; none is promoted while Patroni is paused."""
     lost = says(LEADER.but(role="replica", state="stopped"), "run", "it starts", pod="crashing")
-    assert steps([lost, REPLICA], begun(FIRST, SECOND, since="11:40:00"), paused=True)[0].startswith(
+    assert steps([lost, REPLICA], begun(FIRST, SECOND, since="11:40:00"), paused=True)[1].startswith(
         "patch dynamic configuration (pause)"
     )
 

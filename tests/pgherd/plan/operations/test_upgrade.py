@@ -113,7 +113,7 @@ def test_a_refusal_ends_the_upgrade_and_is_recorded_on_the_cluster() -> None:
         (
             [says(LEADER, "run", "it starts", version="18"), REPLICA.but(version="17")],
             begun("check", "upgrade the primary"),
-            f"{ZERO} runs PostgreSQL 18",
+            f"PostgreSQL 18 is running; {ONE} is rejoining",
         ),
         (
             [says(LEADER, "done", "it serves", version="18"), REPLICA.but(version="17")],
@@ -178,9 +178,9 @@ def test_the_pause_ends_when_the_member_that_was_upgraded_is_lost() -> None:
     """The others have every committed row; none is promoted while Patroni is paused."""
     status = begun("check", "upgrade the primary", since="11:40:00")
     lost = says(LEADER.but(role="replica", state="stopped"), "run", "it starts", pod="crashing")
-    assert steps([lost, REPLICA], status, paused=True)[0].startswith("patch dynamic configuration (pause)")
+    assert steps([lost, REPLICA], status, paused=True)[1].startswith("patch dynamic configuration (pause)")
     resumed = steps([lost, LEADER], status)
-    assert resumed[-1] == write("Failed", "the member that was being upgraded is gone; another one takes over")
+    assert resumed[-1] == write("Failed", f"the switch in {ZERO} was interrupted, and the cluster keeps its data")
 
 
 def test_the_pause_ends_when_the_node_of_that_member_is_lost() -> None:
@@ -191,7 +191,7 @@ def test_the_pause_ends_when_the_node_of_that_member_is_lost() -> None:
     first, second = cluster.observed.instances
     observed = replace(cluster.observed, instances=(replace(first, lost=True), second))
     made = lines(plan_cluster(replace(cluster, observed=observed)), "operations")
-    assert made[0].startswith("patch dynamic configuration (pause)")
+    assert made[1].startswith("patch dynamic configuration (pause)")
 
 
 def test_the_upgrade_continues_when_the_upgraded_pod_is_recreated() -> None:

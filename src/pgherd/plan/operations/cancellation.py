@@ -1,0 +1,115 @@
+"""Stops the jobs of operations that have ended, and lets a deleted operation go.
+
+Invariant: a pod's job does not outlive its operation. However that has ended, and even if its object is gone, each job
+that still prepares is told to stop and to undo its work. A member that is away is told when it returns.
+
+An operation that replaces the data has the :data:`FINALIZER` until then. So its deletion is a request, which the stage
+answers (:mod:`.stages`): the operation is cancelled, or it completes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from datetime import datetime, timedelta
+
+from pgherd.api.operation import FINALIZER, KIND
+from pgherd.facts.instances import Instance
+from pgherd.facts.operations import PostgresOperation
+from pgherd.facts.view import View
+from pgherd.fields.operation_stages import StageName
+from pgherd.plan.cluster import Cluster
+from pgherd.plan.operations.pod_job import SILENT_FOR, is_silent, only_checks
+from pgherd.plan.operations.progress import RECHECK
+from pgherd.plan.operations.steps import GiveUp
+from pgherd.plan.steps import PatchObject, Step, Wait
+from pgjobs import UPGRADE, Goal, Phase, Report, Request, annotation_of, released
+
+SHOWN_FOR = timedelta(seconds=2)
+"""A deleted operation stays this long after its end, so that a command that follows it reads the result."""
+STOPS_WITHIN = timedelta(minutes=2)
+"""The longest time for which an operation that has ended waits for its jobs."""
+
+
+def plan_cancellations(cluster: Cluster, continuing: Sequence[PostgresOperation]) -> Iterator[Step]:
+    """``continuing`` are the unfinished operations that still need their jobs after this pass."""
+    observed = cluster.observed
+    if observed.operations is None:
+        return
+    # The switch has used up these jobs, and a replica's last report may still say that it is ready.
+    switched = [one for one in observed.operations if one.stage is StageName.REJOINING]
+    jobs = [(one, report) for one in observed.instances if (report := _preparing_job(one)) is not None]
+    stray = [(one, report) for one, report in jobs if _is_stray(cluster, report, [*continuing, *switched])]
+    for member, report in stray:
+        yield GiveUp(
+            reason=f"PostgresOperation {_operation_name(report)} has ended",
+            namespace=observed.key.namespace,
+            member=member.name,
+            uid=member.uid,
+            request=Request(kind=UPGRADE, id=report.id, goal=Goal.CANCEL),
+        )
+    for operation in observed.operations:
+        if operation.is_finished and FINALIZER in operation.metadata.finalizers:
+            yield from _release_when_done(cluster, operation, [report for _, report in stray])
+
+
+def lacks_finalizer(operation: PostgresOperation) -> bool:
+    """True if the operation needs the finalizer, and can still get it."""
+    metadata = operation.metadata
+    is_needed = operation.kind.replaces_data and not only_checks(operation)
+    return is_needed and FINALIZER not in metadata.finalizers and not metadata.deleting
+
+
+def release_operation(view: View, reason: str) -> Iterator[PatchObject]:
+    """Remove the finalizer, if the object has it."""
+    metadata = view.metadata
+    if FINALIZER in metadata.finalizers:
+        yield PatchObject(
+            reason=reason,
+            kind=KIND,
+            namespace=metadata.namespace,
+            name=metadata.name,
+            patch={"metadata": {"finalizers": [name for name in metadata.finalizers if name != FINALIZER]}},
+            what="remove the finalizer",
+            resource_version=metadata.resource_version,
+        )
+
+
+def _release_when_done(cluster: Cluster, operation: PostgresOperation, stray: Sequence[Report]) -> Iterator[Step]:
+    age = _time_since_end(cluster, operation)
+    has_jobs = age < STOPS_WITHIN and any(_belongs_to(report, operation) for report in stray)
+    if operation.metadata.deleting and (has_jobs or age < SHOWN_FOR):
+        seconds = RECHECK if has_jobs else SHOWN_FOR.total_seconds()
+        yield Wait(reason=f"PostgresOperation {operation.metadata.name} is being cleaned up", seconds=seconds)
+    else:
+        yield from release_operation(operation, "it has ended")
+
+
+def _preparing_job(member: Instance) -> Report | None:
+    report = released.decode(member.annotations.get(annotation_of(UPGRADE), ""))
+    is_reachable = member.running and not member.lost and not member.terminating
+    return report if is_reachable and report is not None and report.phase in (Phase.CHECK, Phase.READY) else None
+
+
+def _is_stray(cluster: Cluster, report: Report, continuing: Sequence[PostgresOperation]) -> bool:
+    """True if the job still works for an operation that has ended. A job that a user has started by hand has none."""
+    if any(_belongs_to(report, operation) for operation in continuing):
+        return False
+    if "/" in report.id:
+        return not is_silent(cluster, report)
+    # A pod before 0.2.0 reports only the operation's name, and has no heartbeat.
+    ended = (one for one in cluster.observed.operations or () if _belongs_to(report, one))
+    return any(_time_since_end(cluster, one) < SILENT_FOR for one in ended)
+
+
+def _belongs_to(report: Report, operation: PostgresOperation) -> bool:
+    uid, name = report.id.partition("/")[2], operation.metadata.name
+    return uid == operation.metadata.uid if uid else _operation_name(report) in (name, f"{name}{released.FIRST}")
+
+
+def _operation_name(report: Report) -> str:
+    return report.id.partition("/")[0].partition(":")[0]
+
+
+def _time_since_end(cluster: Cluster, operation: PostgresOperation) -> timedelta:
+    ended = operation.status.completion_time
+    return cluster.now - datetime.fromisoformat(ended) if ended else timedelta()
