@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from tests.support.kube.api_client import eventually
+from tests.support.kube.api_client import Api, eventually
 from tests.support.platform.clusters import Cluster
 
 
@@ -23,17 +23,17 @@ def operation(
     }
 
 
-def begin(cluster: Cluster, action: str, name: str, **arguments: str) -> None:
+def begin(cluster: Cluster, action: str, name: str, **arguments: str | bool) -> None:
     """Create the operation for a running cluster."""
     request = operation(action, f"{cluster.name}-{name}", **arguments)
     request["metadata"] = {"name": request["metadata"]["name"]}
     request["spec"]["cluster"] = cluster.name
-    cluster.api.call("POST", _objects(cluster), request)
+    cluster.api.call("POST", objects(cluster.api), request)
 
 
 def ended(cluster: Cluster, name: str) -> Mapping[str, Any]:
     """Wait for the operation to end, and return its status."""
-    path = f"{_objects(cluster)}/{cluster.name}-{name}"
+    path = f"{objects(cluster.api)}/{cluster.name}-{name}"
 
     def status() -> Mapping[str, Any] | None:
         present: Mapping[str, Any] = cluster.api.get(path).get("status", {})
@@ -48,5 +48,25 @@ def ask(cluster: Cluster, action: str, name: str, **arguments: str) -> Mapping[s
     return ended(cluster, name)
 
 
-def _objects(cluster: Cluster) -> str:
-    return f"{cluster.api.root('pgherd.io/v1alpha1')}/postgresoperations"
+def listed(api: Api) -> list[Any]:
+    """Return the operations of all clusters, oldest first, except those that only run checks."""
+    found = (one for one in api.get(objects(api))["items"] if "check" not in one["spec"].get("arguments", {}))
+    return sorted(found, key=lambda one: one["metadata"]["creationTimestamp"])
+
+
+def unfinished(api: Api) -> list[Any]:
+    """Return the operations that have no result, or that a finalizer still keeps."""
+    return [
+        one
+        for one in listed(api)
+        if one.get("status", {}).get("phase") not in ("Succeeded", "Failed") or "deletionTimestamp" in one["metadata"]
+    ]
+
+
+def delete_unfinished(api: Api) -> None:
+    for one in unfinished(api):
+        api.call("DELETE", f"{objects(api)}/{one['metadata']['name']}")
+
+
+def objects(api: Api) -> str:
+    return f"{api.root('pgherd.io/v1alpha1')}/postgresoperations"

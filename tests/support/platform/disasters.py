@@ -32,6 +32,23 @@ def power_cut(place: Platform, cluster: Cluster) -> Iterator[None]:
         yield
 
 
+@contextlib.contextmanager
+def losing_volume(place: Platform, member: str) -> Iterator[None]:
+    """Suspend a member during the block, which can read the other volumes. Then the member returns empty."""
+    pids = list(place.pids(member))
+    # A killed container would start again on its volume.
+    signal_all(pids, signal.SIGSTOP)
+    try:
+        yield
+        for claim in (f"{place.core}/{CLAIMS}/{template}-{member}" for template in ("pgdata", "pgwal")):
+            if place.api.find(claim):
+                place.api.call("DELETE", claim)
+        if place.api.find(pod := f"{place.core}/pods/{member}"):
+            place.api.call("DELETE", f"{pod}?gracePeriodSeconds=1")
+    finally:
+        signal_all(pids, signal.SIGKILL)
+
+
 def delete_volumes(cluster: Cluster) -> None:
     """Delete the claims, and the pods that hold them."""
 

@@ -22,3 +22,8 @@ def cures(text: str, placeholders: Mapping[str, str]) -> Iterator[tuple[str, ...
         words = tuple(placeholders.get(word, word) for word in (verb, *rest.split()))
         if verb not in HARMLESS and not set(words) & set(NEVER):
             yield words
+
+
+def asks_for_version(text: str) -> bool:
+    """True if the text tells the user to put the running version into the manifest."""
+    return bool(re.search(r"[Ss]et (spec\.postgresql\.version|it) (back )?to", text))

@@ -3,74 +3,62 @@
 from __future__ import annotations
 
 import contextlib
-import signal
-from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass, field
 
-from tests.support.host.system_processes import signal_all
+from tests.support.kube.operation_objects import delete_unfinished
 from tests.support.platform.clusters import Cluster
+from tests.support.platform.disasters import losing_volume
 from tests.support.platform.platforms import eventually
 from tests.system.e2e.interruptions.operations import Operation
-from tests.system.e2e.interruptions.phases import BEFORE, Phase
+from tests.system.e2e.interruptions.phases import BEFORE, COPYING, PREPARING, REJOINING, SWITCHING, Phase
 from tests.system.e2e.interruptions.scene import NAME, STANDBY, Scene
-from tests.system.e2e.interruptions.survivors import newest_row, wal_on_volume
+from tests.system.e2e.interruptions.survivors import newest_on_volumes, newest_row
 
 SLOT = "gone"
 
 
 @dataclass(frozen=True)
 class Fault:
-    """``applies`` selects its cells. If it ``must_show``, the status has to report a problem while it lasts."""
+    """``applies`` selects its cells. If it ``must_show``, the status has to report a problem while it lasts.
+
+    ``outcomes`` says by stage if the operation has to take effect, or must not. In other stages, both are correct.
+    """
 
     name: str
     inject: Callable[[Scene], contextlib.AbstractContextManager[None]]
     applies: Callable[[Operation, Phase], bool] = lambda _operation, _phase: True
     must_show: bool = False
+    lasts: bool = False
+    outcomes: Mapping[str, bool] = field(default_factory=dict)
 
 
 @contextlib.contextmanager
 def _lose_volume(scene: Scene) -> Iterator[None]:
-    """The member that last accepted writes dies, and returns empty under the same name."""
-    place, member = scene.place, scene.writer.writes[-1].member
-    pids = list(place.pids(member))
-    # A killed container would start again on its volume.
-    signal_all(pids, signal.SIGSTOP)
-    try:
-        _record_survivors(scene, member)
-        place.api.call("DELETE", f"{place.core}/persistentvolumeclaims/pgdata-{member}")
-        if place.api.find(pod := f"{place.core}/pods/{member}"):
-            place.api.call("DELETE", f"{pod}?gracePeriodSeconds=1")
-    finally:
-        signal_all(pids, signal.SIGKILL)
+    """The member that last accepted writes dies, and returns empty under the same name.
+
+    A place that has a commit also has the earlier ones, so only the rows after the newest are destroyed.
+    """
+    lost = scene.writer.writes[-1].member
+    with losing_volume(scene.place, lost):
+        newest = newest_on_volumes(scene.place, scene.clusters, lost)
+        newest["the archive"] = newest_row(scene.archived_wal())
+        acknowledged = [write.row for write in scene.writer.writes.copy()]
+        scene.destroyed = {row for row in acknowledged if row > max(newest.values())}
+        scene.newest = newest
+        scene.note(f"{lost} loses its volume after row {max(acknowledged)}; the newest rows elsewhere: {newest}")
     yield
-
-
-def _record_survivors(scene: Scene, lost: str) -> None:
-    """A place that has a commit also has the earlier ones, so only the rows after the newest are destroyed."""
-    claims = (name for cluster in scene.clusters for name in cluster.children("persistentvolumeclaims"))
-    members = {name.removeprefix("pgdata-") for name in claims} - {lost}
-    newest = {member: newest_row(wal_on_volume(scene.place.volume(member))) for member in _kept(scene, members)}
-    newest["the archive"] = newest_row(scene.archived_wal())
-    acknowledged = [write.row for write in scene.writer.writes.copy()]
-    scene.destroyed = {row for row in acknowledged if row > max(newest.values())}
-    scene.newest = newest
-    scene.note(f"{lost} loses its volume after row {max(acknowledged)}; the newest rows elsewhere: {newest}")
-
-
-def _kept(scene: Scene, members: set[str]) -> Iterator[str]:
-    """Yield the members whose volumes are not being deleted already."""
-    for member in sorted(members):
-        claim = scene.place.api.find(f"{scene.place.core}/persistentvolumeclaims/pgdata-{member}")
-        if claim and claim["spec"].get("volumeName") and "deletionTimestamp" not in claim["metadata"]:
-            yield member
 
 
 @contextlib.contextmanager
 def _keep_replica_away(scene: Scene) -> Iterator[None]:
-    replica = max(scene.cluster.pods().keys() - {scene.writer.writes[-1].member})
-    with scene.place.staying_dead(replica):
-        scene.note(f"{replica} stays away")
-        scene.place.kill_pod(replica)
+    """The member whose data a rollback returns to is no such replica."""
+    steps = (step for one in scene.unfinished() for step in one.get("status", {}).get("steps", ()))
+    leading = {scene.writer.writes[-1].member, *(step.get("before", {}).get("member") for step in steps)}
+    scene.away = max(scene.cluster.pods().keys() - leading)
+    with scene.place.staying_dead(scene.away):
+        scene.note(f"{scene.away} stays away")
+        scene.place.kill_pod(scene.away)
         yield
 
 
@@ -94,9 +82,7 @@ def _revert(scene: Scene) -> Iterator[None]:
 
 @contextlib.contextmanager
 def _cancel(scene: Scene) -> Iterator[None]:
-    for operation in scene.unfinished():
-        operations = f"{scene.place.api.root('pgherd.io/v1alpha1')}/postgresoperations"
-        scene.place.api.call("DELETE", f"{operations}/{operation['metadata']['name']}")
+    delete_unfinished(scene.place.api)
     yield
 
 
@@ -116,14 +102,27 @@ def _is_cut_off(standby: Cluster) -> bool:
 
 
 def _edits_manifest(operation: Operation, phase: Phase) -> bool:
-    return phase is not BEFORE and operation.action in ("", "Move", "Upgrade") and operation.name != "promotion"
+    if operation.action == "Move":
+        return phase.stage == COPYING  # later, the moved volumes would only grow again
+    return phase is not BEFORE and operation.action in ("", "Upgrade") and operation.name != "promotion"
 
 
-FAULTS = [
-    Fault("lost-volume", _lose_volume, lambda operation, _phase: operation.name != "promotion"),
-    Fault("replica-away", _keep_replica_away, lambda _, phase: phase.name != "one-member-left", must_show=True),
-    Fault("operator-stopped", _stop_operator),
-    Fault("reverted", _revert, _edits_manifest),
-    Fault("cancelled", _cancel, lambda operation, phase: bool(operation.action) and phase is not BEFORE),
-    Fault("broken-stream", _break_stream, lambda one, phase: one.has_standby and phase is BEFORE, must_show=True),
-]
+COMPLETES = {SWITCHING: True, REJOINING: True}
+CANCELS = {PREPARING: False, COPYING: False, **COMPLETES}
+
+LOST_VOLUME = Fault("lost-volume", _lose_volume, lambda operation, _phase: operation.name != "promotion")
+REPLICA_AWAY = Fault(
+    "replica-away",
+    _keep_replica_away,
+    lambda _operation, phase: phase.name != "one-member-left",
+    must_show=True,
+    lasts=True,
+    outcomes={COPYING: True, REJOINING: True},
+)
+OPERATOR_STOPPED = Fault("operator-stopped", _stop_operator, lasts=True, outcomes=dict.fromkeys(CANCELS, True))
+REVERTED = Fault("reverted", _revert, _edits_manifest, outcomes=CANCELS)
+CANCELLED = Fault("cancelled", _cancel, lambda one, phase: bool(one.action) and phase is not BEFORE, outcomes=CANCELS)
+BROKEN_STREAM = Fault(
+    "broken-stream", _break_stream, lambda one, phase: one.has_standby and phase is BEFORE, must_show=True, lasts=True
+)
+FAULTS = [LOST_VOLUME, REPLICA_AWAY, OPERATOR_STOPPED, REVERTED, CANCELLED, BROKEN_STREAM]

@@ -1,8 +1,9 @@
-"""Runs one cell, and checks three invariants without any code of the product.
+"""Runs one cell, and checks four invariants without any code of the product.
 
 1. No acknowledged commit is discarded that a surviving volume or the archive holds, unless the user agreed.
 2. Two servers never acknowledge writes at the same time.
 3. Writes return by themselves, or by the printed cure. The status is true meanwhile, and the result can be restored.
+4. The operation ends. It takes effect or leaves nothing behind, as its stage and the fault demand.
 
 After the fault, the judge acts only through the command line and the manifests. It never writes to Patroni's store.
 """
@@ -13,36 +14,45 @@ import contextlib
 import time
 from collections.abc import Callable, Iterator, Set
 from datetime import datetime
+from functools import partial
 from typing import Any
 
-import yaml
-
 from tests.support.host.polling import PATIENCE
+from tests.support.host.system_processes import Process
 from tests.support.platform.clusters import CONFIRMING, Cluster
 from tests.support.platform.platforms import eventually, merged
 from tests.system.e2e.commands import pgherd
 from tests.system.e2e.interruptions.cells import Cell
-from tests.system.e2e.interruptions.cures import cures
-from tests.system.e2e.interruptions.scene import Scene, new_scene
+from tests.system.e2e.interruptions.cures import asks_for_version, cures
+from tests.system.e2e.interruptions.faults import REVERTED
+from tests.system.e2e.interruptions.leftovers import preparations
+from tests.system.e2e.interruptions.phases import REJOINING
+from tests.system.e2e.interruptions.scene import COPY, Scene, new_scene
 from tests.system.e2e.interruptions.verdicts import (
     CommitsDiscarded,
+    CureFails,
     FalseStatus,
+    Leftovers,
+    NeverEnds,
     NotRestorable,
+    PhaseMissed,
     TwoWriters,
     WritesDoNotReturn,
+    WrongOutcome,
 )
-from tests.system.e2e.interruptions.writer import UNREACHABLE, Write, overlap, rows_in
+from tests.system.e2e.interruptions.writer import OWNER, UNREACHABLE, Write, overlap, rows_in
 from tests.system.random_user.ledger import ranges
 
 STATUS_LAG = 45.0
 """Seconds for which the status may contradict the application. Patroni's lock alone lasts 20."""
-CURE_AFTER = 60.0
+CURE_AFTER = 45.0
 """Seconds without writes before the user follows the status, and between two cures."""
 FAULT_LASTS = 20.0
 """Seconds for which the operation has to live with a fault that can end."""
 STEADY_ROWS = 100
 """Writes have returned once one session has written this many rows."""
-COPY = "acid-copy"
+CURES = ("Failover", "Resume", "Revert", "Rebuild")
+SERVER_VERSION = "SELECT (current_setting('server_version_num')::int / 10000)::text"
 
 
 def judge(cell: Cell, cleanup: contextlib.ExitStack, *, release: str = "", production: bool = False) -> Scene:
@@ -51,23 +61,24 @@ def judge(cell: Cell, cleanup: contextlib.ExitStack, *, release: str = "", produ
     scene = new_scene(cleanup, fields, release=release, production=production)
     with _with_evidence(scene):
         _prepare(scene, cell)
-        observer = Observer(scene)
+        observer, before = Observer(scene), _preparations(scene)
         with contextlib.ExitStack() as fault:
             with cell.phase.hold(scene, lambda: cell.operation.begin(scene)):
+                if cell.phase.stage and not release:
+                    _require_stage(scene, cell.phase.stage)
+                observer.note_operations()
                 scene.note(f"in the phase {cell.phase.name}: {cell.fault.name}")
                 fault.enter_context(cell.fault.inject(scene))
-            end = time.time() + FAULT_LASTS
-            observer.watch(lambda: time.time() > end, "the fault has lasted")
-            if cell.fault.must_show:
-                observer.wait_for_complaint()
+            _live_with_fault(observer, cell)
         cell.operation.finish(scene)
         observer.watch(lambda: "standby" not in scene.writing().resource["spec"], "the writes are where they should be")
         observer.wait_for_writes()
         _reunite(scene)
-        observer.watch(lambda: not scene.unfinished() and scene.writing().settled(), "the operation ends")
+        observer.watch(lambda: _has_ended(scene), "the operation ends", NeverEnds)
         scene.wait_sound()
         observer.wait_for_writes()
         _check_restore(scene)
+        _check_outcome(observer, cell, before)
         scene.note(f"passed: {len(scene.writer.writes)} commits, of which the fault destroyed {len(scene.destroyed)}")
     return scene
 
@@ -77,7 +88,91 @@ def _prepare(scene: Scene, cell: Cell) -> None:
     scene.wait_sound()
     members = scene.cluster.patroni(scene.cluster.primary())["members"]
     (scene.synchronous,) = (one["name"] for one in members if one["role"] in CONFIRMING)
-    scene.original = scene.cluster.resource["spec"]
+    scene.original, scene.data = scene.cluster.resource["spec"], scene.writer.writes[-1].data
+    scene.earlier = {one["metadata"]["uid"] for one in scene.operations()}
+    scene.note("the cluster is sound")
+
+
+def _preparations(scene: Scene) -> set[str]:
+    return preparations(scene.place, scene.cluster, partial(scene.cluster.ask, database=OWNER["database"]))
+
+
+def _require_stage(scene: Scene, stage: str) -> None:
+    """The operator may need a pass to learn of a phase in which a pod is held."""
+    try:
+        eventually(lambda: scene.stage() == stage, "the operation records its stage", STATUS_LAG)
+    except AssertionError:
+        raise PhaseMissed(f"the operation records the stage {scene.stage()!r} instead of {stage}") from None
+
+
+def _live_with_fault(observer: Observer, cell: Cell) -> None:
+    """Without stages, only time shows what a single fault does. Otherwise the end of the operation shows it."""
+    scene, end = observer.scene, time.time() + FAULT_LASTS
+    if cell.fault.must_show:
+        observer.wait_for_complaint()
+    if scene.away and cell.phase.stage:
+        observer.wait_for_writes()
+    if scene.away and cell.phase.stage == REJOINING:
+        _check_rejoining(observer)
+    if cell.fault.lasts or not cell.phase.stage:
+        observer.watch(lambda: time.time() > end, "the fault has lasted")
+
+
+def _check_rejoining(observer: Observer) -> None:
+    """An operation that waits for a replica names it, and lets a backup go first."""
+    scene = observer.scene
+
+    def names_it() -> bool:
+        return all(scene.away in one["status"]["message"] for one in scene.unfinished())
+
+    observer.watch(names_it, f"the operation names {scene.away}", FalseStatus)
+    scene.start("backup", scene.cluster.name)
+    observer.watch(scene.commands[-1].ended, "a backup ends while the replica is away", CureFails)
+    if scene.commands[-1].running.returncode:
+        raise CureFails("a backup fails while the replica is away")
+
+
+def _has_ended(scene: Scene) -> bool:
+    """If the manifest has another version than the server, the user corrects it when the status asks for that."""
+    if scene.unfinished():
+        return False
+    cluster = scene.writing()
+    version = cluster.ask(SERVER_VERSION)
+    if cluster.resource["spec"]["postgresql"]["version"] == version:
+        return cluster.settled()
+    if any(asks_for_version(one["message"]) for one in _conditions(cluster)):
+        scene.note(f"spec.postgresql.version is set to {version}")
+        cluster.change(postgresql={"version": version})
+    return False
+
+
+def _check_outcome(observer: Observer, cell: Cell, before: Set[str]) -> None:
+    """This comes last, so that an operation that must not start has had the time to do so."""
+    scene, operation = observer.scene, cell.operation
+    if operation.is_done is None:
+        return
+    observer.watch(lambda: all(one.ended() for one in scene.commands), "all commands end", NeverEnds)
+    is_done, required = operation.is_done(scene), cell.required_outcome
+    runs = [one for one in observer.operations.values() if one["spec"]["action"] == operation.action]
+    results = [one.get("status", {}).get("phase") for one in runs]
+    if required not in (None, is_done):
+        raise WrongOutcome(f"the operation took {'' if is_done else 'no '}effect, with the results {results}")
+    if required is not None and len(runs) > 1:
+        raise WrongOutcome(f"another operation has started: {runs[-1]['metadata']['name']}")
+    if len({one["spec"].get("arguments", {}).get("strategy") for one in runs}) > 1:
+        raise WrongOutcome("the upgrade has turned into another strategy")
+    if required and "Failed" in results:
+        raise WrongOutcome("the operation took effect, but reports a failure")
+    if results[-1] == "Succeeded" and not is_done and not observer.tried and cell.fault is not REVERTED:
+        raise WrongOutcome("the operation took no effect, but reports its success")
+    if not is_done:
+
+        def left() -> set[str]:
+            return _preparations(scene) - before
+
+        observer.watch(lambda: not left(), "the preparations are undone", lambda text: Leftovers(f"{text}: {left()}"))
+    with scene.cluster.connect(**OWNER) as session:
+        session.execute("CREATE TABLE schema_change ()")
 
 
 def _reunite(scene: Scene) -> None:
@@ -97,10 +192,22 @@ class Observer:
     def __init__(self, scene: Scene) -> None:
         self.scene = scene
         self._last_cure = self._last_true_status = 0.0
-        self._tried: list[tuple[str, ...]] = []
+        self.tried: dict[tuple[str, ...], Process] = {}
+        self.operations: dict[str, Any] = {}
+        """The last state of each operation by its UID, including the deleted ones."""
         self._checked_session = 0
 
-    def watch(self, is_done: Callable[[], object], what: str) -> None:
+    def note_operations(self) -> None:
+        for one in self.scene.operations():
+            uid, status = one["metadata"]["uid"], one.get("status", {})
+            if status != self.operations.get(uid, {}).get("status", {}):
+                state = ", ".join(status[key] for key in ("phase", "stage") if key in status)
+                self.scene.note(f"{one['metadata']['name']} ({state}): {status.get('message')}")
+            self.operations[uid] = one
+
+    def watch(
+        self, is_done: Callable[[], object], what: str, verdict: Callable[[str], Exception] = AssertionError
+    ) -> None:
         """Check the invariants until ``is_done``. Each cure renews the patience."""
         begin = self._last_true_status = time.time()
         while True:
@@ -111,6 +218,7 @@ class Observer:
             if writes[-1].session != self._checked_session:
                 self._check_rows()
             with contextlib.suppress(*UNREACHABLE):
+                self.note_operations()
                 self._check_status(silence)
                 if is_done():
                     return
@@ -118,8 +226,8 @@ class Observer:
                     self._cure()
             if time.time() - max(begin, self._last_cure) > PATIENCE:
                 if silence > CURE_AFTER:
-                    raise WritesDoNotReturn(f"no write for {silence:.0f} s; cures: {list(map(' '.join, self._tried))}")
-                raise AssertionError(f"after {PATIENCE} s still not: {what}")
+                    raise WritesDoNotReturn(f"no write for {silence:.0f} s; cures: {list(map(' '.join, self.tried))}")
+                raise verdict(f"after {PATIENCE} s still not: {what}")
             time.sleep(1)
 
     def wait_for_writes(self) -> None:
@@ -173,17 +281,25 @@ class Observer:
             raise FalseStatus(f"Ready is {is_ready}, and the last write was {silence:.0f} s ago")
 
     def _cure(self) -> None:
-        """Run the first printed command that was not tried yet."""
+        """Run the first printed command that was not tried yet. The earlier ones must have started."""
         scene = self.scene
+        for words, command in self.tried.items():
+            if command.running.poll():
+                raise CureFails(f"the status prints pgherd {' '.join(words)}, which fails")
+        for one in scene.unfinished() if self.tried else ():
+            if (status := one.get("status", {})).get("phase", "Pending") == "Pending" and one["spec"][
+                "action"
+            ] in CURES:
+                raise CureFails(f"{one['metadata']['name']} does not start: {status.get('message')}")
         volumes = {member: row for member, row in scene.newest.items() if member.startswith("acid-")}
         best = max(volumes, key=volumes.__getitem__, default=scene.synchronous)
         printed = "\n".join(_messages(scene))
         for words in cures(printed, {"MEMBER": best, "TIME": "latest", "NAME": scene.cluster.name}):
-            if words not in self._tried:
-                self._tried.append(words)
+            if words not in self.tried:
                 self._last_cure = time.time()
                 scene.agreed_since = min(scene.agreed_since, _agreement(scene, words))
                 scene.start(*words)
+                self.tried[words] = scene.commands[-1]
                 return
 
 
@@ -229,11 +345,13 @@ def _messages(scene: Scene) -> Iterator[str]:
 
 def _check_restore(scene: Scene) -> None:
     """Restore the present into a new cluster of one member."""
-    source, required = scene.writing(), _required(scene, scene.writer.writes.copy())
+    scene.note("the cluster is sound again")
+    required = _required(scene, scene.writer.writes.copy())
     try:
-        preview = pgherd(scene.place, "restore", source.name, "--at", scene.restore_point(), "--as", COPY, "--dry-run")
+        _, manifest = scene.restore_point()
+        scene.note("the present is archived")
         small = {"spec": {"numberOfInstances": 1, "enableConnectionPooler": False}}
-        scene.place.api.call("POST", scene.place.resources, merged(yaml.safe_load(preview.stdout), small))
+        scene.place.api.call("POST", scene.place.resources, merged(manifest, small))
         copy = Cluster(scene.place.api, COPY)
         eventually(lambda: copy.ask("SELECT NOT pg_is_in_recovery()"), "the restored cluster accepts writes")
     except AssertionError as error:

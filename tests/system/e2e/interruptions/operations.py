@@ -5,17 +5,25 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
+from functools import partial
 from typing import Any
 
-from pgherd.plan.operations import backup, cutover, leadership, restore, rollback, upgrade
+from pgherd.plan.operations import backup, cutover, leadership, restore, rollback, switch, upgrade
 from pgherd_instance.generations.journal import Phase as JournalPhase
+from tests.support.kube import operation_objects
 from tests.support.platform.platforms import eventually
 from tests.system.e2e.interruptions.phases import (
     BEFORE,
+    COPYING,
+    JOB_AT_WORK,
     LAST_MEMBER,
     ONE_COPY,
+    PREPARING,
+    REJOINING,
+    SWITCHING,
     SYNCHRONOUS_REPLICA_STOPS,
     Phase,
+    in_stage,
     journal,
     step,
     wanted_members,
@@ -24,6 +32,7 @@ from tests.system.e2e.interruptions.phases import (
 from tests.system.e2e.interruptions.scene import NAME, STANDBY, Scene
 
 Action = Callable[[Scene], object]
+SMALLER = "5Gi"
 
 
 def _nothing(_scene: Scene) -> None:
@@ -34,7 +43,8 @@ def _nothing(_scene: Scene) -> None:
 class Operation:
     """``action`` is that of its ``PostgresOperation``, if it has one. ``fields`` go into the new cluster's ``spec``.
 
-    ``prepare`` runs before the operation, and ``finish`` is what the user does next in any case.
+    ``prepare`` runs before the operation, and ``finish`` is what the user does next in any case. An operation with
+    stages has ``is_done``, which finds its effect in the real systems.
     """
 
     name: str
@@ -44,6 +54,7 @@ class Operation:
     fields: Mapping[str, Any] = field(default_factory=dict)
     prepare: Action = _nothing
     finish: Action = _nothing
+    is_done: Callable[[Scene], bool] | None = None
 
     @property
     def has_standby(self) -> bool:
@@ -55,14 +66,41 @@ def _command(*words: str) -> Action:
 
 
 def _move(scene: Scene) -> None:
-    scene.cluster.change(volume={"size": "5Gi", "maxSize": None})
+    scene.cluster.change(volume={"size": SMALLER, "maxSize": None})
     scene.start("move", NAME)
 
 
+def _has_moved(scene: Scene) -> bool:
+    claims = scene.cluster.children("persistentvolumeclaims").values()
+    return all(claim["spec"]["resources"]["requests"]["storage"] == SMALLER for claim in claims)
+
+
+def _has_other_data(scene: Scene) -> bool:
+    return scene.writer.writes[-1].data != scene.data
+
+
+def _upgrade(scene: Scene) -> None:
+    """Upgrades and restores begin as they do with GitOps. The commands would run all checks twice."""
+    scene.note("spec.postgresql.version is raised")
+    scene.cluster.change(postgresql={"version": "18"})
+
+
+def _upgrade_logically(scene: Scene) -> None:
+    """The operation exists before the version is raised, so that the operator creates none for an upgrade in place."""
+    cluster, api = scene.cluster, scene.place.api
+    operation_objects.begin(cluster, "Upgrade", "logical", to="18", strategy="logical", approved=False)
+    eventually(lambda: "status" in scene.unfinished()[0], "the operator has seen the operation")
+    _upgrade(scene)
+    generation = cluster.resource["metadata"]["generation"]
+    eventually(lambda: cluster.resource["status"]["observedGeneration"] == generation, "it has seen the version")
+    api.merge(f"{operation_objects.objects(api)}/{NAME}-logical", {"spec": {"approved": True}})
+
+
 def _restore(scene: Scene) -> None:
-    moment = scene.restore_point()
+    moment, _ = scene.restore_point()
     scene.agreed_since = datetime.fromisoformat(moment).timestamp()
-    scene.start("restore", NAME, "--at", moment, "--in-place")
+    scene.note(f"a restore to {moment} is requested")
+    operation_objects.begin(scene.cluster, "Restore", "restore", at=moment)
 
 
 def _completed(operation: Action) -> Action:
@@ -71,7 +109,8 @@ def _completed(operation: Action) -> Action:
     def prepare(scene: Scene) -> None:
         scene.wait_sound()
         operation(scene)
-        eventually(scene.commands[-1].ended, "the first operation ends")
+        eventually(lambda: scene.operations() and not scene.unfinished(), "the first operation ends")
+        assert scene.operations()[-1]["status"]["phase"] == "Succeeded", scene.operations()[-1]["status"]
 
     return prepare
 
@@ -119,40 +158,53 @@ JOURNAL_LEFT_OUT = {
     JournalPhase.RETURN: "only a first fault leads there",
     **dict.fromkeys((JournalPhase.DONE, JournalPhase.FAILED), "the switch is over"),
 }
-JOURNAL = [journal(phase) for phase in JournalPhase if phase not in JOURNAL_LEFT_OUT]
-UPGRADE_STEPS = [step(upgrade.CHECK), step(upgrade.UPGRADE), step(upgrade.MEMBERS)]
-HAND_OVER = step(leadership.HAND_OVER)
+*JOURNAL, FINISH = (journal(phase) for phase in JournalPhase if phase not in JOURNAL_LEFT_OUT)
+HAND_OVER, MEMBERS_FOLLOW = step(leadership.HAND_OVER), step(switch.MEMBERS)
 OLD = {"postgresql": {"version": "17"}}
 OLD_AND_LOGICAL = {"postgresql": {"version": "17", "parameters": {"wal_level": "logical"}}}
-UPGRADE = _command("upgrade", NAME, "--to", "18")
-LOGICAL_UPGRADE = _command("upgrade", NAME, "--to", "18", "--strategy", "logical")
 SOURCE_EDITED = when("source-edited", lambda scene: _has_standby(scene.cluster))
 STANDBY_EDITED = when("standby-edited", lambda scene: not _has_standby(scene.standby))
 
+MOVE = [
+    *in_stage(COPYING, SYNCHRONOUS_REPLICA_STOPS, step("move *")),
+    *in_stage(SWITCHING, step("hand over to *")),
+]
+RESTORE = [
+    *in_stage(PREPARING, step(restore.PREPARE), JOB_AT_WORK),
+    *in_stage(SWITCHING, step(restore.EXCHANGE), *JOURNAL),
+    *in_stage(REJOINING, MEMBERS_FOLLOW, FINISH, ONE_COPY),
+]
+ANY_UPGRADE = [
+    *in_stage(PREPARING, step(upgrade.CHECK), JOB_AT_WORK),
+    *in_stage(SWITCHING, step(upgrade.UPGRADE), *JOURNAL),
+    *in_stage(REJOINING, MEMBERS_FOLLOW, FINISH),
+]
+UPGRADE = [*ANY_UPGRADE, *in_stage(REJOINING, ONE_COPY)]
+LOGICAL_UPGRADE = [*ANY_UPGRADE, *in_stage(PREPARING, step(cutover.COPIES))]
+ROLLBACK = [*in_stage(SWITCHING, step(rollback.ROLL_BACK)), *in_stage(REJOINING, MEMBERS_FOLLOW)]
+LOGICAL_ROLLBACK = [*ROLLBACK, *in_stage(SWITCHING, *JOURNAL), *in_stage(REJOINING, FINISH)]
+_replacing = partial(Operation, is_done=_has_other_data)
+
 OPERATIONS = [
-    Operation("move", _move, [SYNCHRONOUS_REPLICA_STOPS, step("move *"), step("hand over to *")], "Move"),
-    Operation(
-        "restore", _restore, [step(restore.PREPARE), step(restore.EXCHANGE), *JOURNAL, ONE_COPY], action="Restore"
-    ),
-    Operation("upgrade", UPGRADE, [*UPGRADE_STEPS, *JOURNAL, ONE_COPY], "Upgrade", OLD),
-    Operation(
-        "logical-upgrade", LOGICAL_UPGRADE, [*UPGRADE_STEPS, step(cutover.COPIES), *JOURNAL], "Upgrade", OLD_AND_LOGICAL
-    ),
-    Operation(
+    Operation("move", _move, MOVE, "Move", is_done=_has_moved),
+    _replacing("restore", _restore, RESTORE, "Restore"),
+    _replacing("upgrade", _upgrade, UPGRADE, "Upgrade", OLD),
+    _replacing("logical-upgrade", _upgrade_logically, LOGICAL_UPGRADE, "Upgrade", OLD_AND_LOGICAL),
+    _replacing(
         "restore-rollback",
         _command("restore", NAME, "--back"),
-        [step(rollback.ROLL_BACK), ONE_COPY],
+        [*ROLLBACK, *in_stage(REJOINING, ONE_COPY)],
         "Revert",
         prepare=_completed(_restore),
     ),
-    Operation("upgrade-rollback", _roll_back_upgrade, [step(rollback.ROLL_BACK)], "Revert", OLD, _completed(UPGRADE)),
-    Operation(
+    _replacing("upgrade-rollback", _roll_back_upgrade, ROLLBACK, "Revert", OLD, _completed(_upgrade)),
+    _replacing(
         "logical-rollback",
         _command("upgrade", NAME, "--back"),
-        [step(rollback.ROLL_BACK), *JOURNAL],
+        LOGICAL_ROLLBACK,
         "Revert",
         OLD_AND_LOGICAL,
-        _completed(LOGICAL_UPGRADE),
+        _completed(_upgrade_logically),
     ),
     Operation("switchover", _command("switchover", NAME), [BEFORE, HAND_OVER], "Switchover"),
     Operation("restart", _command("restart", NAME), [step("restart *")], "Restart"),
@@ -193,5 +245,6 @@ STEPS_LEFT_OUT = {
         (restore.FIND_MEMBER, restore.PREPARE_WITHOUT_SERVER, restore.SWITCH_WITHOUT_SERVER),
         "a cure for a cluster without a server, so a fault would be the second one",
     ),
+    f"{switch.ATTEMPT}*": "only a first fault leads there",
     upgrade.FIRST_CHECK: "it only precedes the confirmation of an earlier upgrade",
 }

@@ -13,7 +13,7 @@ import signal
 import sys
 import time
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any
@@ -28,27 +28,33 @@ from tests.system.e2e.interruptions.writer import UNREACHABLE
 
 SLICE = 0.1
 """Seconds for which a held process runs between two checks."""
+PREPARING, COPYING, SWITCHING, REJOINING = "Preparing", "Copying", "Switching", "Rejoining"
 
 
 @dataclass(frozen=True)
 class Phase:
     """``hold`` gets the function that begins the operation, and yields in the phase.
 
-    ``step`` is the pattern of the operation's step, ``journal`` the phase of the primary's journal, and ``fields``
-    gives what the manifest needs for the hold.
+    ``stage`` is what the operation must record meanwhile. ``step`` is the pattern of its step, ``journal`` the phase of
+    the primary's journal, and ``fields`` gives what the manifest needs for the hold.
     """
 
     name: str
     hold: Callable[[Scene, Callable[[], None]], contextlib.AbstractContextManager[None]]
+    stage: str = ""
     step: str = ""
     journal: str = ""
     fields: Callable[[str], dict[str, Any]] = field(default=lambda _release: {})
 
 
+def in_stage(stage: str, *phases: Phase) -> list[Phase]:
+    return [replace(phase, stage=stage) for phase in phases]
+
+
 @contextlib.contextmanager
 def suspended(scene: Scene, processes: Callable[[], Sequence[int]], reached: Callable[[], object]) -> Iterator[None]:
     """Run the processes in slices until the phase is reached, and keep them suspended during the block."""
-    deadline, earlier = time.monotonic() + PATIENCE, len(scene.operations())
+    deadline = time.monotonic() + PATIENCE
     while True:
         pids = processes()
         signal_all(pids, signal.SIGSTOP)
@@ -58,7 +64,7 @@ def suspended(scene: Scene, processes: Callable[[], Sequence[int]], reached: Cal
                 return
         finally:
             signal_all(pids, signal.SIGCONT)
-        has_ended = len(scene.operations()) > earlier and not scene.unfinished()
+        has_ended = scene.operations() and not scene.unfinished()
         if time.monotonic() > deadline or (has_ended and all(command.ended() for command in scene.commands)):
             raise PhaseMissed("the operation has ended" if has_ended else f"not reached within {PATIENCE} s")
         time.sleep(SLICE)
@@ -98,6 +104,14 @@ def step(pattern: str) -> Phase:
         return any(fnmatchcase(step["name"], pattern) and step["state"] == "Running" for step in steps)
 
     return when("-".join(pattern.replace("*", "").split()), runs, step=pattern)
+
+
+def _has_second_directory(scene: Scene) -> bool:
+    return bool(scene.unfinished()) and (scene.place.volume(scene.cluster.primary()) / "pgroot/data_new").exists()
+
+
+JOB_AT_WORK = when("job-at-work", _has_second_directory)
+"""The primary's job has begun to build the new data."""
 
 
 @contextlib.contextmanager

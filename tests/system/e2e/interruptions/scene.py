@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import contextlib
 import math
-import subprocess
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Set
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from functools import partial
@@ -16,6 +15,7 @@ from typing import Any
 import yaml
 
 from tests.support.host.system_processes import Process
+from tests.support.kube import operation_objects
 from tests.support.platform import kubernetes_platform, localkube_platform
 from tests.support.platform.clusters import Cluster, example
 from tests.support.platform.clusters import manifest as manifest_of
@@ -25,7 +25,7 @@ from tests.system.e2e.commands import done, pgherd
 from tests.system.e2e.interruptions.survivors import wal_in_bucket, wal_in_folder
 from tests.system.e2e.interruptions.writer import Writer
 
-NAME, STANDBY, SECRET = "acid-shop", "acid-twin", "shop-backups"
+NAME, STANDBY, COPY, SECRET = "acid-shop", "acid-twin", "acid-copy", "shop-backups"
 
 
 @dataclass
@@ -41,6 +41,12 @@ class Scene:
     """The first cluster's ``spec`` before the operation."""
     synchronous: str = ""
     """The synchronous replica before the operation."""
+    away: str = ""
+    """The replica that the fault keeps away."""
+    data: int = 0
+    """The system identifier before the operation."""
+    earlier: Set[str] = frozenset()
+    """The UIDs of the operations that prepared the cell."""
     agreed_since: float = math.inf
     """The user has agreed to lose the writes after this time, if a restore or a rollback replaces their data."""
     newest: Mapping[str, int] = field(default_factory=dict)
@@ -76,24 +82,31 @@ class Scene:
         self.commands[-1].start()
         self.cleanup.callback(self.commands[-1].kill)
 
-    def restore_point(self) -> str:
-        """Return a time after the last write, once ``pgherd restore`` accepts it."""
+    def restore_point(self) -> tuple[str, Any]:
+        """Return a time after the last write, once ``pgherd restore`` accepts it, and the manifest of a copy."""
         moment = datetime.fromtimestamp(math.ceil(time.time()), UTC).strftime("%FT%TZ")
-        preview = [*self.place.program, "restore", self.writing().name, "--at", moment, "--dry-run"]
-        eventually(lambda: not subprocess.run(preview, capture_output=True).returncode, f"{moment} is archived")
-        return moment
+        words = ("restore", self.writing().name, "--at", moment, "--as", COPY, "--dry-run")
+
+        def preview() -> str:
+            result = pgherd(self.place, *words)
+            return "" if result.returncode else result.stdout
+
+        return moment, yaml.safe_load(eventually(preview, f"{moment} is archived"))
 
     def writing(self) -> Cluster:
         """Return the cluster that acknowledged the last write."""
         return next(one for one in self.clusters if self.writer.writes[-1].member.startswith(one.name))
 
     def operations(self) -> list[Any]:
-        """Return the operations of all clusters, oldest first."""
-        found = self.place.api.get(f"{self.place.api.root('pgherd.io/v1alpha1')}/postgresoperations")["items"]
-        return sorted(found, key=lambda one: one["metadata"]["creationTimestamp"])
+        """Return the operations that exist, oldest first, except those that prepared the cell."""
+        return [one for one in operation_objects.listed(self.place.api) if one["metadata"]["uid"] not in self.earlier]
 
     def unfinished(self) -> list[Any]:
-        return [one for one in self.operations() if one.get("status", {}).get("phase") not in ("Succeeded", "Failed")]
+        return operation_objects.unfinished(self.place.api)
+
+    def stage(self) -> str:
+        """Return the stage that the oldest unfinished operation records."""
+        return next((one.get("status", {}).get("stage", "") for one in self.unfinished()), "")
 
     def wait_sound(self) -> None:
         """Wait until no operation runs, and the cluster that accepts writes has all its replicas and a backup."""

@@ -12,6 +12,8 @@ from typing import Any
 
 import lz4.frame
 
+from tests.support.platform.clusters import Cluster
+from tests.support.platform.platforms import Platform
 from tests.system.e2e.interruptions.writer import MARK
 
 PAGE, SHORT_HEADER, LONG_HEADER, HAS_LONG_HEADER = 8192, 24, 40, 0x02
@@ -21,6 +23,19 @@ _ROW = re.compile(rf"{MARK} (\d+) in (\d+);".encode())
 _COMMIT = rb".{8}[\x00\x80]\x01\x00\x00"
 """A record's header after its transaction: the previous record, XLOG_XACT_COMMIT, RM_XACT_ID and padding."""
 _ARCHIVED_WAL = re.compile(r"/wal_(005|tails)/[0-9A-F]{24}[^/.]*\.lz4$")
+
+
+def newest_on_volumes(place: Platform, clusters: Iterable[Cluster], lost: str) -> dict[str, int]:
+    """Return the newest row of each member except ``lost``. A volume that is being deleted does not count."""
+    kept = (
+        name.removeprefix("pgdata-")
+        for cluster in clusters
+        for name, claim in cluster.children("persistentvolumeclaims").items()
+        if name.startswith("pgdata-")
+        and claim["spec"].get("volumeName")
+        and "deletionTimestamp" not in claim["metadata"]
+    )
+    return {member: newest_row(wal_on_volume(place.volume(member))) for member in sorted(kept) if member != lost}
 
 
 def newest_row(files: Iterable[bytes]) -> int:
@@ -49,11 +64,13 @@ def wal_on_volume(volume: Path) -> Iterator[bytes]:
                 yield file.read_bytes()
 
 
-def wal_in_folder(archives: Path) -> Iterator[bytes]:
+def wal_in_folder(archives: Path, since: float = 0) -> Iterator[bytes]:
+    """Yield the WAL files that were stored after the Unix time ``since``."""
     for file in sorted(archives.rglob("*.lz4")):
         if _ARCHIVED_WAL.search(str(file)):
             with suppress(FileNotFoundError):  # the complete segment replaces its tails
-                yield _decompressed(file.read_bytes())
+                if file.stat().st_mtime >= since:
+                    yield _decompressed(file.read_bytes())
 
 
 def wal_in_bucket(client: Any, bucket: str) -> Iterator[bytes]:

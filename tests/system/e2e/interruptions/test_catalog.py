@@ -7,16 +7,21 @@ import importlib
 from collections.abc import Iterator
 from pathlib import Path
 
+import pytest
+
 import pgherd.plan.operations
 from pgherd.fields.operation_kinds import KINDS
+from pgherd.fields.operation_stages import STAGES, stage_of
 from pgherd.plan.operations.operations import PLANNERS
 from pgherd_instance.generations import journal
 from tests.system.e2e.interruptions.cells import CELLS, GUARANTEED
+from tests.system.e2e.interruptions.faults import CANCELLED, LOST_VOLUME, OPERATOR_STOPPED, REPLICA_AWAY, Fault
 from tests.system.e2e.interruptions.operations import (
     ACTIONS_LEFT_OUT,
     JOURNAL_LEFT_OUT,
     OPERATIONS,
     STEPS_LEFT_OUT,
+    Operation,
 )
 
 JUDGED = {operation.action for operation in OPERATIONS} - {""}
@@ -42,6 +47,25 @@ def test_each_phase_has_a_cell_with_its_own_name() -> None:
     assert CELLS.keys() >= set(GUARANTEED)
 
 
+def test_the_primary_loses_its_volume_in_each_stage() -> None:
+    """The three rollbacks count as one."""
+
+    def kind(operation: Operation) -> str:
+        return operation.action if operation.action == "Revert" else operation.name
+
+    stages = {(kind(one), stage.name) for one in OPERATIONS if one.is_done for stage in STAGES[one.action]}
+    cells = (CELLS[name] for name in GUARANTEED)
+    assert {(kind(one.operation), one.phase.stage) for one in cells if one.fault is LOST_VOLUME} >= stages
+    assert {name for name, _ in stages} == {"upgrade", "logical-upgrade", "restore", "Revert", "move"}
+
+
+@pytest.mark.parametrize("fault", [REPLICA_AWAY, OPERATOR_STOPPED, CANCELLED], ids=lambda fault: fault.name)
+def test_each_kind_of_stage_meets_the_fault(fault: Fault) -> None:
+    kinds = {stage for operation in OPERATIONS if operation.is_done for stage in STAGES[operation.action]}
+    cells = (CELLS[name] for name in GUARANTEED if CELLS[name].phase.stage)
+    assert {stage_of(one.operation.action, one.phase.stage) for one in cells if one.fault is fault} == kinds
+
+
 def steps_in_the_code() -> Iterator[str]:
     """Yield the name of each ``OperationStep``, except in modules that plan only actions that are left out."""
     left_out = {PLANNERS[one].__module__ for one in ACTIONS_LEFT_OUT} - {PLANNERS[one].__module__ for one in JUDGED}
@@ -65,12 +89,20 @@ class _StepNames:
                     (name,) = (one.value for one in call.keywords if one.arg == "name")
                     yield from self._values(name, function)
 
+    def _text(self, part: ast.expr) -> str:
+        match part:
+            case ast.Constant(value=str(text)):
+                return text
+            case ast.FormattedValue(value=ast.Name(id=name)) if name in self._constants:
+                return str(self._constants[name])
+        return "*"
+
     def _values(self, node: ast.expr, function: ast.FunctionDef) -> list[str]:
         match node:
             case ast.Constant(value=str(text)):
                 return [text]
             case ast.JoinedStr(values=parts):
-                return ["".join(part.value if isinstance(part, ast.Constant) else "*" for part in parts)]
+                return ["".join(map(self._text, parts))]
             case ast.Name(id=name) if name in self._constants:
                 return [self._constants[name]]
             case ast.Name(id=name) if name in (one.arg for one in function.args.args):

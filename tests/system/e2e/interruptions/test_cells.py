@@ -8,21 +8,24 @@ from fnmatch import fnmatchcase
 
 import pytest
 
-from tests.system.e2e.interruptions.cells import CELLS, EMPTIED_PRIMARY, GUARANTEED
+from tests.support.suite.tiers import long_cases
+from tests.system.e2e.interruptions.cells import CELLS, EMPTIED_PRIMARY, GUARANTEED, IN_CI
 from tests.system.e2e.interruptions.judge import judge
 
-pytestmark = [pytest.mark.cluster, pytest.mark.long]
+pytestmark = pytest.mark.cluster
 
 PATTERNS = os.environ.get("PGHERD_CELLS", "").split() or GUARANTEED
 RELEASE = os.environ.get("PGHERD_RELEASE", "")
+SELECTED = [name for name in CELLS if any(fnmatchcase(name, one) for one in PATTERNS)]
 
 
 @pytest.mark.needs("folders")
-@pytest.mark.parametrize("name", [name for name in CELLS if any(fnmatchcase(name, one) for one in PATTERNS)])
+@pytest.mark.parametrize("name", [name if name in IN_CI else long_cases(name)[0] for name in SELECTED])
 def test_cell(name: str, cleanup: ExitStack) -> None:
     judge(CELLS[name], cleanup, release=RELEASE)
 
 
+@pytest.mark.long
 @pytest.mark.needs("processes")
 def test_the_production_example_keeps_each_row_when_a_move_loses_the_primary(cleanup: ExitStack) -> None:
     assert not judge(CELLS[EMPTIED_PRIMARY], cleanup, production=True).destroyed

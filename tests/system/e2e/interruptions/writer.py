@@ -19,11 +19,9 @@ OWNER = {"user": "shop_owner_user", "database": "shop"}
 PAUSE, RETRY = 0.05, 0.3
 """Seconds between two writes, and between two attempts on a server that takes none."""
 MARK = "judged row"
-WRITE = f"""
-WITH written AS (INSERT INTO judged VALUES (%s) RETURNING number)
-SELECT pg_logical_emit_message(true, 'judge', '{MARK} ' || number || ' in ' || pg_current_xact_id() || ';') FROM written
-"""
-"""The message puts the row's number and transaction into the WAL as plain text (:mod:`.survivors`)."""
+MESSAGE = f"pg_logical_emit_message(true, 'judge', '{MARK} ' || number || ' in ' || pg_current_xact_id() || ';')"
+"""Puts a row's number and transaction into the WAL as plain text (:mod:`.survivors`)."""
+WRITE = f"INSERT INTO judged VALUES (%s) RETURNING {MESSAGE}"
 DATA = "SELECT system_identifier FROM pg_control_system() WHERE NOT pg_is_in_recovery()"
 UNREACHABLE = (psycopg.Error, ApiRefusal, urllib3.exceptions.HTTPError, KeyError)
 
