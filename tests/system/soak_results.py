@@ -29,6 +29,8 @@ class Run:
     lost: int | None = None
     longest_gap: float | None = None
     recovery: float | None = None
+    interruptions: int = 0
+    """The number of faults that have met a running operation."""
 
 
 def new_seeds() -> Iterator[int]:
@@ -72,6 +74,8 @@ def _total(runs: list[Run]) -> str:
         f"{sum(run.steps for run in runs)} steps",
         f"{sum(run.acknowledged for run in runs)} acknowledged",
     ]
+    if interruptions := sum(run.interruptions for run in runs):
+        parts.append(f"{interruptions} interrupted operations")
     if measured := [run for run in runs if run.lost is not None]:
         parts += [
             f"{sum(run.lost for run in measured)} lost",

@@ -13,6 +13,7 @@ import urllib3
 
 from tests.support.platform.clusters import IMPATIENT, Cluster
 from tests.support.platform.platforms import ApiRefusal, eventually
+from tests.system.e2e.interruptions.writer import MESSAGE
 from tests.system.random_user import auditor
 from tests.system.random_user.ledger import Ledger, Write
 
@@ -25,7 +26,10 @@ INSERT INTO prices (amount) SELECT generate_series(1, {PRICES});
 {auditor.TABLE};
 """
 """The sequence of ``orders`` causes a duplicate key if an operation leaves it behind the table."""
-INSERT = "INSERT INTO orders (number) VALUES (%s) RETURNING xmin::text::bigint"
+INSERT = f"""
+INSERT INTO orders (number) VALUES (%s)
+RETURNING xmin::text::bigint, (SELECT system_identifier FROM pg_control_system()), {MESSAGE}
+"""
 PAUSE = 0.1
 
 
@@ -114,5 +118,5 @@ class Application:
         with route.connect() as session:
             while not self._stop.wait(PAUSE) and route is self.route:
                 self._number, sent = self._number + 1, time.time()
-                ((transaction,),) = session.execute(INSERT, (self._number,))
-                self.ledger.writes[self._number] = Write(sent, time.time(), transaction)
+                ((transaction, data, _),) = session.execute(INSERT, (self._number,))
+                self.ledger.writes[self._number] = Write(sent, time.time(), transaction, data)

@@ -60,11 +60,16 @@ def wake(team: Team) -> None:
     team.pgherd("wake", team.name, "--yes")
 
 
-@operation(replicated, without_previous_data)
-def move(team: Team) -> None:
-    """Move to smaller volumes."""
+def shrink_volumes(team: Team) -> str:
+    """Declare smaller volumes, and return their size."""
     size = f"{int(team.spec['volume']['size'].removesuffix('Mi')) - 10}Mi"
     team.set(f"volume.size={size}")
+    return size
+
+
+@operation(replicated, without_previous_data)
+def move(team: Team) -> None:
+    size = shrink_volumes(team)
     team.operate("move")
     for pod in team.cluster.pods():
         claim = team.cluster.children("persistentvolumeclaims")[f"pgdata-{pod}"]

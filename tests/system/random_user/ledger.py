@@ -1,8 +1,8 @@
 """Record of acknowledged rows, and the rules for which of them a database must contain.
 
-A row may be missing only after a command has announced that it replaces the data (:meth:`Ledger.replace`), or after a
-disaster (:meth:`Ledger.survive`). Rows without an acknowledgement are ignored, because either outcome is correct.
-Times are Unix times, comparable with the archive's.
+A row may be missing only after a command has announced that it replaces the data (:meth:`Ledger.replace`), after a
+disaster (:meth:`Ledger.survive`), or if a fault has destroyed its last copy (:meth:`Ledger.outlive`). Rows without an
+acknowledgement are ignored, because either outcome is correct. Times are Unix times, comparable with the archive's.
 """
 
 from __future__ import annotations
@@ -16,9 +16,12 @@ MOST_LOST = 10.0
 
 @dataclass(frozen=True)
 class Write:
+    """``data`` is the system identifier of the server that acknowledged it."""
+
     sent: float
     acknowledged: float
     transaction: int = 0
+    data: int = 0
 
 
 @dataclass(frozen=True)
@@ -38,6 +41,21 @@ class Snapshot:
     uncertain: frozenset[int]
 
 
+@dataclass(frozen=True)
+class Interruption:
+    """An operation that began on the system identifier ``data``, and met a fault.
+
+    If it takes effect, it puts ``target`` in place. Without one, it keeps all rows. The fault left no copy of the rows
+    in ``destroyed``. If the user ``gave_up``, a cure has announced the loss of the writes to the new data.
+    """
+
+    begin: float
+    data: int
+    target: Snapshot | None = None
+    destroyed: Set[int] = frozenset()
+    gave_up: bool = False
+
+
 @dataclass
 class Ledger:
     """Rows are numbered in the order of their writes. The application's thread adds to ``writes`` at any time."""
@@ -48,6 +66,10 @@ class Ledger:
     def expected(self) -> frozenset[int]:
         """Rows that the current data must contain. Call this before reading the table."""
         return frozenset(self.writes.copy()) - self.discarded
+
+    def data(self) -> int:
+        """Return the system identifier of the data that acknowledged the last write."""
+        return self.writes[max(self.writes.copy())].data
 
     def snapshot(self, begin: float, end: float) -> Snapshot:
         """Describe a copy of the current data that was taken at some time between ``begin`` and ``end``."""
@@ -76,6 +98,21 @@ class Ledger:
         certain = (recent - during.uncertain) | ((recent & found) - snapshot.uncertain - snapshot.present)
         lost = {row for row in recent - found if certain and row >= min(certain)}
         assert not lost, f"rows written to the new data are lost: {ranges(lost)}"
+        self.discarded = (self.discarded | expected) - found
+
+    def outlive(self, event: Interruption, expected: Set[int], found: Set[int]) -> None:
+        """Accept that an interrupted operation has either taken effect or not. The last write tells which."""
+        data = self.writes[max(expected)].data
+        recent = {row: self.writes[row].data for row in expected if self.writes[row].acknowledged >= event.begin}
+        own = {row for row in recent if recent[row] == data}
+        abandoned = {row for row in recent if recent[row] not in (data, event.data)}
+        if event.target is not None and data != event.data:
+            required, allowed = event.target.present | own, event.target.present | event.target.uncertain | own
+        else:
+            required, allowed = expected - abandoned if event.gave_up else expected, expected
+        lost, surplus = required - event.destroyed - found, (found & (expected | self.discarded)) - allowed
+        assert not lost, f"rows that survived the fault are lost: {ranges(lost)}"
+        assert not surplus, f"the data has rows from another time: {ranges(surplus)}"
         self.discarded = (self.discarded | expected) - found
 
     def rows_of(self, transactions: Set[int], since: float) -> set[int]:

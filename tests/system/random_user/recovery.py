@@ -53,14 +53,18 @@ def upgrade(team: Team) -> None:
     _upgrade(team, team.version + 1)
 
 
-@operation(upgradable, weight=3)
-def upgrade_logically(team: Team) -> None:
+def require_logical_wal(team: Team) -> None:
     if team.ask("SHOW wal_level") != "logical":
         set_parameter(team, "wal_level", "logical")
+
+
+@operation(upgradable, weight=3)
+def upgrade_logically(team: Team) -> None:
+    require_logical_wal(team)
     _upgrade(team, team.version + 1, "--strategy", "logical")
 
 
-def _command_for_previous_data(team: Team) -> str:
+def command_for_previous_data(team: Team) -> str:
     return "restore" if int(team.previous_data().version) == team.version else "upgrade"
 
 
@@ -73,7 +77,7 @@ def _roll_back(team: Team) -> int:
     previous = team.previous_data()
     is_lossless = team.is_rollback_lossless()
     with team.replacing_data(None if is_lossless else team.previous):
-        said = team.pgherd(_command_for_previous_data(team), team.name, "--back", "--yes")
+        said = team.pgherd(command_for_previous_data(team), team.name, "--back", "--yes")
     assert is_lossless or re.search("loses|lost", said), "the rollback did not announce its loss"
     assert team.ask(SERVER_VERSION) == int(previous.version)
     return int(previous.version)
@@ -96,7 +100,7 @@ def back(team: Team) -> None:
 
 @operation(with_previous_data, weight=5)
 def confirm(team: Team) -> None:
-    team.pgherd(_command_for_previous_data(team), team.name, "--confirm", "--yes")
+    team.pgherd(command_for_previous_data(team), team.name, "--confirm", "--yes")
     eventually(lambda: team.previous_data() is None, "the previous data is deleted")
     team.previous = None
 
@@ -112,15 +116,15 @@ def back_and_upgrade_again(team: Team) -> None:
 # --- restores ---------------------------------------------------------------------------------------------------------
 
 
-def _targets(team: Team) -> list[Snapshot]:
+def targets(team: Team) -> list[Snapshot]:
     """Return the points in time of earlier steps that ``pgherd backups`` reports as restorable, oldest first."""
     windows = team.restorable()
     assert windows, "pgherd backups lists nothing restorable"
     if running(team):
         windows[-1] = (windows[-1][0], time.time())
-    targets = [past for past in team.history if any(start <= past.time <= end for start, end in windows)]
-    assert targets, "no earlier step can be restored"
-    return targets
+    found = [past for past in team.history if any(start <= past.time <= end for start, end in windows)]
+    assert found, "no earlier step can be restored"
+    return found
 
 
 def _restore_in_place(team: Team, target: Snapshot) -> None:
@@ -130,12 +134,12 @@ def _restore_in_place(team: Team, target: Snapshot) -> None:
 
 @operation(without_previous_data, alone, weight=2)
 def restore_in_place(team: Team) -> None:
-    _restore_in_place(team, _targets(team)[-1])
+    _restore_in_place(team, targets(team)[-1])
 
 
 @operation(without_previous_data, alone, weight=2)
 def restore_oldest_in_place(team: Team) -> None:
-    _restore_in_place(team, _targets(team)[0])
+    _restore_in_place(team, targets(team)[0])
 
 
 def _check_and_delete(team: Team, copy: Cluster, content: Snapshot) -> None:
@@ -157,13 +161,13 @@ def _restore_to_new_cluster(team: Team, target: Snapshot) -> None:
 
 @operation()
 def restore(team: Team) -> None:
-    _restore_to_new_cluster(team, _targets(team)[-1])
+    _restore_to_new_cluster(team, targets(team)[-1])
 
 
 @operation()
 def restore_earlier(team: Team) -> None:
-    targets = _targets(team)
-    _restore_to_new_cluster(team, targets[(len(targets) - 1) // 2])
+    found = targets(team)
+    _restore_to_new_cluster(team, found[(len(found) - 1) // 2])
 
 
 @operation(weight=0)
@@ -187,7 +191,7 @@ def restore_dump(team: Team) -> None:
 
 @operation(running)
 def recover_table(team: Team) -> None:
-    clone, target = team.new_cluster("clone"), _targets(team)[-1]
+    clone, target = team.new_cluster("clone"), targets(team)[-1]
     team.transcript.add("DROP TABLE prices")
     with team.route.connect() as session:
         session.execute("DROP TABLE prices")
@@ -307,7 +311,7 @@ def refused_restore_before_backups(team: Team) -> None:
 
 @operation(with_previous_data, weight=0.5)
 def refused_second_restore(team: Team) -> None:
-    at = timestamp(_targets(team)[-1].time)
+    at = timestamp(targets(team)[-1].time)
     refused(team, "restore", team.name, "--in-place", "--at", at, fix="--confirm, or --back")
 
 

@@ -26,14 +26,15 @@ from tests.system.soak_results import KEPT, Results, Run, new_seeds
 def run_of(trial: Trial) -> Run:
     kind = "random user, etcd" if trial.start.etcd else "random user"
     kind += ", recommended" if trial.recommended else ""
-    return Run(kind, trial.seed, len(trial.steps), trial.rows, trial.failure)
+    return Run(kind, trial.seed, len(trial.steps), trial.rows, trial.failure, interruptions=len(trial.interruptions))
 
 
 def run(seed: int, script: Sequence[str] | None, options: argparse.Namespace) -> Trial:
     logs = KEPT / f"user-{seed}"
-    variant = {name: getattr(options, name) for name in ("etcd", "company", "recommended", "disaster")}
+    variant = {name: getattr(options, name) for name in ("etcd", "company", "recommended", "disaster", "interruption")}
     trial = Trial(seed, script, options.released, logs, **variant).run()
-    outcome = trial.report() if trial.failure else f"seed {seed} passed: {' '.join(trial.steps)}"
+    passed = f"seed {seed} passed: {' '.join(trial.steps)}; interrupted: {' '.join(trial.interruptions) or 'nothing'}"
+    outcome = trial.report() if trial.failure else passed
     print(outcome, flush=True)  # noqa: T201
     if trial.failure and trial.steps and options.shorten:
         steps = shortest(trial.steps, lambda steps: bool(replace(trial, script=steps, logs=None).run().failure))
@@ -53,6 +54,7 @@ def main() -> int:
     parser.add_argument("--company", action=argparse.BooleanOptionalAction, help="override its choice of the platform")
     parser.add_argument("--recommended", action="store_true", help="use the recommended settings and a WAL volume")
     parser.add_argument("--no-disaster", dest="disaster", action="store_false", help="omit the seed's disaster")
+    parser.add_argument("--no-interruption", dest="interruption", action="store_false", help="omit its interruption")
     parser.add_argument("--no-shorten", dest="shorten", action="store_false", help="do not shorten failing sequences")
     options = parser.parse_args()
     if unknown := set(options.operations) - OPERATIONS.keys():

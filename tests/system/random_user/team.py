@@ -61,6 +61,8 @@ class Team:
     history: list[Snapshot] = field(default_factory=list)
     output: str = ""
     """Everything that the commands of the current step have printed."""
+    interruptions: list[str] = field(default_factory=list)
+    """Each fault that has met a running operation, as ``OPERATION/STAGE/FAULT``."""
     numbers: Iterator[int] = field(default_factory=lambda: itertools.count(1))
     audited_archive: Path | None = None
     _command_line: CommandLine | None = field(default=None, init=False)

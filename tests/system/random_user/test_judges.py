@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import subprocess
 import sys
+from typing import Any
 
 import pytest
 
 from tests.system.random_user.judge import complaints
-from tests.system.random_user.ledger import Disaster, Ledger, Write, ranges
+from tests.system.random_user.ledger import Disaster, Interruption, Ledger, Write, ranges
 from tests.system.random_user.trial import shortest
 
 
@@ -66,6 +67,38 @@ def test_a_disaster_may_cost_only_the_last_seconds_that_are_not_archived(lost: r
     with pytest.raises(AssertionError, match=complaint):
         ledger.survive(disaster, rows, rows - set(lost))
     assert ledger.survive(disaster, rows, rows - {18, 19, 20}) == 2
+
+
+def interrupted(data: str, found: set[int], *, restores: bool = False, **event: Any) -> None:
+    """An operation began at second 5. ``data`` has a digit for each row: the data that acknowledged it."""
+    ledger = Ledger({row: Write(row, row + 0.5, data=int(digit)) for row, digit in enumerate(data, 1)})
+    target = ledger.snapshot(2.7, 2.7) if restores else None
+    ledger.outlive(Interruption(5, 1, target, **event), ledger.expected(), found)
+    assert ledger.expected() == found
+
+
+@pytest.mark.parametrize(
+    ("data", "event", "found"),
+    [
+        ("11111122", {}, {1, 2, 3, 4, 5, 6, 7, 8}),
+        ("11111111", {"destroyed": {5, 6}}, {1, 2, 3, 4, 5, 7, 8}),
+        ("11111221", {"gave_up": True}, {1, 2, 3, 4, 5, 8}),
+        ("11111122", {"restores": True}, {1, 2, 7, 8}),
+        ("11111111", {"restores": True}, {1, 2, 3, 4, 5, 6, 7, 8}),
+    ],
+)
+def test_an_interruption_costs_only_destroyed_and_announced_rows(data: str, event: Any, found: set[int]) -> None:
+    interrupted(data, found, **event)
+    for row in found - event.get("destroyed", set()):
+        with pytest.raises(AssertionError, match=rf"rows that survived the fault are lost: {row}\b"):
+            interrupted(data, found - {row}, **event)
+
+
+def test_an_interruption_must_not_drop_the_new_data_unasked_or_mix_it_with_the_old() -> None:
+    with pytest.raises(AssertionError, match="are lost: 6-7"):
+        interrupted("11111221", {1, 2, 3, 4, 5, 8})
+    with pytest.raises(AssertionError, match="rows from another time: 6"):
+        interrupted("11111122", {1, 2, 6, 7, 8}, restores=True)
 
 
 def test_rows_are_printed_as_ranges() -> None:

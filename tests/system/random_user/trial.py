@@ -6,6 +6,7 @@ The seed chooses the first cluster and, at each step, one of the operations that
 from __future__ import annotations
 
 import contextlib
+import itertools
 import random
 import shutil
 import traceback
@@ -21,17 +22,19 @@ from tests.support.platform.localkube_platform import LocalkubePlatform
 from tests.support.platform.platforms import broken_invariants, platform
 from tests.support.servers.etcd_server import etcd_server
 from tests.support.servers.spilo import CODES, MISSED_CODES, clone_variables, running_spilo
-from tests.system.random_user import changes, damage, disasters, recovery, versions
+from tests.system.random_user import changes, damage, disasters, interruptions, recovery, versions
 from tests.system.random_user.application import DATABASE, ROLE, Application, Route
 from tests.system.random_user.catalog import OPERATIONS, Operation
 from tests.system.random_user.checks import check_step, rollback_stays
 from tests.system.random_user.team import Team, Transcript
 
-OPERATIONS.update({kind.operation.name: kind.operation for kind in damage.KINDS})
+OPERATIONS.update({kind.operation.name: kind.operation for kind in (*damage.KINDS, *interruptions.KINDS)})
 
 SHORTEST, LONGEST = 8, 20
 DRAINS = 0.15
 """Chance that a company's platform drains a node before a step."""
+ATTEMPTS = 3
+"""An operation can end before the stage in which a fault should meet it."""
 WITH_SPILO = 8
 """Last digit of the seeds that start from a database of Spilo."""
 PARAMETERS = {"shared_buffers": "32MB", "lock_timeout": "30min"}
@@ -120,7 +123,7 @@ class Trial:
     """``script`` replaces the seed's choice of operations; those that are not possible at their turn are skipped.
 
     With ``stays_released``, the last release runs throughout. ``logs`` is a directory for the logs of a failure.
-    Without ``disaster``, the seed adds none to its operations.
+    Without ``disaster`` or ``interruption``, the seed adds none to its operations.
     """
 
     seed: int
@@ -131,8 +134,10 @@ class Trial:
     company: bool | None = None
     recommended: bool = False
     disaster: bool = True
+    interruption: bool = True
 
     steps: list[str] = field(default_factory=list, init=False)
+    interruptions: list[str] = field(default_factory=list, init=False)
     rows: int = field(default=0, init=False)
     failure: str = field(default="", init=False)
     transcript: Transcript = field(default_factory=Transcript, init=False)
@@ -166,7 +171,7 @@ class Trial:
         """Install pgherd, create the first cluster, and let the application write."""
         cluster = Cluster(machine.api, "acid-shop")
         route = Route(cluster, changes.SECRET_TEMPLATES[0], "-pooler" if start.pooler else "")
-        team = Team(machine, Application(route), self.transcript)
+        team = Team(machine, Application(route), self.transcript, interruptions=self.interruptions)
         if start.released or self.stays_released:
             self.transcript.add(f"install pgherd {versions.RELEASE}")
             team.source = versions.release(machine.home / "release")
@@ -195,6 +200,8 @@ class Trial:
             yield from (OPERATIONS[name] for name in self.script if OPERATIONS[name].is_possible(team))
             return
         chosen = self._chosen_by_team(team)
+        if self.interruption and not self.stays_released:
+            chosen = self._with_interruption(team, chosen)
         yield from self._with_disaster(team, chosen) if self.disaster and not self.stays_released else chosen
         # Every step checks what `pgherd backups` says. The last one proves it.
         yield OPERATIONS[recovery.restore.__name__]
@@ -205,8 +212,24 @@ class Trial:
         for _ in range(chance.randint(SHORTEST, LONGEST) - 1):
             if autoscaler.random() < DRAINS and OPERATIONS["drain"].is_possible(team):
                 yield OPERATIONS["drain"]
-            possible = [OPERATIONS[name] for name in sorted(OPERATIONS) if OPERATIONS[name].is_possible(team)]
+            possible = [one for _, one in sorted(OPERATIONS.items()) if one.weight and one.is_possible(team)]
             yield chance.choices(possible, [operation.weight for operation in possible])[0]
+
+    def _with_interruption(self, team: Team, chosen: Iterator[Operation]) -> Iterator[Operation]:
+        """After a random step, add an operation that meets a fault. It needs replicas, and no standby."""
+        fate = random.Random(f"interruption {self.seed}")
+        yield from itertools.islice(chosen, fate.randint(1, SHORTEST - 2))
+        for _ in range(ATTEMPTS):
+            yield from (OPERATIONS[name] for name in ("wake", "remove-standby") if OPERATIONS[name].is_possible(team))
+            if team.members == 1:
+                yield OPERATIONS["scale-up"]
+            if not interruptions.possible(team):
+                yield OPERATIONS["confirm"]
+            yield interruptions.choose(team, fate)
+            if team.interruptions:
+                break
+        assert team.interruptions, "no fault has met a running operation"
+        yield from chosen
 
     def _with_disaster(self, team: Team, chosen: Iterator[Operation]) -> Iterator[Operation]:
         """Add one disaster: after a random step, or as soon afterwards as it is possible."""
