@@ -110,7 +110,7 @@ UPGRADE_FAILED_AT = _annotation(
     "last-major-upgrade-failure",
     _CLUSTER,
     _OPERATOR,
-    "The time at which a major upgrade failed or was rolled back. No upgrade starts until it is removed.",
+    "The time at which a major upgrade failed, was cancelled or was rolled back. None starts until it is removed.",
 )
 PREVIOUS_DATA = _annotation(
     "pgherd.io/former-data",

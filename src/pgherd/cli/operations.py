@@ -132,6 +132,8 @@ async def follow(session: LightSession, operation: PostgresOperation) -> Postgre
     """Print the progress and return the finished operation. Raises PgherdError with the reason if it fails."""
     what = "the check" if operation.spec.arguments.get("check") else operation.spec.action
     shown = f"pgherd status {operation.spec.cluster} -n {session.namespace} shows the progress"
+    if what in ("Upgrade", "Restore", "Move"):
+        shown += f", and kubectl delete pgop {operation.metadata.name} -n {session.namespace} cancels it"
     with on_interrupt(f"{what} continues without this command; {shown}"):
         return await _follow(session, operation)
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import textwrap
+from collections.abc import Mapping
 from typing import Any
 
 from pgherd.cli import output, short_status
@@ -42,7 +43,7 @@ async def show(invocation: Invocation, name: str, form: Format) -> None:
         output.note(seen.unprocessed, style="yellow")
     _members(seen.members, form)
     operations = [
-        [operation["age"], operation["action"], operation["phase"], operation["message"]]
+        [operation["age"], operation["action"], _phase(operation), operation["message"]]
         for operation in facts["operations"]
     ]
     if operations:
@@ -131,3 +132,7 @@ def _section(what: str, headers: list[str], rows: list[list[object]] | list[list
         output.table(headers, rows)
     else:
         output.say(f"no {what}")
+
+
+def _phase(operation: Mapping[str, Any]) -> str:
+    return f"{operation['phase']} ({operation['stage']})" if operation["stage"] else str(operation["phase"])

@@ -76,7 +76,10 @@ SWITCHING_DATA = Stage(
 REJOINING = Stage(
     name=StageName.REJOINING,
     progress="A member copies data or replays WAL, or the primary updates its statistics.",
-    without_progress="It succeeds if the new data has a primary, and names the missing replicas. Otherwise it fails.",
+    without_progress=(
+        "It succeeds if the new data has a primary, and names the missing replicas. Otherwise it fails, and so it does "
+        "at once if that data was lost without a backup."
+    ),
     cancelling=_TOO_LATE,
     watches_members=True,
     is_irreversible=True,

@@ -38,7 +38,6 @@ from pgherd.plan.operations.steps import (
     ExchangeData,
     Failover,
     ForOperation,
-    GiveUp,
     NameData,
     ReadUpgrade,
     RebuildMember,
@@ -94,7 +93,7 @@ PATRONI_DEFAULTS = {
 """Values of parameters that are not set (Patroni's documentation, dynamic configuration)."""
 
 
-UNOBSERVED = (InstallHelpers, ReloadMember, RedirectSecrets, AbandonTransfer, GiveUp, EndMigration)
+UNOBSERVED = (InstallHelpers, ReloadMember, RedirectSecrets, AbandonTransfer, EndMigration)
 """Steps that change nothing that the planner observes, such as the Secrets of applications.
 
 Each comes with another step, such as a write to its operation, whose effect keeps it from being planned again.
@@ -234,10 +233,8 @@ def _back_up(world: World, step: RequestBackup) -> None:
 
 def _advance(world: World, step: SubmitJob) -> None:
     """Let a job reach its goal."""
-    request, phase = (
-        step.request,
-        {Goal.PREPARE: Phase.READY, Goal.PAUSE: Phase.STOP}.get(step.request.goal, Phase.DONE),
-    )
+    request = step.request
+    phase = {Goal.PREPARE: Phase.READY, Goal.PAUSE: Phase.STOP, Goal.CANCEL: Phase.FAILED}.get(request.goal, Phase.DONE)
     if isinstance(step, ExchangeData | TakeOver):
         phase = Phase.DONE
         _upgrade(world, int(step.target))

@@ -13,9 +13,7 @@ from pgherd.facts.upgrades import previous_data
 
 def describe_stranded(observed: Observed) -> str:
     """Return the situation and its cure; empty if a member runs, or none has waited for longer than a switch takes."""
-    reports = ((instance.name, previous_data(instance)) for instance in observed.instances)
-    backups = {name: previous.backup for name, previous in reports if previous is not None and previous.backup}
-    if not backups or any(instance.is_healthy for instance in observed.instances):
+    if not (backups := _backups(observed)):
         return ""
     waiting = f"the data of {', '.join(backups)} is from before the last restore, upgrade or rollback"
     others = " or ".join(one.name for one in observed.instances if one.name not in backups) or "another member"
@@ -29,6 +27,19 @@ def describe_stranded(observed: Observed) -> str:
     if "missing" in backups.values():
         return f"{waiting}. Only {others} can have the writes since then, because they have no base backup. {fix}"
     return f"{waiting}. The archive does not answer, so only {others} can supply the writes since then. {fix}"
+
+
+def lacks_backup(observed: Observed) -> bool:
+    """True if the new data has no leader, and the archive is known to have no backup of it."""
+    return set(_backups(observed).values()) == {"missing"}
+
+
+def _backups(observed: Observed) -> dict[str, str]:
+    """Return what each waiting member has found in the archive; nothing while a member runs."""
+    if any(instance.is_healthy for instance in observed.instances):
+        return {}
+    reports = ((instance.name, previous_data(instance)) for instance in observed.instances)
+    return {name: previous.backup for name, previous in reports if previous is not None and previous.backup}
 
 
 def describe_emptiness(observed: Observed) -> str:

@@ -8,6 +8,7 @@ import pytest
 
 from pgherd.forecast.forecast import until_settled
 from pgherd.forecast.world import World
+from tests.pgherd.plan.upgrades import NAME, begun, says
 from tests.pgherd.plan.worlds import LEADER, NOW, REPLICA, One, make_cluster
 from tests.support.kube.operation_objects import operation
 
@@ -36,3 +37,11 @@ def test_a_job_succeeds_in_the_forecast(
     assert [phase for phase, _ in outcomes] == ["Succeeded"], outcomes
     assert (ahead.blocked, ahead.unforeseen) == ((), ())
     assert (ahead.write_pause > 0) == (not check)
+
+
+def test_the_preview_of_a_reset_version_cancels_the_upgrade() -> None:
+    request = operation("Upgrade", NAME, status=begun("check"), to="18")
+    cluster = make_cluster([says(LEADER, "check", "it checks")], extra=[request], spec=RAISED["was"])
+    ahead = until_settled(World(cluster.observed, cluster.postgresql, cluster.config, NOW))
+    assert "cancel the preparations in acid-demo-0" in [item.step.describe() for item in ahead.steps]
+    assert (ahead.unforeseen, ahead.write_pause) == ((), 0)

@@ -17,7 +17,9 @@ from pgherd.columns import UNPROCESSED
 from pgherd.errors import Forbidden, NotFound, PgherdError
 from pgherd.facts.data_volume import DataVolume
 from pgherd.facts.members import HEALTHY_STATES, PatroniCluster
+from pgherd.facts.operations import PostgresOperation
 from pgherd.facts.unknown import Unknown
+from pgherd.fields.operation_stages import STAGES
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import EVENTS, POSTGRESQLS, SERVICES
 from pgjobs.server_versions import ServerVersion
@@ -51,6 +53,7 @@ async def overview(session: ReadingSession, name: str) -> Overview:
                 "name": operation.metadata.name,
                 "action": f"{operation.spec.action}{', check' if 'check' in operation.spec.arguments else ''}",
                 "phase": operation.status.phase or "not seen by an operator yet",
+                "stage": _stage_of(operation),
                 "message": operation.status.message,
             }
             for operation in (await of_cluster(session, name))[:OPERATIONS_SHOWN]
@@ -201,3 +204,9 @@ async def _events(session: ReadingSession, name: str) -> list[dict[str, str]]:
     ]
     events.sort(key=lambda event: event["time"])
     return [{"age": age(event["time"]), **event} for event in events[-EVENTS_SHOWN:]]
+
+
+def _stage_of(operation: PostgresOperation) -> str:
+    """Return the stage of a running operation that has several; otherwise empty."""
+    has_several = len(STAGES.get(operation.spec.action, ())) > 1
+    return str(operation.stage) if has_several and operation.is_running else ""

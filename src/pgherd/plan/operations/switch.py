@@ -35,7 +35,7 @@ from pgherd.plan.operations.pod_job import (
 from pgherd.plan.operations.progress import Progress, failed, running
 from pgherd.plan.operations.steps import BeginSwitch, ExchangeData, NameData, TakeOver
 from pgherd.plan.steps import PatchDynamicConfiguration, Step
-from pgherd.plan.stranded import describe_stranded
+from pgherd.plan.stranded import describe_stranded, lacks_backup
 from pgjobs import UPGRADE, Goal, Report, Request
 from pgjobs import Phase as JobPhase
 from pgjobs.cutover import CutoverResult
@@ -309,8 +309,7 @@ def await_members(switch: Switch, state_of_data: str, conclude: Callable[[str], 
     if report is not None and report.phase is JobPhase.FAILED:
         return failed(report.message)
     if primary is None:
-        lacking = describe_stranded(cluster.observed) or "the new data has no primary"
-        return _rejoining(switch, lacking, evidence.of_job(cluster, switch.member, report))
+        return _await_primary(switch)
     missing = [one for one in cluster.observed.instances if not (one.is_healthy and switch.is_new(one))]
     is_finishing = switch.pauses and switch.phase not in (None, JobPhase.DONE) and primary.name == switch.name
     if missing:
@@ -321,6 +320,17 @@ def await_members(switch: Switch, state_of_data: str, conclude: Callable[[str], 
         return replace(conclude(""), stage=StageName.REJOINING)
     of_job = evidence.of_job(cluster, primary, report) if is_finishing else ""
     return replace(_rejoining(switch, f"{state_of_data}; {waits}", of_job), when_stalled=conclude(waits))
+
+
+def _await_primary(switch: Switch) -> Progress:
+    """Wait for a replica or the archive to supply the new data. Fail at once if neither can."""
+    observed = switch.cluster.observed
+    message = describe_stranded(observed) or "the new data has no primary"
+    if switch.has_lost_volume:
+        message = f"the volume of {switch.name} was lost after the switch, and {message}"
+        if lacks_backup(observed):
+            return failed(message)
+    return _rejoining(switch, message, evidence.of_job(switch.cluster, switch.member, switch.report))
 
 
 def _rejoining(switch: Switch, message: str, proof: str = "") -> Progress:

@@ -120,9 +120,9 @@ def _refusal(cluster: Cluster, failed_at: str) -> str:
         return "a standby cluster cannot be upgraded; upgrade its source, then recreate the standby"
     if failed_at:
         return (
-            f"an upgrade failed or was rolled back at {failed_at}{_last_message(cluster)}. To fix: remove the "
-            f"annotation {UPGRADE_FAILED_AT} once an upgrade in place can succeed, or set "
-            "spec.postgresql.version to the running version"
+            f"an upgrade failed, was cancelled or was rolled back at {failed_at}{_last_message(cluster)}. To fix: set "
+            f"spec.postgresql.version to the running version, or remove the annotation {UPGRADE_FAILED_AT} once an "
+            "upgrade in place can succeed"
         )
     return ""
 

@@ -109,3 +109,10 @@ def test_a_rebuild_waits_while_it_would_take_the_only_replica_with_data() -> Non
     rebuild = operation("Rebuild", member=ONE)
     assert "until acid-demo-2 has finished its copy" in told([LEADER, REPLICA, copying], rebuild)
     assert f"reinitialize {ONE}" in told([LEADER, REPLICA, replace(copying, answers=False)], rebuild)
+
+
+@pytest.mark.parametrize(("backup", "phase"), [("missing", "Failed"), ("exists", "Running"), ("unknown", "Running")])
+def test_a_restore_waits_for_lost_data_only_if_the_archive_may_have_it(backup: str, phase: str) -> None:
+    restore = begun("Restore", PREPARE, EXCHANGE, "members follow", claim="first-claim", replaces=OLD)
+    plan = told([EMPTY, waiting(backup)], restore, CLAIM)
+    assert f"{phase} on PostgresOperation/first (the volume of {ZERO} was lost after the switch" in plan

@@ -34,7 +34,7 @@ def test_after_a_failure_the_user_must_allow_a_retry() -> None:
     failed = operation("Upgrade", NAME, status={"phase": "Failed", "completionTime": "2026-03-02T10:00:00Z"}, to="18")
     annotations = {"annotations": {"last-major-upgrade-failure": "2026-03-02T10:00:00Z"}}
     (held,) = version(extra=[failed], metadata=annotations)
-    assert "an upgrade failed or was rolled back at 2026-03-02T10:00:00Z" in held
+    assert "an upgrade failed, was cancelled or was rolled back at 2026-03-02T10:00:00Z" in held
     assert version(extra=[failed]) == [ASKED.replace("18-1", "18-2")]
     back = version(spec=WAS, metadata=annotations)
     assert back == ["clear last-major-upgrade-failure on postgresql/acid-demo (no upgrade is pending)"]
