@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 
 import aiohttp
 
+from pgherd.act.running_step import RunningStep
 from pgherd.facts.key import Key
 from pgherd.facts.observed import Observed
 from pgherd.facts.poolers import Gate
@@ -16,10 +17,14 @@ from pgherd.postgres.connection import Address
 
 @dataclass(frozen=True)
 class Clients:
-    """``kube`` refuses to write when leadership is not certain; ``http`` is the session for Patroni."""
+    """``kube`` refuses to write when leadership is not certain; ``http`` is the session for Patroni.
+
+    Each pass has its own ``running``.
+    """
 
     kube: Kube
     http: aiohttp.ClientSession = field(repr=False)
+    running: RunningStep = field(default_factory=RunningStep, repr=False)
 
     def check_leadership(self) -> None:
         """Raise Fenced unless this process is certainly the leader. Call it before changing Patroni or a database."""

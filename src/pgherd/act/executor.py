@@ -125,7 +125,8 @@ async def _run_section(
             if target.observed is not None:
                 await synchronous_role.hand_over_before(Members(clients.http, target.patroni), target.observed, step)
                 await confirm_release(clients.kube, target.observed, step)
-            await _run(step, clients, target)
+            with clients.running.of(step):
+                await _run(step, clients, target)
         except Fenced:
             raise
         except PgherdError as error:

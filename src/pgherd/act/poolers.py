@@ -5,6 +5,7 @@ A gate reopens by itself even if the operator dies.
 
 Invariant: a gate does not reopen to a server that is being replaced, unless the step fails or :data:`LONG` seconds have
 passed. The gate recognizes the next server itself. If it cannot, the operator waits until the old one has stopped.
+A step that is given up does not wait for the gates to reopen, because the next server may need another step.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ import aiohttp
 from yarl import URL
 
 from pgherd.act.clients import Clients, PoolerPods
-from pgherd.act.waiting import STOPS_WITHIN, Question, becomes_true
+from pgherd.act.waiting import ANSWERS_WITHIN, STOPS_WITHIN, Question, becomes_true
 from pgherd.errors import PgherdError, Unreachable
 from pgherd.facts.poolers import LABEL, Gate, gates_of
 from pgherd.facts.secret import Secret
@@ -74,7 +75,11 @@ async def clients_wait(
         await pause.begin(at_once=at_once)
         yield
     finally:
-        await pause.release()
+        try:
+            if not clients.running.given_up:
+                await pause.release()
+        finally:
+            await pause.leave()
 
 
 @asynccontextmanager
@@ -97,7 +102,7 @@ async def clients_wait_for(clients: Clients, poolers: PoolerPods | None, change:
     else:
         await pause.end_after(change)
     finally:
-        pause.abandon()
+        await pause.leave(change.has_stopped if change.until != OTHER_SERVER else None)
 
 
 class _Pause:
@@ -109,6 +114,7 @@ class _Pause:
         self._deadline = self._now() + LONG
         self._ended = asyncio.Event()
         self._holders: dict[str, asyncio.Task[None]] = {}
+        self._gates: list[Gate] = []
         self._deciding: list[Gate] = []
         """The gates that recognize the next server."""
         self._dependent: list[Gate] = []
@@ -141,10 +147,18 @@ class _Pause:
             logger.warning("%s: the poolers' pause has reached its limit of %d s", self._poolers.cluster, LONG)
         await (self.release() if await _has_ended(change) else self._end())
 
-    def abandon(self) -> None:
-        """Leave the gates as they are."""
+    async def leave(self, has_stopped: Question | None = None) -> None:
+        """Stop holding the gates. If the step was given up, tell them to reopen once any server is usable.
+
+        ``has_stopped`` must agree to that, if the old server is not the one that was lost.
+        """
         for task in (self._search, *self._holders.values()):
             task.cancel()
+        if self._clients.running.given_up and (has_stopped is None or await has_stopped()):
+            # A gate answers only when it has reopened.
+            with suppress(TimeoutError):
+                async with asyncio.timeout(ANSWERS_WITHIN):
+                    await asyncio.gather(*(self._ask(gate, "/resume") for gate in self._gates))
 
     @property
     def _until_for_late_gates(self) -> str:
@@ -153,6 +167,7 @@ class _Pause:
 
     def _add(self, gate: Gate, until: str) -> asyncio.Task[str | None]:
         """Keep the gate closed until the end. Return the first request to it."""
+        self._gates.append(gate)
         first_request = asyncio.create_task(self._close(gate, until))
         self._holders[gate.pod] = asyncio.create_task(self._hold(gate, first_request))
         return first_request

@@ -51,7 +51,7 @@ async def exchange(kube: Kube, patroni: Members, step: TakeOver | ExchangeData, 
 
 async def name_data(kube: Kube, patroni: Members, step: NameData, pause: PauseFor) -> None:
     """Publish which data to use, with clients paused. Members are woken because they poll only every 10 s."""
-    identifier = step.patch["metadata"]["annotations"]["initialize"]
+    identifier = step.identifier
     has_stopped = partial(other_data_has_stopped, patroni, step.addresses, identifier)
     async with pause(Replacement(has_stopped, until=identifier)):
         await (objects.patch_object(kube, step) if step.writers is None else _name_in_etcd(kube, step, identifier))

@@ -2,7 +2,7 @@
 
 Invariants: a pass works from state, never from an event. It never sleeps. It runs at most one step with client impact.
 A failure affects only that cluster's conditions, events and backoff. Computing happens outside the event loop
-(:mod:`pgherd.lanes`).
+(:mod:`pgherd.lanes`). The status keeps moving while a step waits (:mod:`pgherd.controllers.meanwhile`).
 """
 
 from __future__ import annotations
@@ -15,7 +15,6 @@ from datetime import UTC, datetime
 from functools import partial
 
 from pgherd.act.clients import Clients
-from pgherd.act.executor import act
 from pgherd.act.operations import release_orphans
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.controllers.counters import PassCounters, PassResult
@@ -23,6 +22,7 @@ from pgherd.controllers.current import CLUSTER
 from pgherd.controllers.dead_leaders import INPUTS, DeadLeaders
 from pgherd.controllers.historian import Historian
 from pgherd.controllers.lost_definition import HELD, deleted_with_crd
+from pgherd.controllers.meanwhile import Meanwhile
 from pgherd.controllers.report import Reporter
 from pgherd.controllers.roll_call import RollCall
 from pgherd.controllers.rollout import Rollout
@@ -182,8 +182,8 @@ class Controller:
             self.queue.add_after(key, SOON)
             return None
         self.reporter.tell_failovers(planned.observed, await self.historian.begin(planned, config))
-        announce = partial(self.reporter.announce, planned.observed)
-        outcome = await act(planned.plan, self.clients, planned.target, announce)
+        meanwhile = Meanwhile(planned, self.clients, self.reporter, partial(self._plan_again, target, config))
+        outcome = await meanwhile.act()
         await self.historian.end(planned, outcome, config)
         self.counters.observe(planned.observed)
         self.roll_call.follow(planned.observed)
@@ -195,8 +195,8 @@ class Controller:
             self.counters.evict(key)
         errors = [failure.error for failures in outcome.failed.values() for failure in failures]
         try:
-            written = await self.reporter.report(planned, outcome, self.queue.failures(key), gone=resource is None)
-            target = written or target
+            latest, failures = meanwhile.latest, self.queue.failures(key)
+            target = await self.reporter.report(latest, outcome, failures, gone=resource is None) or target
             self.counters.aborted.discard(key)
         except Fenced:
             raise
@@ -221,7 +221,7 @@ class Controller:
         self.surveys.evict(key)
         self.roll_call.evict(key)
         self.second_writers.evict(key)
-        self.reporter.gaps.pop(key, None)
+        self.reporter.evict(key)
         self.unfinished.evict(key)
 
     async def _tombstone(self, key: Key) -> PostgresqlResource | None:
@@ -251,6 +251,14 @@ class Controller:
         observed = replace(observed, rollout_wait_reason=self.rollout.rollout_wait_reason(resource, config))
         trial = partial(self.trials.results, self.clients.kube)
         return await plan_pass(observed, config, self.databases, now, trial)
+
+    async def _plan_again(self, before: PostgresqlResource, config: OperatorConfiguration) -> PlannedPass | None:
+        """Observe and plan while the pass acts. Returns None if the resource is gone, another one, or outdated."""
+        resource = self.observer.caches.get(POSTGRESQLS, *before.key)
+        if resource is None or resource.metadata.uid != before.metadata.uid or not self.is_managed(resource):
+            return None
+        planned = await self._observe_and_plan(resource, config, gone=False)
+        return planned if await self._is_newest(planned.observed, resource) else None
 
     async def _is_newest(self, observed: Observed, resource: PostgresqlResource) -> bool:
         """False if a new operation names no generation, and the server has a newer manifest. That one is cached.

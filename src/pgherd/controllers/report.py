@@ -8,12 +8,12 @@ from __future__ import annotations
 
 import logging
 import time
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from itertools import islice
 
-from pgherd.act.outcome import Outcome
+from pgherd.act.outcome import Failure, Outcome
 from pgherd.api.conditions import FAILED, ClusterStatus, Reason
 from pgherd.conditions.details import details_of
 from pgherd.conditions.problems import is_problem
@@ -58,6 +58,13 @@ class Reporter:
     recorder: Recorder = field(repr=False)
     gaps: dict[Key, Gaps] = field(default_factory=dict)
     """The conditions that have lost their evidence, and are not ``Unknown`` yet."""
+    failed: dict[Key, Outcome] = field(default_factory=dict, repr=False)
+    """The failures that the last pass has reported."""
+
+    def evict(self, key: Key) -> None:
+        """The cluster is gone, or another operator's."""
+        self.gaps.pop(key, None)
+        self.failed.pop(key, None)
 
     def tell(self, observed: Observed, message: EventMessage) -> None:
         """Record one event on the resource."""
@@ -92,11 +99,25 @@ class Reporter:
         Returns the resource as it was written, None when nothing was. One that is ``gone`` gets only events: a new
         cluster may already have its name.
         """
+        key = planned.observed.key
+        outcome = _only(outcome, lambda failure: failures_before >= PATIENCE or not is_transient(failure.error))
+        self.failed.pop(key, None)
+        if outcome.failed and not gone:
+            self.failed[key] = outcome
+        return await self._report(planned, outcome, gone=gone)
+
+    async def report_meanwhile(self, planned: PlannedPass) -> PostgresqlResource | None:
+        """Like :meth:`report`, while the pass still acts. A step that has failed stays named until its retry ends."""
+        outcome = self.failed.get(planned.observed.key, Outcome())
+        steps = await computed(lambda: {step.describe() for step in planned.plan.steps})
+        return await self._report(planned, _only(outcome, lambda failure: failure.step.describe() in steps))
+
+    async def _report(self, planned: PlannedPass, outcome: Outcome, *, gone: bool = False) -> PostgresqlResource | None:
         resource = planned.observed.resource
         if resource is None:
             return None
         gaps = self.gaps.pop(resource.key, {})
-        status, events, gaps = await computed(_news, planned, resource, outcome, failures_before, gaps)
+        status, events, gaps = await computed(_news, planned, resource, outcome, gaps)
         if gaps:
             self.gaps[resource.key] = gaps
         for event in events:
@@ -112,16 +133,17 @@ class Reporter:
             return None
 
 
+def _only(outcome: Outcome, counts: Callable[[Failure], bool]) -> Outcome:
+    """Return the outcome with only the failures that count."""
+    kept = ((concern, tuple(filter(counts, failures))) for concern, failures in outcome.failed.items())
+    return replace(outcome, failures={concern: failures for concern, failures in kept if failures})
+
+
 def _news(
-    planned: PlannedPass, resource: PostgresqlResource, outcome: Outcome, failures_before: int, gaps: Gaps
+    planned: PlannedPass, resource: PostgresqlResource, outcome: Outcome, gaps: Gaps
 ) -> tuple[Status | None, list[EventMessage], Gaps]:
     """Return the status if it has changed, as many of its events as the recorder would accept, and its gaps."""
-    failed_steps = [
-        (failure.step, str(failure))
-        for failures in outcome.failed.values()
-        for failure in failures
-        if failures_before >= PATIENCE or not is_transient(failure.error)
-    ]
+    failed_steps = [(failure.step, str(failure)) for failures in outcome.failed.values() for failure in failures]
     failures = [message for _, message in failed_steps]
     if failures:
         failures += outcome.waiting

@@ -15,7 +15,7 @@ from pgherd.act.clients import Clients, PoolerPods, Target
 from pgherd.act.executor import interrupt
 from pgherd.act.poolers import LONG, clients_wait
 from pgherd.act.waiting import STOPS_WITHIN
-from pgherd.errors import PgherdError
+from pgherd.errors import PgherdError, Unreachable
 from pgherd.facts.key import Key
 from pgherd.facts.poolers import GATE, Gate
 from pgherd.facts.secret import Secret
@@ -120,7 +120,12 @@ async def begin_rollback(clients, poolers, data):
     await clients.kube.delete(stored)
     metadata = {"name": step.name, "namespace": step.namespace}
     await clients.kube.create(CONFIG_MAPS, {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata})
-    operator = asyncio.create_task(interrupt(clients, Target(poolers=poolers), step))
+
+    async def run():
+        with clients.running.of(step):
+            await interrupt(clients, Target(poolers=poolers), step)
+
+    operator = asyncio.create_task(run())
 
     async def is_published():
         return "initialize" in (await clients.kube.get(stored)).metadata.annotations
@@ -154,6 +159,18 @@ async def test_the_pooler_waits_for_the_right_data_without_the_operator(clients,
             assert await answers(queries, 1) == []
         with previous.serving():
             assert await answers(queries) == [previous.identifier]
+
+
+async def test_a_step_that_is_given_up_leaves_its_clients_to_any_server(clients, current, previous):
+    with poolers_of(current, "") as poolers:
+        with current.serving():
+            operator = await begin_rollback(clients, poolers, previous)
+            queries = ask_through(poolers)
+        clients.running.give_up("its member is gone")
+        with pytest.raises(Unreachable, match="stopped waiting, because its member is gone"):
+            await asyncio.wait_for(operator, BEFORE_THE_LIMIT)
+        with current.serving():
+            assert await answers(queries) == [current.identifier]
 
 
 async def test_a_repeated_or_failed_step_leaves_no_pause(clients, current, previous):

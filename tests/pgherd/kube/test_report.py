@@ -11,8 +11,9 @@ import pytest
 
 from pgherd.act.clients import Clients, Target
 from pgherd.act.executor import act
-from pgherd.act.outcome import Outcome
+from pgherd.act.outcome import Failure, Outcome
 from pgherd.controllers.report import Reporter
+from pgherd.errors import PgherdError
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.kube.client import Kube, Selection
 from pgherd.kube.events import Recorder
@@ -55,6 +56,21 @@ async def test_a_blocked_cluster_is_written_once_regardless_of_its_lag(
         assert await reporter.report(again, Outcome(), 0) is None
     live = await local_kube.get(POSTGRESQLS.at(*KEY))
     assert live.metadata.resource_version == written.metadata.resource_version
+
+
+async def test_a_failure_stays_named_while_its_step_is_tried_again(
+    local_kube: Kube, resource: PostgresqlResource
+) -> None:
+    reporter, service = Reporter(local_kube, Recorder(local_kube)), ["Service/acid-demo"]
+    first = looked(resource, [LEADER, REPLICA], without=service)
+    failure = Failure(next(step for step in first.plan.steps if step.subject in service), PgherdError("refused"))
+    written = await reporter.report(first, Outcome(failures={"services": (failure,)}), 0)
+    assert written is not None
+    assert b"StepFailed" in bytes(written.status)
+    assert await reporter.report_meanwhile(looked(written, [LEADER, REPLICA], without=service)) is None
+    written = await reporter.report_meanwhile(looked(written, [LEADER, REPLICA]))
+    assert written is not None
+    assert b"StepFailed" not in bytes(written.status)
 
 
 async def test_a_new_cluster_does_not_get_the_status_of_a_deleted_one(

@@ -361,6 +361,10 @@ class NameData(PatchObject):
     addresses: tuple[str, ...] = ()
 
     @property
+    def identifier(self) -> str:
+        return str(self.patch["metadata"]["annotations"]["initialize"])
+
+    @property
     def impact(self) -> Impact:
         return Impact.RESTART_PRIMARY
 

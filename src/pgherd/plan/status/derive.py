@@ -194,15 +194,14 @@ def _primary(observed: Observed) -> Instance | None:
     """Return the healthy primary according to Patroni, or to the role labels if Patroni is unreachable."""
     if isinstance(observed.patroni, PatroniCluster):
         leader = observed.leader
-        return leader if leader is not None and leader.is_healthy else None
-    return next(
-        (
-            instance
-            for instance in observed.instances
-            if instance.role == "master" and instance.ready and instance.running and not instance.has_reported_stop
-        ),
-        None,
-    )
+        return leader if leader is not None and leader.is_healthy and not _is_down_for_switch(leader) else None
+    labelled = (one for one in observed.instances if one.role == "master" and one.ready and one.running)
+    return next((one for one in labelled if not one.has_reported_stop and not _is_down_for_switch(one)), None)
+
+
+def _is_down_for_switch(instance: Instance) -> bool:
+    """A paused Patroni exits without giving up its lock, its role label or its last state."""
+    return instance.status is None and switches_data(instance.annotations)
 
 
 def _ready(facts: StatusFacts, now: datetime) -> DerivedCondition:
@@ -304,7 +303,7 @@ def _copying(facts: StatusFacts) -> str:
 
 def _switching(observed: Observed) -> str:
     """Describe the planned pause of writes, in which a failover or a resume would undo the operation."""
-    is_paused = isinstance(observed.patroni, PatroniCluster) and observed.patroni.paused
+    is_paused = isinstance(observed.patroni, Unknown) or observed.patroni.paused
     names = [one.name for one in observed.instances if one.running and not one.lost and switches_data(one.annotations)]
     return f"while {names[0]} switches its data for an upgrade, restore or rollback" if names and is_paused else ""
 

@@ -289,3 +289,9 @@ def test_the_pause_of_an_upgrade_is_no_reason_for_a_failover_or_a_resume():
     assert "failover" not in found["Ready"]
     assert "Do not resume it" in found["Paused"]
     assert "pgherd resume" in conditions(stopped, REPLICA, **paused)["Paused"]
+
+
+def test_a_primary_that_has_stopped_for_a_switch_is_not_ready_although_it_keeps_its_lock_and_label():
+    silent = LEADER.but(answers=False, annotations={"pgherd.io/upgrade": '{"id": "up/1", "phase": "run"}'})
+    for found in (conditions(silent, REPLICA, paused=True), conditions(silent, patroni="connection refused")):
+        assert found["Ready"].startswith("False NoPrimary: no member accepts writes while acid-demo-0 switches")
