@@ -25,7 +25,7 @@ from pgarchive.progress import listening
 from pgherd_instance.config.environment import Role
 from pgherd_instance.dcs.client import Dcs
 from pgherd_instance.dcs.reports import report_progress, report_switch
-from pgherd_instance.generations import history, join, journal, previous, snapshot, unused_data
+from pgherd_instance.generations import history, join, journal, previous, snapshot, unsent_wal, unused_data
 from pgherd_instance.generations.journal import Journal, Kind, Phase
 from pgherd_instance.postgres.data_directory import control
 from pgherd_instance.postgres.programs import InstanceLayout
@@ -128,6 +128,7 @@ def _commit(layout: InstanceLayout, dcs: Dcs, entry: Journal) -> bool:
         return False
     checkpoint = control(layout, layout.data).get("Latest checkpoint location", "0/0")
     dcs.set_position(parse_lsn(checkpoint))
+    unsent_wal.link(layout, entry)
     dcs.pause(paused=False)
     journal.write(layout, entry.at(Phase.FINISH))
     # Only now, because until this phase the old data can still be swapped back.

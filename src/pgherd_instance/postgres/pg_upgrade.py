@@ -32,8 +32,14 @@ SHOWN = 20
 """Number of lines quoted from each file that an error refers to."""
 
 
-def pg_upgrade(layout: InstanceLayout, source: str, target: str, *, check: bool = False) -> str:
-    """Run ``pg_upgrade --link``, and return why it failed, or ''. ``check`` changes nothing, and the server may run."""
+def pg_upgrade(
+    layout: InstanceLayout, source: str, target: str, *, check: bool = False, keeps_wal: bool = False
+) -> str:
+    """Run ``pg_upgrade --link``, and return why it failed, or ''. ``check`` changes nothing, and the server may run.
+
+    ``keeps_wal`` keeps the old server from removing WAL that is not archived.
+    """
+    old_options = f"{OPTIONS} {_keeping_wal(source)}" if keeps_wal else OPTIONS
     directory = layout.directory / "work"
     shutil.rmtree(directory, ignore_errors=True)
     directory.mkdir(mode=0o700, parents=True)
@@ -49,7 +55,7 @@ def pg_upgrade(layout: InstanceLayout, source: str, target: str, *, check: bool 
             f"--username={layout.superuser.name}",
             f"--jobs={jobs}",
             f"--socketdir={sockets}",
-            f"--old-options={OPTIONS} {room_for_locks(layout, source, jobs)}",
+            f"--old-options={old_options} {room_for_locks(layout, source, jobs)}",
             f"--new-options={OPTIONS}",
             "--link",
             *(["--check"] if check else []),
@@ -57,6 +63,11 @@ def pg_upgrade(layout: InstanceLayout, source: str, target: str, *, check: bool 
         with contextlib.nullcontext() if check else _reporting_progress(layout):
             done = run(layout, command, directory)
     return error_message(done, directory) if done.returncode else ""
+
+
+def _keeping_wal(source: str) -> str:
+    """Return the options of a server that wants to archive, and has no means to."""
+    return "-c archive_mode=on -c archive_command=" + (" -c archive_library=" if int(source) >= 15 else "")
 
 
 def room_for_locks(layout: InstanceLayout, source: str, jobs: int) -> str:

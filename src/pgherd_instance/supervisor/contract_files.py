@@ -18,12 +18,11 @@ from pathlib import Path
 import yaml
 
 from pgarchive.archiver.wal_directory import MARKS
-from pgherd_instance.config import archive_settings, wal_environment
+from pgherd_instance.config import archive_settings, own_archive, wal_environment
 from pgherd_instance.config.environment import Environment
 from pgherd_instance.config.site import site_variables
 from pgherd_instance.config.wal_environment import CLONE, OWN, STANDBY
 from pgherd_instance.jobs import bootstrap
-from pgherd_instance.jobs.backup import own_archive
 from pgherd_instance.system import supervision, whole_files
 from pgherd_instance.system.errors import ConfigurationError
 

@@ -13,14 +13,13 @@ from typing import NoReturn
 
 import yaml
 
-from pgherd_instance.config import archive_settings, dcs, encoding, machine, wal_environment
+from pgherd_instance.config import archive_settings, dcs, encoding, machine, own_archive, wal_environment
 from pgherd_instance.config.configuration import Configured, choose_version, configure, membership
 from pgherd_instance.config.environment import Environment, parse, with_secret_files
 from pgherd_instance.config.machine import Machine
 from pgherd_instance.config.patroni_environment import patroni_environment
 from pgherd_instance.dcs import reports
 from pgherd_instance.generations import fallback, journal
-from pgherd_instance.jobs.backup import own_archive
 from pgherd_instance.jobs.log_shipping import settings as log_settings
 from pgherd_instance.postgres import extended_installation, older_server, postmaster, wal_placement
 from pgherd_instance.postgres.data_directory import delete_new_data

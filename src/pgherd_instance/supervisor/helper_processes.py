@@ -27,7 +27,7 @@ UPGRADE_INTERVAL = 5.0
 SAMPLER_INTERVAL = 15.0
 """Seconds before the sampler's first start, and between two starts. A starting pod needs its CPU for recovery."""
 REPEAT_INTERVAL = 15.0
-"""Seconds between two attempts to open the gate, or to publish findings."""
+"""Seconds between two attempts to open the gate, to publish findings, or to complete what a switch has left."""
 CHECKPOINT_LIMIT = 10.0
 """Seconds that a stopping primary waits for its checkpoint. Most of the pod's grace period must remain."""
 RESTORE_KEPT = 3600.0
@@ -71,6 +71,8 @@ def of_this_pod(layout: VolumeLayout) -> list[Helper]:
         helpers.append(Helper(partial(_base_backup, layout, Path(archive))))
     helpers.append(Helper(UnfinishedRestore(layout), UPGRADE_INTERVAL))
     helpers.append(Helper(partial(_logical_upgrade, layout.directory), UPGRADE_INTERVAL))
+    helpers.append(Helper(partial(_finish_switch, layout), REPEAT_INTERVAL))
+    helpers.append(Helper(partial(_archive_catch_up, layout), REPEAT_INTERVAL))
     helpers.append(Helper(partial(_while_exists, layout.data / GATE_FILE, "mend-indexes"), REPEAT_INTERVAL))
     if patroni_yml := os.environ.get(supervision.PATRONI_YML):
         unpublished = supervision.unpublished_findings(Path(patroni_yml))
@@ -84,6 +86,16 @@ def of_this_pod(layout: VolumeLayout) -> list[Helper]:
 
 def _while_exists(marker: Path, command: str) -> list[str]:
     return [POD, command] if marker.exists() else []
+
+
+def _finish_switch(layout: VolumeLayout) -> list[str]:
+    """Due on a primary after a failed attempt. A promotion starts the first one."""
+    is_due = lock.needs_finishing(layout.directory) and not (layout.data / "standby.signal").exists()
+    return [POD, "finish-upgrade"] if is_due else []
+
+
+def _archive_catch_up(layout: VolumeLayout) -> list[str]:
+    return [POD, "catch-up-archive"] if layout.missing_archive.exists() or layout.unsent_wal.exists() else []
 
 
 def _base_backup(layout: VolumeLayout, variables: Path) -> list[str]:

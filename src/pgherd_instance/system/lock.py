@@ -24,6 +24,8 @@ AWAITED = "awaited"
 """File that the lock holder also locks while it waits for the replication to the old version."""
 FINISHING = "finishing"
 """File that is locked during the last step of an upgrade."""
+UNFINISHED = "unfinished"
+"""File that exists from the first attempt of that step until one succeeds."""
 
 TRIES = 5
 """Attempts to take the lock, because :func:`is_held` holds it briefly."""
@@ -87,6 +89,11 @@ def _take(file: IO[str], kind: int) -> bool:
 def needs_slots(directory: Path) -> bool:
     """Return True if the upgrade's slots are still needed."""
     return (directory / FOLLOWS).exists() or is_held(directory)
+
+
+def needs_finishing(directory: Path) -> bool:
+    """Return True if the last step of a switch has failed or was killed."""
+    return (directory / UNFINISHED).exists() and not _is_locked(directory / FINISHING)
 
 
 def is_held(directory: Path) -> bool:

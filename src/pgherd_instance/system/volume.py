@@ -207,6 +207,16 @@ class VolumeLayout:
         return self.beside("archiver")
 
     @property
+    def missing_archive(self) -> Path:
+        """The file that names the archive's directory while that cannot be created."""
+        return self.archiver / "missing-directory"
+
+    @property
+    def unsent_wal(self) -> Path:
+        """The directory with the WAL from before a switch that still has to be archived."""
+        return self.archiver / "unsent-wal"
+
+    @property
     def backup_needed(self) -> Path:
         """The file that exists while the archive lacks a usable base backup."""
         return self.archiver / "backup-wanted"

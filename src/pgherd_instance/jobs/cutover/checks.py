@@ -14,7 +14,7 @@ from pgherd_instance.dcs.client import Dcs, is_paused
 from pgherd_instance.generations.journal import Journal, Kind
 from pgherd_instance.jobs.bootstrap import own_extensions
 from pgherd_instance.jobs.copy.new_cluster import create_cluster
-from pgherd_instance.jobs.cutover import target_trial
+from pgherd_instance.jobs.cutover import archive_trial, target_trial
 from pgherd_instance.postgres import obstacles, older_target, sessions
 from pgherd_instance.postgres.data_directory import delete_data
 from pgherd_instance.postgres.pg_upgrade import pg_upgrade
@@ -56,6 +56,7 @@ def check(layout: InstanceLayout, store: Dcs, request: Journal, of_method: FindO
     copies = request.kind is Kind.LOGICAL
     problems += map(str, older_target.find(conninfo, layout.bin_dir(request.target), upgrades_copy=copies))
     problems += make_disk_space(layout, conninfo, copies=copies)
+    problems += archive_trial.find(conninfo, request.target)
     # Continue despite problems, so that pg_upgrade's findings are reported together with ours.
     create_cluster(layout, request.target, conninfo)
     if not copies:

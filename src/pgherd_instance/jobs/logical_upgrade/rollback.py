@@ -104,7 +104,8 @@ def _follow(layout: InstanceLayout, dcs: Dcs, note: Note) -> str:
             raise psycopg.OperationalError("the server is being promoted")
     publisher.require_complete(primary)
     version = major_of(data)
-    settings = subscriber.settings(layout, len(publisher.slots(primary)), version)
+    # A recycled segment would overwrite the unsent WAL that shares its file.
+    settings = {**subscriber.settings(layout, len(publisher.slots(primary)), version), "wal_recycle": "off"}
     with subscriber_server(layout, data, as_superuser(layout), settings) as socket:
         old = private_conninfo(layout, socket)
         publisher.withdraw(old)

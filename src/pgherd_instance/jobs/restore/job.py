@@ -7,12 +7,12 @@ from dataclasses import replace
 
 from pgarchive.progress import listening
 from pgherd_instance.generations.journal import Journal, Kind
-from pgherd_instance.jobs.cutover import checks
+from pgherd_instance.jobs.cutover import archive_trial, checks
 from pgherd_instance.jobs.cutover.prepare import job_type
 from pgherd_instance.jobs.cutover.stop import stop_the_server
 from pgherd_instance.jobs.restore import restore_in_place, without_server
 from pgherd_instance.jobs.runner import Job
-from pgherd_instance.postgres import connection
+from pgherd_instance.postgres import connection, sessions
 from pgherd_instance.postgres.data_directory import delete_data
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.system import lock
@@ -28,6 +28,8 @@ def _restore(job: Job, entry: Journal) -> None:
         return
     checks.require_leader(job.dcs)
     found = restore_in_place.check(job.layout, entry.target_time, arguments.backup)
+    if problems := archive_trial.find(sessions.local(), entry.target):
+        raise checks.Refused(problems[0])
     if job.only_checks:
         job.say(Phase.DONE, f"all checks passed: {found}")
         return

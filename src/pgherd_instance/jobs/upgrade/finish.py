@@ -1,6 +1,7 @@
 """Last step of a switch. After an upgrade, it updates extensions and statistics, and deletes the old directory.
 
-Runs after the promotion, while clients are already connected. It is safe to repeat after a crash.
+Runs after the promotion, while clients are already connected. It is safe to repeat, and the supervisor repeats it
+until it succeeds.
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 import pgjobs
 from pgarchive.progress import Progress, listening
 from pgherd_instance.dcs.reports import report_progress, report_switch
-from pgherd_instance.generations import journal
+from pgherd_instance.generations import journal, unsent_wal
 from pgherd_instance.generations.journal import Journal, Kind, Phase
 from pgherd_instance.jobs.upkeep import analyze, extensions
 from pgherd_instance.postgres import connection, sessions
@@ -43,20 +44,27 @@ def request_backup(layout: InstanceLayout) -> None:
 def main(_: Sequence[str]) -> int:
     """Finish the upgrade or restore, if one is pending. Return the exit status."""
     layout = InstanceLayout.configured(connection.patroni())
+    unfinished = layout.directory / lock.UNFINISHED
     if not is_due(layout):
+        unfinished.unlink(missing_ok=True)
         return 0
     # An earlier run survives a restart, and each promotion starts another.
     with lock.locked(layout.directory / lock.FINISHING):
-        return 0 if repeat_after_restart(sessions.local(), _finish) else 1
+        unfinished.touch()
+        if not repeat_after_restart(sessions.local(), _finish):
+            return 1
+        unfinished.unlink()
+        return 0
 
 
 def _finish() -> bool:
-    """Run the remaining steps, if the journal still needs them. Raises psycopg.Error."""
+    """Run the remaining steps, if the journal still needs them. Raises psycopg.Error, OSError."""
     patroni = connection.patroni()
     layout = InstanceLayout.configured(patroni)
     entry = journal.read(layout)
     if entry is None or entry.phase is not Phase.FINISH:
         return True
+    unsent_wal.keep(layout, entry)
     if entry.kind is Kind.RESTORE:
         # Imported on demand: the role change callback imports this module, and needs nothing of the archive.
         from pgherd_instance.jobs.restore import restore_in_place

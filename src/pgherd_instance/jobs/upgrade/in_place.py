@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 from pathlib import Path
 
+from pgarchive.archiver.wal_directory import WalDirectory
 from pgherd_instance.generations import snapshot, unused_data
 from pgherd_instance.generations.journal import Journal
 from pgherd_instance.generations.switch import Steps
@@ -22,7 +23,8 @@ def complete(layout: InstanceLayout, entry: Journal) -> None:
     """Run ``pg_upgrade --link``. Raises InstanceError."""
     (layout.new / "postgresql.auto.conf").write_text("".join(f"{line}\n" for line in altered(layout, entry.target)))
     logger.info("pg_upgrade begins: PostgreSQL %s → %s", entry.source, entry.target)
-    if failure := pg_upgrade(layout, entry.source, entry.target):
+    has_unsent_wal = bool(WalDirectory(layout.data, "").waiting())
+    if failure := pg_upgrade(layout, entry.source, entry.target, keeps_wal=has_unsent_wal):
         raise InstanceError(failure)
     logger.info("pg_upgrade has finished")
 
