@@ -11,9 +11,6 @@ from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.candidates import maximum_lag
 from pgjobs import Report
 
-WITHOUT_FIGURES = ("starting", "creating replica")
-"""Patroni's states for a crash recovery and for Spilo's copy. Neither reports how far it has got."""
-
 
 def of_job(cluster: Cluster, member: Instance | None, report: Report | None) -> str:
     """Return the time of the job's report. Spilo and pods before 0.2.0 have no heartbeat, so their container counts."""
@@ -31,12 +28,14 @@ def of_members(cluster: Cluster) -> str:
 
 def of_member(cluster: Cluster, instance: Instance | None) -> str:
     """Return how far a member has got with its copy or its replay."""
-    if instance is None or instance.member is None or instance.status is None or instance.start_failure:
+    if instance is None or instance.member is None or instance.status is None or instance.member.start_failure:
         return ""
     if instance.member.copying:
         return instance.member.copying
-    if instance.member.state in WITHOUT_FIGURES:
-        return "" if instance.exit_message else str(cluster.now)
+    # Neither Spilo's copy nor a crash recovery reports figures. The recovery itself may have ended the last container.
+    state = instance.member.state
+    if state == "creating replica" or (state == "starting" and not instance.exit_message):
+        return str(cluster.now)
     return str(instance.status.position or "")
 
 

@@ -115,7 +115,7 @@ class Switch:
         member = self.member
         if member is None:
             return "it has no pod"
-        is_away = not member.running or member.lost or member.terminating or member.start_failure
+        is_away = not member.running or member.lost or member.terminating or _does_not_start(member)
         return state(self.cluster.observed, member) if is_away else ""
 
 
@@ -338,8 +338,13 @@ def _rejoining(switch: Switch, message: str, proof: str = "") -> Progress:
     return replace(running(message, step), stage=StageName.REJOINING, evidence=proof)
 
 
+def _does_not_start(instance: Instance) -> bool:
+    """The message of an earlier container does not count, because a switch stops each server on purpose."""
+    return instance.member is not None and bool(instance.member.start_failure)
+
+
 def _describe_missing(cluster: Cluster, member: Instance) -> str:
-    if not member.start_failure and not member.has_container_error:
+    if not _does_not_start(member) and not member.has_container_error:
         return f"{member.name} is rejoining"
     fix = f"pgherd rebuild {cluster.observed.key.name} {member.name}"
     return f"{member.name} cannot rejoin: {state(cluster.observed, member)}. To fix damaged data: {fix}"

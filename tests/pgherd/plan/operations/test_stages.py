@@ -199,7 +199,7 @@ def test_a_replica_that_stays_away_does_not_keep_an_operation_running(action):
     ended = status_of(planned([primary, CRASHING], request, identifier=NEW))
     assert ended["phase"] == "Succeeded"
     assert f"pgherd rebuild acid-demo {ONE}" in ended["message"]
-    copying = REPLICA.but(state="creating replica", tags={"copying": "3 of 900 GiB"})
+    copying = REPLICA.but(state="creating replica", ended="last week", tags={"copying": "3 of 900 GiB"})
     assert status_of(planned([primary, copying], request, identifier=NEW))["phase"] == "Running"
 
 
@@ -243,7 +243,10 @@ def test_a_failover_ends_a_switch_that_has_lost_its_member_and_then_goes_ahead(a
 @pytest.mark.parametrize("cure", [operation("Failover", to=ONE), operation("Resume")])
 def test_no_cure_overtakes_a_live_switch(cure):
     plan = planned(
-        [job(REPLICA.but(state="stopped"), "run"), REPLICA], begun("Upgrade", "Switching"), cure, paused=True
+        [job(REPLICA.but(state="stopped", ended="last week"), "run"), REPLICA],
+        begun("Upgrade", "Switching"),
+        cure,
+        paused=True,
     )
     assert status_of(plan, "wish")["message"] == "waits for first"
     assert not any(isinstance(step, ForOperation) for step in plan.steps)
