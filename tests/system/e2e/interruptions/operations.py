@@ -8,7 +8,7 @@ from datetime import datetime
 from functools import partial
 from typing import Any
 
-from pgherd.plan.operations import backup, cutover, leadership, restore, rollback, switch, upgrade
+from pgherd.plan.operations import backup, cutover, leadership, rebuild, restore, rollback, switch, upgrade
 from pgherd_instance.generations.journal import Phase as JournalPhase
 from tests.support.kube import operation_objects
 from tests.support.platform.platforms import eventually
@@ -208,7 +208,9 @@ OPERATIONS = [
     ),
     Operation("switchover", _command("switchover", NAME), [BEFORE, HAND_OVER], "Switchover"),
     Operation("restart", _command("restart", NAME), [step("restart *")], "Restart"),
-    Operation("rebuild", lambda scene: scene.start("rebuild", NAME, scene.synchronous), [step("copy")], "Rebuild"),
+    Operation(
+        "rebuild", lambda scene: scene.start("rebuild", NAME, scene.synchronous), [step(rebuild.COPY)], "Rebuild"
+    ),
     Operation("backup", _command("backup", NAME), [step(backup.NAME)], "Backup"),
     Operation(
         "rolling-update",
@@ -245,6 +247,6 @@ STEPS_LEFT_OUT = {
         (restore.FIND_MEMBER, restore.PREPARE_WITHOUT_SERVER, restore.SWITCH_WITHOUT_SERVER),
         "a cure for a cluster without a server, so a fault would be the second one",
     ),
-    f"{switch.ATTEMPT}*": "only a first fault leads there",
+    **dict.fromkeys((f"{switch.ATTEMPT}*", rebuild.COPY_AGAIN, rebuild.NEW_VOLUME), "only a first fault leads there"),
     upgrade.FIRST_CHECK: "it only precedes the confirmation of an earlier upgrade",
 }
