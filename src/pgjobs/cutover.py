@@ -6,7 +6,7 @@ from msgspec import Struct
 
 
 class CutoverArguments(Struct, frozen=True, kw_only=True):
-    """The arguments that these jobs share. ``rollback``, ``copy`` and ``delete-previous-data`` have no others."""
+    """The arguments that these jobs share. ``rollback`` and ``copy`` have no others."""
 
     version: str = ""
     """The major version of the data that the request concerns."""
@@ -32,6 +32,15 @@ class RestoreArguments(CutoverArguments, frozen=True, kw_only=True):
     """The base backup to begin with. By default, the pod chooses it."""
     no_server: bool = False
     """True if no member has a running server."""
+
+
+class DeletionArguments(CutoverArguments, frozen=True, kw_only=True):
+    """The arguments of ``delete-previous-data``. Pods up to 0.3.0 ignore them, and delete all previous data."""
+
+    identifiers: tuple[str, ...] | None = None
+    """The system identifiers of the data to delete. Operators up to 0.3.0 name none, which means all."""
+    only_carried: bool = False
+    """Refuse data whose own record does not say that an upgrade has carried its rows."""
 
 
 class NameDataArguments(Struct, frozen=True, kw_only=True):

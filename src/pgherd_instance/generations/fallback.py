@@ -14,7 +14,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from pgarchive.durability import sync
-from pgherd_instance.postgres.data_directory import delete_data
+from pgherd_instance.generations.deletion import Cause, delete_generation
+from pgherd_instance.postgres.data_directory import delete_scratch
 from pgherd_instance.system.volume import VolumeLayout, major_of
 from pgherd_instance.system.whole_files import write_durably
 
@@ -57,8 +58,8 @@ def set_aside(layout: VolumeLayout, fallback: Fallback) -> None:
 def take_back(layout: VolumeLayout, fallback: Fallback) -> None:
     """Undo :func:`set_aside`, and delete the unfinished copy."""
     logger.warning("returning to the data in %s", fallback.directory.name)
-    delete_data(layout.data)
-    delete_data(layout.staging)
+    delete_generation(layout.data, Cause.UNFINISHED)
+    delete_scratch(layout.staging)
     fallback.directory.rename(layout.data)
     sync(layout.root)
     layout.fallback_note.unlink()
@@ -67,5 +68,5 @@ def take_back(layout: VolumeLayout, fallback: Fallback) -> None:
 def release(layout: VolumeLayout) -> None:
     """Delete the data that was kept only for the time of the copy, if the data directory is filled."""
     if layout.fallback_note.exists() and major_of(layout.data):
-        delete_data(layout.fallback)
+        delete_generation(layout.fallback, Cause.REPLACED)
         layout.fallback_note.unlink()

@@ -48,11 +48,12 @@ from pgherd_instance.generations import (
     standby_copy,
     stranded,
 )
+from pgherd_instance.generations.deletion import Cause, delete_generation
 from pgherd_instance.generations.fallback import Fallback
 from pgherd_instance.generations.history import Record
 from pgherd_instance.generations.journal import Journal, Kind, Phase
 from pgherd_instance.postgres import local_files, sessions
-from pgherd_instance.postgres.data_directory import CONTROL, control, delete_data, identifier
+from pgherd_instance.postgres.data_directory import CONTROL, control, delete_scratch, identifier
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.postgres.sessions import Session
 from pgherd_instance.system import disk_space, tablespaces
@@ -240,7 +241,7 @@ def _join(layout: InstanceLayout, dcs: Dcs, own: str, leader: Leader) -> None:
     is_rolled_back = int(current) > int(leader.major)
     is_upgraded = not is_rolled_back and bool(description) and description["identifiers"][0] == own
     if has_space and (is_rolled_back or (is_upgraded and description["keeper"] == dcs.name)):
-        previous.delete_all(layout)
+        previous.make_room(layout, own)
         is_carried = is_upgraded and _is_replica_up_to(layout, description["checkpoint"])
         _keep(layout, layout.previous(own), leader)
         if is_carried:
@@ -255,12 +256,12 @@ def _join(layout: InstanceLayout, dcs: Dcs, own: str, leader: Leader) -> None:
 def _make_way(layout: InstanceLayout, dcs: Dcs, leader: Leader) -> None:
     """Empty the data directory. Its data goes only once the new data has a second copy, or cannot get one otherwise."""
     # Its hard links would keep the old files' space allocated.
-    delete_data(layout.new)
-    delete_data(layout.old)
+    delete_scratch(layout.new)
+    delete_scratch(layout.old)
     if not second_copy.exists(leader.server, dcs):
         # The copy needs the locations of the tablespaces.
         if disk_space.measure(layout.root).has_space_for(leader.size + WAL) and not tablespaces.exist(layout.data):
-            delete_data(layout.fallback)
+            delete_generation(layout.fallback, Cause.REPLACED)
             _keep(layout, layout.fallback, leader)
             return
         needed = f"../{layout.backup_needed.relative_to(layout.root)}"
@@ -268,9 +269,7 @@ def _make_way(layout: InstanceLayout, dcs: Dcs, leader: Leader) -> None:
     logger.warning("discarding the data of PostgreSQL %s; copying the leader", major_of(layout.data))
     if major_of(layout.data) == leader.major:
         local_files.keep(layout.data)
-    if layout.data.exists():
-        layout.data.rename(layout.old)
-        delete_data(layout.old)
+    delete_generation(layout.data, Cause.REPLACED, through=layout.old)
 
 
 def _keep(layout: InstanceLayout, directory: Path, leader: Leader) -> None:
@@ -286,7 +285,7 @@ def complete_exchange(layout: InstanceLayout, dcs: Dcs, entry: Journal) -> None:
     """Complete this member's directory swap, which may have begun before a pod restart."""
     journal.exchange(layout, entry)
     if layout.old.name in entry.folders:
-        delete_data(layout.old)
+        delete_scratch(layout.old)
     else:
         dcs.reset_after_switch(swapped=True)
     journal.write(layout, entry.at(Phase.DONE))
@@ -322,7 +321,7 @@ def _build(layout: InstanceLayout, leader: Leader, description: Mapping[str, Any
 
 
 def _link(layout: InstanceLayout, leader: Leader, description: Mapping[str, Any]) -> bool:
-    delete_data(layout.new)
+    delete_scratch(layout.new)
     layout.new.mkdir(mode=0o700)
     files = BufferedReader(_Remote(leader, f"../{layout.directory.name}/{snapshot.FILES}"), PIECE)
     with tarfile.open(fileobj=files, mode="r|") as archive:

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from pgarchive.durability import sync
 from pgherd_instance.generations import released
-from pgherd_instance.postgres.data_directory import delete_data
+from pgherd_instance.generations.deletion import Cause, delete_generation
 from pgherd_instance.system.volume import VolumeLayout
 from pgherd_instance.system.whole_files import write_durably
 
@@ -123,7 +123,7 @@ def exchange(layout: VolumeLayout, entry: Journal) -> None:
     if origin.exists():
         # A pod that starts as root between the two renames creates an empty data directory.
         if layout.data.exists() and any(layout.data.iterdir()):
-            delete_data(aside)
+            delete_generation(aside, Cause.CONTINUED)
             layout.data.rename(aside)
         origin.rename(layout.data)
         sync(layout.root)

@@ -6,12 +6,14 @@ cannot tell: after two rollbacks, the data of the lower version has the writes b
 
 from __future__ import annotations
 
+from collections.abc import Container
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from pgherd_instance.generations.deletion import Cause, delete_generation, is_remnant, may_delete
 from pgherd_instance.generations.history import Record
-from pgherd_instance.postgres.data_directory import delete_data, identifier
+from pgherd_instance.postgres.data_directory import CONTROL, identifier
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.system import lock, wal_volume
 from pgherd_instance.system.errors import InstanceError
@@ -53,22 +55,30 @@ def require_none(layout: VolumeLayout) -> None:
         )
 
 
-def delete_all(layout: VolumeLayout) -> None:
-    """Delete all previous data, including spares."""
+def named(layout: InstanceLayout, identifiers: Container[str] | None) -> list[Path]:
+    """Return the previous data with these system identifiers, and all remnants. None names everything."""
+    found = layout.all_previous()
+    return [one for one in found if identifiers is None or is_remnant(one) or identifier(layout, one) in identifiers]
+
+
+def make_room(layout: VolumeLayout, own: str) -> None:
+    """Delete the previous data that the data with the identifier ``own`` supersedes. Other unique rows stay."""
+    delete_generation(layout.previous(own), Cause.CONTINUED)
     for directory in layout.all_previous():
-        delete_data(directory)
+        if may_delete(directory, Cause.CARRIED):
+            delete_generation(directory, Cause.CARRIED)
 
 
-def report(layout: InstanceLayout, dcs: Dcs, state: str = "") -> None:
-    """Annotate the pod with its previous data. A new pod on the same volume must repeat this.
+def report(layout: InstanceLayout, dcs: Dcs, state: str = "") -> bool:
+    """Annotate the pod with its previous data, and return False if that fails. A new pod must repeat this.
 
-    ``state`` is the state of the replication to the previous version.
+    ``state`` is the state of the replication to the previous version. Of several directories, the annotation describes
+    the one that a rollback returns to.
     """
     directories = layout.all_previous()
     if not directories:
-        dcs.annotate(PREVIOUS_DATA, None)
-        return
-    shown = min(directories, key=lambda directory: not _can_serve(layout, directory))
+        return dcs.annotate(PREVIOUS_DATA, None)
+    shown = max(directories, key=lambda directory: (_can_serve(layout, directory), _last_use(directory)))
     if not state and (layout.directory / lock.FOLLOWS).exists():
         # The replication starts shortly after this.
         state = lock.CATCHES_UP
@@ -77,7 +87,12 @@ def report(layout: InstanceLayout, dcs: Dcs, state: str = "") -> None:
         "spare": "" if _can_serve(layout, shown) else "true",
         "superseded": "" if any(Record.read(one).has_unique_rows for one in directories) else "true",
     }
-    dcs.annotate(PREVIOUS_DATA, describe(layout, shown) | {name: value for name, value in details.items() if value})
+    given = {name: value for name, value in details.items() if value}
+    return dcs.annotate(PREVIOUS_DATA, describe(layout, shown) | given)
+
+
+def _last_use(directory: Path) -> float:
+    return 0.0 if is_remnant(directory) else (directory / CONTROL).stat().st_mtime
 
 
 def describe(layout: InstanceLayout, directory: Path) -> dict[str, str]:

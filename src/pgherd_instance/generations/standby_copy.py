@@ -20,8 +20,9 @@ from psycopg.conninfo import make_conninfo
 
 from pgherd_instance.config.environment import Role
 from pgherd_instance.dcs.client import wait
+from pgherd_instance.generations.deletion import Cause, delete_generation
 from pgherd_instance.postgres import postmaster, replay, sessions
-from pgherd_instance.postgres.data_directory import delete_data, identifier
+from pgherd_instance.postgres.data_directory import identifier
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.sessions import Session
 from pgherd_instance.system import lock
@@ -61,7 +62,7 @@ def _stop_job(layout: InstanceLayout, copy: Path) -> None:
 
 def delete(layout: InstanceLayout, copy: Path) -> None:
     """Delete the copy, unless it was swapped in, and the note that names it."""
-    delete_data(copy)
+    delete_generation(copy, Cause.UNFINISHED)  # earlier releases gave it the name of previous data
     (layout.directory / lock.COPY).unlink(missing_ok=True)
 
 

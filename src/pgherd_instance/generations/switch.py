@@ -23,7 +23,7 @@ from pgarchive.history import Generation, SwitchKind
 from pgarchive.names import parse_lsn
 from pgarchive.progress import listening
 from pgherd_instance.config.environment import Role
-from pgherd_instance.dcs.client import Dcs
+from pgherd_instance.dcs.client import Dcs, wait
 from pgherd_instance.dcs.reports import report_progress, report_switch
 from pgherd_instance.generations import history, join, journal, previous, snapshot, unsent_wal, unused_data
 from pgherd_instance.generations.journal import Journal, Kind, Phase
@@ -33,6 +33,7 @@ from pgherd_instance.system.errors import InstanceError
 
 logger = logging.getLogger(__name__)
 
+REPORT_ATTEMPTS = 5
 RESUMED_MEANWHILE = "the cluster was resumed in the meantime and continues with its previous data"
 
 
@@ -64,7 +65,11 @@ def settle_data(
     elif entry is not None:
         resume(layout, dcs, entry, kinds[entry.kind])
     join.follow(layout, dcs, replication, archive)
-    previous.report(layout, dcs)
+    # If the server runs without this report, the operator concludes that the member keeps nothing.
+    for _ in range(REPORT_ATTEMPTS):
+        if previous.report(layout, dcs) or not layout.all_previous():
+            break
+        wait()
 
 
 def resume(layout: InstanceLayout, dcs: Dcs, entry: Journal, steps: Steps) -> None:

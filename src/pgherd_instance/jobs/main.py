@@ -19,7 +19,7 @@ from pgjobs import Answer, InvalidArguments, Request
 
 QUERIES = {
     pgjobs.NAME_DATA: "jobs.restore.name_data:answer",
-    pgjobs.DELETE_PREVIOUS_DATA: "jobs.upgrade.job:delete_previous_data",
+    pgjobs.DELETE_PREVIOUS_DATA: "jobs.upgrade.delete_previous:answer",
     pgjobs.CHECK_TRANSFER: "jobs.transfer.main:check_servers",
     pgjobs.COMPARE_TRANSFER: "jobs.transfer.main:compare_tables",
     pgjobs.ABANDON_TRANSFER: "jobs.transfer.main:abandon",

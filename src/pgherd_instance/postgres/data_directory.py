@@ -10,7 +10,7 @@ from pathlib import Path
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.system import tablespaces
 from pgherd_instance.system.errors import InstanceError
-from pgherd_instance.system.volume import VolumeLayout, major_of
+from pgherd_instance.system.volume import SCRATCH, VolumeLayout, major_of
 
 CONTROL = "global/pg_control"
 LIMITS = {
@@ -61,11 +61,24 @@ def delete_new_data(layout: VolumeLayout) -> None:
     A copy that was being upgraded occupies two directories, with hard links to the same files.
     """
     for directory in (layout.new, VolumeLayout(layout.new).new):
-        delete_data(directory)
+        delete_scratch(directory)
 
 
-def delete_data(directory: Path) -> None:
-    """Delete a data directory and its tablespaces. The control file goes early, so leftovers never look valid."""
+def delete_scratch(directory: Path) -> None:
+    """Delete a directory that is being built, or that a switch has left. Raises InstanceError for any other data.
+
+    :mod:`pgherd_instance.generations.deletion` deletes that.
+    """
+    if not directory.name.endswith(SCRATCH) and (directory / CONTROL).exists():
+        raise InstanceError(f"{directory} holds data and was not deleted; this is a bug in pgherd")
+    remove_directory(directory)
+
+
+def remove_directory(directory: Path) -> None:
+    """Remove a data directory and its tablespaces, without a guard. Only the two functions that have one call this.
+
+    The control file goes early, so that leftovers never look valid.
+    """
     if directory.is_symlink():
         raise InstanceError(f"{directory} is a link; remove it by hand")
     if major := major_of(directory):

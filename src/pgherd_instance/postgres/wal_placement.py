@@ -18,7 +18,7 @@ from pathlib import Path
 
 from pgarchive.durability import sync
 from pgherd_instance.postgres import postmaster
-from pgherd_instance.postgres.data_directory import delete_data
+from pgherd_instance.postgres.data_directory import delete_scratch
 from pgherd_instance.system import disk_space
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.volume import VolumeLayout
@@ -64,7 +64,7 @@ def repair(layout: VolumeLayout) -> None:
             _follow_volume(volume, directory)
     # These copies would be continued, and never finish.
     for directory in filter(is_lost, (layout.staging, layout.standby)):
-        delete_data(directory)
+        delete_scratch(directory)
 
 
 def basebackup_options(directory: Path) -> list[str]:

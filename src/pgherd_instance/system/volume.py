@@ -27,6 +27,8 @@ LOSSES = "pgherd.losses"
 KEPT_END = "pgherd.kept-end"
 """Exists in a standby cluster's data directory if it has WAL that its source has lost."""
 SPARE = "spare_"
+SCRATCH = ("_new", "_old", "_copy", "_standby")
+"""Endings of the directories whose rows all exist elsewhere."""
 
 
 class VolumeLayout:

@@ -25,7 +25,7 @@ from pgherd_instance.generations.journal import Journal, Phase
 from pgherd_instance.jobs.bootstrap import own_extensions
 from pgherd_instance.jobs.copy import new_cluster, new_data, restored_data
 from pgherd_instance.postgres import obstacles, older_server, older_target
-from pgherd_instance.postgres.data_directory import delete_data
+from pgherd_instance.postgres.data_directory import delete_scratch
 from pgherd_instance.postgres.pg_upgrade import pg_upgrade
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.postgres.replay import beside_original, recovered, replay
@@ -57,7 +57,7 @@ class Copy:
     def beginning(cls, patroni: Mapping[str, Any], data: Path) -> Copy:
         """Start a copy. ``patroni`` is the content of patroni.yml. Files of an earlier attempt may still exist."""
         layout = replace(InstanceLayout.configured(patroni), data=new_data.staging(data))
-        delete_data(layout.new)
+        delete_scratch(layout.new)
         postgresql = patroni["postgresql"]
         target = Path(postgresql["bin_dir"]).parent.name
         return cls(layout, data, target, postgresql.get("parameters", {}).get(PRELOADED, ""))
@@ -118,7 +118,7 @@ class Copy:
         if failure := pg_upgrade(self.layout, source, self.target):
             raise InstanceError(f"{failure}. {_workaround(source)}")
         logger.info("upgraded the data from PostgreSQL %s to %s", source, self.target)
-        delete_data(self.layout.data)
+        delete_scratch(self.layout.data)
         self.layout.new.rename(self.layout.data)
 
     def complete(self) -> None:

@@ -13,7 +13,7 @@ from pgherd_instance.config import machine, output_plugins
 from pgherd_instance.config.defaults import library_names
 from pgherd_instance.generations import timelines
 from pgherd_instance.postgres import sessions, upgrade_cost
-from pgherd_instance.postgres.data_directory import delete_data
+from pgherd_instance.postgres.data_directory import delete_scratch
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.postgres.sessions import Session, value
 from pgherd_instance.system.errors import InstanceError
@@ -34,7 +34,7 @@ def create_cluster(layout: InstanceLayout, target: str, conninfo: str) -> None:
 
     :raises InstanceError: ``initdb`` failed.
     """
-    delete_data(layout.new)
+    delete_scratch(layout.new)
     with sessions.connect(conninfo) as server:
         options = initdb_options(server, int(target))
         configuration = settings(server, layout, target)

@@ -16,7 +16,7 @@ from pgherd_instance.jobs.bootstrap import own_extensions
 from pgherd_instance.jobs.copy.new_cluster import create_cluster
 from pgherd_instance.jobs.cutover import archive_trial, target_trial
 from pgherd_instance.postgres import obstacles, older_target, sessions
-from pgherd_instance.postgres.data_directory import delete_data
+from pgherd_instance.postgres.data_directory import delete_scratch
 from pgherd_instance.postgres.pg_upgrade import pg_upgrade
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.postgres.upgrade_cost import EMPTY_CLUSTER, Counts
@@ -118,7 +118,7 @@ def make_disk_space(layout: InstanceLayout, conninfo: str, *, copies: bool) -> l
     With ``copies``, a full second copy of the data must fit.
     """
     if layout.has_unfinished_restore():
-        delete_data(layout.new)
+        delete_scratch(layout.new)
     with sessions.connect(conninfo) as server:
         size = sessions.value(server, sessions.TOTAL_SIZE) if copies else 0
     volume = disk_space.measure(layout.root)

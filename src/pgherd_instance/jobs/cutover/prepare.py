@@ -17,7 +17,7 @@ from pgherd_instance.generations import journal
 from pgherd_instance.generations.journal import Journal
 from pgherd_instance.jobs.bootstrap import own_extensions
 from pgherd_instance.jobs.runner import Job, JobType
-from pgherd_instance.postgres.data_directory import delete_data
+from pgherd_instance.postgres.data_directory import delete_scratch
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.volume import major_of
@@ -50,7 +50,7 @@ def _run(prepare: Prepare, job: Job) -> None:
         _ignore_cancellations()
         # The next restore continues one that has failed.
         if isinstance(error, _Cancelled) or not layout.has_unfinished_restore():
-            delete_data(layout.new)
+            delete_scratch(layout.new)
         own_extensions.create_again(layout)
         job.say(Phase.FAILED, str(error).strip())
         logger.error("%s", error)

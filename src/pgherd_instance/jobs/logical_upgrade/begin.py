@@ -18,7 +18,7 @@ from pgherd_instance.jobs.cutover.stop import stop_the_server
 from pgherd_instance.jobs.logical_upgrade import differences, obstacles, preparation, publisher, rollback
 from pgherd_instance.jobs.runner import Job
 from pgherd_instance.postgres import older_target, postmaster, sessions
-from pgherd_instance.postgres.data_directory import delete_data
+from pgherd_instance.postgres.data_directory import delete_scratch
 from pgherd_instance.system import lock, tablespaces
 from pgherd_instance.system.volume import major_of
 from pgjobs import Goal, Phase
@@ -37,7 +37,7 @@ def upgrade(job: Job, request: Journal) -> None:
         previous.require_none(layout)
     checks.check(layout, dcs, request, partial(obstacles.find, target=int(request.target)))
     own_extensions.create_again(layout)
-    delete_data(layout.new)
+    delete_scratch(layout.new)
     if job.only_checks:
         note = differences.note(sessions.local()) + older_target.note_on_age(layout.bin_dir(request.target))
         passed = f"all checks passed; the previous version will replicate from the new one{note}"

@@ -17,7 +17,7 @@ from pgherd_instance.generations.switch import Steps
 from pgherd_instance.jobs.logical_upgrade import differences, publisher, rollback, subscriber
 from pgherd_instance.jobs.logical_upgrade.preparation import WAL_FOR_COPIES, private_conninfo, subscriber_server
 from pgherd_instance.jobs.logical_upgrade.subscriber import PORT
-from pgherd_instance.postgres.data_directory import delete_data, recorded_limits
+from pgherd_instance.postgres.data_directory import delete_scratch, recorded_limits
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.replay import private_server
 from pgherd_instance.system.errors import InstanceError
@@ -75,7 +75,7 @@ def _before_upgrade(layout: InstanceLayout, entry: Journal) -> Path:
 
 def _abort_upgrade(layout: InstanceLayout, _: Journal) -> None:
     previous.record_unique_rows(layout.data)
-    delete_data(layout.new)
+    delete_scratch(layout.new)
     rollback.delete_note(layout)
 
 

@@ -11,6 +11,7 @@ from urllib.parse import urlsplit
 
 from pgherd_instance.dcs.client import Dcs
 from pgherd_instance.generations import previous
+from pgherd_instance.generations.deletion import Cause, delete_generation
 from pgherd_instance.jobs.copy import basebackup
 from pgherd_instance.jobs.cutover import checks
 from pgherd_instance.jobs.logical_upgrade import publisher, subscriber
@@ -18,7 +19,7 @@ from pgherd_instance.jobs.logical_upgrade.preparation import disk_space_guard, p
 from pgherd_instance.jobs.logical_upgrade.subscriber import PORT
 from pgherd_instance.jobs.runner import Job
 from pgherd_instance.postgres import connection, sessions
-from pgherd_instance.postgres.data_directory import delete_data
+from pgherd_instance.postgres.data_directory import delete_scratch
 from pgherd_instance.postgres.replay import private_server
 from pgherd_instance.postgres.wal_placement import basebackup_options
 from pgherd_instance.system import whole_files
@@ -37,7 +38,7 @@ def follow_copy(job: Job, version: str) -> None:
     layout = job.layout
     directory, note = layout.standby, layout.directory / COPY
     if note.exists():  # left by a crashed run
-        delete_data(layout.beside(note.read_text()))
+        delete_generation(layout.beside(note.read_text()), Cause.UNFINISHED)
     previous.require_none(layout)
     local = sessions.local()
     if lacking := checks.make_disk_space(layout, local, copies=True):
@@ -61,7 +62,7 @@ def follow_copy(job: Job, version: str) -> None:
             with private_server(directory, programs, settings, environment) as socket:
                 _stay(private_conninfo(layout, socket), job, version)
     finally:
-        delete_data(directory)
+        delete_scratch(directory)
         note.unlink(missing_ok=True)
 
 

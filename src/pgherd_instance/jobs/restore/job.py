@@ -13,7 +13,7 @@ from pgherd_instance.jobs.cutover.stop import stop_the_server
 from pgherd_instance.jobs.restore import restore_in_place, without_server
 from pgherd_instance.jobs.runner import Job
 from pgherd_instance.postgres import connection, sessions
-from pgherd_instance.postgres.data_directory import delete_data
+from pgherd_instance.postgres.data_directory import delete_scratch
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.system import lock
 from pgjobs import Phase
@@ -45,7 +45,7 @@ def delete_unfinished(_: Sequence[str]) -> int:
     layout = InstanceLayout.configured(connection.patroni())
     with lock.held(layout.directory) as acquired:
         if acquired and layout.has_unfinished_restore():
-            delete_data(layout.new)
+            delete_scratch(layout.new)
     return 0
 
 

@@ -30,7 +30,7 @@ from pgherd_instance.generations.journal import Journal
 from pgherd_instance.generations.switch import Steps
 from pgherd_instance.jobs.copy import restored_data
 from pgherd_instance.postgres import archive_copy, connection, older_server, passwords, recovery_report
-from pgherd_instance.postgres.data_directory import CONTROL, control, delete_data
+from pgherd_instance.postgres.data_directory import CONTROL, control, delete_scratch
 from pgherd_instance.postgres.headroom import Headroom, NoHeadroom
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.replay import beside_original, replay
@@ -67,7 +67,7 @@ def restore_data(layout: InstanceLayout, target_time: str, backup: str = "") -> 
     """
     found = _find(layout, target_time, backup)
     if not layout.has_unfinished_restore():
-        delete_data(layout.new)
+        delete_scratch(layout.new)
     try:
         _restore(layout, _target(target_time, backup), found)
     except Unavailable as error:
@@ -105,7 +105,7 @@ def _restore(layout: InstanceLayout, target: Target, found: Found) -> None:
         recovery_report.write(layout.new, f"restored in place: {found.choice.report}")
     except Exception as error:
         if not isinstance(error, Unavailable):
-            delete_data(layout.new)
+            delete_scratch(layout.new)
         raise
 
 
@@ -120,7 +120,7 @@ def complete(layout: InstanceLayout, entry: Journal) -> None:
 STEPS = Steps(
     complete,
     before_swap=lambda layout, entry: layout.previous(entry.identifiers[0]),
-    abort=lambda layout, _: delete_data(layout.new),
+    abort=lambda layout, _: delete_scratch(layout.new),
 )
 
 

@@ -16,7 +16,7 @@ from pgherd_instance.generations import journal, unsent_wal
 from pgherd_instance.generations.journal import Journal, Kind, Phase
 from pgherd_instance.jobs.upkeep import analyze, extensions
 from pgherd_instance.postgres import connection, sessions
-from pgherd_instance.postgres.data_directory import delete_data
+from pgherd_instance.postgres.data_directory import delete_scratch
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.restarts import repeat_after_restart
 from pgherd_instance.system import lock, supervision
@@ -77,7 +77,7 @@ def _finish() -> bool:
         with listening(lambda line: report_progress(layout, _dcs(patroni), line)):
             errors += _update_statistics(entry.target)
         layout.unanalyzed.unlink(missing_ok=True)
-    delete_data(layout.old)
+    delete_scratch(layout.old)
     since = "again, with all writes since the upgrade" if entry.kind is Kind.ROLLBACK else "after the upgrade"
     message = "; ".join([f"PostgreSQL {entry.target} is running {since}", *errors])
     _end(layout, entry, message, patroni)

@@ -10,7 +10,7 @@ from pgherd_instance.generations import snapshot, unused_data
 from pgherd_instance.generations.journal import Journal
 from pgherd_instance.generations.switch import Steps
 from pgherd_instance.jobs.copy.new_cluster import altered
-from pgherd_instance.postgres.data_directory import CONTROL, delete_data
+from pgherd_instance.postgres.data_directory import CONTROL, delete_scratch
 from pgherd_instance.postgres.pg_upgrade import pg_upgrade
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.system import tablespaces
@@ -42,7 +42,7 @@ def abort(layout: InstanceLayout, entry: Journal) -> None:
     renamed = layout.data / f"{CONTROL}.old"
     if renamed.exists():
         renamed.replace(layout.data / CONTROL)
-    delete_data(layout.new)
+    delete_scratch(layout.new)
     tablespaces.remove(layout.data, entry.target)
 
 

@@ -1,4 +1,4 @@
-"""The job ``upgrade``, and the request that deletes the previous data afterwards (:mod:`pgjobs.cutover`)."""
+"""The job ``upgrade`` (:mod:`pgjobs.cutover`)."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from dataclasses import replace
 from functools import partial
 
 from pgarchive.progress import duration
-from pgherd_instance.generations import previous, snapshot
+from pgherd_instance.generations import previous
 from pgherd_instance.generations.journal import Journal, Kind
 from pgherd_instance.jobs.bootstrap import own_extensions
 from pgherd_instance.jobs.cutover import checks, slots
@@ -16,10 +16,9 @@ from pgherd_instance.jobs.logical_upgrade import begin, preparation, replica_cop
 from pgherd_instance.jobs.runner import Job
 from pgherd_instance.jobs.upgrade import schema_trial
 from pgherd_instance.postgres import older_target, sessions, upgrade_cost
-from pgherd_instance.postgres.data_directory import delete_data
-from pgherd_instance.system import lock
+from pgherd_instance.postgres.data_directory import delete_scratch
 from pgherd_instance.system.errors import InstanceError
-from pgjobs import COPY, Phase, Request
+from pgjobs import COPY, Phase
 from pgjobs.cutover import UpgradeArguments
 
 
@@ -51,7 +50,7 @@ def _in_place(job: Job, entry: Journal) -> None:
     keeper, reason = checks.keeper(layout, job.dcs) if keeps else ("", "rollback is disabled")
     if job.only_checks:
         own_extensions.create_again(layout)
-        delete_data(layout.new)
+        delete_scratch(layout.new)
         reason = f": {reason}" if reason else ""
         pause = round(upgrade_cost.write_pause(layout, upgrade_cost.Counts.of(layout.data)))
         kept = f"{keeper or 'no member'} will keep the previous data{reason}"
@@ -70,18 +69,6 @@ def _try_schema(job: Job, entry: Journal) -> str:
         job.say(Phase.CHECK, f"no obstacle was found{note}")
     checks.require_cluster(job.dcs, entry, sessions.local())  # again, because the trial can take minutes
     return note
-
-
-def delete_previous_data(request: Request) -> None:
-    """The operator repeats this while a deletion of many files is still running. A repetition does nothing."""
-    job = Job(request)
-    job.layout.directory.mkdir(mode=0o700, exist_ok=True)
-    with lock.held(job.layout.directory / "deletion") as is_first:
-        if is_first:
-            rollback.end_replication(job.layout)
-            previous.delete_all(job.layout)
-            snapshot.delete(job.layout)
-            previous.report(job.layout, job.dcs)
 
 
 JOB = job_type(_upgrade)

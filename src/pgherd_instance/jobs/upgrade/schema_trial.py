@@ -19,7 +19,7 @@ from psycopg.conninfo import conninfo_to_dict, make_conninfo
 from pgherd_instance.jobs.copy.new_cluster import loadable
 from pgherd_instance.jobs.cutover.checks import Refused
 from pgherd_instance.postgres import sessions
-from pgherd_instance.postgres.data_directory import delete_data
+from pgherd_instance.postgres.data_directory import delete_scratch
 from pgherd_instance.postgres.pg_upgrade import quoted_error
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.postgres.replay import PORT, private_server
@@ -127,11 +127,11 @@ def _empty_server(layout: InstanceLayout, target: str, conninfo: str) -> Iterato
         "log_min_messages": "fatal",
     }
     data, programs = VolumeLayout(layout.new).new, layout.bin_dir(target)
-    delete_data(data)
+    delete_scratch(data)
     try:
         shutil.copytree(layout.new, data)
         with private_server(data, programs, settings, layout.environment(), binary_upgrade=True) as socket:
             new = make_conninfo(host=socket, port=PORT, user=layout.superuser.name, options=WRITABLE)
             yield _Trial(layout, target, conninfo, new, data / "schema.dump")
     finally:
-        delete_data(data)
+        delete_scratch(data)
