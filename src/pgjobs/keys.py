@@ -118,6 +118,12 @@ PREVIOUS_DATA = _annotation(
     _POD,
     "The previous data that an upgrade, restore or rollback has kept on the member's volume, as JSON.",
 )
+KEPT_COPIES = _annotation(
+    "pgherd.io/kept-copies",
+    _CLAIM,
+    _OPERATOR,
+    "The previous data on the volume, whether it has unique rows, and when it expires, as JSON. It outlives the pod.",
+)
 JOB_REPORT = _annotation(
     "pgherd.io/{}",
     _MEMBER,

@@ -22,6 +22,7 @@ from pgherd.client.views.overview import find
 from pgherd.conditions.names import ConditionType
 from pgherd.errors import Overloaded, PgherdError, Unreachable
 from pgherd.facts.operations import PostgresOperation
+from pgherd.facts.upgrades import read_previous_data
 from pgherd.fields.operation_kinds import KINDS
 from pgherd.kube.resources import POSTGRES_OPERATIONS
 
@@ -71,6 +72,8 @@ async def ask(invocation: Invocation, name: str, request: OperationRequest) -> N
             consequence, lag = _loss(members, to)
             # --yes accepts any loss. A script must not fail because a member has just reported its position.
             arguments["maxLag"] = "" if lag is None or request.yes else str(lag)
+        if request.action == "Confirm":
+            arguments["identifier"] = _kept_identifiers(members)
         manifest = await requests.operation_manifest(session, name, request.action, arguments)
         if request.dry_run:
             is_possible = await _preview(invocation, name, manifest)
@@ -109,6 +112,12 @@ async def _preview(invocation: Invocation, name: str, manifest: Mapping[str, Any
     outcomes = [item.step.reason for item in ahead.steps if item.step.subject == written]
     output.say(f"outcome: {outcomes[-1] if outcomes else 'not known'}")
     return does_something
+
+
+def _kept_identifiers(members: Members) -> str:
+    """Return the system identifiers of the previous data that exists while the user is asked."""
+    reports = filter(None, (read_previous_data(pod.metadata.annotations) for pod in members.pods))
+    return ",".join(sorted({report.identifier for report in reports} - {""}))
 
 
 def _loss(members: Members, to: str) -> tuple[str, int | None]:

@@ -8,9 +8,8 @@ from typing import TypeVar
 import msgspec
 
 from pgherd.facts.instances import Instance
-from pgherd.facts.observed import Observed
 from pgherd.facts.view import Part
-from pgjobs.keys import PREVIOUS_DATA, UPGRADE_SUCCEEDED_AT
+from pgjobs.keys import PREVIOUS_DATA
 
 T = TypeVar("T")
 
@@ -35,7 +34,7 @@ class PreviousData(Part, frozen=True, kw_only=True):
 
     @property
     def may_have_unique_rows(self) -> bool:
-        """True unless the member recorded the opposite. Deletions ask :func:`keeps_unique_rows`."""
+        """True unless the member recorded the opposite. Deletions ask :mod:`pgherd.plan.kept_data`."""
         return self.superseded != "true"
 
     @property
@@ -61,19 +60,6 @@ class PreviousData(Part, frozen=True, kw_only=True):
 def previous_data(instance: Instance) -> PreviousData | None:
     """Return the data that a member keeps for a rollback, or None."""
     return read_previous_data(instance.annotations)
-
-
-def keeps_unique_rows(observed: Observed, instance: Instance) -> bool:
-    """True if the member's previous data may have rows that the current data lacks. Only the user may delete it.
-
-    The member's own record is not enough. If the upgrade did not succeed, a replica may lead without those rows.
-    """
-    if (previous := previous_data(instance)) is None:
-        return False
-    has_succeeded = observed.resource is not None and bool(
-        observed.resource.metadata.annotations.get(UPGRADE_SUCCEEDED_AT)
-    )
-    return previous.may_have_unique_rows or not has_succeeded
 
 
 def read_previous_data(annotations: Mapping[str, str]) -> PreviousData | None:

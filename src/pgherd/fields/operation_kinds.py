@@ -155,7 +155,11 @@ KINDS: Mapping[str, OperationKind] = {
     ),
     "Confirm": OperationKind(
         "The previous data is deleted.",
-        {"expired": "set by the operator when the rollback period is over"},
+        {
+            "identifier": "delete only the data with these system identifiers, separated by commas",
+            "expired": "set by the operator when the rollback period is over",
+        },
+        preconditions=("identifier",),
         consequence="The data from before the upgrade or restore is deleted. Only the archive can restore it then.",
         intent=("delete the previous data",),
     ),

@@ -70,6 +70,7 @@ from pgherd.plan.volumes.provider import AdjustVolume
 from pgjobs import TRANSFER, Goal, Phase, Report, annotation_of
 from pgjobs.keys import (
     CERTIFICATE_HOSTS,
+    KEPT_COPIES,
     PREVIOUS_DATA,
     READS,
     RENEW_AFTER,
@@ -333,6 +334,8 @@ def _patch(world: World, step: PatchObject) -> None:
         world.observed = replace(world.observed, resource=msgspec.structs.replace(resource, metadata=changed))
     elif "ownerReferences" in step.patch.get("metadata", {}):
         _patch_owners(world, step)
+    elif KEPT_COPIES in step.patch.get("metadata", {}).get("annotations", {}):
+        _record_copies(world, step)
     elif step.kind == "PersistentVolumeClaim":
         claim = world.observed.all_claims[step.name]
         changed_annotations = (step.patch.get("metadata") or {}).get("annotations") or {}
@@ -351,6 +354,13 @@ def _patch(world: World, step: PatchObject) -> None:
         _patch_operation(world, step)
     elif step.kind not in VIEWS:
         raise NotImplementedError(f"a patch of {step.kind}")
+
+
+def _record_copies(world: World, step: PatchObject) -> None:
+    if (claim := world.observed.all_claims.get(step.name) or world.observed.uncached_claims.get(step.name)) is not None:
+        annotations = merged(dict(claim.metadata.annotations), step.patch["metadata"]["annotations"])
+        metadata = msgspec.structs.replace(claim.metadata, annotations=annotations)
+        world.put(step.kind, msgspec.structs.replace(claim, metadata=metadata))
 
 
 def _patch_owners(world: World, step: PatchObject) -> None:

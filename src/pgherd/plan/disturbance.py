@@ -28,6 +28,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from functools import cached_property
 
+from pgherd.desired.replicas import replica_count
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.unknown import Unknown
 from pgherd.fields.operation_stages import SWITCHING_DATA
@@ -47,7 +48,7 @@ from pgherd.plan.members.template_check import NEW_TEMPLATE
 from pgherd.plan.operations.cancellation import plan_cancellations
 from pgherd.plan.operations.operations import Turn, plan_operations, queue
 from pgherd.plan.plan import Blocked
-from pgherd.plan.releases import objection, released_by_scaling
+from pgherd.plan.releases import objection, released_by_scaling, why_not_remove
 from pgherd.plan.start_obstacles import why_not_stop
 from pgherd.plan.steps import Apply, ChangeClusterRole, Delete, Impact, RestartMember, Step, Switchover, Wait
 from pgherd.plan.volumes.last_copy import why_not_release
@@ -96,6 +97,9 @@ class Pass(Cluster):
                 return Scale(current, _wait("the primary leaves its node before members are removed"))
             if wait := self._wait_for_operation(now=True):
                 return Scale(current, wait)
+            if reason := why_not_remove(self.observed, self.statefulset, current - 1):
+                subject = f"scale from {current} to {replica_count(self.context)}"
+                return Scale(current, (Blocked(subject, reason, needs_user=True),))
         scale = plan_scale(self)
         if scale.replicas < current:
             release = released_by_scaling(self.observed, self.statefulset, scale.replicas)

@@ -62,6 +62,7 @@ from pgherd.plan.members.refused_pods import plan_refused_pods
 from pgherd.plan.members.store_move import plan_previous_store
 from pgherd.plan.members.template_check import plan_template_check
 from pgherd.plan.members.unbound_claims import plan_unbound_claims
+from pgherd.plan.operations.previous_data import plan_previous_data
 from pgherd.plan.operations.transfer import plan_transfers
 from pgherd.plan.operations.version import plan_version
 from pgherd.plan.plan import Blocked, Plan, Section
@@ -100,6 +101,8 @@ CONCERNS = (
     finalizer := Concern("finalizer", plan_finalizer),
     # Without the finalizer, a temporary clone could leave its volume behind.
     Concern("clone expiry", plan_clone_expiry, needs=(finalizer,)),
+    # Before the operations, so that the claims are marked before a switch. They do not need it: the pods report too.
+    Concern("previous data", lambda this: plan_previous_data(this, this.operations), independent=True),
     # Requested operations go first. While one changes the leader or restarts a member, no concern below does.
     operations := Concern("operations", lambda this: this.operations),
     # If the end of an operation was not recorded, that operation still needs its jobs.

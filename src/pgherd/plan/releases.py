@@ -1,4 +1,6 @@
-"""Derives which pods and volumes a step releases, and asks :mod:`pgherd.plan.volumes.last_copy` whether it may.
+"""Derives which pods, volumes and kept copies a step releases, and asks whether it may.
+
+:mod:`pgherd.plan.volumes.last_copy` guards the cluster's data, and :mod:`pgherd.plan.kept_data` its previous data.
 
 Invariant: every step passes :func:`objection` twice: in the planner, and in the executor with claims that were just
 read. A step is judged by what it writes, whichever concern planned it. A kind of step that this module does not know
@@ -9,6 +11,7 @@ Only the teardown of a deleted cluster is exempt (:mod:`pgherd.plan.deletion.tea
 
 from __future__ import annotations
 
+from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.facts.observed import Observed
 from pgherd.facts.workloads import PodDisruptionBudget
 from pgherd.plan import steps
@@ -18,13 +21,23 @@ from pgherd.plan.children.server_certificate import MakeCertificate
 from pgherd.plan.databases.initialization import InitializeDatabase, InstallHelpers
 from pgherd.plan.databases.rotation_steps import DrawLogin
 from pgherd.plan.databases.sql_steps import SqlStep
+from pgherd.plan.kept_data.decision import Cause, Deletion
+from pgherd.plan.kept_data.guard import why_kept, why_not_delete
+from pgherd.plan.kept_data.records import kept_copies, members_with_volumes
 from pgherd.plan.leadership.election import GrantLead
 from pgherd.plan.members.resize import ResizePod
 from pgherd.plan.operations import steps as operation_steps
-from pgherd.plan.operations.steps import ForOperation, RebuildMember, StartRestore, StartUpgrade
+from pgherd.plan.operations.steps import DeletePreviousData, ForOperation, RebuildMember, StartRestore, StartUpgrade
 from pgherd.plan.steps import Adopt, Apply, Delete, Manifest, PatchObject, Step
 from pgherd.plan.store_steps import ReleaseLock
-from pgherd.plan.volumes.last_copy import NOTHING, Release, needed_kinds, why_not_release
+from pgherd.plan.volumes.last_copy import (
+    NOTHING,
+    Release,
+    dropped_volumes,
+    needed_kinds,
+    volumes_at_risk,
+    why_not_release,
+)
 from pgherd.plan.volumes.provider import AdjustVolume
 
 RELEASE_NOTHING = (
@@ -49,7 +62,6 @@ RELEASE_NOTHING = (
     operation_steps.AbandonTransfer,
     operation_steps.CopyBeside,
     operation_steps.CreateOperation,
-    operation_steps.DeletePreviousData,
     operation_steps.EndMigration,
     operation_steps.Failover,
     operation_steps.GiveUp,
@@ -65,8 +77,52 @@ RELEASE_NOTHING = (
 
 
 def objection(observed: Observed, step: Step) -> str:
-    """Return why the step would endanger the last copy of the data; empty if it may run."""
-    return why_not_release(observed, released_by(observed, step))
+    """Return why the step would endanger the last copy of the data, or a kept copy; empty if it may run."""
+    release = released_by(observed, step)
+    return why_not_release(observed, release) or _why_not_discard(observed, step, release)
+
+
+def why_not_remove(observed: Observed, statefulset: Manifest, replicas: int) -> str:
+    """Return why a kept copy prevents that this StatefulSet is written with ``replicas``; otherwise empty.
+
+    A cluster that only stops keeps its volumes for its next start.
+    """
+    live, manifest = observed.statefulset, observed.manifest
+    stops = not replicas or (isinstance(manifest, Postgresql) and manifest.spec.hibernated)
+    if live is None or replicas >= live.spec.replicas or (stops and not _deletes_claims(statefulset)):
+        return ""
+    members = {f"{observed.key.name}-{ordinal}" for ordinal in range(replicas, live.spec.replicas)}
+    return why_not_delete(observed, members, Deletion(Cause.SCALE_DOWN))
+
+
+def _why_not_discard(observed: Observed, step: Step, release: Release, *, rebuilds: bool = False) -> str:
+    """Return why the step must not delete previous data, which the pod or Kubernetes may do for it."""
+    match step:
+        case ForOperation():
+            actions = {one.metadata.name: one.spec.action for one in observed.operations or ()}
+            return _why_not_discard(observed, step.step, release, rebuilds=actions.get(step.operation) == "Rebuild")
+        case DeletePreviousData():
+            copies = (kept for kept in kept_copies(observed) if kept.member == step.member)
+            named = (kept for kept in copies if step.identifiers is None or kept.copy.identifier in step.identifiers)
+            return next(filter(None, (why_kept(observed, kept, step.deletion) for kept in named)), "")
+        case RebuildMember():
+            return ""  # Patroni empties only the data directory
+        case Apply() | Adopt():
+            written = [step.manifest] if isinstance(step, Apply) else _adopted(step)
+            sets = (one for one in written if one["kind"] == "StatefulSet")
+            reason = next(filter(None, (why_not_remove(observed, one, one["spec"]["replicas"]) for one in sets)), "")
+        case _:
+            erasure = Deletion(Cause.REBUILD if rebuilds else Cause.MOVE)
+            reason = why_not_delete(observed, release.erased, erasure) if release.erased else ""
+    return reason or _why_not_drop(observed, release, Deletion(Cause.REBUILD if rebuilds else Cause.DELETED_CLAIM))
+
+
+def _why_not_drop(observed: Observed, release: Release, deletion: Deletion) -> str:
+    """Return why a pod must not end, if its deleted claim would go with it."""
+    for member in sorted(dropped_volumes(observed, release)) if release != NOTHING else ():
+        if reason := why_not_delete(observed, {member}, deletion):
+            return f"{volumes_at_risk(observed)[member]}, and {reason}"
+    return ""
 
 
 def released_by(observed: Observed, step: Step) -> Release:
@@ -77,7 +133,7 @@ def released_by(observed: Observed, step: Step) -> Release:
         case Apply():
             return _by_apply(observed, step.manifest)
         case Adopt():
-            parts = [_by_apply(observed, one.manifest) for one in step.adoptions if not one.as_it_is]
+            parts = [_by_apply(observed, manifest) for manifest in _adopted(step)]
             removed = frozenset(member for part in parts for member in part.removed)
             return Release(removed=removed, erased=frozenset(member for part in parts for member in part.erased))
         case Delete():
@@ -86,6 +142,8 @@ def released_by(observed: Observed, step: Step) -> Release:
             return NOTHING if _is_harmless(observed, step) else _everything(observed)
         case RebuildMember():
             return Release(erased=frozenset({step.member}))
+        case DeletePreviousData():
+            return NOTHING  # of the cluster's data. Its copies are judged apart.
         case StartUpgrade() | StartRestore():
             others_keep_data = step.only_check or (isinstance(step, StartRestore) and step.arguments.no_server)
             return NOTHING if others_keep_data else Release(only_copy=step.member)
@@ -100,8 +158,15 @@ def released_by_scaling(observed: Observed, statefulset: Manifest, replicas: int
         for instance in observed.instances
         if instance.ordinal >= replicas and (live is None or instance.ordinal < live.spec.replicas)
     )
-    policy = statefulset["spec"].get("persistentVolumeClaimRetentionPolicy", {})
-    return Release(removed=removed, erased=removed if policy.get("whenScaled") == "Delete" else frozenset())
+    return Release(removed=removed, erased=removed if _deletes_claims(statefulset) else frozenset())
+
+
+def _deletes_claims(statefulset: Manifest) -> bool:
+    return bool(statefulset["spec"].get("persistentVolumeClaimRetentionPolicy", {}).get("whenScaled") == "Delete")
+
+
+def _adopted(step: Adopt) -> list[Manifest]:
+    return [one.manifest for one in step.adoptions if not one.as_it_is]
 
 
 def _by_apply(observed: Observed, manifest: Manifest) -> Release:
@@ -120,7 +185,8 @@ def _by_deletion(observed: Observed, step: Delete) -> Release:
         case "Pod":
             return Release(recreated=_pods(observed) & {step.name})
         case "PersistentVolumeClaim":
-            needed = ((member, kind) for member in _members(observed) for kind in needed_kinds(observed, member))
+            members = members_with_volumes(observed)
+            needed = ((member, kind) for member in members for kind in needed_kinds(observed, member))
             return Release(erased=frozenset(member for member, kind in needed if kind.claim_name(member) == step.name))
         case "StatefulSet" if step.propagation != "Orphan":
             return _everything(observed)
@@ -159,13 +225,8 @@ def _protects(min_available: int | str | None, max_unavailable: int | str | None
 
 
 def _everything(observed: Observed) -> Release:
-    return Release(removed=_pods(observed), erased=_members(observed))
+    return Release(removed=_pods(observed), erased=frozenset(members_with_volumes(observed)))
 
 
 def _pods(observed: Observed) -> frozenset[str]:
     return frozenset(instance.name for instance in observed.instances)
-
-
-def _members(observed: Observed) -> frozenset[str]:
-    """Return the members that have a pod or a claim."""
-    return _pods(observed) | {f"{observed.key.name}-{ordinal}" for ordinal in observed.volumes.retained}

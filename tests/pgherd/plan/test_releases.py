@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 import pgherd
-from pgherd.plan.operations.steps import ForOperation, RebuildMember, StartRestore, StartUpgrade
+from pgherd.plan.operations.steps import DeletePreviousData, ForOperation, RebuildMember, StartRestore, StartUpgrade
 from pgherd.plan.releases import RELEASE_NOTHING, objection
 from pgherd.plan.steps import Adopt, Adoption, Apply, Delete, PatchObject, Step
 from pgjobs import UPGRADE, Goal, Request
@@ -27,7 +27,8 @@ def final_kinds(base: type[Step]) -> Iterator[type[Step]]:
 
 
 def test_every_kind_of_step_is_classified() -> None:
-    judged = (Adopt, Apply, Delete, ForOperation, PatchObject, RebuildMember, StartRestore, StartUpgrade)
+    of_operations = (DeletePreviousData, ForOperation, RebuildMember, StartRestore, StartUpgrade)
+    judged = (Adopt, Apply, Delete, PatchObject, *of_operations)
     ours = [kind for kind in final_kinds(Step) if kind.__module__.startswith("pgherd.")]
     assert [kind for kind in ours if not issubclass(kind, (*judged, *RELEASE_NOTHING))] == []
 

@@ -24,7 +24,6 @@ from pgherd.facts.members import MemberRole, PatroniCluster
 from pgherd.facts.no_data import never_started
 from pgherd.facts.observed import Observed
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.upgrades import keeps_unique_rows
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.election import members_to_compare
 from pgherd.plan.leadership.handover import hand_over
@@ -120,8 +119,6 @@ def _before_shrinking(cluster: Cluster, current: int, desired: int) -> Iterator[
         yield Blocked(subject, f"the leader {leader.name} does not answer{_cure_when_awake(cluster)}", seconds=RECHECK)
     elif current == 2 and not cluster.postgresql.spec.hibernated and (why := _needs_standby(observed)):
         yield Blocked(subject, why, seconds=RECHECK)
-    elif not cluster.postgresql.spec.hibernated and (why := _has_unique_rows(cluster, current - 1)):
-        yield Blocked(subject, why, needs_user=True)
     elif leader.ordinal >= (staying := _staying(observed, current, desired)):
         yield from _hand_over(cluster, staying)
     elif reason := _is_needed(observed, current - 1, desired):
@@ -148,15 +145,6 @@ def _needs_standby(observed: Observed) -> str:
         return "cannot read from Patroni whether synchronous_mode_strict is on"
     if must_not_commit_alone(observed):
         return "all writes would wait for a standby forever; switch synchronous_mode_strict off first"
-    return ""
-
-
-def _has_unique_rows(cluster: Cluster, last: int) -> str:
-    """Object if member ``last`` keeps previous data with rows that the others may lack; otherwise return empty."""
-    for instance in cluster.observed.instances:
-        if instance.ordinal == last and keeps_unique_rows(cluster.observed, instance):
-            fix = f"pgherd restore {cluster.observed.key.name} --confirm, or --back"
-            return f"{instance.name} keeps previous data. To fix: {fix}"
     return ""
 
 

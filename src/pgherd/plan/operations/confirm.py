@@ -1,25 +1,80 @@
-"""``Confirm``: the members delete the previous data, which ends the option of a rollback."""
+"""``Confirm``: the members delete the previous data, which ends the option of a rollback.
+
+The copy of a member that does not run is given up instead. The operator creates a ``Confirm`` of its own when that
+member is back, as it does when the rollback period of an upgrade is over.
+"""
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from pgherd.api.operation import Phase
+from pgherd.facts.kept_copies import Rows
 from pgherd.facts.operations import PostgresOperation
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.operations.previous_data import EXPIRED, delete_previous_data, kept_already, member_with_previous_data
+from pgherd.plan.kept_data.decision import Cause, Deletion, Objection
+from pgherd.plan.kept_data.guard import objection_to, why_kept
+from pgherd.plan.kept_data.records import ROLLBACK_PERIOD, Kept, kept_copies, parse_time
+from pgherd.plan.operations.previous_data import deletions, renunciations
 from pgherd.plan.operations.progress import Progress, failed, pending, succeeded
 from pgherd.plan.stranded import describe_stranded
 
+EXPIRED = "expired"
+"""Argument of the ``Confirm`` operation that the operator creates. Such an operation never deletes unique rows."""
+
 
 def confirm(cluster: Cluster, operation: PostgresOperation) -> Progress:
-    """Delete the previous data."""
-    kept = member_with_previous_data(cluster)
-    if kept is None:
-        return succeeded("no previous data remains")
-    if stranded := describe_stranded(cluster.observed):
+    """Delete the previous data that the request means."""
+    observed, deletion = cluster.observed, _deletion(cluster, operation)
+    copies = [kept for kept in kept_copies(observed) if kept.reporter or kept.copy.rows is not Rows.GIVEN_UP]
+    if copies and (stranded := describe_stranded(observed)):
         return failed(f"the previous data may be the last copy: {stranded}")
-    if operation.spec.arguments.get(EXPIRED) and (unique := kept_already(cluster, "upgrade", unique_only=True)):
-        return failed(unique)
-    steps = tuple(delete_previous_data(cluster, operation))
-    if not steps:
-        return pending(f"{kept[0].name} keeps the previous data but is not running")
-    return Progress(Phase.RUNNING, f"{steps[0].member} is deleting the previous data", act=steps)
+    objections = [(kept, objection_to(observed, kept, deletion)) for kept in copies]
+    if needed := next((kept for kept, objection in objections if objection is Objection.ROLLBACK_WAITS), None):
+        return pending(why_kept(observed, needed, deletion))
+    due = [kept for kept, objection in objections if objection is None]
+    if steps := tuple(deletions(operation, due, deletion)):
+        return Progress(Phase.RUNNING, f"{steps[0].member} is deleting the previous data", act=steps)
+    spared = next((why_kept(observed, kept, deletion, "upgrade") for kept, objection in objections if objection), "")
+    if spared and not due and not operation.is_running:
+        return failed(spared)
+    return _without_pods(cluster, due, spared)
+
+
+def _deletion(cluster: Cluster, operation: PostgresOperation) -> Deletion:
+    arguments = operation.spec.arguments
+    if arguments.get(EXPIRED):
+        return Deletion(Cause.EXPIRY, cluster.now)
+    identifiers = frozenset(filter(None, map(str.strip, arguments.get("identifier", "").split(","))))
+    return Deletion(Cause.CONFIRMATION, parse_time(operation.metadata.creation_timestamp) or cluster.now, identifiers)
+
+
+def _without_pods(cluster: Cluster, due: list[Kept], spared: str) -> Progress:
+    """Give up the copies that no pod can delete now, and end. ``spared`` says why another copy stays."""
+    if unrecorded := next((kept.member for kept in due if cluster.observed.claim_used_by(kept.member) is None), ""):
+        return pending(f"{unrecorded} keeps the previous data but is not running")
+    away = ", ".join(dict.fromkeys(kept.member for kept in due))
+    later = f"any previous data of {away} is given up, and will be deleted when its pod runs" if due else ""
+    message = "; ".join(filter(None, (later, spared))) or "no previous data remains"
+    return succeeded(message, *renunciations(cluster, due))
+
+
+def due_confirmations(cluster: Cluster) -> Iterator[tuple[str, str]]:
+    """Yield the name and the reason of the ``Confirm`` that the operator must create now, if any."""
+    observed, expiry = cluster.observed, Deletion(Cause.EXPIRY, cluster.now)
+    reported, operations = [one for one in kept_copies(observed) if one.reporter], observed.operations
+    if not reported or any(objection_to(observed, one, expiry) for one in reported):
+        return
+    if operations is None or observed.leader is None:
+        return
+    copy = reported[0].copy
+    prefix = f"{observed.key.name}-confirm-{copy.expires or cluster.now:%Y%m%d%H%M%S}-"
+    earlier = {one.metadata.name: one.status.phase for one in operations if one.metadata.name.startswith(prefix)}
+    is_busy = any(one.is_running and one.spec.action in ("Confirm", "Upgrade") for one in operations)
+    # One that has failed is not repeated. One that has succeeded did not reach this member.
+    if not is_busy and all(phase == Phase.SUCCEEDED for phase in earlier.values()):
+        name = next(name for number in range(1, len(earlier) + 2) if (name := f"{prefix}{number}") not in earlier)
+        if copy.rows is Rows.GIVEN_UP:
+            yield name, "previous data was given up while its member did not run"
+        else:
+            yield name, f"the upgrade was {ROLLBACK_PERIOD.days} days ago and was not rolled back"

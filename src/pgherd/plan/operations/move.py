@@ -28,7 +28,7 @@ from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.candidates import NoCandidate, maximum_lag
 from pgherd.plan.leadership.handover import hand_over
 from pgherd.plan.operations.new_volumes import replace_volumes
-from pgherd.plan.operations.previous_data import kept_already
+from pgherd.plan.operations.previous_data import why_not_move
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
 from pgherd.plan.steps import Step
 from pgherd.plan.volumes.last_copy import volumes_at_risk
@@ -51,7 +51,7 @@ def _move(cluster: Cluster, operation: PostgresOperation) -> Progress:
         return running(waits) if waits and operation.status.steps else succeeded("all volumes match the manifest")
     if replica_count(cluster.context) < 2:
         return failed("the only member has no replica to copy from. To fix: set spec.numberOfInstances to 2 first")
-    if kept := kept_already(cluster, "upgrade"):
+    if kept := why_not_move(cluster):
         return failed(kept)
     chosen = min(left, key=lambda instance: _order(operation, instance, at_risk))
     if waits := _unready(cluster, chosen) or _outdated_template(cluster):

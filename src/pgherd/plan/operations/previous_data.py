@@ -1,20 +1,31 @@
-"""Reports and deletes the data directories that members keep from before an upgrade or a restore."""
+"""What the operations ask about previous data, and the steps that delete it (:mod:`pgherd.plan.kept_data`)."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Sequence
 
 from pgherd.facts.instances import Instance
+from pgherd.facts.kept_copies import Rows
 from pgherd.facts.operations import PostgresOperation
-from pgherd.facts.upgrades import PreviousData, keeps_unique_rows, previous_data
+from pgherd.facts.upgrades import PreviousData, previous_data
 from pgherd.plan.cluster import Cluster
+from pgherd.plan.kept_data.decision import Cause, Deletion
+from pgherd.plan.kept_data.guard import describe, objection_to, of_members, why_kept
+from pgherd.plan.kept_data.marks import give_up, plan_records
+from pgherd.plan.kept_data.records import Kept
 from pgherd.plan.operations.pod_job import step_in
-from pgherd.plan.operations.steps import DeletePreviousData
+from pgherd.plan.operations.steps import DeletePreviousData, ForOperation
+from pgherd.plan.plan import Blocked
+from pgherd.plan.steps import PatchObject, Step
 from pgjobs import DELETE_PREVIOUS_DATA, Goal, Request
-from pgjobs.cutover import CutoverArguments
+from pgjobs.cutover import DeletionArguments
 
-EXPIRED = "expired"
-"""Argument of the ``Confirm`` operation that the operator creates. Such an operation never deletes unique rows."""
+
+def plan_previous_data(cluster: Cluster, operations: Iterable[Step | Blocked]) -> Iterator[Step]:
+    """Update the records on the claims. ``operations`` are the steps that the operations take in this pass."""
+    acts = [step for step in operations if isinstance(step, ForOperation)]
+    steps = plan_records(cluster, acting={act.operation for act in acts})
+    return (step for step in steps if all(step.subject != act.subject for act in acts))
 
 
 def rollback_hint(cluster: Cluster) -> str:
@@ -31,24 +42,65 @@ def rollback_hint(cluster: Cluster) -> str:
 def kept_already(cluster: Cluster, command: str, *, unique_only: bool = False) -> str:
     """Return a message if a member keeps previous data, naming the ``command`` that resolves it; otherwise empty.
 
-    ``unique_only`` ignores data that has no rows that the current data lacks.
+    ``unique_only`` ignores the data that an upgrade may delete.
     """
-    for instance in cluster.observed.instances:
-        if keeps_unique_rows(cluster.observed, instance) if unique_only else previous_data(instance) is not None:
-            fix = f"pgherd {command} {cluster.observed.key.name} --confirm, or --back"
-            return f"{instance.name} keeps previous data. To fix: {fix}"
-    return ""
+    if unique_only:
+        return _first_objection(cluster, Cause.UPGRADE, command)
+    return next((describe(cluster.observed, kept, command) for kept in _in_the_way(cluster)), "")
 
 
-def delete_previous_data(cluster: Cluster, operation: PostgresOperation) -> Iterator[DeletePreviousData]:
-    """Delete the previous data on all running members."""
-    for instance in cluster.observed.instances:
-        if instance.running and (previous := previous_data(instance)) is not None:
-            request = Request.of(DELETE_PREVIOUS_DATA, CutoverArguments(version=previous.version), goal=Goal.SWITCH)
-            yield step_in(instance, operation, DeletePreviousData, request=request)
+def why_not_move(cluster: Cluster) -> str:
+    """Return why a move must not begin; otherwise empty. Held back halfway, it would block the cure."""
+    return _first_objection(cluster, Cause.MOVE, "upgrade")
+
+
+def awaited_keeper(cluster: Cluster) -> str:
+    """Return why a rollback must wait for a member that has not reported its previous data; otherwise empty."""
+    away = [kept for kept in _in_the_way(cluster) if kept.reporter is None]
+    if (kept := min(away, key=lambda one: one.copy.rows is Rows.UNKNOWN, default=None)) is None:
+        return ""
+    keeps = "may keep" if kept.copy.rows is Rows.UNKNOWN else "keeps"
+    return f"{kept.member} {keeps} the previous data, but has not started. To fix: start that member"
+
+
+def delete_previous_data(cluster: Cluster, operation: PostgresOperation) -> Iterator[Step]:
+    """Make room for an upgrade."""
+    deletion = Deletion(Cause.UPGRADE)
+    due = [kept for kept in _in_the_way(cluster) if objection_to(cluster.observed, kept, deletion) is None]
+    yield from deletions(operation, due, deletion)
+    yield from renunciations(cluster, due)
+
+
+def deletions(operation: PostgresOperation, due: Sequence[Kept], deletion: Deletion) -> Iterator[DeletePreviousData]:
+    """Ask the pods that report these copies to delete them."""
+    for kept in due:
+        if kept.reporter is not None:
+            is_wanted = deletion.cause is Cause.CONFIRMATION or kept.copy.rows is Rows.GIVEN_UP
+            arguments = DeletionArguments(
+                version=kept.copy.version, identifiers=(kept.copy.identifier,), only_carried=not is_wanted
+            )
+            request = Request.of(DELETE_PREVIOUS_DATA, arguments, goal=Goal.SWITCH)
+            yield step_in(kept.reporter, operation, DeletePreviousData, request=request, deletion=deletion)
+
+
+def renunciations(cluster: Cluster, due: Sequence[Kept]) -> Iterator[PatchObject]:
+    """Give up those of the copies that no pod reports."""
+    away = [kept for kept in due if kept.reporter is None]
+    for member in dict.fromkeys(kept.member for kept in away):
+        yield from give_up(cluster, member, {kept.copy.identifier for kept in away if kept.member == member})
+
+
+def _in_the_way(cluster: Cluster) -> Iterator[Kept]:
+    return (kept for kept in of_members(cluster.observed) if kept.reporter or kept.copy.rows is not Rows.GIVEN_UP)
+
+
+def _first_objection(cluster: Cluster, cause: Cause, command: str) -> str:
+    reasons = (why_kept(cluster.observed, kept, Deletion(cause), command) for kept in of_members(cluster.observed))
+    return next(filter(None, reasons), "")
 
 
 def member_with_previous_data(cluster: Cluster) -> tuple[Instance, PreviousData] | None:
+    """Return the member that would perform a rollback, with its report."""
     pairs = ((instance, previous_data(instance)) for instance in cluster.observed.instances)
     kept = [(instance, previous) for instance, previous in pairs if previous is not None]
     return min(kept, key=lambda pair: (pair[1].spare == "true", bool(pair[1].awaits)), default=None)

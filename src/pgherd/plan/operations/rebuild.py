@@ -13,8 +13,9 @@ from datetime import timedelta
 
 from pgherd.facts.instances import Instance
 from pgherd.facts.operations import OperationStep, PostgresOperation
-from pgherd.facts.upgrades import keeps_unique_rows
 from pgherd.plan.cluster import Cluster
+from pgherd.plan.kept_data.decision import Cause, Deletion
+from pgherd.plan.kept_data.guard import why_not_delete
 from pgherd.plan.operations.new_volumes import replace_volumes
 from pgherd.plan.operations.pod_job import is_paused
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
@@ -190,8 +191,8 @@ def _only_follower_until(cluster: Cluster, instance: Instance) -> str:
 def _against_new_volume(cluster: Cluster, instance: Instance) -> str:
     """Return why the replica's claims must not be deleted, with the cure. Empty if they may."""
     observed = cluster.observed
-    if keeps_unique_rows(observed, instance):
-        return f"its volume keeps previous data. To fix: pgherd restore {observed.key.name} --confirm deletes that data"
+    if kept := why_not_delete(observed, {instance.name}, Deletion(Cause.REBUILD)):
+        return kept
     if fault := cluster.context.verdicts.against_new_pods:
         return f"no new pod would start: {fault}"
     if is_paused(cluster):

@@ -22,7 +22,7 @@ from pgherd.plan.operations.pod_job import (
     job_id,
     step_in,
 )
-from pgherd.plan.operations.previous_data import member_with_previous_data
+from pgherd.plan.operations.previous_data import awaited_keeper, member_with_previous_data
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
 from pgherd.plan.operations.steps import TakeOver
 from pgherd.plan.operations.switch import Switch, await_members, continue_switch, identifier_of, name_data, origin
@@ -75,6 +75,8 @@ def _begin_rollback(cluster: Cluster, operation: PostgresOperation) -> Progress:
     arguments, leader = operation.spec.arguments, cluster.observed.leader
     kept = member_with_previous_data(cluster)
     if kept is None or kept[1].spare == "true":
+        if awaited := awaited_keeper(cluster):
+            return pending(awaited)
         return failed("no member keeps previous data; restore from the archive instead")
     instance, previous = kept
     if arguments.get("identifier", previous.identifier) != previous.identifier:

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
+from pgherd.plan.kept_data.decision import Deletion
 from pgherd.plan.steps import Impact, Manifest, PatchObject, Step
 from pgjobs import ROLLBACK, Goal, Request
-from pgjobs.cutover import CutoverArguments, RestoreArguments, UpgradeArguments
+from pgjobs.cutover import CutoverArguments, DeletionArguments, RestoreArguments, UpgradeArguments
 from pgjobs.migration import MigrationSettings
 from pgjobs.transfer import Stage, TransferRequest
 
@@ -237,8 +238,16 @@ class EndMigration(SubmitJob):
         return f"end the migration of {self.request.arguments_as(MigrationSettings).database}: {self.outcome}"
 
 
+@dataclass(frozen=True, kw_only=True)
 class DeletePreviousData(SubmitJob):
     """A rollback is no longer possible afterwards."""
+
+    deletion: Deletion
+
+    @property
+    def identifiers(self) -> tuple[str, ...] | None:
+        """The system identifiers of the data to delete. None means all."""
+        return self.request.arguments_as(DeletionArguments).identifiers
 
     def describe(self) -> str:
         return f"remove the data of PostgreSQL {self.version} that {self.member} kept"

@@ -2,17 +2,15 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Iterator
-from datetime import datetime, timedelta
 
 from pgherd.api.operation import GROUP, KIND, VERSION, Phase
 from pgherd.desired.version import may_upgrade, raised_version
 from pgherd.facts.operations import PostgresOperation
-from pgherd.facts.upgrades import keeps_unique_rows, previous_data
 from pgherd.plan.cluster import Cluster
+from pgherd.plan.operations.confirm import EXPIRED, due_confirmations
 from pgherd.plan.operations.pod_job import only_checks
-from pgherd.plan.operations.previous_data import EXPIRED, kept_already
+from pgherd.plan.operations.previous_data import kept_already
 from pgherd.plan.operations.steps import CreateOperation
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Manifest, PatchObject, Step
@@ -21,12 +19,12 @@ from pgjobs.keys import UPGRADE_FAILED_AT, UPGRADE_SUCCEEDED_AT
 
 FAILED, SUCCEEDED = f"note {UPGRADE_FAILED_AT}", f"note {UPGRADE_SUCCEEDED_AT}"
 """Descriptions of the steps that record the result of an upgrade."""
-ROLLBACK_PERIOD = timedelta(days=7)
 
 
 def plan_version(cluster: Cluster) -> Iterator[Step | Blocked]:
     """Create the operation for a higher version, or report why the upgrade waits."""
-    yield from _confirmation(cluster)
+    for name, reason in due_confirmations(cluster):
+        yield CreateOperation(reason=reason, manifest=operation_manifest(cluster, name, "Confirm", {EXPIRED: "true"}))
     version, resource = raised_version(cluster.context), cluster.observed.resource
     annotations = resource.metadata.annotations if resource is not None else {}
     if version is None:
@@ -72,27 +70,6 @@ def no_operations(cluster: Cluster, what: str) -> str:
         fix = f"grant the operator the rules of its chart for {GROUP}"
         return f"{what} needs a {KIND}, and the operator may not list these: {reason}. To fix: {fix}"
     return f"{what} needs the kind {KIND}. To fix: pgherd crd | kubectl apply --server-side -f -"
-
-
-def _confirmation(cluster: Cluster) -> Iterator[CreateOperation]:
-    """Confirm an upgrade when its rollback period has expired.
-
-    The previous data of a restore or a rollback can hold unique rows, so only the user deletes it.
-    """
-    resource, operations = cluster.observed.resource, cluster.observed.operations
-    upgraded = resource.metadata.annotations.get(UPGRADE_SUCCEEDED_AT, "") if resource is not None else ""
-    keepers = [one for one in cluster.observed.instances if previous_data(one) is not None]
-    if not keepers or any(keeps_unique_rows(cluster.observed, one) for one in keepers) or operations is None:
-        return
-    # During an upgrade and shortly after it, the annotation still refers to the previous upgrade.
-    changes = [one for one in operations if one.spec.action in ("Upgrade", "Revert") and _has_begun(one)]
-    last = max([upgraded, *(one.status.completion_time or "" for one in changes)])
-    if all(one.is_finished for one in changes) and cluster.now - datetime.fromisoformat(last) > ROLLBACK_PERIOD:
-        name = f"{cluster.observed.key.name}-confirm-{re.sub('[^0-9]', '', upgraded)}"
-        if name not in {operation.metadata.name for operation in operations}:
-            reason = f"the upgrade was {ROLLBACK_PERIOD.days} days ago and was not rolled back"
-            manifest = operation_manifest(cluster, name, "Confirm", {EXPIRED: "true"})
-            yield CreateOperation(reason=reason, manifest=manifest)
 
 
 def operation_manifest(cluster: Cluster, name: str, action: str, arguments: dict[str, str]) -> Manifest:
@@ -151,7 +128,3 @@ def annotate(cluster: Cluster, annotations: dict[str, str | None], reason: str) 
 def _is_for(operation: PostgresOperation, version: str) -> bool:
     desired = operation.spec.action == "Upgrade" and operation.spec.arguments.get("to") == version
     return desired and not only_checks(operation) and not operation.is_finished
-
-
-def _has_begun(operation: PostgresOperation) -> bool:
-    return not only_checks(operation) and operation.status.phase not in ("", Phase.PENDING)

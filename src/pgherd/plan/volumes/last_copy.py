@@ -21,7 +21,6 @@ from pgherd.facts.instances import Instance
 from pgherd.facts.no_data import never_started
 from pgherd.facts.observed import Observed
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.upgrades import keeps_unique_rows
 from pgherd.facts.volume_kinds import DATA, KINDS, VolumeKind
 from pgherd.plan.leadership.candidates import maximum_lag
 from pgjobs.keys import RELEASE_VOLUME
@@ -52,20 +51,23 @@ def why_not_release(observed: Observed, release: Release) -> str:
         return ""
     risks, leader = volumes_at_risk(observed), observed.leader
     ending = release.recreated | release.removed
-    dropped = {member for member in ending if member in risks and not _is_given_up(observed, member)}
+    dropped = dropped_volumes(observed, release)
     destroyed = dropped | (release.erased - {one.name for one in observed.instances if _has_no_volume(observed, one)})
     leader_stays = leader is not None and leader.is_confirmed_leader and leader.name not in ending | release.erased
     if dropped and not leader_stays:
         return f"{risks[min(dropped)]}, and may hold the last copy of the data. To fix: {cure(observed)}"
     if destroyed and not leader_stays:
         return f"{min(destroyed)} may hold the last copy of the data, because no other member is known to lead"
-    keepers = (one.name for one in observed.instances if one.name in dropped and keeps_unique_rows(observed, one))
-    if keeper := next(keepers, ""):
-        return f"{risks[keeper]}, and holds previous data. To fix: pgherd restore {observed.key.name} --confirm"
     survivor = release.only_copy or _leader_left_alone(observed, release, destroyed, risks)
     if survivor in risks:
         return f"{risks[survivor]}, and no safe volume would have the newest rows. To fix: {cure(observed)}"
     return ""
+
+
+def dropped_volumes(observed: Observed, release: Release) -> set[str]:
+    """Return the members whose volumes would end with their pods, and that the user has not released."""
+    ending = (release.recreated | release.removed) & volumes_at_risk(observed).keys()
+    return {member for member in ending if not _is_given_up(observed, member)}
 
 
 def volumes_at_risk(observed: Observed) -> Mapping[str, str]:

@@ -38,7 +38,7 @@ def test_the_previous_data_of_two_upgrades_is_not_confused() -> None:
     assert "confirm" in version(**around)[0]
     joins = operation("Upgrade", NAME, status=begun("check", "upgrade the primary", "members follow"), to="18")
     assert version(**around, extra=[joins]) == []
-    over = {"phase": "Succeeded", "completionTime": "2026-03-02T11:59:59Z"}
+    over = begun("check") | {"phase": "Succeeded", "completionTime": "2026-03-02T11:59:59Z"}
     assert version(**around, extra=[operation("Upgrade", NAME, status=over, to="18")]) == []
 
 

@@ -1,0 +1,76 @@
+"""Applies :mod:`.decision` to a cluster, and words each objection with a cure that works in that state."""
+
+from __future__ import annotations
+
+from collections.abc import Container, Iterator
+
+from pgherd.api.manifest.postgresql import Postgresql
+from pgherd.facts.kept_copies import Rows
+from pgherd.facts.observed import Observed
+from pgherd.facts.operations import PostgresOperation
+from pgherd.facts.volume_kinds import KINDS
+from pgherd.plan.kept_data.decision import Deletion, Objection, decide, rollbacks_ahead
+from pgherd.plan.kept_data.records import Kept, kept_copies, switches
+
+
+def why_not_delete(observed: Observed, members: Container[str], deletion: Deletion, command: str = "") -> str:
+    """Return why the copies of these members must stay, and the cure; empty if they may all be deleted."""
+    copies = (kept for kept in kept_copies(observed) if kept.member in members)
+    return next(filter(None, (why_kept(observed, kept, deletion, command) for kept in copies)), "")
+
+
+def objection_to(observed: Observed, kept: Kept, deletion: Deletion) -> Objection | None:
+    return decide(kept.copy, deletion, _unfinished(observed))
+
+
+def why_kept(observed: Observed, kept: Kept, deletion: Deletion, command: str = "") -> str:
+    """Return why this copy must stay, and the cure; empty if it may be deleted. See :func:`describe`."""
+    match objection_to(observed, kept, deletion):
+        case None:
+            return ""
+        case Objection.NOT_NAMED | Objection.NEWER:
+            problem = f"{kept.member} keeps previous data that the request did not mean"
+            return f"{problem}. To fix: check the cluster, and repeat {_command(observed, kept, command)} --confirm"
+        case Objection.ROLLBACK_WAITS:
+            rollback = next(rollbacks_ahead(deletion, _unfinished(observed)))
+            name = rollback.metadata.name
+            fix = _cure(observed, kept, command) if rollback.is_running else f"kubectl delete postgresoperation {name}"
+            return f"{name} may need the previous data in {kept.member}. To fix: {fix}"
+        case Objection.UNIQUE_ROWS | Objection.ROLLBACK_PERIOD:
+            return describe(observed, kept, command)
+
+
+def describe(observed: Observed, kept: Kept, command: str = "") -> str:
+    """Say that a copy is in the way. ``command`` is ``upgrade`` or ``restore``, which have the same flags."""
+    keeps = "has not reported whether it keeps" if kept.copy.rows is Rows.UNKNOWN else "keeps"
+    return f"{kept.member} {keeps} previous data. To fix: {_cure(observed, kept, command)}"
+
+
+def of_members(observed: Observed) -> Iterator[Kept]:
+    """Yield the copies but those on the retained claims of removed members, which no operation touches."""
+    declared = observed.manifest.spec.number_of_instances if isinstance(observed.manifest, Postgresql) else 0
+    count = max(declared, observed.statefulset.spec.replicas if observed.statefulset is not None else 0)
+    members = {f"{observed.key.name}-{ordinal}" for ordinal in range(count)} | {one.name for one in observed.instances}
+    return (kept for kept in kept_copies(observed) if kept.member in members)
+
+
+def _cure(observed: Observed, kept: Kept, command: str) -> str:
+    """A confirmation waits for a running switch, which in turn may wait for this very member."""
+    switch = next((one for one in _unfinished(observed) if one.is_running and switches(one)), None)
+    confirm = f"{_command(observed, kept, command)} --confirm"
+    if switch is None:
+        return f"{confirm}, or --back" if kept.reporter else f"start that member, or give the data up with {confirm}"
+    if kept.reporter:
+        return f"wait for {switch.metadata.name}, then run {confirm}"
+    claims = (observed.claim_used_by(kept.member, kind) for kind in KINDS)
+    objects = [f"pvc/{claim.metadata.name}" for claim in claims if claim is not None]
+    objects += [f"pod/{one.name}" for one in observed.instances if one.name == kept.member]
+    return f"start that member, or give up its volume with kubectl delete {' '.join(objects)}"
+
+
+def _command(observed: Observed, kept: Kept, command: str) -> str:
+    return f"pgherd {command or ('upgrade' if kept.copy.rows is Rows.CARRIED else 'restore')} {observed.key.name}"
+
+
+def _unfinished(observed: Observed) -> list[PostgresOperation]:
+    return [one for one in observed.operations or () if not one.is_finished]

@@ -1,0 +1,91 @@
+"""Writes the records of :mod:`.records` to the claims, and marks the claims before a switch."""
+
+from __future__ import annotations
+
+from collections.abc import Container, Iterator, Sequence
+
+from msgspec.structs import replace
+
+from pgherd.facts.kept_copies import KeptCopy, Rows, annotation_of, stored_copies
+from pgherd.facts.observed import Observed
+from pgherd.plan.cluster import Cluster
+from pgherd.plan.kept_data.records import (
+    current_identifier,
+    has_volume,
+    is_planned,
+    may_still_switch,
+    members_with_volumes,
+    records_of,
+)
+from pgherd.plan.steps import PatchObject
+from pgjobs.keys import KEPT_COPIES
+
+
+def plan_records(cluster: Cluster, *, acting: Container[str]) -> Iterator[PatchObject]:
+    """Bring each claim's records up to date. ``acting`` names the operations that take a step in this pass."""
+    observed = cluster.observed
+    mark = _mark(observed, acting)
+    leader = observed.leader if observed.leader is not None and observed.leader.is_healthy else None
+    for member in members_with_volumes(observed):
+        records = records_of(observed, member)
+        if mark and has_volume(observed, member) and all(one.operation != mark.operation for one in records):
+            # A member that already keeps a copy may be the one that a rollback makes the leader.
+            own = replace(mark, of_replica=leader is not None and leader.name != member and not records)
+            records = (*(one for one in records if one.identifier != mark.identifier), own)
+        yield from _write(cluster, member, records)
+
+
+def give_up(cluster: Cluster, member: str, identifiers: Container[str]) -> Iterator[PatchObject]:
+    """Record that these copies may be deleted. That happens when the member runs again, or with its volume."""
+    records = [
+        replace(one, rows=Rows.GIVEN_UP, expires=cluster.now.replace(microsecond=0))
+        if one.identifier in identifiers
+        else one
+        for one in records_of(cluster.observed, member)
+    ]
+    return _write(cluster, member, records)
+
+
+def _mark(observed: Observed, acting: Container[str]) -> KeptCopy | None:
+    """Return the record of the switch that is about to happen, if any."""
+    started = (one for one in observed.operations or () if one.is_running or one.metadata.name in acting)
+    operation = next((one for one in started if may_still_switch(one)), None)
+    if operation is None:
+        return None
+    mark = KeptCopy(
+        identifier=current_identifier(observed),
+        version=observed.server_version,
+        operation=operation.metadata.uid,
+        rows=Rows.UNKNOWN,
+    )
+    earlier = (one for claim in observed.claims.values() for one in stored_copies(claim))
+    # A volume that appears after the switch has never had the previous data.
+    has_switched = any(one.operation == mark.operation and not is_planned(observed, one) for one in earlier)
+    return None if has_switched else mark
+
+
+def _write(cluster: Cluster, member: str, records: Sequence[KeptCopy]) -> Iterator[PatchObject]:
+    observed, now = cluster.observed, cluster.now.replace(microsecond=0)
+    dated = [one if one.since or is_planned(observed, one) else replace(one, since=now) for one in records]
+    claim, text = observed.claim_used_by(member), annotation_of(sorted(dated, key=lambda one: one.identifier))
+    if claim is not None and claim.metadata.annotations.get(KEPT_COPIES) != text:
+        yield PatchObject(
+            reason="; ".join(_describe(observed, one) for one in dated) or f"{member} keeps none",
+            kind="PersistentVolumeClaim",
+            namespace=observed.key.namespace,
+            name=claim.metadata.name,
+            patch={"metadata": {"annotations": {KEPT_COPIES: text}}},
+            what="record the previous data",
+            resource_version=claim.metadata.resource_version,
+        )
+
+
+def _describe(observed: Observed, copy: KeptCopy) -> str:
+    if is_planned(observed, copy):
+        return "the current data may be set aside"
+    return {
+        Rows.UNKNOWN: "the member has not reported what it keeps",
+        Rows.UNIQUE: "it may have rows that exist nowhere else",
+        Rows.CARRIED: "the upgrade has carried its rows",
+        Rows.GIVEN_UP: "the user has given it up",
+    }[copy.rows]
