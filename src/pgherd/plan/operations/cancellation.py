@@ -13,6 +13,7 @@ from collections.abc import Iterator, Sequence
 from datetime import datetime, timedelta
 
 from pgherd.api.operation import FINALIZER, KIND
+from pgherd.api.operation import Phase as OperationPhase
 from pgherd.facts.instances import Instance
 from pgherd.facts.operations import PostgresOperation
 from pgherd.facts.view import View
@@ -52,11 +53,15 @@ def plan_cancellations(cluster: Cluster, continuing: Sequence[PostgresOperation]
             yield from _release_when_done(cluster, operation, [report for _, report in stray])
 
 
-def lacks_finalizer(operation: PostgresOperation) -> bool:
-    """True if the operation needs the finalizer, and can still get it."""
+def lacks_finalizer(operation: PostgresOperation, phase: OperationPhase) -> bool:
+    """True if the operation needs the finalizer in this phase, and can still get it.
+
+    A pending upgrade needs it too, because the operator would replace one that has vanished.
+    """
     metadata = operation.metadata
-    is_needed = operation.kind.replaces_data and not only_checks(operation)
-    return is_needed and FINALIZER not in metadata.finalizers and not metadata.deleting
+    is_waiting_upgrade = phase is OperationPhase.PENDING and operation.spec.action == "Upgrade"
+    is_needed = operation.kind.replaces_data and (phase is OperationPhase.RUNNING or is_waiting_upgrade)
+    return is_needed and not only_checks(operation) and FINALIZER not in metadata.finalizers and not metadata.deleting
 
 
 def release_operation(view: View, reason: str) -> Iterator[PatchObject]:

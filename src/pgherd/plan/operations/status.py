@@ -45,7 +45,7 @@ def write_status(cluster: Cluster, operation: PostgresOperation, progress: Progr
         "resource_version": metadata.resource_version,
         "subresource": "status",
     }
-    if lacks_finalizer(operation) and "completionTime" not in status:
+    if lacks_finalizer(operation, progress.phase):
         yield ProtectOperation(**write, finalizers=(*metadata.finalizers, FINALIZER), notes_progress=notes_progress)
     else:
         yield NoteProgress(**write) if notes_progress else PatchObject(**write)

@@ -104,6 +104,11 @@ def test_a_deletion_stops_the_preparation_and_starts_no_other_strategy(action, a
     assert blocks_retry(plan) is (action == "Upgrade")
 
 
+def test_of_the_pending_operations_only_an_upgrade_gets_the_finalizer():
+    assert has(planned([LEADER], operation("Upgrade", to="18", approved=False)), ProtectOperation)
+    assert not has(planned([LEADER], operation("Revert", approved=False)), ProtectOperation)
+
+
 def test_a_logical_upgrade_that_never_began_is_not_replaced_by_one_in_place():
     late = operation("Upgrade", "first", created="11:00:00", startingDeadlineSeconds=600, to="18", strategy="logical")
     plan = planned([LEADER, CRASHING], late)
