@@ -95,34 +95,34 @@ def why_not_remove(observed: Observed, statefulset: Manifest, replicas: int) -> 
     return why_not_delete(observed, members, Deletion(Cause.SCALE_DOWN))
 
 
-def _why_not_discard(observed: Observed, step: Step, release: Release, *, rebuilds: bool = False) -> str:
+def _why_not_discard(observed: Observed, step: Step, release: Release) -> str:
     """Return why the step must not delete previous data, which the pod or Kubernetes may do for it."""
     match step:
         case ForOperation():
-            actions = {one.metadata.name: one.spec.action for one in observed.operations or ()}
-            return _why_not_discard(observed, step.step, release, rebuilds=actions.get(step.operation) == "Rebuild")
+            return _why_not_discard(observed, step.step, release)
         case DeletePreviousData():
             copies = (kept for kept in kept_copies(observed) if kept.member == step.member)
             named = (kept for kept in copies if step.identifiers is None or kept.copy.identifier in step.identifiers)
-            return next(filter(None, (why_kept(observed, kept, step.deletion) for kept in named)), "")
+            reasons = [why_kept(observed, kept, step.deletion) for kept in named]
         case RebuildMember():
             return ""  # Patroni empties only the data directory
         case Apply() | Adopt():
             written = [step.manifest] if isinstance(step, Apply) else _adopted(step)
             sets = (one for one in written if one["kind"] == "StatefulSet")
-            reason = next(filter(None, (why_not_remove(observed, one, one["spec"]["replicas"]) for one in sets)), "")
+            reasons = [why_not_remove(observed, one, one["spec"]["replicas"]) for one in sets]
         case _:
-            erasure = Deletion(Cause.REBUILD if rebuilds else Cause.MOVE)
-            reason = why_not_delete(observed, release.erased, erasure) if release.erased else ""
-    return reason or _why_not_drop(observed, release, Deletion(Cause.REBUILD if rebuilds else Cause.DELETED_CLAIM))
-
-
-def _why_not_drop(observed: Observed, release: Release, deletion: Deletion) -> str:
-    """Return why a pod must not end, if its deleted claim would go with it."""
+            reasons = [_why_not_erase(observed, member, Cause.MOVE) for member in sorted(release.erased)]
     for member in sorted(dropped_volumes(observed, release)) if release != NOTHING else ():
-        if reason := why_not_delete(observed, {member}, deletion):
-            return f"{volumes_at_risk(observed)[member]}, and {reason}"
-    return ""
+        if reason := _why_not_erase(observed, member, Cause.DELETED_CLAIM):
+            reasons.append(f"{volumes_at_risk(observed)[member]}, and {reason}")
+    return next(filter(None, reasons), "")
+
+
+def _why_not_erase(observed: Observed, member: str, cause: Cause) -> str:
+    """Ask about the loss of a member's volume. If the user has requested its rebuild, that is the cause."""
+    requests = (one.spec for one in observed.operations or () if not one.is_finished and one.spec.approved is not False)
+    is_rebuilt = any(one.action == "Rebuild" and one.arguments.get("member") == member for one in requests)
+    return why_not_delete(observed, {member}, Deletion(Cause.REBUILD if is_rebuilt else cause))
 
 
 def released_by(observed: Observed, step: Step) -> Release:

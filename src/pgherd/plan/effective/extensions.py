@@ -14,9 +14,9 @@ from pgherd.errors import Fault
 from pgherd.facts.no_data import never_started
 from pgherd.facts.observed import Observed
 from pgherd.facts.pods import troubles
-from pgherd.facts.upgrades import previous_data
 from pgherd.facts.verdicts import FieldVerdict, Outcome, Scope
 from pgherd.plan.comparison.extensions import entries_in_effect
+from pgherd.plan.kept_data.guard import in_the_way
 
 
 def removed_extensions(observed: Observed, manifest: Postgresql) -> Sequence[Extension]:
@@ -43,7 +43,7 @@ def _why_held(observed: Observed, entry: Extension) -> str:
         return ""
     if reason := observed.used_extensions.get(entry.name):
         return reason
-    if any(previous_data(instance) for instance in observed.instances):
+    if any(in_the_way(observed)):
         return f"the data kept for a rollback may use it. To fix: pgherd upgrade {observed.key.name} --confirm"
     return ""
 

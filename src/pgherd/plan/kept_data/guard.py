@@ -46,12 +46,12 @@ def describe(observed: Observed, kept: Kept, command: str = "") -> str:
     return f"{kept.member} {keeps} previous data. To fix: {_cure(observed, kept, command)}"
 
 
-def of_members(observed: Observed) -> Iterator[Kept]:
-    """Yield the copies but those on the retained claims of removed members, which no operation touches."""
+def in_the_way(observed: Observed) -> Iterator[Kept]:
+    """Yield the copies that an operation must consider. It does not touch the retained claims of removed members."""
     declared = observed.manifest.spec.number_of_instances if isinstance(observed.manifest, Postgresql) else 0
     count = max(declared, observed.statefulset.spec.replicas if observed.statefulset is not None else 0)
     members = {f"{observed.key.name}-{ordinal}" for ordinal in range(count)} | {one.name for one in observed.instances}
-    return (kept for kept in kept_copies(observed) if kept.member in members)
+    return (kept for kept in kept_copies(observed) if kept.member in members and not kept.is_settled)
 
 
 def _cure(observed: Observed, kept: Kept, command: str) -> str:
@@ -59,7 +59,7 @@ def _cure(observed: Observed, kept: Kept, command: str) -> str:
     switch = next((one for one in _unfinished(observed) if one.is_running and switches(one)), None)
     confirm = f"{_command(observed, kept, command)} --confirm"
     if switch is None:
-        return f"{confirm}, or --back" if kept.reporter else f"start that member, or give the data up with {confirm}"
+        return f"{confirm}, or --back" if kept.reporter else f"{confirm} gives it up. Or start that member"
     if kept.reporter:
         return f"wait for {switch.metadata.name}, then run {confirm}"
     claims = (observed.claim_used_by(kept.member, kind) for kind in KINDS)

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from pgherd.facts.kept_copies import KeptCopy, Rows, annotation_of, stored_copies
 from pgherd.facts.observed import Observed
+from pgherd.facts.operations import PostgresOperation
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.kept_data.records import (
     current_identifier,
@@ -24,14 +25,12 @@ from pgjobs.keys import KEPT_COPIES
 def plan_records(cluster: Cluster, *, acting: Container[str]) -> Iterator[PatchObject]:
     """Bring each claim's records up to date. ``acting`` names the operations that take a step in this pass."""
     observed = cluster.observed
-    mark = _mark(observed, acting)
-    leader = observed.leader if observed.leader is not None and observed.leader.is_healthy else None
+    switch = _coming_switch(observed, acting)
     for member in members_with_volumes(observed):
         records = records_of(observed, member)
-        if mark and has_volume(observed, member) and all(one.operation != mark.operation for one in records):
-            # A member that already keeps a copy may be the one that a rollback makes the leader.
-            own = replace(mark, of_replica=leader is not None and leader.name != member and not records)
-            records = (*(one for one in records if one.identifier != mark.identifier), own)
+        if switch and has_volume(observed, member) and all(one.operation != switch.metadata.uid for one in records):
+            mark = _mark(observed, switch, member, keeps_copy=bool(records))
+            records = (*(one for one in records if one.identifier != mark.identifier), mark)
         yield from _write(cluster, member, records)
 
 
@@ -46,22 +45,25 @@ def give_up(cluster: Cluster, member: str, identifiers: Container[str]) -> Itera
     return _write(cluster, member, records)
 
 
-def _mark(observed: Observed, acting: Container[str]) -> KeptCopy | None:
-    """Return the record of the switch that is about to happen, if any."""
+def _coming_switch(observed: Observed, acting: Container[str]) -> PostgresOperation | None:
+    """Return the operation that has started and not switched. A volume that appears later never had the old data."""
     started = (one for one in observed.operations or () if one.is_running or one.metadata.name in acting)
-    operation = next((one for one in started if may_still_switch(one)), None)
-    if operation is None:
+    if (operation := next((one for one in started if may_still_switch(one)), None)) is None:
         return None
-    mark = KeptCopy(
+    stored = (one for claim in observed.claims.values() for one in stored_copies(claim))
+    has_switched = any(one.operation == operation.metadata.uid and not is_planned(observed, one) for one in stored)
+    return None if has_switched else operation
+
+
+def _mark(observed: Observed, switch: PostgresOperation, member: str, *, keeps_copy: bool) -> KeptCopy:
+    leader, may_take_over = observed.leader, keeps_copy and switch.spec.action == "Revert"
+    return KeptCopy(
         identifier=current_identifier(observed),
         version=observed.server_version,
-        operation=operation.metadata.uid,
+        operation=switch.metadata.uid,
         rows=Rows.UNKNOWN,
+        of_replica=leader is not None and leader.is_healthy and leader.name != member and not may_take_over,
     )
-    earlier = (one for claim in observed.claims.values() for one in stored_copies(claim))
-    # A volume that appears after the switch has never had the previous data.
-    has_switched = any(one.operation == mark.operation and not is_planned(observed, one) for one in earlier)
-    return None if has_switched else mark
 
 
 def _write(cluster: Cluster, member: str, records: Sequence[KeptCopy]) -> Iterator[PatchObject]:

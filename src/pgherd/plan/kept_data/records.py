@@ -35,6 +35,8 @@ from pgherd.fields.operation_stages import StageName
 from pgjobs.keys import UPGRADE_SUCCEEDED_AT
 
 ROLLBACK_PERIOD = timedelta(days=7)
+_LAST_TIME = datetime.max.replace(tzinfo=UTC) - 2 * ROLLBACK_PERIOD
+"""A later time would overflow when the period is added."""
 
 
 @dataclass(frozen=True)
@@ -44,6 +46,11 @@ class Kept:
     member: str
     copy: KeptCopy
     reporter: Instance | None
+
+    @property
+    def is_settled(self) -> bool:
+        """True if it is given up, and nothing more can be done until its pod runs."""
+        return self.reporter is None and self.copy.rows is Rows.GIVEN_UP
 
 
 def kept_copies(observed: Observed) -> Iterator[Kept]:
@@ -116,7 +123,7 @@ def parse_time(text: str | None) -> datetime | None:
 
 
 def _serves_current_data(observed: Observed, instance: Instance) -> bool:
-    """True if the member has had its say. A pod reports its previous data before Patroni starts and sets the role."""
+    """True if the member's report is complete. A pod reports before Patroni starts and sets the role."""
     if not instance.is_healthy or instance.status is None or not instance.role:
         return False
     return instance.status.system_identifier in ("", current_identifier(observed))
@@ -136,7 +143,7 @@ def _with_report(observed: Observed, copy: KeptCopy, report: PreviousData) -> Ke
     copy = replace(copy, identifier=report.identifier, version=report.version)
     if copy.rows is Rows.GIVEN_UP or (copy.rows is Rows.CARRIED and not report.may_have_unique_rows):
         return copy
-    # The member's word is not enough. If the upgrade did not succeed, a replica may lead without those rows.
+    # The member's report is not enough. If the upgrade did not succeed, a replica may lead without those rows.
     if not report.may_have_unique_rows and (success := _success(observed, copy)) is not None:
         return replace(copy, rows=Rows.CARRIED, expires=success + ROLLBACK_PERIOD)
     # A member that awaits a leader reports its data directory, which it may still discard.
@@ -151,9 +158,6 @@ def _success(observed: Observed, copy: KeptCopy) -> datetime | None:
     noted = parse_time(observed.resource.metadata.annotations.get(UPGRADE_SUCCEEDED_AT)) if observed.resource else None
     is_later = noted is not None and copy.since is not None and copy.since <= noted < _LAST_TIME
     return noted if is_later else None
-
-
-_LAST_TIME = datetime.max.replace(tzinfo=UTC) - 2 * ROLLBACK_PERIOD
 
 
 def _dated(observed: Observed, copy: KeptCopy) -> KeptCopy:

@@ -26,7 +26,7 @@ EXPIRED = "expired"
 def confirm(cluster: Cluster, operation: PostgresOperation) -> Progress:
     """Delete the previous data that the request means."""
     observed, deletion = cluster.observed, _deletion(cluster, operation)
-    copies = [kept for kept in kept_copies(observed) if kept.reporter or kept.copy.rows is not Rows.GIVEN_UP]
+    copies = [kept for kept in kept_copies(observed) if not kept.is_settled]
     if copies and (stranded := describe_stranded(observed)):
         return failed(f"the previous data may be the last copy: {stranded}")
     objections = [(kept, objection_to(observed, kept, deletion)) for kept in copies]

@@ -10,7 +10,7 @@ from pgherd.facts.operations import PostgresOperation
 from pgherd.facts.upgrades import PreviousData, previous_data
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.kept_data.decision import Cause, Deletion
-from pgherd.plan.kept_data.guard import describe, objection_to, of_members, why_kept
+from pgherd.plan.kept_data.guard import describe, in_the_way, objection_to, why_kept
 from pgherd.plan.kept_data.marks import give_up, plan_records
 from pgherd.plan.kept_data.records import Kept
 from pgherd.plan.operations.pod_job import step_in
@@ -46,7 +46,7 @@ def kept_already(cluster: Cluster, command: str, *, unique_only: bool = False) -
     """
     if unique_only:
         return _first_objection(cluster, Cause.UPGRADE, command)
-    return next((describe(cluster.observed, kept, command) for kept in _in_the_way(cluster)), "")
+    return next((describe(cluster.observed, kept, command) for kept in in_the_way(cluster.observed)), "")
 
 
 def why_not_move(cluster: Cluster) -> str:
@@ -56,7 +56,7 @@ def why_not_move(cluster: Cluster) -> str:
 
 def awaited_keeper(cluster: Cluster) -> str:
     """Return why a rollback must wait for a member that has not reported its previous data; otherwise empty."""
-    away = [kept for kept in _in_the_way(cluster) if kept.reporter is None]
+    away = [kept for kept in in_the_way(cluster.observed) if kept.reporter is None]
     if (kept := min(away, key=lambda one: one.copy.rows is Rows.UNKNOWN, default=None)) is None:
         return ""
     keeps = "may keep" if kept.copy.rows is Rows.UNKNOWN else "keeps"
@@ -66,7 +66,7 @@ def awaited_keeper(cluster: Cluster) -> str:
 def delete_previous_data(cluster: Cluster, operation: PostgresOperation) -> Iterator[Step]:
     """Make room for an upgrade."""
     deletion = Deletion(Cause.UPGRADE)
-    due = [kept for kept in _in_the_way(cluster) if objection_to(cluster.observed, kept, deletion) is None]
+    due = [kept for kept in in_the_way(cluster.observed) if objection_to(cluster.observed, kept, deletion) is None]
     yield from deletions(operation, due, deletion)
     yield from renunciations(cluster, due)
 
@@ -90,12 +90,8 @@ def renunciations(cluster: Cluster, due: Sequence[Kept]) -> Iterator[PatchObject
         yield from give_up(cluster, member, {kept.copy.identifier for kept in away if kept.member == member})
 
 
-def _in_the_way(cluster: Cluster) -> Iterator[Kept]:
-    return (kept for kept in of_members(cluster.observed) if kept.reporter or kept.copy.rows is not Rows.GIVEN_UP)
-
-
 def _first_objection(cluster: Cluster, cause: Cause, command: str) -> str:
-    reasons = (why_kept(cluster.observed, kept, Deletion(cause), command) for kept in of_members(cluster.observed))
+    reasons = (why_kept(cluster.observed, kept, Deletion(cause), command) for kept in in_the_way(cluster.observed))
     return next(filter(None, reasons), "")
 
 

@@ -17,7 +17,7 @@ from pgherd.plan.steps import Apply, PatchObject
 from pgjobs.keys import KEPT_COPIES, PREVIOUS_DATA, UPGRADE_SUCCEEDED_AT
 from tests.pgherd.plan.claims import bound_claim
 from tests.pgherd.plan.upgrades import ANY, ONE, ZERO
-from tests.pgherd.plan.worlds import ABSENT, LEADER, NOW, REPLICA, STARTING, One, lines, make_cluster, seeing
+from tests.pgherd.plan.worlds import ABSENT, CRASHING, LEADER, NOW, REPLICA, STARTING, One, lines, make_cluster, seeing
 from tests.support.kube.operation_objects import operation
 
 OLD, CURRENT = "7", str(int(NOW.timestamp() - 30 * 86400) << 32)
@@ -27,7 +27,7 @@ CARRIED = UNIQUE | {"rows": "carried", "expires": "2026-02-08T00:00:00Z"}
 GIVEN_UP = CARRIED | {"rows": "given up"}
 MARK = {"identifier": OLD, "operation": "uid-of-wish", "rows": "unknown"}
 RUNNING = {"phase": "Running", "startTime": "2026-03-02T11:59:40Z"}
-GIVE_UP = "To fix: start that member, or give the data up with pgherd restore acid-demo --confirm"
+GIVE_UP = "To fix: pgherd restore acid-demo --confirm gives it up. Or start that member"
 SMALLER = {"volume": {"size": "2Gi"}}
 
 
@@ -94,6 +94,13 @@ def test_a_hibernation_keeps_the_volume_and_goes_ahead() -> None:
     made = planned([LEADER, STARTING], UNIQUE, spec={"hibernated": True}, was={})
     assert not any("previous data" in str(blocked) for blocked in made.blocked)
     assert any("StatefulSet/acid-demo" in line for line in lines(made, "pods"))
+
+
+def test_a_replica_that_crashes_since_the_switch_gets_a_new_volume() -> None:
+    mark, rebuild = MARK | {"since": "2026-03-02T11:00:00Z"}, operation("Rebuild", member=ONE)
+    deletion = f"delete PersistentVolumeClaim/pgdata-{ONE} (requested by PostgresOperation wish)"
+    assert deletion in lines(planned([LEADER, CRASHING], mark | {"of_replica": True}, rebuild))
+    assert GIVE_UP in outcome(planned([LEADER, CRASHING], mark, rebuild))
 
 
 def test_a_rollback_waits_for_the_pod() -> None:
