@@ -52,8 +52,12 @@ def planned(members, *operations, identifier=OLD, later=timedelta(), **around):
     return plan_cluster(replace(cluster, now=NOW + later))
 
 
+def of_operations(plan):
+    return next(section.steps for section in plan.sections if section.concern == "operations")
+
+
 def status_of(plan, name="first"):
-    writes = (step for step in plan.sections[2].steps if isinstance(step, PatchObject) and step.name == name)
+    writes = (step for step in of_operations(plan) if isinstance(step, PatchObject) and step.name == name)
     return next((step.patch["status"] for step in writes), None)
 
 
@@ -84,7 +88,7 @@ def test_the_stage_is_recorded_before_the_job_may_stop_the_server(action):
     assert has(start, ProtectOperation)
     assert [step.request.goal for step in acts(start) if hasattr(step, "request")] == [Goal.PREPARE]
 
-    write, switch, _ = planned([job(LEADER, "ready"), REPLICA], begun(action, "Preparing")).sections[2].steps
+    write, switch, _ = of_operations(planned([job(LEADER, "ready"), REPLICA], begun(action, "Preparing")))
     assert write.patch["status"]["stage"] == "Switching"
     assert write.resource_version
     assert isinstance(switch.step, BeginSwitch)
