@@ -53,7 +53,7 @@ class Report:
         elif time.monotonic() > self._next_search + AFTER:
             self._backup = self._backup or "unknown"
         if self._search is None and time.monotonic() > self._next_search:
-            self._search = in_background(lambda: _backup_state(self._archive, awaited))
+            self._search = in_background(lambda: backup_state(self._archive, awaited))
         annotation = {**self._data, **({"backup": self._backup} if self._backup else {})}
         if annotation != self._published and self._dcs.annotate(PREVIOUS_DATA, annotation):
             self._published = annotation
@@ -65,8 +65,12 @@ class Report:
         self._data, self._published, self._backup = {}, {}, ""
 
 
-def _backup_state(archive: Mapping[str, str], identifier: str) -> str:
-    """Return ``exists``, ``missing`` or ``unknown``, for a base backup with this system identifier."""
+def backup_state(archive: Mapping[str, str], identifier: str) -> str:
+    """Return ``exists``, ``missing`` or ``unknown``, for a base backup from which an empty member restores this data.
+
+    That member restores only the latest data of its version. So an older backup does not count, as after a rollback of
+    which the archive has not learned.
+    """
     if not archive:
         return "missing"
     # Imported on demand: it loads the clients of the object stores.
@@ -75,8 +79,8 @@ def _backup_state(archive: Mapping[str, str], identifier: str) -> str:
     os.environ.update(archive)  # libraries read the proxy address from there
     try:
         catalog = read_catalog(directories_of(archive))
-        backups = (backup for directory in catalog.directories for backup in directory.contents.backups)
-        if any(str(backup.system_identifier) == identifier for backup in backups):
+        latest = (directory.contents.current_branch for directory in catalog.directories)
+        if any(branch is not None and branch.generation.identifier == identifier for branch in latest):
             return "exists"
         catalog.require_readable()
     except (ArchiveError, OSError) as error:
