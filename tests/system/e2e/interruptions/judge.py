@@ -153,7 +153,9 @@ def _check_outcome(observer: Observer, cell: Cell, before: Set[str]) -> None:
         return
     observer.watch(lambda: all(one.ended() for one in scene.commands), "all commands end", NeverEnds)
     is_done, required = operation.is_done(scene), cell.required_outcome
-    runs = [one for one in observer.operations.values() if one["spec"]["action"] == operation.action]
+    # A command probes the operator with an operation that it never approves.
+    approved = (one for one in observer.operations.values() if one["spec"].get("approved", True))
+    runs = [one for one in approved if one["spec"]["action"] == operation.action]
     results = [one.get("status", {}).get("phase") for one in runs]
     if required not in (None, is_done):
         raise WrongOutcome(f"the operation took {'' if is_done else 'no '}effect, with the results {results}")

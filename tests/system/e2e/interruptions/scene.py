@@ -105,8 +105,9 @@ class Scene:
         return operation_objects.unfinished(self.place.api)
 
     def stage(self) -> str:
-        """Return the stage that the oldest unfinished operation records."""
-        return next((one.get("status", {}).get("stage", "") for one in self.unfinished()), "")
+        """Return the stage that the oldest running operation records."""
+        statuses = (one.get("status", {}) for one in self.operations())
+        return next((status.get("stage", "") for status in statuses if status.get("phase") == "Running"), "")
 
     def wait_sound(self) -> None:
         """Wait until no operation runs, and the cluster that accepts writes has all its replicas and a backup."""
