@@ -7,6 +7,7 @@ phase cannot end between the check and the fault. If the operation ends without 
 from __future__ import annotations
 
 import contextlib
+import itertools
 import json
 import os
 import signal
@@ -55,7 +56,7 @@ def in_stage(stage: str, *phases: Phase) -> list[Phase]:
 def suspended(scene: Scene, processes: Callable[[], Sequence[int]], reached: Callable[[], object]) -> Iterator[None]:
     """Run the processes in slices until the phase is reached, and keep them suspended during the block."""
     deadline = time.monotonic() + PATIENCE
-    while True:
+    for slices in itertools.count(1):
         pids = processes()
         signal_all(pids, signal.SIGSTOP)
         try:
@@ -64,7 +65,7 @@ def suspended(scene: Scene, processes: Callable[[], Sequence[int]], reached: Cal
                 return
         finally:
             signal_all(pids, signal.SIGCONT)
-        has_ended = scene.operations() and not scene.unfinished()
+        has_ended = slices % 20 == 0 and scene.operations() and not scene.unfinished()
         if time.monotonic() > deadline or (has_ended and all(command.ended() for command in scene.commands)):
             raise PhaseMissed("the operation has ended" if has_ended else f"not reached within {PATIENCE} s")
         time.sleep(SLICE)
