@@ -105,8 +105,14 @@ class Volumes:
     def reconcile(self, passes: int = 1) -> None:
         for _ in range(passes):
             self.now += timedelta(seconds=5)
-            for step in plan_cluster(self._cluster()).effects:
-                self._take(step)
+            written: set[str] = set()
+            for section in plan_cluster(self._cluster()).sections:
+                for step in section.steps:
+                    if "record the previous data" in step.describe():
+                        if step.subject in written:
+                            break  # a conflict ends the section
+                        written.add(step.subject)
+                    self._take(step)
             self._follow()
 
     def _take(self, step: Step, action: str = "") -> None:

@@ -17,6 +17,7 @@ from pgherd.plan.operations.pod_job import step_in
 from pgherd.plan.operations.steps import DeletePreviousData, ForOperation
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import PatchObject, Step
+from pgherd.plan.volumes.last_copy import CLAIM
 from pgjobs import DELETE_PREVIOUS_DATA, Goal, Request
 from pgjobs.cutover import DeletionArguments
 
@@ -25,7 +26,10 @@ def plan_previous_data(cluster: Cluster, operations: Iterable[Step | Blocked]) -
     """Update the records on the claims. ``operations`` are the steps that the operations take in this pass."""
     acts = [step for step in operations if isinstance(step, ForOperation)]
     steps = plan_records(cluster, acting={act.operation for act in acts})
-    return (step for step in steps if all(step.subject != act.subject for act in acts))
+    if all(isinstance(act.step, PatchObject) and act.step.kind == CLAIM for act in acts):
+        # A confirmation writes these records itself. If a switch starts too, its marks win, and the other is repeated.
+        return (step for step in steps if all(step.subject != act.subject for act in acts))
+    return steps
 
 
 def rollback_hint(cluster: Cluster) -> str:

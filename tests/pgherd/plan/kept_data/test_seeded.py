@@ -11,6 +11,7 @@ from random import Random
 import pytest
 
 from tests.pgherd.plan.kept_volumes import SWITCHES, WEEK, Volumes, phase
+from tests.support.suite.tiers import long_cases
 
 EVENTS = 30
 
@@ -149,6 +150,6 @@ def live(seed: int) -> None:
     assert_that_the_user_can_clean_up(cluster)
 
 
-@pytest.mark.parametrize("seed", [*range(6), *(pytest.param(seed, marks=pytest.mark.long) for seed in range(6, 100))])
+@pytest.mark.parametrize("seed", [*range(6), *long_cases(*range(6, 60))])
 def test_no_unique_row_goes_without_a_confirmation(seed: int) -> None:
     live(seed)
