@@ -187,6 +187,9 @@ def test_a_cluster_is_restored_in_place_and_rolled_back(archived: Platform) -> N
     assert "rolled back to the previous data" in done(archived, *restore, "--back")
     assert cluster.ask("SELECT count(*) FROM kept") == 0
     done(archived, *restore, "--confirm")
+    requests = (one["spec"] for one in archived.api.get(operations)["items"])
+    (confirmed,) = (one for one in requests if (one["cluster"], one["action"]) == (cluster.name, "Confirm"))
+    assert confirmed["arguments"]["identifier"].isdecimal()
     cluster.wait_settled(members=2)
 
 
