@@ -33,6 +33,7 @@ NOT_RUN = {
     ("monitoring.md", "inhibit_rules"): "run by tests/system/e2e/alerts",
     ("object-stores.md", '"Rules"'): "run by tests/pgarchive/test_bucket_rules.py",
     ("object-stores.md", "rclone copy"): "run by tests/pgarchive/test_bucket_rules.py",
+    ("operations.md", "pgherd failover"): "run by tests/system/e2e/interruptions",
     ("platforms.md", "is held back"): "needs a webhook; tests/pgherd/plan/members/test_repetition.py has the message",
     ("minor-updates.md", "TRUNCATE parts"): "needs old locales; the tests of the repair have these steps",
     ("schema-changes.md", "initContainers"): PART_OF_A_POD,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+from datetime import UTC, datetime, timedelta
 
 import psycopg
 import pytest
@@ -207,3 +208,19 @@ def test_upgrades() -> None:
         reader.sql(orders(3))
         reader.run("--strategy logical")
         assert (reader.sql(major), reader.sql(COUNT)) == (18, 3)
+
+
+def test_operations() -> None:
+    with reading("operations.md") as reader:
+        closed = f"{datetime.now(UTC) + timedelta(days=3):%a}:01:00-02:00"
+        version = {"version": "17", "parameters": {"wal_level": "logical"}}
+        reader.create(**PLAIN, postgresql=version, maintenanceWindows=[closed])
+        reader.sql(orders(3))
+        reader.shell("pgherd upgrade acid-shop --to 18 --strategy logical --yes >upgrade.log 2>&1 &")
+        reader.wait_for_status("has caught up")
+        reader.run("get pgop", wait=False)
+        reader.run("delete pgop", wait=False)
+        reader.sql("CREATE TABLE cancelled ()")
+        assert "Upgrade failed: cancelled: the operation was deleted" in reader.shell("wait; cat upgrade.log")
+        reader.change(postgresql=version)
+        assert reader.sql(COUNT) == 3

@@ -22,6 +22,14 @@ from pgherd.plan.steps import PatchObject
 from pgjobs.keys import KEPT_COPIES
 
 
+class RecordCopies(PatchObject):
+    """Write the records of one claim. That follows other steps, and is no change of its own."""
+
+    @property
+    def is_routine(self) -> bool:
+        return True
+
+
 def plan_records(cluster: Cluster, *, acting: Container[str]) -> Iterator[PatchObject]:
     """Bring each claim's records up to date. ``acting`` names the operations that take a step in this pass."""
     observed = cluster.observed
@@ -71,7 +79,7 @@ def _write(cluster: Cluster, member: str, records: Sequence[KeptCopy]) -> Iterat
     dated = [one if one.since or is_planned(observed, one) else replace(one, since=now) for one in records]
     claim, text = observed.claim_used_by(member), annotation_of(sorted(dated, key=lambda one: one.identifier))
     if claim is not None and claim.metadata.annotations.get(KEPT_COPIES) != text:
-        yield PatchObject(
+        yield RecordCopies(
             reason="; ".join(_describe(observed, one) for one in dated) or f"{member} keeps none",
             kind="PersistentVolumeClaim",
             namespace=observed.key.namespace,

@@ -16,6 +16,7 @@ from pgherd.facts.operations import OperationStep, PostgresOperation
 from pgherd.fields.operation_stages import stage_of
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.cancellation import lacks_finalizer
+from pgherd.plan.operations.pod_job import only_checks
 from pgherd.plan.operations.progress import Progress
 from pgherd.plan.operations.stages import has_advanced, mark_of, time_without_progress
 from pgherd.plan.operations.steps import NoteProgress, ProtectOperation
@@ -31,7 +32,7 @@ def write_status(cluster: Cluster, operation: PostgresOperation, progress: Progr
     """Yield the write, unless the status is as it should be."""
     status, present = _status(cluster, operation, progress), _present_status(operation)
     changed = {key for key in status | present if status.get(key) != present.get(key)}
-    if not changed or (changed == {"stage"} and status["stage"] == operation.stage):
+    if not changed or (changed == {"stage"} and status.get("stage") in (None, operation.stage)):
         return
     metadata = operation.metadata
     notes_progress = changed.issubset(OF_THE_STAGE) or (operation.runs_beside_queue and "phase" not in changed)
@@ -83,7 +84,8 @@ def _stage(cluster: Cluster, operation: PostgresOperation, progress: Progress, n
     is_due = name != operation.stage or progress.steps or time_without_progress(cluster, operation) >= NOTED_EVERY
     if is_due and has_advanced(operation, progress):
         time, mark = now, mark_of(progress) or mark
-    return {"stage": str(name), "progressTime": time, "progressMark": mark}
+    # A finished check with a stage would read like an upgrade that has stopped there.
+    return {"stage": None if only_checks(operation) else str(name), "progressTime": time, "progressMark": mark}
 
 
 def _preconditions(operation: PostgresOperation) -> dict[str, list[str]]:

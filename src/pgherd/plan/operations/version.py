@@ -96,21 +96,23 @@ def _refusal(cluster: Cluster, failed_at: str) -> str:
     if cluster.context.is_standby:
         return "a standby cluster cannot be upgraded; upgrade its source, then recreate the standby"
     if failed_at:
+        cause = _last_message(cluster, failed_at)
         return (
-            f"an upgrade failed, was cancelled or was rolled back at {failed_at}{_last_message(cluster)}. To fix: set "
-            f"spec.postgresql.version to the running version, or remove the annotation {UPGRADE_FAILED_AT} once an "
-            "upgrade in place can succeed"
+            f"an upgrade failed, was cancelled or was rolled back at {failed_at}{cause}. To fix: set "
+            "spec.postgresql.version to the running version, or run pgherd upgrade again. Removing the annotation "
+            f"{UPGRADE_FAILED_AT} starts an upgrade in place"
         )
     return ""
 
 
-def _last_message(cluster: Cluster) -> str:
-    """Return the message of the last upgrade or rollback, or where to find it if the operation was deleted."""
-    changes = [one.status for one in cluster.observed.operations or () if one.spec.action in ("Upgrade", "Revert")]
-    messages = {status.completion_time: status.message for status in changes if status.completion_time}
-    return (
-        f": {messages[max(messages)]}" if messages else f", see kubectl describe postgresql {cluster.observed.key.name}"
-    )
+def _last_message(cluster: Cluster, failed_at: str) -> str:
+    """Return the message of the operation that ended at or after that time, or where to find it if it was deleted."""
+    operations = (one for one in cluster.observed.operations or () if not only_checks(one))
+    changes = [one.status for one in operations if one.spec.action in ("Upgrade", "Revert")]
+    messages = {status.completion_time or "": status.message for status in changes}
+    if (last := max(messages, default="")) and last >= failed_at:
+        return f": {messages[last]}"
+    return f", see pgherd history {cluster.observed.key.name}"
 
 
 def annotate(cluster: Cluster, annotations: dict[str, str | None], reason: str) -> PatchObject:

@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from pgherd.facts.patroni_state import PatroniState
+from pgherd.plan.kept_data.marks import RecordCopies
 from pgherd.plan.operations.steps import DeletePreviousData, ForOperation
 from pgherd.plan.plan import Plan
 from pgherd.plan.planner import plan_cluster
@@ -29,6 +30,10 @@ MARK = {"identifier": OLD, "operation": "uid-of-wish", "rows": "unknown"}
 RUNNING = {"phase": "Running", "startTime": "2026-03-02T11:59:40Z"}
 GIVE_UP = "To fix: pgherd restore acid-demo --confirm gives it up. Or start that member"
 SMALLER = {"volume": {"size": "2Gi"}}
+
+
+def all_steps(made):
+    return [step for section in made.sections for step in section.steps]
 
 
 def keeps(member: One, identifier: str = OLD, **more: str) -> One:
@@ -51,7 +56,7 @@ def planned(
 
 def written(made: Plan) -> dict[str, list[dict[str, Any]]]:
     """Return the records that the plan writes, by member."""
-    steps = (step.step if isinstance(step, ForOperation) else step for step in made.effects)
+    steps = (step.step if isinstance(step, ForOperation) else step for step in all_steps(made))
     patches = {step.name: step.patch for step in steps if isinstance(step, PatchObject) and "pgdata" in step.name}
     texts = {name: patch["metadata"]["annotations"][KEPT_COPIES] for name, patch in patches.items()}
     return {name.removeprefix("pgdata-"): json.loads(text or "[]") for name, text in texts.items()}
@@ -143,8 +148,8 @@ def test_the_claims_are_marked_before_the_switch_begins() -> None:
     made = planned([LEADER, REPLICA], None, operation("Restore", at="latest"), current=OLD)
     mark = MARK | {"version": "18"}
     assert written(made) == {ZERO: [mark], ONE: [mark | {"of_replica": True}]}
-    kinds = [type(step) for step in made.effects if isinstance(step, ForOperation) or "pgdata" in step.subject]
-    assert kinds == [PatchObject, PatchObject, ForOperation]
+    kinds = [type(step) for step in all_steps(made) if isinstance(step, ForOperation) or "pgdata" in step.subject]
+    assert kinds == [RecordCopies, RecordCopies, ForOperation]
     assert written(planned([LEADER, REPLICA], None, operation("Restore", at="latest", check="true"))) == {}
 
 

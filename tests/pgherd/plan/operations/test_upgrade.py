@@ -40,6 +40,17 @@ def test_after_a_failure_the_user_must_allow_a_retry() -> None:
     assert back == ["clear last-major-upgrade-failure on postgresql/acid-demo (no upgrade is pending)"]
 
 
+def test_no_other_operation_explains_an_upgrade_that_was_deleted() -> None:
+    def ended(name: str, at: str, **arguments: str) -> dict[str, Any]:
+        status = {"phase": "Succeeded", "message": "all is well", "completionTime": f"2026-03-02T{at}:00Z"}
+        return operation("Upgrade", name, status=status, to="18", **arguments)
+
+    others = [ended("earlier", "09:00"), ended("check", "11:00", check="true")]
+    (held,) = version(extra=others, metadata={"annotations": {"last-major-upgrade-failure": "2026-03-02T10:00:00Z"}})
+    assert "all is well" not in held
+    assert "see pgherd history acid-demo" in held
+
+
 def test_the_mode_and_the_list_of_teams_decide_who_is_upgraded() -> None:
     off = {"major_version_upgrade_mode": "off"}
     (held,) = version(options=off)
