@@ -43,7 +43,7 @@ class Stage:
     first: tuple[str, ...] = ("Failover",)
     """The actions that start without waiting for this stage."""
     ended_by: tuple[str, ...] = ()
-    """The actions that end this stage at once, if it has lost its member."""
+    """The actions that end this stage at once, if the member for which it waits is lost."""
 
 
 CURES = ("Failover", "Resume", "Rebuild", "Backup")
@@ -57,7 +57,7 @@ _TOO_LATE = "It is too late. The operation completes, and its result says so."
 PREPARING = Stage(
     name=StageName.PREPARING,
     progress="Each job in the pods reports. A wait for the maintenance window counts too.",
-    without_progress="It is cancelled. So it is at once if the primary changes or loses its volume.",
+    without_progress="It is cancelled. That happens at once if the primary changes or loses its volume.",
     cancelling="The jobs stop and delete their copies. The cluster keeps its data and its version.",
     first=CURES,
 )
@@ -65,7 +65,7 @@ SWITCHING_DATA = Stage(
     name=StageName.SWITCHING,
     progress="The member that switches reports, or replays WAL.",
     without_progress=(
-        "Patroni resumes, and so it does at once if that member's volume is lost. If Patroni's store names the new "
+        "Patroni resumes. That happens at once if the member's volume is lost. If Patroni's store names the new "
         "data by then, `Rejoining` follows. Otherwise the operation fails, and a replica leads with the old data."
     ),
     cancelling=_TOO_LATE,
@@ -77,13 +77,14 @@ REJOINING = Stage(
     name=StageName.REJOINING,
     progress="A member copies data or replays WAL, or the primary updates its statistics.",
     without_progress=(
-        "It succeeds if the new data has a primary, and names the missing replicas. Otherwise it fails, and so it does "
-        "at once if that data was lost without a backup."
+        "It succeeds if the new data has a primary, and names the missing replicas. Otherwise it fails. That happens "
+        "at once if this data was lost without a backup."
     ),
     cancelling=_TOO_LATE,
     watches_members=True,
     is_irreversible=True,
     first=tuple(action for action in KINDS if action not in _NEED_ALL_MEMBERS),
+    ended_by=("Confirm",),
 )
 SWITCHING_LEADER = Stage(
     name=StageName.SWITCHING,
@@ -120,7 +121,7 @@ RESTARTING = Stage(
 BACKING_UP = Stage(
     name=StageName.WORKING,
     progress="The member reports more of the backup.",
-    without_progress="It fails. So it does at once if that member stops.",
+    without_progress="It fails. That happens at once if the member stops.",
     cancelling="The member completes the backup, which affects no client.",
     first=("Failover", "Resume", "Rebuild"),
 )

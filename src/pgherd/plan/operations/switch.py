@@ -319,7 +319,9 @@ def await_members(switch: Switch, state_of_data: str, conclude: Callable[[str], 
     else:
         return replace(conclude(""), stage=StageName.REJOINING)
     of_job = evidence.of_job(cluster, primary, report) if is_finishing else ""
-    return replace(_rejoining(switch, f"{state_of_data}; {waits}", of_job), when_stalled=conclude(waits))
+    progress = _rejoining(switch, f"{state_of_data}; {waits}", of_job)
+    is_hopeless = bool(missing) and not is_finishing and all(map(_cannot_rejoin, missing))
+    return replace(progress, when_stalled=conclude(waits), has_lost_member=is_hopeless)
 
 
 def _await_primary(switch: Switch) -> Progress:
@@ -343,8 +345,12 @@ def _does_not_start(instance: Instance) -> bool:
     return instance.member is not None and bool(instance.member.start_failure)
 
 
+def _cannot_rejoin(replica: Instance) -> bool:
+    return _does_not_start(replica) or replica.has_container_error
+
+
 def _describe_missing(cluster: Cluster, member: Instance) -> str:
-    if not _does_not_start(member) and not member.has_container_error:
+    if not _cannot_rejoin(member):
         return f"{member.name} is rejoining"
     fix = f"pgherd rebuild {cluster.observed.key.name} {member.name}"
     return f"{member.name} cannot rejoin: {state(cluster.observed, member)}. To fix damaged data: {fix}"

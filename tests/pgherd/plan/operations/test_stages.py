@@ -224,6 +224,13 @@ def test_a_cure_starts_while_a_replica_is_missing(action, arguments):
     assert status_of(plan)["phase"] == ("Failed" if action == "Revert" else "Running")
 
 
+@pytest.mark.parametrize(("replica", "phase"), [(CRASHING, "Succeeded"), (REPLICA.but(state="stopped"), "Running")])
+def test_a_confirmation_does_not_wait_for_a_replica_that_cannot_start(replica, phase):
+    members = [job(UPGRADED.but(annotations=KEPT), "done"), replica]
+    plan = planned(members, begun("Restore", "Rejoining"), operation("Confirm"), identifier=NEW)
+    assert status_of(plan)["phase"] == phase
+
+
 def test_the_switch_waits_for_a_rebuild_that_went_first():
     rebuild = operation("Rebuild", member=ONE, status={"phase": "Running", "startTime": RECENT})
     rebuild["status"]["steps"] = [{"name": "copy", "startTime": RECENT}]
