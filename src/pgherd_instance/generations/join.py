@@ -318,6 +318,10 @@ def _build(layout: InstanceLayout, leader: Leader, description: Mapping[str, Any
     except OSError as error:
         logger.warning("cannot build the new data from hard links: %s", error)
         return False
+    except psycopg.OperationalError:
+        # Without that leader, the cluster may return to the local data, and no later step would delete this.
+        delete_scratch(layout.new)
+        raise
 
 
 def _link(layout: InstanceLayout, leader: Leader, description: Mapping[str, Any]) -> bool:

@@ -172,7 +172,10 @@ def _check_outcome(observer: Observer, cell: Cell, before: Set[str]) -> None:
         def left() -> set[str]:
             return _preparations(scene) - before
 
-        observer.watch(lambda: not left(), "the preparations are undone", lambda text: Leftovers(f"{text}: {left()}"))
+        deadline = time.time() + STATUS_LAG
+        observer.watch(lambda: not left() or time.time() > deadline, "the preparations are undone")
+        if found := left():
+            raise Leftovers(f"the operation has left {', '.join(sorted(found))}")
     with scene.cluster.connect(**OWNER) as session:
         session.execute("CREATE TABLE schema_change ()")
 
