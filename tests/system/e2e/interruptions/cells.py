@@ -66,6 +66,7 @@ GUARANTEED = (
     "move/hand-over-to/replica-away",
     "upgrade/journal-link/replica-away",
     "upgrade/members-follow/replica-away",
+    "upgrade/journal-link/primary-away",
     "restore/job-at-work/operator-stopped",
     "move/move/operator-stopped",
     "move/hand-over-to/operator-stopped",

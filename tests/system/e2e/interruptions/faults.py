@@ -50,15 +50,24 @@ def _lose_volume(scene: Scene) -> Iterator[None]:
     yield
 
 
-@contextlib.contextmanager
-def _keep_replica_away(scene: Scene) -> Iterator[None]:
+def _keep_primary_away(scene: Scene) -> contextlib.AbstractContextManager[None]:
+    return _keep_away(scene, scene.writer.writes[-1].member)
+
+
+def _keep_replica_away(scene: Scene) -> contextlib.AbstractContextManager[None]:
     """The member whose data a rollback returns to is no such replica."""
     steps = (step for one in scene.unfinished() for step in one.get("status", {}).get("steps", ()))
     leading = {scene.writer.writes[-1].member, *(step.get("before", {}).get("member") for step in steps)}
-    scene.away = max(scene.cluster.pods().keys() - leading)
-    with scene.place.staying_dead(scene.away):
-        scene.note(f"{scene.away} stays away")
-        scene.place.kill_pod(scene.away)
+    return _keep_away(scene, max(scene.cluster.pods().keys() - leading))
+
+
+@contextlib.contextmanager
+def _keep_away(scene: Scene, member: str) -> Iterator[None]:
+    """The member keeps its volume. In a stage, it returns only once writes are back without it."""
+    scene.away = member
+    with scene.place.staying_dead(member):
+        scene.note(f"{member} stays away")
+        scene.place.kill_pod(member)
         yield
 
 
@@ -119,10 +128,17 @@ REPLICA_AWAY = Fault(
     lasts=True,
     outcomes={COPYING: True, REJOINING: True},
 )
+PRIMARY_AWAY = Fault(
+    "primary-away",
+    _keep_primary_away,
+    lambda _operation, phase: phase.journal in ("stop", "link", "linked", "exchange"),  # before the switch commits
+    must_show=True,
+    outcomes={SWITCHING: False},
+)
 OPERATOR_STOPPED = Fault("operator-stopped", _stop_operator, lasts=True, outcomes=dict.fromkeys(CANCELS, True))
 REVERTED = Fault("reverted", _revert, _edits_manifest, outcomes=CANCELS)
 CANCELLED = Fault("cancelled", _cancel, lambda one, phase: bool(one.action) and phase is not BEFORE, outcomes=CANCELS)
 BROKEN_STREAM = Fault(
     "broken-stream", _break_stream, lambda one, phase: one.has_standby and phase is BEFORE, must_show=True, lasts=True
 )
-FAULTS = [LOST_VOLUME, REPLICA_AWAY, OPERATOR_STOPPED, REVERTED, CANCELLED, BROKEN_STREAM]
+FAULTS = [LOST_VOLUME, REPLICA_AWAY, PRIMARY_AWAY, OPERATOR_STOPPED, REVERTED, CANCELLED, BROKEN_STREAM]

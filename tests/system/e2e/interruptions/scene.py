@@ -42,7 +42,7 @@ class Scene:
     synchronous: str = ""
     """The synchronous replica before the operation."""
     away: str = ""
-    """The replica that the fault keeps away."""
+    """The member that the fault keeps away."""
     data: int = 0
     """The system identifier before the operation."""
     earlier: Set[str] = frozenset()
