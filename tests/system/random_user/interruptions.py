@@ -301,7 +301,8 @@ def _is_at_rest(team: Team) -> bool:
     version = team.route.ask(recovery.SERVER_VERSION)
     if version != team.version and any(map(asks_for_version, _messages(team))):
         team.patch(postgresql={"version": str(version)})
-    return version == team.version and team.cluster.settled() and team.cluster.replicates()
+    awaits_move = "pgherd move" in team.cluster.condition("Stalled").get("message", "")
+    return version == team.version and (team.cluster.settled() or awaits_move) and team.cluster.replicates()
 
 
 def _messages(team: Team) -> list[str]:

@@ -133,11 +133,15 @@ def _check_rejoining(observer: Observer) -> None:
 
 
 def _has_ended(scene: Scene) -> bool:
-    """If the manifest has another version than the server, the user corrects it when the status asks for that."""
+    """If the manifest is left with another version or size, the user corrects it when the status asks for that."""
     if scene.unfinished():
         return False
     cluster = scene.writing()
     version = cluster.ask(SERVER_VERSION)
+    if "set spec.volume.size back" in cluster.condition("Stalled").get("message", "") and cluster.replicates():
+        scene.note("spec.volume.size is set back")
+        cluster.change(volume=scene.original["volume"])
+        return False
     if cluster.resource["spec"]["postgresql"]["version"] == version:
         return cluster.settled()
     if any(asks_for_version(one["message"]) for one in _conditions(cluster)):
