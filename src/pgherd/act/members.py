@@ -237,7 +237,8 @@ async def rebuild(patroni: Members, step: RebuildMember) -> None:
     _require(step.address, step.member, status.name)
     if step.repeated and status.state in COPYING:
         return
-    if status.started_at in ("", step.started_at):
+    # A server that had no start time may have finished its start since, on the old data.
+    if not step.started_at or status.started_at in ("", step.started_at):
         await client.reinitialize(force=True)
 
 

@@ -9,7 +9,7 @@ operation, the rebuild stays pending or fails, because that operation would wait
 
 from __future__ import annotations
 
-from datetime import timedelta
+from datetime import datetime, timedelta
 
 from pgherd.facts.instances import Instance
 from pgherd.facts.operations import OperationStep, PostgresOperation
@@ -153,7 +153,12 @@ def _state(instance: Instance) -> str:
 
 
 def _has_restarted(instance: Instance, begun: OperationStep) -> bool:
-    return instance.started_at not in ("", begun.before.get("started"))
+    """True if the server has started after the request. One that was still starting then had no start time yet."""
+    if instance.started_at in ("", begun.before.get("started")):
+        return False
+    if begun.before.get("started") or begun.name == NEW_VOLUME or not begun.start_time:
+        return True
+    return datetime.fromisoformat(instance.started_at) >= datetime.fromisoformat(begun.start_time)
 
 
 def _is_idle(instance: Instance, begun: OperationStep) -> bool:
@@ -207,6 +212,8 @@ def _absence(cluster: Cluster, instance: Instance) -> str:
     name = instance.name
     if instance.lost:
         return f"the node of {name} is unreachable. To fix: bring it back, or kubectl delete node {instance.node}"
+    if instance.terminating:
+        return f"the pod {name} is still terminating. If that lasts, see {_describe(cluster, instance)}"
     if not instance.running:
         return f"the container of {name} does not run. If that lasts, see {_describe(cluster, instance)}"
     if instance.status is None:

@@ -134,3 +134,11 @@ def test_the_preview_shows_the_deletion_of_the_volume() -> None:
     ahead = forecast(cluster.observed, cluster.config, NOW)
     assert [f"{one.step.describe()} {REASON}" for one in ahead.changes if ONE in one.step.describe()] == REPLACES
     assert (ahead.blocked, ahead.unforeseen) == ((), ())
+
+
+def test_a_server_that_was_starting_at_the_request_is_no_new_copy() -> None:
+    request = operation("Rebuild", member=ONE, status=running("copy", "11:59:00", started="", leader=ZERO))
+    on_old_data = told([LEADER, REPLICA.but(postmaster="2026-03-02 11:58:57+00:00")], request)
+    assert on_old_data[-1].startswith(f"reinitialize {ONE}")
+    (ended,) = told([LEADER, REPLICA.but(postmaster="2026-03-02 11:59:30+00:00")], request)
+    assert "Succeeded" in ended
