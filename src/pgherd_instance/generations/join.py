@@ -222,7 +222,7 @@ def _join(layout: InstanceLayout, dcs: Dcs, own: str, leader: Leader) -> None:
         raise ConfigurationError(
             str(layout.data),
             "belongs to another cluster and was left untouched",
-            "delete the volume if it is no longer needed",
+            "if it is damaged or no longer needed, pgherd rebuild replaces it, and spares any previous data",
         )
     has_space = disk_space.measure(layout.root).has_space_for(leader.size + WAL)
     if record.replaces == own and not (spare := layout.previous(own, spare=True)).exists():

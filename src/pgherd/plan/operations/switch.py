@@ -233,7 +233,7 @@ def continue_switch(switch: Switch, message: str, *again: Step) -> Progress:
         act=(*again, *_exchange(switch)),
         stage=StageName.SWITCHING,
         evidence=evidence.of_job(cluster, switch.member, switch.report) + evidence.of_member(cluster, switch.member),
-        when_stalled=_end_switch(switch, f"{name} was {'lost' if absence or stranded else 'stuck'}"),
+        when_stalled=_end_switch(switch, f"{name} {'went away' if absence or stranded else 'got stuck'}"),
         has_lost_member=bool(absence or stranded),
     )
 
@@ -287,7 +287,7 @@ def _end_switch(switch: Switch, cause: str, *, waits_for_patroni: bool = False) 
         fix = f"To continue without it: pgherd resume {name}"
         end = failed(f"{cause}. It completes or undoes the switch when it starts. {fix}")
     else:
-        end = failed(f"{cause} before the switch, so the cluster keeps its data")
+        end = failed(f"{cause} before the new data took over, so the cluster keeps its data")
     return replace(_ending(cause), when_stalled=end) if stays_paused and waits_for_patroni else end
 
 
@@ -346,10 +346,13 @@ def _does_not_start(instance: Instance) -> bool:
 
 
 def _cannot_rejoin(replica: Instance) -> bool:
-    return _does_not_start(replica) or replica.has_container_error
+    """True if a rebuild may help. It cannot start while the pod is being deleted, or its node is lost."""
+    return (_does_not_start(replica) or replica.has_container_error) and not (replica.terminating or replica.lost)
 
 
 def _describe_missing(cluster: Cluster, member: Instance) -> str:
+    if member.terminating or member.lost:
+        return f"{member.name} rejoins when {'its node is back' if member.lost else 'its pod has been replaced'}"
     if not _cannot_rejoin(member):
         return f"{member.name} is rejoining"
     fix = f"pgherd rebuild {cluster.observed.key.name} {member.name}"

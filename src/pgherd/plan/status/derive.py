@@ -304,7 +304,11 @@ def _copying(facts: StatusFacts) -> str:
 def _switching(observed: Observed) -> str:
     """Describe the planned pause of writes, in which a failover or a resume would undo the operation."""
     is_paused = isinstance(observed.patroni, Unknown) or observed.patroni.paused
-    names = [one.name for one in observed.instances if one.running and not one.lost and switches_data(one.annotations)]
+    # A member can still have the report of an earlier switch.
+    switches = [one for one in observed.operations or () if one.is_running and one.kind.replaces_data]
+    members = {step.before.get("member") for operation in switches for step in operation.status.steps}
+    live = (one for one in observed.instances if one.running and not one.lost and switches_data(one.annotations))
+    names = [one.name for one in live if not members or one.name in members]
     return f"while {names[0]} switches its data for an upgrade, restore or rollback" if names and is_paused else ""
 
 
@@ -428,7 +432,7 @@ def _paused(facts: StatusFacts) -> DerivedCondition:
     if patroni.paused:
         message = f"Patroni is paused: automatic failover is off until you run pgherd resume {facts.observed.key.name}"
         if switching := _switching(facts.observed):
-            message = f"Patroni is paused {switching}. Do not resume it: that ends the operation"
+            message = f"Patroni is paused {switching}. Do not resume it: the operation does"
         return DerivedCondition(ConditionType.PAUSED, True, Reason.MAINTENANCE_MODE, message)
     return DerivedCondition(ConditionType.PAUSED, False, Reason.AUTOMATIC)
 

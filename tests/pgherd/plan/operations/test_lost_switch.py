@@ -59,7 +59,7 @@ def test_an_ordinary_switch_and_a_running_member_need_no_cure() -> None:
 
 
 @pytest.mark.parametrize(
-    ("identifier", "phase", "outcome"), [(NEW, "Running", "after the switch"), (OLD, "Failed", "before the switch")]
+    ("identifier", "phase", "outcome"), [(NEW, "Running", "after the switch"), (OLD, "Failed", "before the new data")]
 )
 def test_a_switch_ends_with_its_volume_once_patroni_has_resumed(identifier: str, phase: str, outcome: str) -> None:
     restore = begun("Restore", PREPARE, EXCHANGE, claim="first-claim", replaces=OLD)

@@ -18,8 +18,20 @@ from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import PatchObject
 from pgjobs import Goal
 from pgjobs.keys import PREVIOUS_DATA, UPGRADE_FAILED_AT
+from tests.pgherd.plan.statuses import conditions
 from tests.pgherd.plan.upgrades import ONE, SPEC, WAS, ZERO
-from tests.pgherd.plan.worlds import ABSENT, CRASHING, LEADER, NOW, REPLICA, deleted, lines, make_cluster, seeing
+from tests.pgherd.plan.worlds import (
+    ABSENT,
+    CRASHING,
+    LEADER,
+    NOW,
+    REPLICA,
+    TERMINATING,
+    deleted,
+    lines,
+    make_cluster,
+    seeing,
+)
 from tests.support.kube.operation_objects import operation
 
 OLD, NEW = "7", "8"
@@ -231,6 +243,18 @@ def test_a_confirmation_does_not_wait_for_a_replica_that_cannot_start(replica, p
     assert status_of(plan)["phase"] == phase
 
 
+def test_no_rebuild_is_recommended_for_a_pod_that_is_being_deleted():
+    members = [job(UPGRADED, "done"), TERMINATING.but(tags={"start_failed": "killed"})]
+    message = status_of(planned(members, begun("Restore", "Rejoining"), identifier=NEW))["message"]
+    assert message.endswith(f"{ONE} rejoins when its pod has been replaced")
+
+
+def test_the_status_names_no_member_that_only_has_the_report_of_an_earlier_switch():
+    members = [ABSENT, job(REPLICA, "run", job_id="earlier/uid")]
+    found = conditions(*members, extra=[begun("Upgrade", "Switching")], paused=True)
+    assert "switches its data" not in found["Ready"] + found["Paused"]
+
+
 def test_the_switch_waits_for_a_rebuild_that_went_first():
     rebuild = operation("Rebuild", member=ONE, status={"phase": "Running", "startTime": RECENT})
     rebuild["status"]["steps"] = [{"name": "copy", "startTime": RECENT}]
@@ -271,7 +295,7 @@ def test_no_cure_overtakes_a_live_switch(cure):
 def test_a_rollback_ends_if_its_member_is_lost_before_the_identifier_is_written():
     request = begun("Revert", "Switching", LONG_AGO, before={"member": ONE, "version": "17", "identifier": OLD})
     plan = planned([UPGRADED, ABSENT], request, identifier=NEW)
-    assert status_of(plan)["message"] == f"{ONE} was lost before the switch, so the cluster keeps its data"
+    assert status_of(plan)["message"] == f"{ONE} went away before the new data took over, so the cluster keeps its data"
     assert not any(isinstance(step, ForOperation) for step in plan.steps)
 
 
