@@ -112,6 +112,15 @@ UPGRADE_FAILED_AT = _annotation(
     _OPERATOR,
     "The time at which a major upgrade failed, was cancelled or was rolled back. None starts until it is removed.",
 )
+OPERATIONS_RUN = _annotation(
+    "pgherd.io/operations-run", _CLUSTER, _OPERATOR, "The names of the declared operations that do not run again."
+)
+CREATED_BY = _annotation(
+    "pgherd.io/created-by",
+    "PostgresOperation",
+    _OPERATOR | _COMMAND,
+    "`operator` or `command`. No file declares this operation, so the operator deletes it in time.",
+)
 PREVIOUS_DATA = _annotation(
     "pgherd.io/former-data",
     _MEMBER,

@@ -51,6 +51,7 @@ class Metadata(msgspec.Struct, frozen=True, gc=False, rename="camel", kw_only=Tr
     """``metadata`` of an object. Times are RFC 3339 strings as the server writes them, ``None`` when unset."""
 
     name: str = ""
+    generate_name: str = ""
     namespace: str = ""
     uid: str = ""
     resource_version: str = ""
@@ -68,6 +69,7 @@ class Metadata(msgspec.Struct, frozen=True, gc=False, rename="camel", kw_only=Tr
 
     def __post_init__(self) -> None:
         force_setattr(self, "namespace", sys.intern(self.namespace))
+        force_setattr(self, "generate_name", sys.intern(self.generate_name))
         if self.labels:
             force_setattr(self, "labels", _shared(tuple(self.labels.items()), self.labels))
         if self.owner_references:

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from datetime import datetime, timedelta
 
+from pgherd.facts.redaction import LAST_APPLIED
 from pgherd.facts.view import Part, View
 from pgherd.fields.operation_kinds import KINDS, UNKNOWN, OperationKind, Queueing
 from pgherd.fields.operation_stages import STAGE_AFTER_STEP, StageName, stage_of
+from pgjobs.keys import CREATED_BY
 
 
 class OperationStep(Part, frozen=True, kw_only=True):
@@ -63,6 +66,15 @@ class PostgresOperation(View, frozen=True, kw_only=True):
     @property
     def runs_beside_queue(self) -> bool:
         return self.kind.queueing is Queueing.BESIDE
+
+    @property
+    def is_of_pgherd(self) -> bool:
+        """True if the operator or a command has created it, and no tool has applied a copy of it since."""
+        annotations, spec = self.metadata.annotations, self.spec
+        # Commands of 0.3.0 set no annotation.
+        name = re.escape(f"{spec.cluster}-{spec.action.lower()}-") + "[0-9a-f]{6}"
+        is_of_released_command = bool(spec.manifest_uid and re.fullmatch(name, self.metadata.name))
+        return (CREATED_BY in annotations or is_of_released_command) and LAST_APPLIED not in annotations
 
     @property
     def is_running(self) -> bool:

@@ -42,6 +42,8 @@ class OperationKind:
     """The members stop, and start on other data."""
     breaks_transfers: bool = False
     """It would destroy the subscriptions or slots of an import or export, so each waits for the other."""
+    runs_once: bool = False
+    """It can discard data or move the lead, so a declared operation of the same name is not repeated."""
     queueing: Queueing = Queueing.IN_ORDER
     button: str = ""
     """Title of its page in the console. Empty if it has none."""
@@ -69,6 +71,7 @@ KINDS: Mapping[str, OperationKind] = {
         restarts="Restarts the old primary as a replica. Rolling updates, drains and scaling down also switch over.",
         disturbs=True,
         button="Switch over",
+        runs_once=True,
         intent=("switch over", "to {to}"),
     ),
     "Failover": OperationKind(
@@ -79,6 +82,7 @@ KINDS: Mapping[str, OperationKind] = {
         restarts="Restarts the old primary as a replica when it comes back.",
         disturbs=True,
         queueing=Queueing.FIRST,
+        runs_once=True,
         intent=("fail over", "to {to}"),
     ),
     "Restart": OperationKind(
@@ -107,6 +111,7 @@ KINDS: Mapping[str, OperationKind] = {
         restarts="Stops one replica and copies its data again. In a crash loop, it gets a new pod and new volumes.",
         button="Rebuild",
         menu="Rebuild a member",
+        runs_once=True,
         intent=("reinitialize", "{member}"),
     ),
     "Pause": OperationKind(
@@ -137,6 +142,7 @@ KINDS: Mapping[str, OperationKind] = {
         disturbs=True,
         replaces_data=True,
         breaks_transfers=True,
+        runs_once=True,
         intent=("upgrade", "to PostgreSQL {to}"),
     ),
     "Revert": OperationKind(
@@ -151,6 +157,7 @@ KINDS: Mapping[str, OperationKind] = {
         disturbs=True,
         replaces_data=True,
         breaks_transfers=True,
+        runs_once=True,
         intent=("roll back to the previous data",),
     ),
     "Confirm": OperationKind(
@@ -161,6 +168,7 @@ KINDS: Mapping[str, OperationKind] = {
         },
         preconditions=("identifier",),
         consequence="The data from before the upgrade or restore is deleted. Only the archive can restore it then.",
+        runs_once=True,
         intent=("delete the previous data",),
     ),
     "Rotate": OperationKind(
@@ -185,6 +193,7 @@ KINDS: Mapping[str, OperationKind] = {
     "Promote": OperationKind(
         "A standby cluster accepts writes, even if the check of its source fails or the source is unreachable.",
         disturbs=True,
+        runs_once=True,
         intent=("promote the standby cluster",),
     ),
     "Demote": OperationKind(
@@ -192,6 +201,7 @@ KINDS: Mapping[str, OperationKind] = {
         restarts="Restarts the primary as a standby leader. Adding `spec.standby` has the same effect.",
         disturbs=True,
         breaks_transfers=True,
+        runs_once=True,
         intent=("demote the cluster to a standby",),
     ),
     "Move": OperationKind(
@@ -199,6 +209,7 @@ KINDS: Mapping[str, OperationKind] = {
         consequence="Each member in turn copies the data to a new volume. Writes pause once, for a few seconds.",
         restarts="Recreates each pod whose volume has the wrong storage class or is too large.",
         disturbs=True,
+        runs_once=True,
         intent=("move the data to new volumes",),
     ),
     "Restore": OperationKind(
@@ -213,6 +224,7 @@ KINDS: Mapping[str, OperationKind] = {
         disturbs=True,
         replaces_data=True,
         breaks_transfers=True,
+        runs_once=True,
         intent=("restore the data", "to {at}"),
     ),
     "Migrate": OperationKind(

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from pgjobs.keys import CREATED_BY
 from tests.support.kube.api_client import Api, eventually
 from tests.support.platform.clusters import Cluster
 
@@ -12,19 +13,24 @@ from tests.support.platform.clusters import Cluster
 def operation(
     action: str, name: str = "wish", *, status: Mapping[str, Any] | None = None, created: str = "11:59:30", **spec: Any
 ) -> dict[str, Any]:
-    """Return an operation as a user would write it. The keywords may include the action's ``arguments``."""
+    """Return an operation as a command creates it. The keywords may include the action's ``arguments``."""
     own = {key: spec.pop(key) for key in ("approved", "startingDeadlineSeconds") if key in spec}
     return {
         "apiVersion": "pgherd.io/v1alpha1",
         "kind": "PostgresOperation",
-        "metadata": {"name": name, "uid": f"uid-of-{name}", "creationTimestamp": f"2026-03-02T{created}Z"},
+        "metadata": {
+            "name": name,
+            "uid": f"uid-of-{name}",
+            "creationTimestamp": f"2026-03-02T{created}Z",
+            "annotations": {CREATED_BY: "command"},
+        },
         "spec": {"cluster": "acid-demo", "action": action, "arguments": spec, **own},
         **({"status": dict(status)} if status else {}),
     }
 
 
 def begin(cluster: Cluster, action: str, name: str, **arguments: str | bool) -> None:
-    """Create the operation for a running cluster."""
+    """Declare the operation for a running cluster, as a user's file does."""
     request = operation(action, f"{cluster.name}-{name}", **arguments)
     request["metadata"] = {"name": request["metadata"]["name"]}
     request["spec"]["cluster"] = cluster.name

@@ -15,6 +15,7 @@ from pgherd.facts import decoding
 from pgherd.facts.operations import PostgresOperation
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import POSTGRES_OPERATIONS, POSTGRESQLS
+from pgjobs.keys import CREATED_BY
 
 BEGINS_WITHIN = 600
 """Seconds after which a requested operation that has not started is abandoned."""
@@ -36,7 +37,11 @@ async def operation_manifest(
     return {
         "apiVersion": POSTGRES_OPERATIONS.api_version,
         "kind": POSTGRES_OPERATIONS.kind,
-        "metadata": {"name": f"{cluster}-{action.lower()}-{secrets.token_hex(3)}", "namespace": session.namespace},
+        "metadata": {
+            "name": f"{cluster}-{action.lower()}-{secrets.token_hex(3)}",
+            "namespace": session.namespace,
+            "annotations": {CREATED_BY: "command"},
+        },
         "spec": {
             "cluster": cluster,
             "action": action,

@@ -4,8 +4,7 @@ Each stage names the actions that need not wait for it (:mod:`pgherd.fields.oper
 waits for what it cures. An operation that cannot start yet does not block later ones. An import or export runs next to
 the queue, and holds back only the operations that replace the data.
 
-Operations take precedence over the planner's own switchovers and restarts (:mod:`pgherd.plan.disturbance`). The newest
-:data:`KEPT` finished operations of a cluster are kept, for at most :data:`KEPT_FOR`.
+Operations take precedence over the planner's own switchovers and restarts (:mod:`pgherd.plan.disturbance`).
 """
 
 from __future__ import annotations
@@ -14,7 +13,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 
-from pgherd.api.operation import KIND, Phase
+from pgherd.api.operation import Phase
 from pgherd.facts.operations import PostgresOperation
 from pgherd.fields.operation_kinds import Queueing
 from pgherd.fields.operation_stages import RESCUES, Stage, StageName, stage_of
@@ -33,15 +32,13 @@ from pgherd.plan.operations.rebuild import rebuild
 from pgherd.plan.operations.restore import restore
 from pgherd.plan.operations.rollback import roll_back
 from pgherd.plan.operations.rotate import rotate
+from pgherd.plan.operations.run_once import delete_finished, record_names, refuse_repetition
 from pgherd.plan.operations.stages import apply_stage
 from pgherd.plan.operations.status import write_status
 from pgherd.plan.operations.steps import ForOperation
 from pgherd.plan.operations.transfer import transfer
 from pgherd.plan.operations.upgrade import prevent_retry, upgrade
-from pgherd.plan.steps import Delete, Step, Wait
-
-KEPT = 20
-KEPT_FOR = timedelta(days=30)
+from pgherd.plan.steps import Step, Wait
 
 PLANNERS: Mapping[str, Callable[[Cluster, PostgresOperation], Progress]] = {
     "Switchover": switch_over,
@@ -113,12 +110,13 @@ def plan_operations(cluster: Cluster, turns: Sequence[Turn]) -> Iterator[Step]:
     for turn in turns:
         yield from _acts(turn) if turn.progress.harmless else ()
         yield from write_status(cluster, turn.operation, turn.progress)
+    yield from record_names(cluster, (turn.operation for turn in turns if turn.progress.phase is not Phase.PENDING))
     for turn in reversed(turns):
         yield from () if turn.progress.harmless else _acts(turn)
         if turn.progress.phase in (Phase.RUNNING, Phase.PENDING) and turn.progress.recheck:
             name = turn.operation.metadata.name
             yield Wait(reason=f"PostgresOperation {name}: {turn.progress.message}", seconds=RECHECK)
-    yield from _delete_finished(cluster)
+    yield from delete_finished(cluster)
 
 
 def _unfinished(cluster: Cluster) -> list[PostgresOperation]:
@@ -184,6 +182,8 @@ def _not_startable(cluster: Cluster, operation: PostgresOperation) -> Progress |
     spec, kind = operation.spec, operation.kind
     if missing := next((name for name in kind.required if not spec.arguments.get(name)), ""):
         return failed(f"{spec.action} needs arguments.{missing}: {kind.arguments[missing]}")
+    if refusal := refuse_repetition(cluster, operation):
+        return refusal
     if spec.approved is False:
         return pending("waits for approval: set spec.approved to true", recheck=False)
     if kind.breaks_transfers and not only_checks(operation):
@@ -211,25 +211,6 @@ def _acts(turn: Turn) -> Iterator[ForOperation]:
             step=step,
             is_retried=turn.stage.is_irreversible,
         )
-
-
-def _delete_finished(cluster: Cluster) -> Iterator[Step]:
-    finished = sorted(
-        (operation for operation in cluster.observed.operations or () if operation.is_finished),
-        key=lambda operation: (operation.status.completion_time or _created(operation), operation.metadata.name),
-        reverse=True,
-    )
-    for position, operation in enumerate(finished):
-        ended = operation.status.completion_time or _created(operation)
-        old = bool(ended) and cluster.now - datetime.fromisoformat(ended) > KEPT_FOR
-        if (position >= KEPT or old) and not operation.metadata.deleting:
-            yield Delete(
-                reason="its retention period is over" if old else f"the newest {KEPT} are kept",
-                kind=KIND,
-                namespace=operation.metadata.namespace,
-                name=operation.metadata.name,
-                uid=operation.metadata.uid,
-            )
 
 
 def _created(operation: PostgresOperation) -> str:

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator
 from pgherd.api.operation import GROUP, KIND, VERSION, Phase
 from pgherd.desired.version import may_upgrade, raised_version
 from pgherd.facts.operations import PostgresOperation
+from pgherd.fields.operation_kinds import KINDS
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.confirm import EXPIRED, due_confirmations
 from pgherd.plan.operations.pod_job import only_checks
@@ -15,7 +16,7 @@ from pgherd.plan.operations.steps import CreateOperation
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Manifest, PatchObject, Step
 from pgherd.plan.windows import held_until_window
-from pgjobs.keys import UPGRADE_FAILED_AT, UPGRADE_SUCCEEDED_AT
+from pgjobs.keys import CREATED_BY, UPGRADE_FAILED_AT, UPGRADE_SUCCEEDED_AT
 
 FAILED, SUCCEEDED = f"note {UPGRADE_FAILED_AT}", f"note {UPGRADE_SUCCEEDED_AT}"
 """Descriptions of the steps that record the result of an upgrade."""
@@ -73,12 +74,14 @@ def no_operations(cluster: Cluster, what: str) -> str:
 
 
 def operation_manifest(cluster: Cluster, name: str, action: str, arguments: dict[str, str]) -> Manifest:
-    key = cluster.observed.key
+    key, resource = cluster.observed.key, cluster.observed.resource
+    # An import or export continues on a resource that was created again.
+    binding = {"manifestUid": resource.metadata.uid} if resource is not None and KINDS[action].runs_once else {}
     return {
         "apiVersion": f"{GROUP}/{VERSION}",
         "kind": KIND,
-        "metadata": {"name": name, "namespace": key.namespace},
-        "spec": {"cluster": key.name, "action": action, "arguments": arguments},
+        "metadata": {"name": name, "namespace": key.namespace, "annotations": {CREATED_BY: "operator"}},
+        "spec": {"cluster": key.name, "action": action, "arguments": arguments, **binding},
     }
 
 

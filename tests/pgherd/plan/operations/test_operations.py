@@ -9,7 +9,8 @@ import pytest
 
 from pgherd.api.operation import Action
 from pgherd.plan.operations.backup import NO_ARCHIVE
-from pgherd.plan.operations.operations import KEPT, PLANNERS
+from pgherd.plan.operations.operations import PLANNERS
+from pgherd.plan.operations.run_once import KEPT
 from pgherd.plan.operations.steps import ForOperation
 from pgherd.plan.steps import PatchObject, Switchover
 from pgjobs.keys import WALG_BACKUP
