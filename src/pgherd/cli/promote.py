@@ -9,16 +9,17 @@ from __future__ import annotations
 import contextlib
 import time
 from collections.abc import Mapping
+from dataclasses import replace
 from datetime import UTC, datetime
 from http import HTTPStatus
 from typing import Any
 
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
+from pgherd.cli.manifest_edit import ManifestEdit
 from pgherd.cli.operations import perform
 from pgherd.cli.polling import on_interrupt, report_until
 from pgherd.cli.tenants import tell_tenants, tenant_warning
-from pgherd.client.manifests.apply import change
 from pgherd.client.queries import rows
 from pgherd.client.session import Session
 from pgherd.client.views.members import Members, read_members
@@ -29,7 +30,6 @@ from pgherd.facts.instances import PATRONI_STATUS
 from pgherd.facts.members import Member, PatroniCluster
 from pgherd.facts.replication_reports import data_age, replication_fault
 from pgherd.facts.unknown import Unknown
-from pgherd.kube.resources import POSTGRESQLS
 from pgherd.patroni.answers import view_of_pods
 from pgjobs.keys import PROMOTION_NEEDS, SOURCE_IS_GONE
 from pgjobs.older_servers import TAG, harms, parse_version, promotion_refusal
@@ -55,15 +55,17 @@ async def promote(invocation: Invocation, name: str, *, force: bool, yes: bool) 
                 raise PgherdError(harm)
             output.note(harm, style="yellow")
         data = await _data_age(session, members) + changed_parameters(members.view)
+        edit = _source_edit(session, seen, None)
+        edit.announce()
         confirm(f"Promote the standby cluster {session.namespace}/{name} on {session.server}? {data}{warning}", yes=yes)
         if yes:
             output.note(data, style="yellow")  # no question was shown
-            await session.kube.patch(POSTGRESQLS.at(session.namespace, name), _promotion(None))
+            await ManifestEdit(session, seen, _promotion(None)).send()
         else:
             await _promote_as_shown(session, seen, members)
         if force:
             await perform(session, name, "Promote", {})
-        await _wait(session, name, "f", "accepts writes")
+        await _wait(edit, "f", "accepts writes")
         await tell_tenants(invocation, session, name, (seen["spec"].get("standby") or {}).get("standby_host") or "")
 
 
@@ -78,7 +80,7 @@ async def _promote_as_shown(session: Session, seen: Mapping[str, Any], shown: Me
     generation = seen["metadata"]["generation"] + ("standby" in seen["spec"])
     position = shown.leader.position if shown.leader is not None else None
     needs = f"{generation} {position}" if position else None
-    await change(session.kube, POSTGRESQLS.at(session.namespace, name), _promotion(needs), seen)
+    await ManifestEdit(session, seen, _promotion(needs)).send(as_seen=True)
 
 
 def _promotion(needs: str | None) -> dict[str, Any]:
@@ -137,22 +139,23 @@ def changed_parameters(view: PatroniCluster | Unknown) -> str:
 async def demote(invocation: Invocation, name: str, source: str, *, force: bool, yes: bool) -> None:
     """Write ``source`` into ``spec.standby``, and wait until the cluster follows it."""
     async with invocation.session() as session:
-        before = (await find(session, name))["spec"].get("standby")
+        edit = _source_edit(session, await find(session, name), source)
+        edit.announce()
         loss = " Data that the new source does not have will be lost." if force else ""
         confirm(
             f"Make {session.namespace}/{name} on {session.server} a standby of {source}? Its writes stop.{loss}",
             yes=yes,
         )
-        await _set_source(session, name, source)
+        await edit.send()
         if force:
             try:
                 await perform(session, name, "Demote", {})
             except (KubernetesError, Unreachable):
                 raise  # the operation may still run
             except PgherdError:
-                await session.kube.patch(POSTGRESQLS.at(session.namespace, name), {"spec": {"standby": before}})
+                await replace(edit, patch={"spec": {"standby": edit.seen["spec"].get("standby")}}).send()
                 raise
-        await _wait(session, name, "t", f"follows {source}")
+        await _wait(edit, "t", f"follows {source}")
 
 
 async def exchange(invocation: Invocation, name: str, other: str, *, yes: bool) -> None:
@@ -171,6 +174,10 @@ async def exchange(invocation: Invocation, name: str, other: str, *, yes: bool) 
             harm := _other_data(name, other, members) or await _harm_of_older_server(session, other, members)
         ):
             raise PgherdError(harm)
+        demotion = _source_edit(session, await find(session, name), other)
+        promotion = _source_edit(session, await find(session, other), None)
+        demotion.announce()
+        promotion.announce()
         confirm(
             f"Promote {other} and make {session.namespace}/{name} on {session.server} its standby? Writes pause for"
             f" about half a minute.{await tenant_warning(session, name)}",
@@ -180,10 +187,10 @@ async def exchange(invocation: Invocation, name: str, other: str, *, yes: bool) 
         with on_interrupt(
             f"the switchover is incomplete; both clusters may be read-only. To fix: {again}", BaseException
         ):
-            await _set_source(session, name, other)
-            await _wait(session, name, "t", f"follows {other}")
-            await _set_source(session, other, None)
-            await _wait(session, other, "f", "accepts writes")
+            await demotion.send()
+            await _wait(demotion, "t", f"follows {other}")
+            await promotion.send()
+            await _wait(promotion, "f", "accepts writes", earlier=demotion)
         await tell_tenants(invocation, session, other, name)
         output.say(f"to switch back: pgherd switchover {other} --to-cluster {name}")
 
@@ -204,16 +211,21 @@ async def _source(session: Session, name: str) -> str:
     return cluster if place.partition(".")[0] in ("", session.namespace) else host
 
 
-async def _set_source(session: Session, name: str, source: str | None) -> None:
-    """Set the standby's source, or remove ``spec.standby`` if ``source`` is None."""
-    patch: dict[str, Any] = {"spec": {"standby": {"standby_host": source} if source else None}}
-    await session.kube.patch(POSTGRESQLS.at(session.namespace, name), patch)
+def _source_edit(session: Session, seen: Mapping[str, Any], source: str | None) -> ManifestEdit:
+    """Return the edit that sets the standby's source, or removes ``spec.standby`` if ``source`` is None."""
+    return ManifestEdit(session, seen, {"spec": {"standby": {"standby_host": source} if source else None}})
 
 
-async def _wait(session: Session, name: str, in_recovery: str, what: str) -> None:
-    """Print what the operator waits for, until the leader's server says ``in_recovery``: ``t`` or ``f``."""
+async def _wait(edit: ManifestEdit, in_recovery: str, what: str, *, earlier: ManifestEdit | None = None) -> None:
+    """Print what the operator waits for, until the leader's server says ``in_recovery``: ``t`` or ``f``.
+
+    Raises PgherdError if the edit, or the ``earlier`` one that it needs, is taken back.
+    """
+    session, name = edit.session, edit.name
 
     async def reached() -> bool:
+        for needed in filter(None, (earlier, edit)):
+            await needed.require()
         members = await read_members(session, name)
         if not members.leader or await _is_in_recovery(session, members.leader.name, members.superuser) != in_recovery:
             return False

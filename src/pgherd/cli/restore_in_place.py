@@ -7,6 +7,7 @@ from datetime import UTC, datetime
 
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
+from pgherd.cli.manifest_edit import ManifestEdit
 from pgherd.cli.operations import perform
 from pgherd.cli.operator_delay import reporting_delays
 from pgherd.cli.restore import startable
@@ -20,7 +21,6 @@ from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
 from pgherd.fields.operation_kinds import PAUSE_IMPACT
-from pgherd.kube.resources import POSTGRESQLS
 
 STARTS_WITHIN, PAUSE = 60.0, 1.0
 """Timeout and polling interval, in seconds, for members to start after bad parameters are removed."""
@@ -44,6 +44,9 @@ async def restore(invocation: Invocation, name: str, at: str, *, yes: bool, dry_
             f"The primary keeps the current data: pgherd restore {name} --back rolls back to it, --confirm deletes it."
         )
         output.note(f"Subscriptions will be disabled; pgherd status {name} then lists them, and how to resume them.")
+        edit = ManifestEdit(session, source, {"spec": {"postgresql": {"parameters": dict.fromkeys(left_out)}}})
+        if left_out:
+            edit.announce()
         if dry_run:
             return
         question = f"Restore {session.namespace}/{name} on {session.server} to {when}?"
@@ -51,14 +54,14 @@ async def restore(invocation: Invocation, name: str, at: str, *, yes: bool, dry_
         meanwhile = f"Clients can work until the restored data is ready. {PAUSE_IMPACT}" if has_primary else ""
         confirm(f"{question} {meanwhile}".strip(), yes=yes)
         if left_out:
-            patch = {"spec": {"postgresql": {"parameters": dict.fromkeys(left_out)}}}
-            await session.kube.patch(POSTGRESQLS.at(session.namespace, name), patch)
-            await _wait_for_primary(session, name)
+            await edit.send()
+            await _wait_for_primary(edit)
         await perform(session, name, "Restore", arguments)
 
 
-async def _wait_for_primary(session: Session, name: str) -> None:
+async def _wait_for_primary(edit: ManifestEdit) -> None:
     """Wait for a primary. A restore works without one, but is aborted if one starts in the middle."""
+    session, name = edit.session, edit.name
     output.note("waiting for a member to start without these parameters")
     loop = asyncio.get_running_loop()
     deadline = loop.time() + STARTS_WITHIN
@@ -66,6 +69,7 @@ async def _wait_for_primary(session: Session, name: str) -> None:
         while loop.time() < deadline:
             if await _has_primary(session, name):
                 return
+            await edit.require()
             await asyncio.sleep(PAUSE)
 
 

@@ -13,10 +13,8 @@ from typing import Any
 
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
+from pgherd.cli.manifest_edit import ManifestEdit
 from pgherd.cli.plan import PlanOptions, show_one
-from pgherd.client.manifests.apply import MANAGER
-from pgherd.client.manifests.apply import change as send
-from pgherd.client.manifests.field_owners import Owners, patched
 from pgherd.client.manifests.findings import findings
 from pgherd.client.manifests.line_numbers import Document
 from pgherd.client.objects import controller_id
@@ -27,7 +25,6 @@ from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
 from pgherd.facts.merge_patch import merged
 from pgherd.facts.upgrades import read_previous_data
-from pgherd.kube.resources import POSTGRESQLS
 from pgherd.plan.steps import leaves
 
 
@@ -62,13 +59,13 @@ async def change_one(session: Session, name: str, patch: Mapping[str, Any], opti
     asks = await _preview(session, name, patch, dry_run=options.dry_run)
     if desired["spec"].get("numberOfInstances") != resource["spec"].get("numberOfInstances"):
         await _warn_of_lost_rollback(session, name, desired["spec"]["numberOfInstances"])
-    if programs := Owners.of(resource, MANAGER).synchronizers(patched(patch)):
-        output.note(f"{programs} will undo this change or report a conflict; make it there too", style="yellow")
+    edit = ManifestEdit(session, resource, patch)
+    edit.announce()
     if options.dry_run:
         return
     if asks:
         confirm(f"Change {session.namespace}/{name} on {session.server}?", yes=options.yes)
-    await send(session.kube, POSTGRESQLS.at(session.namespace, name), patch, resource)
+    await edit.send(as_seen=True)
     output.say(f"postgresqls.acid.zalan.do/{name} changed")
 
 

@@ -13,12 +13,12 @@ from typing import Any
 
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
+from pgherd.cli.manifest_edit import ManifestEdit
 from pgherd.cli.operations import OperationRequest, ask, follow, perform
 from pgherd.cli.operator_delay import reporting_delays
 from pgherd.cli.plan import PlanOptions, show_scenario
 from pgherd.cli.polling import until
 from pgherd.cli.psql import primary
-from pgherd.client.manifests.apply import change
 from pgherd.client.operations import preconditions, requests
 from pgherd.client.queries import rows
 from pgherd.client.session import Session
@@ -81,6 +81,7 @@ async def upgrade(invocation: Invocation, name: str, target: Target) -> None:
         if not target.only_check:
             for each in names:
                 await _preview(session, each, target)
+                ManifestEdit(session, await find(session, each), target.patch()).announce()
             question = f"Upgrade {', '.join(names)} on {session.server} to PostgreSQL {target.version}?"
             confirm(f"{question} Nothing stops before every check has passed. {PAUSE_IMPACT}", yes=target.yes)
         for each in names:
@@ -120,11 +121,15 @@ def _is_below(cluster: Mapping[str, Any], version: int) -> bool:
 
 async def _upgrade_in_place(session: Session, name: str, target: Target) -> None:
     previous = {operation.metadata.name for operation in await requests.of_cluster(session, name)}
-    await session.kube.patch(POSTGRESQLS.at(session.namespace, name), target.patch())
+    edit = ManifestEdit(session, await find(session, name), target.patch())
+    await edit.send()
 
     async def started() -> PostgresOperation | None:
         new = (one for one in await requests.of_cluster(session, name) if one.metadata.name not in previous)
-        return next((one for one in new if _upgrades_to(one, target.version)), None)
+        operation = next((one for one in new if _upgrades_to(one, target.version)), None)
+        if operation is None:
+            await edit.require()  # from then on, the operation reports that
+        return operation
 
     late = f"the operator has not started the upgrade of {name}; pgherd status {name} shows why"
     async with reporting_delays(session, name):
@@ -134,12 +139,12 @@ async def _upgrade_in_place(session: Session, name: str, target: Target) -> None
 
 async def upgrade_logically(session: Session, name: str, target: Target) -> None:
     """Create the operation before the version is raised, so that the operator creates none for an upgrade in place."""
-    seen = await find(session, name)
+    edit = ManifestEdit(session, await find(session, name), target.patch())
     manifest = await requests.operation_manifest(session, name, "Upgrade", target.arguments(), after=target.patch())
     manifest["metadata"]["name"] = upgrade_name(name, target.version, await requests.of_cluster(session, name))
     operation = await requests.request(session, name, manifest)
     # Another change would use up the generation and fail the operation. The version must not be raised then.
-    await change(session.kube, POSTGRESQLS.at(session.namespace, name), target.patch(), seen)
+    await edit.send(as_seen=True)
     await follow(session, operation)
 
 

@@ -1,0 +1,73 @@
+"""A command's edit of a cluster's manifest, which a tool that applies files may take back.
+
+Invariant: the user reads about such a tool before the question, with the change for its file. A command that waits for
+the edit's effect ends as soon as the edit is gone, and names that cause.
+"""
+
+from __future__ import annotations
+
+import textwrap
+from dataclasses import dataclass
+
+from pgherd.cli import output
+from pgherd.client.manifests.apply import MANAGER, change
+from pgherd.client.manifests.field_owners import Owners, dotted, patched
+from pgherd.client.manifests.yaml_text import dump
+from pgherd.client.objects import Object
+from pgherd.client.session import Session
+from pgherd.client.views.overview import find
+from pgherd.errors import PgherdError
+from pgherd.facts.merge_patch import merged
+from pgherd.kube.resources import POSTGRESQLS
+
+
+@dataclass(frozen=True)
+class ManifestEdit:
+    """A merge ``patch`` of the resource that the command has ``seen``."""
+
+    session: Session
+    seen: Object
+    patch: Object
+
+    @property
+    def name(self) -> str:
+        return str(self.seen["metadata"]["name"])
+
+    def announce(self) -> None:
+        """Warn if a tool applies one of the fields, and print the change for its file."""
+        if self._changes(self.seen) and (programs := self._programs(self.seen)):
+            warning = f"{programs} will undo this change or report a conflict; make it there too"
+            output.note(f"{warning}, in the file of {self.name}:\n{self._for_file()}", style="yellow")
+
+    async def send(self, *, as_seen: bool = False) -> None:
+        """Patch the manifest. With ``as_seen``, raises PgherdError if it has changed since it was seen."""
+        ref = POSTGRESQLS.at(self.session.namespace, self.name)
+        if as_seen:
+            await change(self.session.kube, ref, self.patch, self.seen)
+        else:
+            await self.session.kube.patch(ref, self.patch)
+
+    async def require(self) -> None:
+        """Raise PgherdError if the edit was taken back. Call it after :meth:`send`, while waiting for the effect."""
+        present = await find(self.session, self.name)
+        if self._changes(present):
+            fields = ", ".join(sorted(map(dotted, patched(self._of_spec))))
+            author = self._programs(present) or self._programs(self.seen) or "someone"
+            problem = f"{author} has taken back the change of {fields} in postgresql {self.name}"
+            raise PgherdError(f"{problem}. To fix: make the change in its file:\n{self._for_file()}")
+
+    @property
+    def _of_spec(self) -> Object:
+        """Files do not have the annotations that commands set."""
+        return {"spec": self.patch.get("spec") or {}}
+
+    def _changes(self, resource: Object) -> bool:
+        spec = {"spec": resource["spec"]}
+        return bool(merged(spec, self._of_spec) != spec)
+
+    def _programs(self, resource: Object) -> str:
+        return Owners.of(resource, MANAGER).synchronizers(patched(self.patch))
+
+    def _for_file(self) -> str:
+        lines = textwrap.indent(dump(self._of_spec), "  ").splitlines()
+        return "\n".join(f"{line} # remove this field" if line.endswith(": null") else line for line in lines)
