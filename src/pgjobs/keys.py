@@ -112,6 +112,12 @@ UPGRADE_FAILED_AT = _annotation(
     _OPERATOR,
     "The time at which a major upgrade failed, was cancelled or was rolled back. None starts until it is removed.",
 )
+LOGICAL_UPGRADE = _annotation(
+    "pgherd.io/logical-upgrade",
+    _CLUSTER,
+    _OPERATOR | _COMMAND,
+    "The version that a logical upgrade serves. No upgrade in place starts for it, even if that operation vanishes.",
+)
 OPERATIONS_RUN = _annotation(
     "pgherd.io/operations-run", _CLUSTER, _OPERATOR, "The names of the declared operations that do not run again."
 )

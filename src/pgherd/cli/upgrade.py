@@ -32,7 +32,7 @@ from pgherd.fields.operation_kinds import PAUSE_IMPACT
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.plan.operations.version import upgrade_name
-from pgjobs.keys import UPGRADE_FAILED_AT
+from pgjobs.keys import LOGICAL_UPGRADE, UPGRADE_FAILED_AT
 
 TAKEN_UP_WITHIN = 60.0
 """Seconds to wait for the operator to create the upgrade operation."""
@@ -62,10 +62,8 @@ class Target:
 
     def patch(self) -> dict[str, Any]:
         """The change to the manifest. It also permits another attempt after a failure or a rollback."""
-        return {
-            "metadata": {"annotations": {UPGRADE_FAILED_AT: None}},
-            "spec": {"postgresql": {"version": self.version}},
-        }
+        annotations = {UPGRADE_FAILED_AT: None, LOGICAL_UPGRADE: self.version if self.logical else None}
+        return {"metadata": {"annotations": annotations}, "spec": {"postgresql": {"version": self.version}}}
 
 
 async def upgrade(invocation: Invocation, name: str, target: Target) -> None:

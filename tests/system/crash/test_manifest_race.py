@@ -106,10 +106,8 @@ async def test_a_logical_upgrade_never_becomes_an_upgrade_in_place(run: Run) -> 
         invocation(run).session() as session,
         in_background(upgrade_logically(session, NAME, Target("18", logical=True))),
     ):
-        meeting = run.meeting
-        assert meeting is not None
-        await until(lambda: sum(effect.startswith(f"create {OPERATIONS}") for effect in meeting.effects) >= 2)
         await until(lambda: run.resource["status"]["observedGeneration"] == 2)
+        assert "the operation of its logical upgrade is gone" in str(run.resource["status"]["conditions"])
     (operation,) = run.list(OPERATIONS)
     assert operation["spec"]["arguments"] == {"to": "18", "strategy": "logical"}
     assert operation["spec"]["manifestGeneration"] == run.resource["metadata"]["generation"] == 2

@@ -19,7 +19,7 @@ from pgherd.facts.operations import OperationStep, PostgresOperation
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.diagnosis import state
 from pgherd.plan.operations import evidence
-from pgherd.plan.operations.pod_job import is_silent, job_id, step_in
+from pgherd.plan.operations.pod_job import is_logical, is_silent, job_id, step_in
 from pgherd.plan.operations.progress import Progress, failed, running
 from pgherd.plan.operations.steps import CopyBeside, TakeOver
 from pgherd.plan.operations.switch import Switch, commit, go_ahead
@@ -31,11 +31,6 @@ from pgjobs.cutover import CutoverArguments, CutoverResult
 COPIES = "replicas get the new version"
 COPIES_CATCH_UP = {"copies": "catch up"}
 """Recorded in the step of the cutover. Earlier operators did not check this."""
-
-
-def is_logical(operation: PostgresOperation) -> bool:
-    """True if the upgrade uses logical replication."""
-    return operation.spec.arguments.get("strategy") == "logical"
 
 
 def image_refusal(cluster: Cluster, member: str, report: Report) -> str:

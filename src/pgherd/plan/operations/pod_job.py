@@ -48,6 +48,11 @@ def is_silent(cluster: Cluster, report: Report | None, begun: OperationStep | No
     return begun is not None and begun.age(cluster.now) > patience
 
 
+def is_logical(operation: PostgresOperation) -> bool:
+    """True if the upgrade uses logical replication."""
+    return operation.spec.arguments.get("strategy") == "logical"
+
+
 def only_checks(operation: PostgresOperation) -> bool:
     return operation.spec.arguments.get("check") == "true"
 

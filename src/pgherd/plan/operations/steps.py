@@ -27,6 +27,14 @@ class NoteProgress(PatchObject):
         return True
 
 
+class RecordStrategy(PatchObject):
+    """Record on the cluster that its upgrade is logical. That is no change of its own."""
+
+    @property
+    def is_routine(self) -> bool:
+        return True
+
+
 @dataclass(frozen=True, kw_only=True)
 class ProtectOperation(PatchObject):
     """Set the ``finalizers`` of an operation, and then its status. Without that permission, set only the status."""

@@ -23,8 +23,8 @@ from pgherd.facts.template_check import Outcome
 from pgherd.fields.operation_stages import StageName
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.extensions import lacking_members
-from pgherd.plan.operations.cutover import COPIES_CATCH_UP, image_refusal, is_logical, may_have_lost_rows, take_over
-from pgherd.plan.operations.pod_job import job_id, only_checks, step_in
+from pgherd.plan.operations.cutover import COPIES_CATCH_UP, image_refusal, may_have_lost_rows, take_over
+from pgherd.plan.operations.pod_job import is_logical, job_id, only_checks, step_in
 from pgherd.plan.operations.previous_data import delete_previous_data, kept_already, rollback_hint
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
 from pgherd.plan.operations.steps import ReadUpgrade, StartUpgrade

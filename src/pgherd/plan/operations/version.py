@@ -10,13 +10,13 @@ from pgherd.facts.operations import PostgresOperation
 from pgherd.fields.operation_kinds import KINDS
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.confirm import EXPIRED, due_confirmations
-from pgherd.plan.operations.pod_job import only_checks
+from pgherd.plan.operations.pod_job import is_logical, only_checks
 from pgherd.plan.operations.previous_data import kept_already
-from pgherd.plan.operations.steps import CreateOperation
+from pgherd.plan.operations.steps import CreateOperation, RecordStrategy
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Manifest, PatchObject, Step
 from pgherd.plan.windows import held_until_window
-from pgjobs.keys import CREATED_BY, UPGRADE_FAILED_AT, UPGRADE_SUCCEEDED_AT
+from pgjobs.keys import CREATED_BY, LOGICAL_UPGRADE, UPGRADE_FAILED_AT, UPGRADE_SUCCEEDED_AT
 
 FAILED, SUCCEEDED = f"note {UPGRADE_FAILED_AT}", f"note {UPGRADE_SUCCEEDED_AT}"
 """Descriptions of the steps that record the result of an upgrade."""
@@ -28,6 +28,7 @@ def plan_version(cluster: Cluster) -> Iterator[Step | Blocked]:
         yield CreateOperation(reason=reason, manifest=operation_manifest(cluster, name, "Confirm", {EXPIRED: "true"}))
     version, resource = raised_version(cluster.context), cluster.observed.resource
     annotations = resource.metadata.annotations if resource is not None else {}
+    yield from _strategy_record(cluster, version[1] if version else None)
     if version is None:
         rolls_back = any(
             one.spec.action == "Revert" and not one.is_finished for one in cluster.observed.operations or ()
@@ -46,12 +47,29 @@ def plan_version(cluster: Cluster) -> Iterator[Step | Blocked]:
     if reason := _refusal(cluster, annotations.get(UPGRADE_FAILED_AT, "")):
         yield Blocked(subject, f"{reason}; the members keep {present}", needs_user=UPGRADE_FAILED_AT in annotations)
         return
+    if annotations.get(LOGICAL_UPGRADE) == target:
+        fix = "To fix: set spec.postgresql.version to the running version, or run pgherd upgrade again"
+        yield Blocked(subject, f"the operation of its logical upgrade is gone. {fix}", needs_user=True)
+        return
     if operations is None:
         yield Blocked(subject, no_operations(cluster, "an upgrade"), needs_user=True)
         return
     name = upgrade_name(cluster.observed.key.name, target, operations)
     manifest = operation_manifest(cluster, name, "Upgrade", {"from": present, "to": target})
     yield CreateOperation(reason=f"spec.postgresql.version is {target}, and {present} runs", manifest=manifest)
+
+
+def _strategy_record(cluster: Cluster, target: str | None) -> Iterator[RecordStrategy]:
+    """Record a logical upgrade until it has a result, because its operation can be removed without one."""
+    observed = cluster.observed
+    annotations = observed.resource.metadata.annotations if observed.resource is not None else {}
+    recorded = wanted = annotations.get(LOGICAL_UPGRADE)
+    if target and any(_is_for(one, target) and is_logical(one) for one in observed.operations or ()):
+        wanted = target
+    elif UPGRADE_FAILED_AT in annotations or (cluster.context.server_version and recorded != target):
+        wanted = None
+    if wanted != recorded:
+        yield RecordStrategy(**vars(annotate(cluster, {LOGICAL_UPGRADE: wanted}, "it follows the upgrade's operation")))
 
 
 def upgrade_name(cluster: str, target: str, operations: Iterable[PostgresOperation]) -> str:

@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from pgherd.plan.planner import plan_cluster
+from pgjobs.keys import LOGICAL_UPGRADE
 from tests.pgherd.plan.upgrades import CHECKING, NAME, ONE, SPEC, START, WAS, ZERO, begun, says, steps, version, write
 from tests.pgherd.plan.worlds import LEADER, REPLICA, STANDBY_LEADER, One, lines, make_cluster, plan
 from tests.support.kube.operation_objects import operation
@@ -49,6 +50,16 @@ def test_no_other_operation_explains_an_upgrade_that_was_deleted() -> None:
     (held,) = version(extra=others, metadata={"annotations": {"last-major-upgrade-failure": "2026-03-02T10:00:00Z"}})
     assert "all is well" not in held
     assert "see pgherd history acid-demo" in held
+
+
+def test_no_upgrade_in_place_follows_a_logical_one_whose_operation_has_vanished() -> None:
+    (noted, _) = version(extra=[operation("Upgrade", NAME, to="18", strategy="logical")])
+    assert noted.startswith(f"note {LOGICAL_UPGRADE}")
+    recorded = {"annotations": {LOGICAL_UPGRADE: "18"}}
+    (held,) = version(metadata=recorded)
+    assert "the operation of its logical upgrade is gone" in held
+    (cleared,) = version(spec=WAS, metadata=recorded)
+    assert cleared.startswith(f"clear {LOGICAL_UPGRADE}")
 
 
 def test_the_mode_and_the_list_of_teams_decide_who_is_upgraded() -> None:
