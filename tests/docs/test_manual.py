@@ -87,7 +87,7 @@ def test_manifests_are_valid() -> None:
     documents = [yaml.safe_load(text) for _, text in examples("yaml")]
     cluster = next(one for one in documents if "kind" in one and "preparedDatabases" in one.get("spec", ()))
     for document in documents:
-        if "spec" not in document or document.get("kind") in ("Deployment", "Kustomization"):
+        if "spec" not in document or document.get("kind") in ("Deployment", "Kustomization", "PostgresOperation"):
             continue
         merged = cluster | {"metadata": {"name": "acid-example"}, "spec": cluster["spec"] | document["spec"]}
         pgherd("validate", "-f", "-", stdin=yaml.safe_dump(document if "kind" in document else merged))

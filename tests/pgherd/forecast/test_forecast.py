@@ -286,7 +286,6 @@ def test_only_the_listed_steps_leave_the_model_unchanged() -> None:
     assert {kind.__name__ for kind in UNOBSERVED} == {
         "AbandonTransfer",
         "EndMigration",
-        "GiveUp",
         "InstallHelpers",
         "RedirectSecrets",
         "ReloadMember",

@@ -57,7 +57,7 @@ class Member:
     marks: dict[str, str] = field(default_factory=dict)
     report: str = ""
     pod: str = "running"
-    starts: int = 0
+    started: datetime = NOW
 
 
 class Volumes:
@@ -129,7 +129,7 @@ class Volumes:
                 self._submit(step, action)
             case of_operations.RebuildMember() | RecreatePod():
                 member = self.members[_ordinal(step.name if isinstance(step, RecreatePod) else step.member)]
-                member.pod, member.starts = "running" if member.pod == "broken" else member.pod, member.starts + 1
+                member.pod, member.started = "running" if member.pod == "broken" else member.pod, self.now
             case Switchover():
                 self.leader = _ordinal(step.candidate)
             case PatchObject():
@@ -279,8 +279,7 @@ class Volumes:
             if ordinal == self.leader
             else REPLICA.but(state="start failed" if member.pod == "broken" else "streaming")
         )
-        started = f"2026-03-02 11:00:07.{member.starts:06}+00:00"
-        return role.but(version=str(member.data.version), annotations=annotations, postmaster=started)
+        return role.but(version=str(member.data.version), annotations=annotations, postmaster=str(member.started))
 
     def _claim(self, ordinal: int) -> dict[str, Any]:
         member = self.members[ordinal]

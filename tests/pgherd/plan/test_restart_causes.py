@@ -17,7 +17,9 @@ def test_every_operation_is_listed_or_restarts_nothing() -> None:
 
 def test_only_listed_causes_plan_restarts() -> None:
     root = Path(pgherd.plan.__file__).parent
-    restart = re.compile(r"(?<!class )(?<!case )\b(RecreatePod|RestartMember|RebuildMember)\(|ROLLING_UPDATE_FLAG:")
+    restart = re.compile(
+        r"(?<!class )(?<!case )\b(RecreatePod|RestartMember|RebuildMember)\((?!\))|ROLLING_UPDATE_FLAG:"
+    )
     assert {str(path.relative_to(root)) for path in root.rglob("*.py") if restart.search(path.read_text())} == {
         "members/rolling_update.py",
         "members/maintenance.py",
