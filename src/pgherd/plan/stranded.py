@@ -9,6 +9,7 @@ from __future__ import annotations
 from pgherd.facts.election import all_are_empty
 from pgherd.facts.observed import Observed
 from pgherd.facts.upgrades import previous_data
+from pgherd.fields.operation_stages import StageName
 
 
 def describe_stranded(observed: Observed) -> str:
@@ -51,3 +52,10 @@ def describe_emptiness(observed: Observed) -> str:
         "no member has data. They restore the archive if it has a backup of the latest data. To fix it otherwise: "
         f"choose a time from pgherd backups {name}, and pgherd restore {name} --at TIME restores it into a new cluster"
     )
+
+
+def describe_switch(observed: Observed) -> str:
+    """Return what an upgrade, a restore or a rollback waits for in its switch, with the way out; otherwise empty."""
+    running = (one for one in observed.operations or () if one.is_running and one.kind.replaces_data)
+    switch = next((one for one in running if one.stage is StageName.SWITCHING), None)
+    return f"PostgresOperation {switch.metadata.name}: {switch.status.message}" if switch is not None else ""

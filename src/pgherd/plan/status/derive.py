@@ -54,7 +54,7 @@ from pgherd.plan.status.store import store_outage, why_no_address
 from pgherd.plan.status.tuning import TUNING, tuning_status
 from pgherd.plan.status.zones import zone_conditions
 from pgherd.plan.steps import Impact
-from pgherd.plan.stranded import describe_emptiness, describe_stranded
+from pgherd.plan.stranded import describe_emptiness, describe_stranded, describe_switch
 from pgherd.plan.upkeep import misordered_indexes
 from pgherd.plan.volumes.disk_space import disk_space_conditions, why_read_only
 from pgherd.plan.volumes.loss import GONE
@@ -77,7 +77,14 @@ _MANAGED = (
 )
 
 _NO_WRITES = "no member accepts writes"
-_WITHOUT_PRIMARY = (store_outage, describe_stranded, describe_emptiness, describe_election, causes_of_all)
+_WITHOUT_PRIMARY = (
+    store_outage,
+    describe_stranded,
+    describe_emptiness,
+    describe_election,
+    causes_of_all,
+    describe_switch,
+)
 """Each can explain why there is no primary. The first explanation applies."""
 _IN_DATABASES = (SqlStep, InitializeDatabase)
 LISTED_STEPS = 30
@@ -433,6 +440,8 @@ def _paused(facts: StatusFacts) -> DerivedCondition:
         message = f"Patroni is paused: automatic failover is off until you run pgherd resume {facts.observed.key.name}"
         if switching := _switching(facts.observed):
             message = f"Patroni is paused {switching}. Do not resume it: the operation does"
+        elif describe_switch(facts.observed):
+            message += ". That ends the interrupted upgrade, restore or rollback"
         return DerivedCondition(ConditionType.PAUSED, True, Reason.MAINTENANCE_MODE, message)
     return DerivedCondition(ConditionType.PAUSED, False, Reason.AUTOMATIC)
 

@@ -253,6 +253,8 @@ def test_the_status_names_no_member_that_only_has_the_report_of_an_earlier_switc
     members = [ABSENT, job(REPLICA, "run", job_id="earlier/uid")]
     found = conditions(*members, extra=[begun("Upgrade", "Switching")], paused=True)
     assert "switches its data" not in found["Ready"] + found["Paused"]
+    assert "PostgresOperation first" in found["Ready"]
+    assert "That ends the interrupted upgrade" in found["Paused"]
 
 
 def test_the_switch_waits_for_a_rebuild_that_went_first():
