@@ -25,7 +25,7 @@ async def healing(server):
     """Keep ``acid-a``, and ``acid-b`` that follows it, as their files have them."""
 
     async def apply():
-        for name, spec in (("acid-a", {}), ("acid-b", FOLLOWS)):
+        for name, spec in (("acid-a", {"postgresql": {"version": "17"}}), ("acid-b", FOLLOWS)):
             manifest = {**MANIFEST, "metadata": {"name": name}, "spec": MANIFEST["spec"] | spec}
             parameters = {"fieldManager": "argocd-controller", "force": "true"}
             path = POSTGRESQLS.at("default", name).path
