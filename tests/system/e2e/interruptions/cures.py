@@ -26,4 +26,6 @@ def cures(text: str, placeholders: Mapping[str, str]) -> Iterator[tuple[str, ...
 
 def asks_for_version(text: str) -> bool:
     """True if the text tells the user to put the running version into the manifest."""
-    return bool(re.search(r"[Ss]et (spec\.postgresql\.version|it) (back )?to", text))
+    return bool(
+        re.search(r"[Ss]et (spec\.postgresql\.version|it) (back )?to|spec\.postgresql\.version: .*; write \d", text)
+    )
