@@ -20,7 +20,7 @@ def test_a_rebuild_ends_the_crash_loop_that_holds_a_hibernation_back(
     cluster.wait_settled(2)
     zero, one = sorted(cluster.pods())
     assert ask(cluster, "Switchover", "switchover", to=one)["phase"] == "Succeeded"
-    cluster.wait_healthy()
+    cluster.wait_settled(2)
     with Writer(cluster) as writer:
         writer.progress()
 
