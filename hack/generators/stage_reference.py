@@ -50,7 +50,7 @@ def _first(stage: Stage) -> str:
     waiting = [action for action in KINDS if action not in stage.first]
     first = f"All except {_list(waiting)}." if len(waiting) < len(stage.first) else f"{_list(stage.first) or 'None'}."
     if stage.ended_by:
-        return f"{first} If the member is away or broken, the stage ends at once for {_list(stage.ended_by)}."
+        return f"{first} If the member is down or broken, the stage ends at once for {_list(stage.ended_by)}."
     return first
 
 

@@ -1,7 +1,7 @@
 """Stops the jobs of operations that have ended, and lets a deleted operation go.
 
 Invariant: a pod's job does not outlive its operation. However that has ended, and even if its object is gone, each job
-that still prepares is told to stop and to undo its work. A member that is away is told when it returns.
+that still prepares is told to stop and to undo its work. A member that is down is told when it returns.
 
 An operation that replaces the data has the :data:`FINALIZER` until then. So its deletion is a request, which the stage
 answers (:mod:`.stages`): the operation is cancelled, or it completes.

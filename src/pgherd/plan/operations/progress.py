@@ -42,7 +42,7 @@ class Progress:
     when_stalled: Progress | None = None
     """What happens instead at the stage's limit. By default, the operation fails."""
     has_lost_member: bool = False
-    """The member for which it waits is away or broken, so a cure may end the stage before its limit."""
+    """The member for which it waits is down or broken, so a cure may end the stage before its limit."""
 
 
 def pending(message: str, *, recheck: bool = True) -> Progress:

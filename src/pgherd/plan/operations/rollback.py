@@ -121,7 +121,7 @@ def _continue_rollback(switch: Switch) -> Progress:
     if switch.phase is JobPhase.DONE and previous is not None and not previous.follow:
         return _would_lose_writes(cluster, previous)
     is_due = report is None or (report.phase is JobPhase.CHECK and is_silent(cluster, report, begun))
-    # Nothing names the data of a member that is away, because the cluster would stop until it returns.
+    # Nothing names the data of a member that is down, because the cluster would stop until it returns.
     may_repeat = is_due and previous is not None and (switch.is_committed or not switch.absence or not switch.primary)
     again = _rollback_steps(cluster, switch.operation, switch.member, begun) if may_repeat else ()
     message = f"{switch.name} is rolling back to its previous data, PostgreSQL {begun.before['version']}"

@@ -226,7 +226,7 @@ def continue_switch(switch: Switch, message: str, *again: Step) -> Progress:
         return failed(f"the switch in {name} was interrupted, and the cluster keeps its data")
     absence, stranded = switch.absence, describe_stranded(cluster.observed)
     if absence:
-        message = f"{name} is away ({absence}), and continues the switch when it returns{_way_out(switch)}"
+        message = f"{name} is down ({absence}), and continues the switch when it returns{_way_out(switch)}"
     return Progress(
         Phase.RUNNING,
         stranded or message,

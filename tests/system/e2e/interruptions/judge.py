@@ -127,9 +127,9 @@ def _check_rejoining(observer: Observer) -> None:
 
     observer.watch(names_it, f"the operation names {scene.away}", FalseStatus)
     scene.start("backup", scene.cluster.name)
-    observer.watch(scene.commands[-1].ended, "a backup ends while the replica is away", CureFails)
+    observer.watch(scene.commands[-1].ended, "a backup ends while the replica is down", CureFails)
     if scene.commands[-1].running.returncode:
-        raise CureFails("a backup fails while the replica is away")
+        raise CureFails("a backup fails while the replica is down")
 
 
 def _has_ended(scene: Scene) -> bool:
