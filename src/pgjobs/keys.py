@@ -415,6 +415,30 @@ LAST_ETCD = _annotation(
     "pgherd.io/last-etcd", _ETCD_COPY, _POD, "The addresses of etcd that the last holder of the leader lock used."
 )
 
+# Restored namespaces
+
+MADE_FOR = _annotation(
+    "pgherd.io/made-for",
+    _MEMBER,
+    _OPERATOR,
+    "The UID of the `postgresql` resource that the pod was made for. Only such a pod waits to be admitted.",
+)
+STAMP = _annotation(
+    "pgherd.io/stamp",
+    "member pod, Patroni's config object",
+    _POD | _OPERATOR,
+    "`NAMESPACE/UID` of this object. If it names another one, the object was restored from a backup.",
+)
+ADMISSION_REQUEST = _annotation(
+    "pgherd.io/admission", _MEMBER, _POD, "The report of a restored member that waits to be admitted, as JSON."
+)
+LAST_RESTORE = _annotation(
+    "pgherd.io/last-restore",
+    "Patroni's config object",
+    _OPERATOR,
+    "Changes when a restored lock is deleted. Data from before that must be compared before it leads.",
+)
+
 # Findings of a primary
 
 MISSING_FILES = _annotation(

@@ -13,8 +13,10 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from functools import partial
+from typing import Any
 
 from pgherd.act.clients import Clients
+from pgherd.act.objects import patch_object
 from pgherd.act.operations import release_orphans
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.controllers.counters import PassCounters, PassResult
@@ -45,6 +47,8 @@ from pgherd.kube.resources import (
     POSTGRES_DATABASES,
     POSTGRES_OPERATIONS,
     POSTGRESQLS,
+    SECRETS,
+    Resource,
 )
 from pgherd.kube.store import Change
 from pgherd.lanes import COSTLY_BYTES, computed, metered
@@ -53,6 +57,7 @@ from pgherd.observe.members import Silences
 from pgherd.observe.observer import Observer
 from pgherd.observe.trials import Trials
 from pgherd.plan.plan import Plan, Section
+from pgherd.plan.restored_secrets import original_namespace, plan_restored_secrets
 from pgherd.planning.passes import PlannedPass, is_deleting, plan_pass, plan_tear_down
 from pgjobs.keys import ROLLING_UPDATE_FLAG
 
@@ -61,7 +66,7 @@ logger = logging.getLogger(__name__)
 GATHER = 1.0
 """Seconds between the rolling update flag on one pod and the pass that acts on it. People flag several pods one after
 another; a pass in between would hand the leadership to a member that is flagged next."""
-HEARD_BY_PATRONI = (PODS, CONFIG_MAPS, ENDPOINTS)
+HEARD_BY_PATRONI: tuple[Resource[Any], ...] = (PODS, CONFIG_MAPS, ENDPOINTS)
 
 
 @dataclass(frozen=True)
@@ -168,6 +173,8 @@ class Controller:
         resource = self.observer.caches.get(POSTGRESQLS, *key)
         tombstone = await self._tombstone(key) if resource is None else None
         target = resource or tombstone
+        if target is None or self.is_managed(target):
+            await self._redirect_restored_secrets(key)
         if target is None:
             await release_orphans(self.clients.kube, self.observer.caches.children(POSTGRES_OPERATIONS, key))
         if target is None or not self.is_managed(target):
@@ -214,6 +221,15 @@ class Controller:
         schedule(self.queue, planned, end)
         self.unfinished.follow(planned, end)
         return result
+
+    async def _redirect_restored_secrets(self, key: Key) -> None:
+        """Keep the applications of a restored namespace from the original cluster, before the resource is restored."""
+        caches = self.observer.caches
+        children = (one for kind in HEARD_BY_PATRONI if caches.has(kind) for one in caches.children(kind, key))
+        if original := original_namespace(key, children):
+            for step in plan_restored_secrets(key, original, caches.store(SECRETS)):
+                await patch_object(self.clients.kube, step)
+                logger.info("%s: %s: %s", key, step.describe(), step.reason)
 
     def _evict(self, key: Key) -> None:
         """Drop the state about a cluster that is gone, or that another operator manages."""

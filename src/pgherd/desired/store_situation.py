@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+import msgspec
+
 from pgherd.desired.context import Context
 from pgherd.desired.replicas import replica_count
 from pgherd.desired.store import SEVERAL_MEMBERS, Situation, StoreChoice, choose_store
+from pgherd.facts.admission import is_being_restored
 from pgherd.facts.instances import PATRONI_STATUS
 from pgherd.facts.no_data import never_started
 from pgherd.facts.observed import Observed
@@ -20,6 +23,9 @@ def store_choice(observed: Observed, ctx: Context) -> StoreChoice:
     present, current = observed.store, observed.statefulset
     if present is None:
         return StoreChoice(ctx.configured_store)
+    if present.is_etcd and is_being_restored(observed) and not present.identity.startswith(ctx.uid):
+        # The keys are the original's. They may be in use, or describe later data.
+        present = msgspec.structs.replace(present, prefix=ctx.config.etcd_key_prefix.rstrip("/"), identity=ctx.uid)
     is_unused = _is_unused(observed)
     situation = Situation(
         present,

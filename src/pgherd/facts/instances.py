@@ -13,11 +13,14 @@ from dataclasses import dataclass, field
 from pgherd.facts.members import DOWN_STATES, STREAMING_SINCE, Member, MemberRole, MemberStatus
 from pgherd.facts.unknown import Unknown
 from pgjobs.keys import (
+    ADMISSION_REQUEST,
     LAG_CROSSED_AT,
+    MADE_FOR,
     REQUESTED_IMAGES,
     RESIZE,
     ROLLING_UPDATE_FLAG,
     ROLLING_UPDATE_REASON,
+    STAMP,
     STORE_ERROR,
     TEMPLATE_DIGEST,
 )
@@ -40,6 +43,9 @@ WRITTEN_BY_OTHERS = frozenset(
         PATRONI_STATUS,
         LAG_CROSSED_AT,
         RESIZE,
+        MADE_FOR,
+        STAMP,
+        ADMISSION_REQUEST,
     }
 )
 """Annotations that manifests and options must not set. Overwriting the status cuts replicas off from the primary, and a

@@ -21,7 +21,7 @@ from pgherd.plan.comparison.immutable import with_live_claim_labels
 from pgherd.plan.comparison.last_working import with_working_template
 from pgherd.plan.comparison.managed_keys import with_record
 from pgherd.plan.comparison.no_data import with_no_data
-from pgherd.plan.comparison.template import with_change, with_digest
+from pgherd.plan.comparison.template import with_change, with_digest, with_made_for
 from pgherd.plan.previous_secrets import PreviousSecrets, previous_secrets, with_previous_names
 from pgherd.plan.secret_access import with_contested
 from pgherd.plan.steps import Manifest
@@ -44,6 +44,7 @@ class Cluster:
         Raises ManifestError when it cannot be built.
         """
         manifest = with_working_template(self.context, with_digest(desired_statefulset(self.context)))
+        manifest = with_made_for(self.observed.statefulset, manifest, self.context.uid)
         manifest = with_record(self.observed, self.context, manifest)
         manifest = with_contested(self.context, with_declared(self.observed, self.context, manifest))
         manifest = with_previous_names(self.observed, self.role_secrets, manifest)

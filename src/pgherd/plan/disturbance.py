@@ -29,6 +29,7 @@ from collections.abc import Mapping
 from functools import cached_property
 
 from pgherd.desired.replicas import replica_count
+from pgherd.facts.admission import is_held
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.unknown import Unknown
 from pgherd.fields.operation_stages import SWITCHING_DATA
@@ -209,7 +210,9 @@ class Pass(Cluster):
 
     @cached_property
     def _causes(self) -> Mapping[str, str]:
-        return pods_to_recreate(self)
+        """Pods that wait to be admitted are left to :mod:`pgherd.plan.members.admission`."""
+        held = {instance.name for instance in self.observed.instances if is_held(instance)}
+        return {name: cause for name, cause in pods_to_recreate(self).items() if name not in held}
 
 
 def _has(items: Items, *kinds: type[Step]) -> bool:

@@ -54,6 +54,7 @@ from pgherd.plan.effective.follow_up import plan_verdicts
 from pgherd.plan.leadership.election import plan_election
 from pgherd.plan.leadership.replay_stop import plan_replay_stop
 from pgherd.plan.leadership.stale_primaries import plan_stale_primaries
+from pgherd.plan.members.admission import plan_admission
 from pgherd.plan.members.bootstrap import plan_bootstrap
 from pgherd.plan.members.discovery import plan_discovery
 from pgherd.plan.members.last_working import plan_last_working
@@ -172,6 +173,8 @@ CONCERNS = (
     Concern("WAL volume", plan_wal_volume, independent=True),
     Concern("unbound claims", plan_unbound_claims),
     Concern("Patroni's objects", plan_adopted, independent=True),
+    # After all other writes to Patroni's objects, which it may delete. A deleted pod has to come back.
+    Concern("admission", plan_admission, needs=(pods,)),
     Concern("bootstrap", plan_bootstrap),
     # The StatefulSet records which keys are ours, before Patroni has them (plan/comparison/managed_keys.py).
     Concern("configuration", lambda this: this.configuration, needs=(pods,)),

@@ -53,7 +53,7 @@ def prepare(environment: Environment, major: str) -> None:
     # The verdict may be about another path.
     notes.note_verdict(environment.paths.data, {})
     try:
-        notes.note_existing_data(environment.paths.data, wal_environment.cluster(environment), _location(own))
+        notes.note_existing_data(environment.paths.data, wal_environment.cluster(environment), location(own))
     except OSError as error:
         logger.warning("cannot note which archive the data has: %s", error)
 
@@ -94,7 +94,7 @@ def _is_beside(place: str, source: str) -> bool:
     return bool(source) and place.startswith(f"{source}-") and os.path.isdir(source) and not os.path.ismount(source)
 
 
-def _location(variables: Mapping[str, str]) -> str:
+def location(variables: Mapping[str, str]) -> str:
     """Return the place of the owner record, or '' without a usable archive."""
     try:
         return str(locate(without_version(variables)))

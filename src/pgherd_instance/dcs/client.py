@@ -120,6 +120,13 @@ class Dcs:
                 wait()
         self._writes.publish()
 
+    def change_configuration(self, change: Callable[[Mapping[str, Any]], Mapping[str, Any]]) -> None:
+        """Apply an idempotent change to the dynamic configuration, unless the store has none."""
+        while (stored := self.read().config) and stored.data and (desired := change(stored.data)) != stored.data:
+            text = json.dumps(desired, separators=(",", ":"))
+            if not _attempt("write the configuration to the DCS", self._dcs.set_config_value, text, stored.version):
+                wait()
+
     def reset_after_switch(self, *, swapped: bool) -> None:
         """Clear the state of the abandoned data, which would keep the cluster's data from getting a leader.
 
@@ -177,9 +184,9 @@ def is_paused(cluster: Cluster) -> bool:
     return bool(cluster.config and cluster.config.data.get("pause"))
 
 
-def wait() -> None:
+def wait(seconds: float = PAUSE) -> None:
     """Sleep until the next attempt. On a stop signal, exit here, between two steps."""
-    deadline = time.monotonic() + PAUSE
+    deadline = time.monotonic() + seconds
     while (left := deadline - time.monotonic()) > 0:
         if signals.wait(left) in signals.STOP:
             raise SystemExit(0)

@@ -16,6 +16,7 @@ from typing import Any
 from patroni.dcs import Cluster
 
 from pgherd_instance.dcs.kubernetes_api import Api, ApiError
+from pgjobs.admission import stamp
 from pgjobs.keys import COPY_OF
 
 TRIES = 3
@@ -82,6 +83,8 @@ def differs(present: Mapping[str, Any], **desired: Annotations) -> bool:
 
 def _write(api: Api, part: str, present: Mapping[str, Any] | None, annotations: Annotations, prefix: str) -> None:
     name, marked = f"{api.scope}-{part}", {**annotations, COPY_OF: prefix}
+    if present is not None and part == "config":
+        marked |= stamp(present["namespace"], present["uid"])
     if present is None:
         if any(value is not None for value in annotations.values()):
             given = {key: value for key, value in marked.items() if value is not None}

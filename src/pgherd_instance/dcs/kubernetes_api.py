@@ -50,11 +50,18 @@ class Api:
 
     def other_pods(self) -> list[Any]:
         """Return the pods of the other members."""
+        return [pod for pod in self.children("pods") if pod["metadata"]["name"] != self.member]
+
+    def children(self, plural: str) -> list[Any]:
+        """Return the objects of one kind that have the cluster's labels."""
         selector = ",".join(f"{key}={value}" for key, value in self.labels.items())
-        return [pod for pod in self.pods(selector) if pod["metadata"]["name"] != self.member]
+        return self._list(plural, selector)
 
     def pods(self, selector: str) -> list[Any]:
-        return list(self.call("GET", f"pods?{urlencode({'labelSelector': selector})}")["items"])
+        return self._list("pods", selector)
+
+    def _list(self, plural: str, selector: str) -> list[Any]:
+        return list(self.call("GET", f"{plural}?{urlencode({'labelSelector': selector})}")["items"])
 
     def metadata(self, path: str) -> dict[str, Any] | None:
         """Return the metadata of an object such as ``pods/NAME``, or None if it does not exist."""

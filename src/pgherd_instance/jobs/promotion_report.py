@@ -22,9 +22,8 @@ from pgherd_instance.system.volume import VolumeLayout
 
 logger = logging.getLogger(__name__)
 
-RECOVERY = """
-SELECT pg_last_wal_receive_lsn() >= pg_last_wal_replay_lsn(), extract(epoch FROM pg_last_xact_replay_timestamp())::float
-"""
+HAS_STREAMED = "SELECT pg_last_wal_receive_lsn() >= pg_last_wal_replay_lsn()"
+LAST_COMMIT = "SELECT extract(epoch FROM pg_last_xact_replay_timestamp())::float"
 
 
 def report(data: Path, member: str, conninfo: str) -> None:
@@ -45,13 +44,20 @@ def _report_last_commit(layout: VolumeLayout, member: str, conninfo: str) -> str
     """Return the message; empty if the last WAL came from a stream, and nothing is missing."""
     problem, message = layout.from_archive.read_text(), ""
     with sessions.connect(conninfo) as server:
-        ((has_streamed, seconds),) = server.execute(RECOVERY).fetchall()
+        has_streamed = sessions.value(server, HAS_STREAMED)
     if problem or not has_streamed:
-        commit = f"at {datetime.fromtimestamp(seconds, UTC).isoformat()}" if seconds else "before the replayed WAL"
-        message = f"{_promoted(member, problem)}: last commit {commit}"
+        message = f"{_promoted(member, problem)}: {last_commit(conninfo)}"
         recovery_report.write(layout.data, message, is_complete=not problem)
     layout.from_archive.unlink()
     return message
+
+
+def last_commit(conninfo: str) -> str:
+    """Describe the last commit that the server has replayed before its promotion. Raises psycopg.Error."""
+    with sessions.connect(conninfo) as server:
+        seconds = sessions.value(server, LAST_COMMIT)
+    when = f"at {datetime.fromtimestamp(seconds, UTC).isoformat()}" if seconds else "before the replayed WAL"
+    return f"last commit {when}"
 
 
 def compare(archive: WalArchive, data: Path, member: str) -> None:

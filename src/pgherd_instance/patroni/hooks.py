@@ -32,6 +32,7 @@ from pgherd_instance.patroni.features import (
     right_to_write,
     scheduled_jobs,
     slowness,
+    state_stamp,
     upgrade_pause,
     upgrades,
     wal_volume,
@@ -74,6 +75,7 @@ AFTER_CYCLE = (
     data_writer.DATA_WRITER.record,
     index_gate.follow_role,
     lost_commits.note_recovery,
+    state_stamp.renew,
 )
 """Each takes ``Ha``. They run outside Patroni's handler for unexpected errors, so an exception ends Patroni."""
 

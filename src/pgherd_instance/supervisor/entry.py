@@ -43,6 +43,15 @@ def inspect(environment: Environment) -> tuple[Environment, Machine]:
     return environment, machine.observe(environment, encoding.candidates(environment))
 
 
+def await_admission(environment: Environment) -> None:
+    """Wait if this pod was restored from a backup of its namespace. Exits on a stop signal."""
+    # Imported on demand: a container that has run Patroni before saves the time.
+    with imports.fast():
+        from pgherd_instance.supervisor import admission
+
+    admission.await_admission(environment)
+
+
 def ask_the_cluster(environment: Environment, observed: Machine) -> Machine:
     """Add the cluster's version if the data directory is empty and several versions are installed.
 
@@ -102,6 +111,8 @@ def main(_: Sequence[str]) -> NoReturn:
     if paths.root is not None:
         # As in an image, they answer requests while this member waits for its data.
         contract_files.write_scripts(paths.scripts)
+    if not paths.patroni_yml.exists():
+        await_admission(environment)
     postmaster.remove_stale_locks(environment.paths.data, environment.paths.sockets(environment.port))
     wal_placement.repair(VolumeLayout(paths.data))
     if settle(environment):

@@ -165,6 +165,21 @@ class VolumeLayout:
         return self.beside("claim-uid")
 
     @property
+    def owner(self) -> Path:
+        """The file with the cluster that the volume was last used for."""
+        return self.beside("owner")
+
+    @property
+    def original(self) -> Path:
+        """The file with the cluster that the data is a copy of, until the data has led or followed in this one."""
+        return self.beside("original")
+
+    @property
+    def original_archive(self) -> Path:
+        """The file with the uid of that cluster, while its archive is still to be compared with the data."""
+        return self.archiver / "original"
+
+    @property
     def not_compared(self) -> Path:
         """The file that exists if the archive has not answered before the current promotion."""
         return self.beside("not-compared")

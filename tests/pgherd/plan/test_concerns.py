@@ -7,7 +7,16 @@ import pytest
 from pgherd.plan.planner import CONCERNS
 from tests.pgherd.plan.worlds import LEADER, REPLICA, plan
 
-STARTS_PODS = {"pods", "refused pods", "resize", "configuration", "role of the cluster", "rolling update", "removal"}
+STARTS_PODS = {
+    "pods",
+    "refused pods",
+    "admission",
+    "resize",
+    "configuration",
+    "role of the cluster",
+    "rolling update",
+    "removal",
+}
 FOLLOWS = {
     "finalizer": {"clone expiry"},
     "operations": {"cancellations"},

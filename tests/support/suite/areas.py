@@ -25,6 +25,7 @@ AREAS = {
         *(f"pgherd_instance/jobs/{job}/*" for job in ("backup", "copy", "dumps", "one_database", "restore")),
     ],
     "disasters": [],
+    "namespaces": [],
     "interruptions": [],
     "upgrades": ["pgherd_instance/generations/*"],
     "upgrade-jobs": ["pgherd_instance/jobs/*upgrade/*"],

@@ -26,7 +26,7 @@ from pgherd.facts.view import fields
 from pgherd.facts.workloads import Deployment, StatefulSet
 from pgherd.plan.comparison.template_changes import template_changes
 from pgherd.plan.steps import Manifest
-from pgjobs.keys import REQUESTED_IMAGES, ROLLING_UPDATE_FLAG, TEMPLATE_CHANGE, TEMPLATE_DIGEST
+from pgjobs.keys import MADE_FOR, REQUESTED_IMAGES, ROLLING_UPDATE_FLAG, TEMPLATE_CHANGE, TEMPLATE_DIGEST
 
 _CONFIGURATION, _VERSION = "SPILO_CONFIGURATION", "PGVERSION"
 _SOURCE = frozenset({"STANDBY_HOST", "STANDBY_PORT", "STANDBY_PRIMARY_SLOT_NAME"})
@@ -43,9 +43,29 @@ def template_digest(template: Manifest) -> str:
 
 def with_digest(statefulset: Manifest) -> Manifest:
     """Return the StatefulSet with the digest and the requested images as annotations of its pod template."""
+    digest, requested = template_digest(statefulset["spec"]["template"]), images_record(images(statefulset))
+    return _with_records(statefulset, {TEMPLATE_DIGEST: digest, REQUESTED_IMAGES: requested})
+
+
+def with_made_for(current: StatefulSet | None, statefulset: Manifest, uid: str) -> Manifest:
+    """Name the resource in the pod template. An update of the operator alone does not rewrite a template for this."""
+    if current is not None and not made_for(current) and not is_new_template(current, statefulset):
+        return statefulset
+    return _with_records(statefulset, {MADE_FOR: uid})
+
+
+def made_for(current: StatefulSet) -> str:
+    """Return the UID of the resource that new pods are made for; empty if the template names none."""
+    return str(_annotations(current).get(MADE_FOR, ""))
+
+
+def _annotations(workload: StatefulSet | Deployment) -> Manifest:
+    return (fields(workload.spec.template).get("metadata") or {}).get("annotations") or {}
+
+
+def _with_records(statefulset: Manifest, records: Mapping[str, str]) -> Manifest:
     template = statefulset["spec"]["template"]
     metadata = template["metadata"]
-    records = {TEMPLATE_DIGEST: template_digest(template), REQUESTED_IMAGES: images_record(images(statefulset))}
     annotations = {**metadata.get("annotations", {}), **records}
     marked = {**template, "metadata": {**metadata, "annotations": annotations}}
     return {**statefulset, "spec": {**statefulset["spec"], "template": marked}}
@@ -90,8 +110,7 @@ def is_new_template(current: StatefulSet, statefulset: Manifest) -> bool:
 
 def flag_in_template(kind: str, workload: StatefulSet | Deployment) -> str:
     """Return an explanation if each new pod gets the rolling update flag; otherwise empty."""
-    annotations = (fields(workload.spec.template).get("metadata") or {}).get("annotations") or {}
-    if annotations.get(ROLLING_UPDATE_FLAG, "").lower() != "true":
+    if _annotations(workload).get(ROLLING_UPDATE_FLAG, "").lower() != "true":
         return ""
     fix = f"remove the annotation {ROLLING_UPDATE_FLAG} from the pod template of {kind}/{workload.metadata.name}"
     return f"a new pod would have the flag too; {fix}"

@@ -20,6 +20,7 @@ from pgherd.desired.pods.extensions import extensions_value
 from pgherd.desired.pods.security import pod_security
 from pgherd.desired.template_check import change_digest, option_variables, own_libraries, postgres_image
 from pgherd.errors import ManifestError
+from pgherd.facts.admission import is_being_restored
 from pgherd.facts.extensions import Delivered, delivered
 from pgherd.facts.instances import Instance
 from pgherd.facts.no_data import never_started
@@ -187,7 +188,7 @@ def _override(observed: Observed) -> str:
 
 
 def _is_stopped(observed: Observed) -> bool:
-    return observed.statefulset is not None and not observed.statefulset.spec.replicas
+    return (observed.statefulset is not None and not observed.statefulset.spec.replicas) or is_being_restored(observed)
 
 
 def _is_broken(observed: Observed) -> bool:

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from pgherd.desired.replicas import replica_count
+from pgherd.facts.admission import awaits_data
 from pgherd.facts.election import election, is_unproven
 from pgherd.facts.observed import Observed
 from pgherd.plan.cluster import Cluster
@@ -67,7 +68,7 @@ def needs_parallel_start(observed: Observed) -> bool:
     """True while ``ordered_ready`` would keep a member from starting. Without a leader, no replica becomes ready."""
     found, live = election(observed), observed.statefulset
     if found is None:
-        return False
+        return awaits_data(observed)
     if live is not None and live.spec.pod_management_policy == "Parallel":
         return True
     present = {instance.ordinal for instance in observed.instances}

@@ -18,6 +18,7 @@ from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.api.types import END_OF_LIFE_VERSIONS
 from pgherd.conditions.details import DETAILS, Details, has_details
 from pgherd.errors import ManifestError, Misnamed
+from pgherd.facts.admission import is_held
 from pgherd.facts.data_volume import data_volume
 from pgherd.facts.instances import Instance
 from pgherd.facts.jobs import switches_data
@@ -34,6 +35,7 @@ from pgherd.plan.leadership.election import describe_election
 from pgherd.plan.leadership.only_standby import commits_need_standby
 from pgherd.plan.leadership.replay_stop import replay_state
 from pgherd.plan.leadership.stale_primaries import stale_primaries
+from pgherd.plan.members.admission import describe_admission
 from pgherd.plan.plan import DerivedCondition, describe_blocked
 from pgherd.plan.slots import slot_conditions
 from pgherd.plan.status.backups import archive_conditions, dump_conditions, proof_conditions
@@ -78,6 +80,7 @@ _MANAGED = (
 
 _NO_WRITES = "no member accepts writes"
 _WITHOUT_PRIMARY = (
+    describe_admission,
     store_outage,
     describe_stranded,
     describe_emptiness,
@@ -203,6 +206,7 @@ def _primary(observed: Observed) -> Instance | None:
         leader = observed.leader
         return leader if leader is not None and leader.is_healthy and not _is_down_for_switch(leader) else None
     labelled = (one for one in observed.instances if one.role == "master" and one.ready and one.running)
+    labelled = (one for one in labelled if not is_held(one))
     return next((one for one in labelled if not one.has_reported_stop and not _is_down_for_switch(one)), None)
 
 

@@ -45,7 +45,7 @@ from pgarchive.ownership.guard import NotOwner, require_owner
 from pgarchive.survey import survey
 from pgherd_instance.config.environment import is_on
 from pgherd_instance.generations import history, released
-from pgherd_instance.jobs import promotion_report
+from pgherd_instance.jobs import promotion_report, restored_volume
 from pgherd_instance.jobs.backup import archive_status, soundness
 from pgherd_instance.jobs.backup.backup_attempts import Delayed, attempt
 from pgherd_instance.jobs.copy import predecessor
@@ -162,6 +162,8 @@ def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> dateti
     standby_leader = next((member["name"] for member in members if member["role"] == "standby_leader"), None)
     check = partial(soundness.check, archive, data, is_standby_leader=name == standby_leader)
     found = check()
+    if found.wal:
+        restored_volume.compare(variables, data, found.wal.timeline)
     if found.wal and not found.contents.backups:
         predecessor.record_kept_data(variables, data, found.wal.timeline)
     if found.wal or _is_leader(name, members):

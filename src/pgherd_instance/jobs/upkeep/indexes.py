@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from pgherd_instance.jobs import caller
+from pgherd_instance.jobs import caller, restored_volume
 from pgherd_instance.jobs.bootstrap import findings
 from pgherd_instance.jobs.upkeep.repair import Repair
 from pgherd_instance.postgres import connection, gate, sessions
@@ -67,6 +67,7 @@ def _guard(repair: Repair, layout: VolumeLayout) -> bool:
 
 
 def _open_gate(conninfo: str, layout: VolumeLayout) -> None:
+    restored_volume.separate(layout, conninfo)
     with sessions.connect(conninfo) as server:
         gate.release(layout.data, server.execute)
     findings.publish(CLOSED_GATE, {})

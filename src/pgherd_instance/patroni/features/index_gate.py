@@ -33,7 +33,10 @@ def close_if_unproven(prepare: Original, server: Any) -> bool:
     if not prepare(server):
         return False
     try:
-        if (_may_differ(server) and server.cancellable.call(_COMPARE)) or gate.is_closed(Path(server.data_dir)):
+        if VolumeLayout(Path(server.data_dir)).original.exists():
+            logger.warning("the data is a copy; rejecting clients until its subscriptions are disabled")
+            gate.shut(Path(server.data_dir), partial(server.query, retry=False))
+        elif (_may_differ(server) and server.cancellable.call(_COMPARE)) or gate.is_closed(Path(server.data_dir)):
             logger.warning("the data may have another sort order; rejecting clients until its indexes are checked")
             gate.shut(Path(server.data_dir), partial(server.query, retry=False))
     except Exception as error:

@@ -95,6 +95,8 @@ class Proof:
             return
         is_leading = ha.is_leader() and server.role in LEADING
         if is_leading or not self.is_missing(ha) or self._has_caught_up(ha):
+            if not is_leading or server.role == PostgresqlRole.STANDBY_LEADER:
+                _layout(ha).original.unlink(missing_ok=True)  # only a primary separates the data from its original
             unproven_data.clear(_layout(ha))
             logger.info("the data of this member is proven: it %s", "leads" if is_leading else "lacks no commit")
 

@@ -1,0 +1,188 @@
+"""A namespace that is restored from a backup has the data of that backup, and leaves its original alone."""
+
+from __future__ import annotations
+
+import base64
+import contextlib
+import re
+from dataclasses import replace
+from functools import partial
+
+import pytest
+
+from localkube.node.volumes import claim_directory
+from pgjobs.keys import ADMISSION_REQUEST
+from tests.support.platform.clusters import SYNCHRONOUS, Cluster, Writer
+from tests.support.platform.disasters import archive_of, silence
+from tests.support.platform.namespace_backups import (
+    BEFORE_THE_RESOURCE,
+    CLAIMS,
+    KINDS,
+    NamespaceBackup,
+    create_namespace,
+    delete_namespace,
+)
+from tests.support.platform.platforms import eventually, platform
+from tests.support.servers.etcd_server import etcd_server
+
+pytestmark = [pytest.mark.cluster, pytest.mark.needs("folders")]
+
+NAME = "acid-shop"
+STORES = ("configmaps", "endpoints", "etcd")
+SUBSCRIPTION = "SELECT ARRAY[subenabled::text, subslotname] FROM pg_subscription"
+JOBS = "SELECT current_setting('pgherd.scheduled_jobs', true)"
+
+
+@pytest.fixture
+def place(request):
+    store = getattr(request, "param", "configmaps")
+    options = {"kubernetes": {"enable_readiness_probe": True}, "aws_or_gcp": {"wal_s3_bucket": "on-this-machine"}}
+    with etcd_server("127.0.0.1") if store == "etcd" else contextlib.nullcontext() as etcd:
+        options |= {"etcd_host": etcd.host} if etcd else {"kubernetes_use_configmaps": store == "configmaps"}
+        with platform(options) as made:
+            made.operator.start()
+            yield made
+
+
+def start_original(place, members=2, **spec):
+    cluster = Cluster(create_namespace(place.api, "shop"), NAME)
+    cluster.create(numberOfInstances=members, patroni=SYNCHRONOUS, backup={"recover": True}, **spec)
+    cluster.wait_settled(members=members)
+    eventually(lambda: cluster.condition("BackedUp").get("status") == "True", "it has a backup")
+    with cluster.connect() as session:
+        session.execute("CREATE SUBSCRIPTION orders CONNECTION 'host=/absent' PUBLICATION orders WITH (connect=false)")
+        session.execute("ALTER SUBSCRIPTION orders ENABLE")
+    return cluster
+
+
+def back_up(place, cluster, folder):
+    """Return a backup under writes, and the rows that it must have. The archive then gets the table ``later``."""
+    with Writer(cluster) as writer:
+        writer.progress()
+        saved, pids = set(writer.acknowledged), replace(place, api=cluster.api).pids
+        backup = NamespaceBackup.take(cluster.api, folder, partial(claim_directory, place.home), pids)
+    with cluster.connect() as session:
+        session.execute("CREATE TABLE later ()")
+    segment = cluster.ask("SELECT pg_walfile_name(pg_switch_wal())")
+    eventually(lambda: any((place.home / "archives").rglob(f"{segment}.lz4")), "the archive has the later commit")
+    return backup, saved
+
+
+def has_later_commit(cluster):
+    return cluster.ask("SELECT to_regclass('later') IS NOT NULL")
+
+
+def assert_has_only(cluster, saved):
+    assert set(cluster.ask("SELECT array_agg(number) FROM written")) >= saved
+    assert not has_later_commit(cluster)
+
+
+def wait_until_held(cluster):
+    def are_held():
+        pods = cluster.pods().values()
+        return pods and all(ADMISSION_REQUEST in pod["metadata"]["annotations"] for pod in pods)
+
+    eventually(are_held, "each member waits to be admitted")
+    assert not any(map(cluster.patroni, cluster.pods()))
+
+
+def wait_for_message(cluster, kind, text):
+    eventually(lambda: text in cluster.condition(kind).get("message", ""), f"{kind} says that {text}")
+    return cluster.condition(kind)
+
+
+def namespaces_in_secrets(cluster):
+    values = (base64.b64decode(value) for one in cluster.children("secrets").values() for value in one["data"].values())
+    return {found.decode() for value in values for found in re.findall(rb"acid-shop\.(\w+)\.svc", value)}
+
+
+def files_of(archive):
+    return {file: file.stat().st_mtime_ns for file in archive.rglob("*") if file.is_file()}
+
+
+@pytest.mark.parametrize(
+    "place", [STORES[0], *(pytest.param(one, marks=pytest.mark.long) for one in STORES[1:])], indirect=True
+)
+def test_a_copy_beside_its_original_and_then_in_its_place(place, tmp_path):
+    original = start_original(place)
+    backup, saved = back_up(place, original, tmp_path)
+    archive, primary = archive_of(place, original), original.primary()
+
+    copy = Cluster(create_namespace(place.api, "trial"), NAME)
+    backup.restore(copy.api, BEFORE_THE_RESOURCE)
+    wait_until_held(copy)
+    eventually(lambda: namespaces_in_secrets(copy) == {"trial"}, "the Secrets lead to the copy")
+    backup.restore(copy.api)
+    copy.wait_settled(members=2)
+    assert_has_only(copy, saved)
+    assert (copy.ask(SUBSCRIPTION), copy.ask(JOBS)) == (["false", None], "off")
+    assert wait_for_message(copy, "Recovered", "in namespace shop")["status"] == "True"
+    assert (original.primary(), original.ask(SUBSCRIPTION), original.ask(JOBS)) == (primary, ["true", "orders"], None)
+    assert namespaces_in_secrets(original) == {"shop"}
+    delete_namespace(copy.api)
+
+    delete_namespace(original.api)
+    stored = files_of(archive)
+    backup.restore(create_namespace(place.api, "shop"))
+    original.wait_settled(members=2)
+    assert_has_only(original, saved)
+    assert (original.ask(SUBSCRIPTION), original.ask(JOBS)) == (["false", "orders"], None)
+    assert wait_for_message(original, "Recovered", f"{archive} has later commits")["reason"] == "ArchiveNotReplayed"
+    assert files_of(archive) == stored
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("place", STORES, indirect=True)
+def test_the_statefulset_returns_without_pods_operator_and_first_volume(place, tmp_path):
+    original = start_original(place)
+    original.wait_healthy()
+    backup, saved = back_up(place, original, tmp_path)
+    archive = archive_of(place, original)
+    delete_namespace(original.api)
+    stored = files_of(archive)
+    place.operator.stop()
+    backup.restore(create_namespace(place.api, "shop"), KINDS.keys() - {"pods"}, empty={f"pgdata-{NAME}-0"})
+    wait_until_held(original)
+    place.operator.start()
+    original.wait_settled(members=2)
+    assert_has_only(original, saved)
+    assert files_of(archive) == stored
+
+
+@pytest.mark.long
+def test_only_volumes_and_secrets_are_restored(place, tmp_path):
+    backup, saved = back_up(place, start_original(place), tmp_path)
+    copy = Cluster(create_namespace(place.api, "trial"), NAME)
+    backup.restore(copy.api, {CLAIMS, "secrets", "postgresqls"})
+    copy.wait_settled(members=2)
+    assert_has_only(copy, saved)
+    assert (copy.ask(SUBSCRIPTION), copy.ask(JOBS)) == (["false", None], "off")
+    assert namespaces_in_secrets(copy) == {"trial"}
+
+
+@pytest.mark.long
+def test_without_the_files_only_a_successor_starts(place, tmp_path):
+    original = start_original(place)
+    backup, _ = back_up(place, original, tmp_path)
+    archive, claims = archive_of(place, original), original.children(CLAIMS)
+    copy = Cluster(create_namespace(place.api, "trial"), NAME)
+    backup.restore(copy.api, empty=claims)
+    assert wait_for_message(copy, "Ready", "its volumes are empty")["status"] == "False"
+    delete_namespace(copy.api)
+    delete_namespace(original.api)
+    silence(archive)
+    backup.restore(create_namespace(place.api, "shop"), empty=claims)
+    original.wait_settled(members=2)
+    assert has_later_commit(original)
+
+
+@pytest.mark.long
+def test_a_copy_with_the_path_of_the_original_s_archive_waits_for_its_own(place, tmp_path):
+    original = start_original(place, members=1, env=[{"name": "WAL_BUCKET_SCOPE_SUFFIX", "value": "/fixed"}])
+    backup, saved = back_up(place, original, tmp_path)
+    copy = Cluster(create_namespace(place.api, "trial"), NAME)
+    backup.restore(copy.api)
+    wait_for_message(copy, "Ready", "is that of the original in shop. To fix: give the copy its own path in spec.env")
+    copy.change(env=[{"name": "WAL_BUCKET_SCOPE_SUFFIX", "value": "/trial"}])
+    copy.wait_settled(members=1)
+    assert_has_only(copy, saved)
