@@ -164,6 +164,10 @@ def verbatim(text: str, style: str = "") -> None:
     console().print(Text(one_line(text), style=style))
 
 
+def warn(text: str) -> None:
+    note(text, style="yellow")
+
+
 def note(message: str, style: str = "") -> None:
     """Print one line of progress or a warning on standard error."""
     from rich.text import Text

@@ -16,10 +16,10 @@ from typing import Any
 
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
-from pgherd.cli.manifest_edit import ManifestEdit
 from pgherd.cli.operations import perform
 from pgherd.cli.polling import on_interrupt, report_until
 from pgherd.cli.tenants import tell_tenants, tenant_warning
+from pgherd.client.manifests.edit import ManifestEdit
 from pgherd.client.queries import rows
 from pgherd.client.session import Session
 from pgherd.client.views.members import Members, read_members
@@ -56,7 +56,7 @@ async def promote(invocation: Invocation, name: str, *, force: bool, yes: bool) 
             output.note(harm, style="yellow")
         data = await _data_age(session, members) + changed_parameters(members.view)
         edit = _source_edit(session, seen, None)
-        edit.announce()
+        edit.announce(output.warn)
         confirm(f"Promote the standby cluster {session.namespace}/{name} on {session.server}? {data}{warning}", yes=yes)
         if yes:
             output.note(data, style="yellow")  # no question was shown
@@ -140,7 +140,7 @@ async def demote(invocation: Invocation, name: str, source: str, *, force: bool,
     """Write ``source`` into ``spec.standby``, and wait until the cluster follows it."""
     async with invocation.session() as session:
         edit = _source_edit(session, await find(session, name), source)
-        edit.announce()
+        edit.announce(output.warn)
         loss = " Data that the new source does not have will be lost." if force else ""
         confirm(
             f"Make {session.namespace}/{name} on {session.server} a standby of {source}? Its writes stop.{loss}",
@@ -176,8 +176,8 @@ async def exchange(invocation: Invocation, name: str, other: str, *, yes: bool) 
             raise PgherdError(harm)
         demotion = _source_edit(session, await find(session, name), other)
         promotion = _source_edit(session, await find(session, other), None)
-        demotion.announce()
-        promotion.announce()
+        demotion.announce(output.warn)
+        promotion.announce(output.warn)
         confirm(
             f"Promote {other} and make {session.namespace}/{name} on {session.server} its standby? Writes pause for"
             f" about half a minute.{await tenant_warning(session, name)}",

@@ -7,10 +7,10 @@ from datetime import UTC, datetime
 
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
-from pgherd.cli.manifest_edit import ManifestEdit
 from pgherd.cli.operations import perform
 from pgherd.cli.operator_delay import reporting_delays
 from pgherd.cli.restore import startable
+from pgherd.client.manifests.edit import ManifestEdit
 from pgherd.client.recovery.archive import ArchiveContent, archive_content, locate_archive
 from pgherd.client.recovery.expiry import local_time
 from pgherd.client.recovery.newest_wal import resolve_time, restorable_with
@@ -46,7 +46,7 @@ async def restore(invocation: Invocation, name: str, at: str, *, yes: bool, dry_
         output.note(f"Subscriptions will be disabled; pgherd status {name} then lists them, and how to resume them.")
         edit = ManifestEdit(session, source, {"spec": {"postgresql": {"parameters": dict.fromkeys(left_out)}}})
         if left_out:
-            edit.announce()
+            edit.announce(output.warn)
         if dry_run:
             return
         question = f"Restore {session.namespace}/{name} on {session.server} to {when}?"

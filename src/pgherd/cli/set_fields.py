@@ -13,8 +13,8 @@ from typing import Any
 
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
-from pgherd.cli.manifest_edit import ManifestEdit
 from pgherd.cli.plan import PlanOptions, show_one
+from pgherd.client.manifests.edit import ManifestEdit
 from pgherd.client.manifests.findings import findings
 from pgherd.client.manifests.line_numbers import Document
 from pgherd.client.objects import controller_id
@@ -60,7 +60,7 @@ async def change_one(session: Session, name: str, patch: Mapping[str, Any], opti
     if desired["spec"].get("numberOfInstances") != resource["spec"].get("numberOfInstances"):
         await _warn_of_lost_rollback(session, name, desired["spec"]["numberOfInstances"])
     edit = ManifestEdit(session, resource, patch)
-    edit.announce()
+    edit.announce(output.warn)
     if options.dry_run:
         return
     if asks:

@@ -13,12 +13,12 @@ from typing import Any
 
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
-from pgherd.cli.manifest_edit import ManifestEdit
 from pgherd.cli.operations import OperationRequest, ask, follow, perform
 from pgherd.cli.operator_delay import reporting_delays
 from pgherd.cli.plan import PlanOptions, show_scenario
 from pgherd.cli.polling import until
 from pgherd.cli.psql import primary
+from pgherd.client.manifests.edit import ManifestEdit
 from pgherd.client.operations import preconditions, requests
 from pgherd.client.queries import rows
 from pgherd.client.session import Session
@@ -79,7 +79,7 @@ async def upgrade(invocation: Invocation, name: str, target: Target) -> None:
         if not target.only_check:
             for each in names:
                 await _preview(session, each, target)
-                ManifestEdit(session, await find(session, each), target.patch()).announce()
+                ManifestEdit(session, await find(session, each), target.patch()).announce(output.warn)
             question = f"Upgrade {', '.join(names)} on {session.server} to PostgreSQL {target.version}?"
             confirm(f"{question} Nothing stops before every check has passed. {PAUSE_IMPACT}", yes=target.yes)
         for each in names:

@@ -12,13 +12,13 @@ from pgherd.cli.operator_delay import reporting_delays
 from pgherd.cli.polling import on_interrupt, until
 from pgherd.cli.transfer import differences, queries, stored_url
 from pgherd.cli.transfer.options import TransferOptions
+from pgherd.client.manifests.edit import ManifestEdit
 from pgherd.client.session import Session
 from pgherd.client.transfers import applications, decisions, manifest
 from pgherd.client.transfers.section import Section
 from pgherd.client.transfers.state import TAKEN_UP_WITHIN, State, Stopped, Watch, read_state
 from pgherd.errors import PgherdError
 from pgherd.facts.secret import Secret
-from pgherd.kube.resources import POSTGRESQLS
 from pgjobs import Phase
 from pgjobs.keys import ADDED_USERS
 
@@ -55,6 +55,7 @@ class Move:
         elif self._state.is_complete or (self._state.section is None and self._state.operation is None):
             raise PgherdError(decisions.refusal(self._state, "switch"))
         elif not self._state.is_ending:
+            self._announce(manifest.edited(self._state, self._options.edit))
             await self._update(url)
             self._state = await manifest.edit(self._session, self._state, self._options.edit)
         watch = Watch(self._session, self._state, _progress)
@@ -83,6 +84,8 @@ class Move:
         elif url is not None:
             await stored_url.replace(session, state, state.section or {}, url)
         decision = await decisions.prepare(session, state.name, state.direction, options.mode, options.edit)
+        if decision.warning:
+            output.warn(decision.warning)
         confirm(decision.question, yes=options.yes)
         restarts = "; afterwards, restart the applications" if decision.secrets else ""
         async with self._waiting(restarts):
@@ -96,6 +99,9 @@ class Move:
         """Build the section from the options. Nothing is taken from the section of a completed transfer."""
         return self._options.edit.applied_to({"secretName": self._state.own_secret})
 
+    def _announce(self, section: Section) -> None:
+        manifest.edit_of(self._session, self._state, section).announce(output.warn)
+
     def _require_no_cleanup(self) -> None:
         state = self._state
         if state.is_ending or state.has_returned:
@@ -106,6 +112,7 @@ class Move:
         session = self._session
         state = self._state
         checked = await self.check(url)
+        self._announce(self._new_section())
         question = f"Start the {state.direction} of {state.name} on {session.server}?"
         confirm(f"{question} The source keeps taking writes.", yes=self._options.yes)
         if state.is_complete:
@@ -169,8 +176,9 @@ class Move:
         flags = {
             role: [flag for flag in users[role] if flag == "NOINHERIT" or not flag.startswith("NO")] for role in users
         }
-        ref = POSTGRESQLS.at(self._session.namespace, self._state.name)
-        await self._session.kube.patch(ref, {"spec": {"users": flags}})
+        edit = ManifestEdit(self._session, self._state.resource, {"spec": {"users": flags}})
+        edit.announce(output.warn)
+        await edit.send()
         output.say(f"added to spec.users, with new passwords in their Secrets: {', '.join(users)}")
         return list(users)
 

@@ -40,7 +40,7 @@ WITHDRAWN_WITHIN = 30.0
 class Decision:
     """A request that :func:`carry_out` executes once the user has answered ``question``.
 
-    ``secrets`` are the applications'.
+    ``secrets`` are the applications'. ``warning`` is about a tool that will take the request back.
     """
 
     state: State
@@ -49,6 +49,7 @@ class Decision:
     changes: Edit = field(default_factory=Edit)
     secrets: tuple[str, ...] = ()
     deployments: tuple[str, ...] = ()
+    warning: str = ""
 
 
 def refusal(state: State, mode: str) -> str:
@@ -126,7 +127,8 @@ async def prepare(session: Session, name: str, direction: str, mode: str, change
         question = f"The {direction} has ended. Remove spec.{direction}?"
     elif deployments and mode in ("switch", "back"):
         question += f" These Deployments restart: {', '.join(deployments)}."
-    return Decision(state, mode, question, changes, tuple(one.metadata.name for one in secrets), deployments)
+    warning = manifest.edit_of(session, state, {**section, "stage": mode} if section else None).warning
+    return Decision(state, mode, question, changes, tuple(one.metadata.name for one in secrets), deployments, warning)
 
 
 async def edit(session: Session, name: str, direction: str, changes: Edit) -> None:
@@ -176,7 +178,7 @@ async def _steps(session: Session, decision: Decision, watch: Watch) -> str:
 
     # A section that was added during the cleanup belongs to the next transfer.
     if not state.is_ending:
-        await manifest.write(session, state, removed)
+        watch.follow(await manifest.write(session, state, removed))
     result = await finish(session, watch)
     if watch.result is not None and (problem := opposite_outcome(mode, watch.result)):
         raise PgherdError(f"{result}\n{problem}")
@@ -201,16 +203,18 @@ async def _move(session: Session, decision: Decision, watch: Watch) -> State:
     is_running = state.stage == mode and state.phase not in NEEDS_USER
     if not is_running and (mode == "back") == state.is_switched:
         # The worker tries once for each request, so an earlier one is withdrawn first.
-        state = await manifest.edit(session, state, decision.changes, "follow" if mode == "switch" else "switch")
+        state = watch.follow(
+            await manifest.edit(session, state, decision.changes, "follow" if mode == "switch" else "switch")
+        )
         if mode == "switch":
             state = await watch.until_phase(Phase.READY, Phase.SWITCHED)
         elif decision.state.stage == Stage.BACK:
             await watch.until(_has_answered)
-    await manifest.edit(session, state, decision.changes, mode)
+    watch.follow(await manifest.edit(session, state, decision.changes, mode))
     try:
         state = await (watch.until_phase(Phase.SWITCHED) if mode == "switch" else _until_returned(watch))
     except Stopped as stop:
-        await manifest.edit(session, state, Edit(), "switch" if stop.state.is_switched else "follow")
+        watch.follow(await manifest.edit(session, state, Edit(), "switch" if stop.state.is_switched else "follow"))
         with suppress(TimeoutError):
             async with asyncio.timeout(WITHDRAWN_WITHIN):
                 await watch.until(_has_answered)
@@ -238,7 +242,7 @@ async def _stop_switch(session: Session, watch: Watch) -> State:
 
     Another user may have requested it while this one read the question. So the state after the write decides.
     """
-    state = await manifest.edit(session, watch.state, Edit(), "follow")
+    state = watch.follow(await manifest.edit(session, watch.state, Edit(), "follow"))
     if "stage" in (state.section or ()) and state.operation is not None and state.operation.is_running:
         state = await watch.until(lambda now: _has_answered(now) and now.is_switched == now.is_redirected)
     if state.is_switched:

@@ -4,39 +4,46 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import suppress
+from dataclasses import replace
 
+from pgherd.client.manifests.edit import ManifestEdit
 from pgherd.client.session import Session
 from pgherd.client.transfers.section import Edit, Section
 from pgherd.client.transfers.state import State, read_state
 from pgherd.client.transfers.validation import parsed
 from pgherd.errors import Conflict, PgherdError
-from pgherd.kube.resources import POSTGRESQLS
 
 ATTEMPTS = 20
 FIXED_BY_SWITCH = ("databases", "excludeSchemas", "excludeTables", "method", "wayBack")
 """Fields whose change has no effect after the switch."""
 
 
+def edit_of(session: Session, state: State, section: Section | None) -> ManifestEdit:
+    """Return the edit that leads to this section. It has only the fields that differ."""
+    present = state.section or {}
+    fields = (dict.fromkeys(present) | (section or {})).items()
+    changes = section and {name: value for name, value in fields if present.get(name) != value}
+    return ManifestEdit(session, state.resource, {"spec": {state.direction: changes}})
+
+
 async def write(session: Session, state: State, change: Callable[[State], Section | None]) -> State:
     """Store what ``change`` returns for the current state; None removes the section. Return the new state."""
     direction = state.direction
-    ref = POSTGRESQLS.whole().at(session.namespace, state.name)
     for _ in range(ATTEMPTS):
         state = await read_state(session, state.name, direction)
         if (section := change(state)) == state.section:
             return state
         parsed(direction, section)
-        patch = {"spec": {direction: section and dict.fromkeys(state.section or ()) | section}}
+        request = edit_of(session, state, section)
         with suppress(Conflict):
-            version = state.resource["metadata"]["resourceVersion"]
-            stored = (await session.kube.patch(ref, patch, version=version))["spec"].get(direction) or {}
+            stored = (await request.send_once())["spec"].get(direction) or {}
             if dropped := sorted((section or {}).keys() - stored.keys()):
                 # An older CRD drops unknown fields without an error, and its operator would move everything.
                 previous = state.section and dict.fromkeys(stored) | state.section
-                await session.kube.patch(ref, {"spec": {direction: previous}})
+                await replace(request, patch={"spec": {direction: previous}}).send()
                 problem = f"the CRD of postgresql has no field spec.{direction}.{dropped[0]}"
                 raise PgherdError(f"{problem}. To fix: update the operator and its CRDs to this release")
-            return await read_state(session, state.name, direction)
+            return replace(await read_state(session, state.name, direction), edit=request)
     raise PgherdError(f"postgresql {session.namespace}/{state.name} keeps changing. To fix: repeat the command")
 
 

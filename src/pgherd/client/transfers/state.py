@@ -5,8 +5,9 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
+from pgherd.client.manifests.edit import ManifestEdit
 from pgherd.client.objects import Object
 from pgherd.client.operations import requests
 from pgherd.client.session import ReadingSession
@@ -48,6 +49,8 @@ class State:
     request: TransferRequest
     leader: str = ""
     report: Report | None = None
+    edit: ManifestEdit | None = field(default=None, repr=False, compare=False)
+    """The caller's own edit that has led to this state."""
 
     @property
     def name(self) -> str:
@@ -160,6 +163,7 @@ class Watch:
         self._seen = seen
         self._operation = state.operation
         self._message = ""
+        self._edit = state.edit
         self._read_at = asyncio.get_running_loop().time()
         self.state = state
         requested = state.operation.spec.arguments if state.operation is not None else state.section
@@ -171,6 +175,21 @@ class Watch:
         uid = self._operation.metadata.uid if self._operation is not None else ""
         return next((one for one in self.state.finished if one.metadata.uid == uid), None)
 
+    def follow(self, written: State) -> State:
+        """Let the next waits end if a tool takes back the edit that has led to this state."""
+        self._edit = written.edit
+        return written
+
+    def _require_edit(self, state: State) -> None:
+        """Other users' requests have their own messages. A switch that has begun may complete anyway."""
+        if self._edit is not None and self._edit.warning:
+            try:
+                self._edit.require_in(state.resource)
+            except PgherdError as error:
+                raise PgherdError(
+                    f"{error}\nIt may have taken effect before that. To see it: {state.command}"
+                ) from None
+
     async def until(self, is_reached: Callable[[State], bool]) -> State:
         """Return the first new state that is reached or has no operation. Errors of the API server are retried."""
         while True:
@@ -181,6 +200,7 @@ class Watch:
                 if self._seen is not None:
                     self._seen(state, self._read_at)
                 self._read_at = began
+                self._require_edit(state)
                 if state.operation is None or self.result is not None or is_reached(state):
                     return state
                 self._show(state.report, state.operation)

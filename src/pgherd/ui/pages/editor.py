@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from pgherd.api.reference.fields import option_defaults
+from pgherd.client.manifests.edit import ManifestEdit
 from pgherd.client.manifests.field_owners import CONSOLE
 from pgherd.client.manifests.new_manifest import Choices, new_manifest
 from pgherd.client.manifests.yaml_text import dump
@@ -50,7 +51,7 @@ async def plan(request: PageRequest) -> Page:
     if form.get("apply") == planned_for:
         if form.get("when") == "now":
             patch["metadata"] = {"annotations": open_window_annotation()}
-        await request.kube.patch(POSTGRESQLS.at(*key), patch, version=resource["metadata"]["resourceVersion"])
+        await ManifestEdit(session, resource, patch).send_once()
         return go_to(address(key, "/history"))
     try:
         ahead = await preview_cluster(session, key.name, "", Scenario(patch=patch))
@@ -60,6 +61,7 @@ async def plan(request: PageRequest) -> Page:
         "draft": draft,
         "changes": changes(resource, {"spec": rebased.spec}),
         "collisions": rebased.collisions,
+        "undone": ManifestEdit(session, resource, patch).warning,
         "planned_for": planned_for,
         "moved": "apply" in form,
         "action": address(key, "/plan"),
@@ -103,7 +105,7 @@ async def creation(request: PageRequest, key: Key, manifest: Mapping[str, Any], 
     except PgherdError as error:
         return await editor(request, None, draft, 422, notice=str(error))
     content = {"draft": draft, "changes": changes(None, manifest), "planned_for": "", "moved": False, "action": NEW}
-    content["collisions"] = ()
+    content |= {"collisions": (), "undone": ""}
     return Page("plan.html", {**forecast_view(key, ahead), **content, "offers": await request.offers(key.namespace)})
 
 

@@ -6,7 +6,7 @@ import shlex
 from dataclasses import dataclass
 from typing import Any
 
-from pgherd.client.manifests.apply import change
+from pgherd.client.manifests.edit import ManifestEdit
 from pgherd.client.operations import requests
 from pgherd.client.operations.windows import open_window
 from pgherd.client.views.members import Members, read_members
@@ -14,7 +14,6 @@ from pgherd.client.views.overview import find
 from pgherd.client.views.preview import Scenario, preview_cluster
 from pgherd.errors import NotFound
 from pgherd.fields.operation_kinds import KINDS
-from pgherd.kube.resources import POSTGRESQLS
 from pgherd.ui.forecast_view import forecast_view
 from pgherd.ui.page_request import Page, PageRequest, address, go_to
 
@@ -98,11 +97,13 @@ async def wake(request: PageRequest) -> Page:
     """The steps that start a hibernated cluster."""
     session, key = request.session, request.key
     patch = {"spec": {"hibernated": None}}
+    edit = ManifestEdit(session, await find(session, key.name), patch)
     if request.http.method == "POST":
-        await change(session.kube, POSTGRESQLS.at(*key), patch, await find(session, key.name))
+        await edit.send(as_seen=True)
         return go_to(address(key))
     ahead = await preview_cluster(session, key.name, "", Scenario(patch=patch))
     content: dict[str, Any] = {"word": "wake", "operation": Operation("Wake", "The members start with their data.")}
     content |= {"value": "", "choices": [], "offers": await request.offers()}
+    content["undone"] = edit.warning
     content["command"] = f"pgherd wake {key.name} -n {key.namespace}"
     return Page("operation.html", {**content, **forecast_view(key, ahead)}, key)

@@ -7,7 +7,7 @@ import time
 from functools import partial
 from typing import Any
 
-from pgherd.client.transfers import decisions
+from pgherd.client.transfers import decisions, manifest
 from pgherd.client.transfers.section import Edit
 from pgherd.client.transfers.state import State, read_state
 from pgherd.client.views.transfer_progress import Details, accepted_in, read_details
@@ -69,6 +69,7 @@ async def decide(direction: str, mode: str, request: PageRequest) -> Page:
         "consequence": question.removeprefix(title).strip(),
         "summary": view.summary(state),
         "refusal": refusal,
+        "undone": decision.warning if decision else "",
         "seen": seen,
         "is_outdated": is_posted,
         "offers": offers,
@@ -98,8 +99,11 @@ async def accept(direction: str, request: PageRequest) -> Page:
         raise NotFound(details.problem or problem, code=404)
     chosen, withdraws = chosen[:AT_ONCE], wanted in accepted
     flags = " ".join(f"--{'no-' if withdraws else ''}accept {one.id}" for one in chosen)
+    ids = {"accepted": [one.id for one in chosen]}
+    section = (Edit(removed=ids) if withdraws else Edit(added=ids)).applied_to(state.section or {})
     content = {
         **_common(request, direction),
+        "undone": manifest.edit_of(request.session, state, section).warning,
         "transfer": view.id_of(state),
         "chosen": chosen,
         "further": 0 if wanted else max(0, details.unaccepted - len(chosen)),

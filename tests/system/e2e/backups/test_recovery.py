@@ -277,3 +277,26 @@ def test_a_deleted_standby_is_restored_as_the_command_says(archived: Platform) -
     copy = Cluster(archived.api, "acid-follower-copy").create(numberOfInstances=1, clone=yaml.safe_load(recipe))
     copy.wait_settled(members=1)
     assert copy.ask("TABLE kept") == 7
+
+
+@pytest.mark.long
+def test_a_restore_in_place_ends_if_git_brings_the_bad_parameter_back(archived: Platform) -> None:
+    cluster = Cluster(archived.api, "acid-synced").create(numberOfInstances=1)
+    eventually(lambda: cluster.condition("BackedUp").get("status") == "True", "there is a backup")
+    with cluster.connect() as session:
+        session.execute("ALTER SYSTEM SET shared_preload_libraries = 'no_such_library'")
+    archived.kill_pod(f"{cluster.name}-0")
+    eventually(lambda: "no_such_library" in pgherd(archived, "status", cluster.name).stdout, "it does not start")
+    file = {"spec": {"postgresql": {"parameters": {"shared_preload_libraries": "no_such_library"}}}}
+
+    def heal() -> None:
+        archived.api.merge(f"{cluster.path}?fieldManager=argocd-controller", file)
+
+    heal()
+    with ThreadPoolExecutor() as threads:
+        restore = threads.submit(pgherd, archived, "restore", cluster.name, "--in-place", "--yes", "--at", "latest")
+        eventually(lambda: heal() or restore.done(), "the command ends")
+    warning, _, cause = restore.result().stderr.partition("has taken back the change")
+    assert "Argo CD (argocd-controller) will undo this change" in warning
+    assert "shared_preload_libraries: null" in cause
+    done(archived, "delete", cluster.name, "--yes")

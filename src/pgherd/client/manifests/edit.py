@@ -1,4 +1,4 @@
-"""A command's edit of a cluster's manifest, which a tool that applies files may take back.
+"""An edit of a manifest by a command or the console, which a tool that applies files may take back.
 
 Invariant: the user reads about such a tool before the question, with the change for its file. A command that waits for
 the edit's effect ends as soon as the edit is gone, and names that cause.
@@ -7,9 +7,9 @@ the edit's effect ends as soon as the edit is gone, and names that cause.
 from __future__ import annotations
 
 import textwrap
+from collections.abc import Callable
 from dataclasses import dataclass
 
-from pgherd.cli import output
 from pgherd.client.manifests.apply import MANAGER, change
 from pgherd.client.manifests.field_owners import Owners, dotted, patched
 from pgherd.client.manifests.yaml_text import dump
@@ -33,11 +33,22 @@ class ManifestEdit:
     def name(self) -> str:
         return str(self.seen["metadata"]["name"])
 
-    def announce(self) -> None:
-        """Warn if a tool applies one of the fields, and print the change for its file."""
-        if self._changes(self.seen) and (programs := self._programs(self.seen)):
-            warning = f"{programs} will undo this change or report a conflict; make it there too"
-            output.note(f"{warning}, in the file of {self.name}:\n{self._for_file()}", style="yellow")
+    @property
+    def warning(self) -> str:
+        """Names the tools that apply one of the fields, and the change for their file; empty if there are none."""
+        if not self._changes(self.seen) or not (programs := self._programs(self.seen)):
+            return ""
+        problem = f"{programs} will undo this change or report a conflict; make it there too"
+        return f"{problem}, in the file of {self.name}:\n{self._for_file()}"
+
+    def announce(self, warn: Callable[[str], None]) -> None:
+        if warning := self.warning:
+            warn(warning)
+
+    async def send_once(self) -> Object:
+        """Patch the version that was seen, and return the result. Raises Conflict if there is a later one."""
+        ref = POSTGRESQLS.whole().at(self.session.namespace, self.name)
+        return await self.session.kube.patch(ref, self.patch, version=self.seen["metadata"]["resourceVersion"])
 
     async def send(self, *, as_seen: bool = False) -> None:
         """Patch the manifest. With ``as_seen``, raises PgherdError if it has changed since it was seen."""
@@ -49,7 +60,10 @@ class ManifestEdit:
 
     async def require(self) -> None:
         """Raise PgherdError if the edit was taken back. Call it after :meth:`send`, while waiting for the effect."""
-        present = await find(self.session, self.name)
+        self.require_in(await find(self.session, self.name))
+
+    def require_in(self, present: Object) -> None:
+        """Like :meth:`require`, for a resource that was just read."""
         if self._changes(present):
             fields = ", ".join(sorted(map(dotted, patched(self._of_spec))))
             author = self._programs(present) or self._programs(self.seen) or "someone"
