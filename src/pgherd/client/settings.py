@@ -13,7 +13,7 @@ from pgherd.api.configuration.configmap import keys, parse_configmap
 from pgherd.api.configuration.crd_form import KIND, default_configuration, overridden, parse_operator_configuration
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.client.manifests.files import ObjectInFile, objects
-from pgherd.client.objects import conditions_of
+from pgherd.client.objects import at_path, conditions_of
 from pgherd.errors import Forbidden, ManifestError, NotFound, PgherdError
 
 if TYPE_CHECKING:
@@ -260,7 +260,7 @@ async def _at(session: Session, place: str, controller_id: str) -> Settings:
 
 
 async def _used(session: Session, configurations: list[dict[str, Any]], controller_id: str) -> dict[str, Any]:
-    """Choose the configuration that an operator's pod names, or else the one in the session's namespace."""
+    """Choose the configuration that an operator's pod names, that watches the session's namespace, or is in it."""
     from pgherd.client.operator_start import start_of_operator
 
     if len(configurations) > 1:
@@ -268,11 +268,18 @@ async def _used(session: Session, configurations: list[dict[str, Any]], controll
         named = {(await start_of_operator(session, one, controller_id)).configuration_object for one in namespaces}
         configurations = [one for one in configurations if _name(one) in named] or configurations
     if len(configurations) > 1:
+        configurations = [one for one in configurations if _watches(one, session.namespace)] or configurations
         own = [one for one in configurations if one["metadata"]["namespace"] == session.namespace]
-        if len(own) != 1:
+        if len(own or configurations) != 1:
             raise UnclearSettings(map(_name, configurations))
-        configurations = own
+        configurations = own or configurations
     return configurations[0]
+
+
+def _watches(configuration: Mapping[str, Any], namespace: str) -> bool:
+    watched = at_path(configuration, "configuration.kubernetes.watched_namespace")
+    names = str(watched or configuration["metadata"]["namespace"]).split(",")
+    return not {"*", namespace}.isdisjoint(map(str.strip, names))
 
 
 async def _as_started(session: Session, settings: Settings, controller_id: str) -> Settings:
