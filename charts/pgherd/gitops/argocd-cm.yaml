@@ -53,3 +53,7 @@ data:
       return {status = "Degraded", message = stalled.message or ""}
     end
     return {status = ready.status == "True" and "Healthy" or "Progressing", message = ready.message or ""}
+  resource.customizations.health.pgherd.io_PostgresOperation: |
+    local status = obj.status or {}
+    local results = {Succeeded = "Healthy", Failed = "Degraded"}
+    return {status = results[status.phase or ""] or "Progressing", message = status.message or ""}

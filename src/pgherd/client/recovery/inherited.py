@@ -5,24 +5,18 @@ Those that reach the source's pods can carry its cloud identity, without which t
 
 from __future__ import annotations
 
-import re
 from typing import Any
 
 from pgherd.client.objects import Object, at_path
 from pgherd.client.session import Session
 from pgherd.errors import Forbidden
+from pgherd.facts.tracking import TRACKING
 from pgherd.kube.resources import STATEFUL_SETS
-
-_TRACKING = re.compile(
-    r"([\w.-]+\.)?(argoproj\.io|fluxcd\.io|helm\.sh|pgherd\.io|(applyset|kubectl)\.kubernetes\.io)/.*"
-    r"|app\.kubernetes\.io/(instance|managed-by)"
-)
-"""With these keys, a deployment tool would take the copy for its own object, and prune it."""
 
 
 def untracked(entries: Object | None) -> dict[str, str]:
     """Return the labels or annotations without those by which tools track their objects."""
-    return {key: value for key, value in (entries or {}).items() if not _TRACKING.fullmatch(key)}
+    return {key: value for key, value in (entries or {}).items() if not TRACKING.fullmatch(key)}
 
 
 def with_inherited(manifest: Object, source: Object, pod_metadata: Object) -> dict[str, Any]:

@@ -38,6 +38,7 @@ _SOURCES: tuple[Callable[[Context], Iterator[Notice]], ...] = (
     pods.pod_security,
     manifest.sources,
     manifest.old_spellings,
+    manifest.tracking,
     manifest.options,
 )
 

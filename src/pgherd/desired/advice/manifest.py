@@ -12,12 +12,15 @@ from pgherd.api.types import END_OF_LIFE_VERSIONS, PREVIEW_VERSIONS
 from pgherd.desired.advice.notice import Notice
 from pgherd.desired.annotations import bad_downscaler_expressions
 from pgherd.desired.context import Context
+from pgherd.desired.labels import full_labels
 from pgherd.desired.names import pooler_name
+from pgherd.desired.owners import secret_metadata
 from pgherd.desired.pods.bootstrap_environment import clone_without_archive
 from pgherd.desired.poolers.settings import poolers
 from pgherd.desired.replicas import replica_count
 from pgherd.desired.version import upgrade_target
 from pgherd.errors import Fault
+from pgherd.facts.tracking import PRUNED_BY
 from pgherd.fields.paths import shown
 
 
@@ -126,6 +129,17 @@ def old_spellings(ctx: Context) -> Iterator[Notice]:
     for key, value in values.items():
         if value is not None:
             yield Notice("FormerSpelling", Fault(f"spec.{key}", "is a spelling of version 1", f"write {REMOVED[key]}"))
+
+
+def tracking(ctx: Context) -> Iterator[Notice]:
+    """Warn of labels with which a deployment tool would prune the cluster's objects."""
+    inherited = full_labels(ctx).keys() & (ctx.postgresql.metadata.labels or {}).keys()
+    # If any kind of child has no owner, the Secrets have none.
+    are_owned = "ownerReferences" in secret_metadata(ctx, ctx.name, labels={}, annotations={})
+    for key in () if are_owned else sorted(inherited.intersection(PRUNED_BY)):
+        problem = "is inherited, so a tool that tracks objects by it can prune the cluster's Secrets and other objects"
+        fix = "remove it from inherited_labels, unless no tool prunes by this label"
+        yield Notice("TrackingLabelInherited", Fault(f"metadata.labels[{key}]", problem, fix))
 
 
 def options(ctx: Context) -> Iterator[Notice]:

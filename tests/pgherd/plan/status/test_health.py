@@ -17,6 +17,7 @@ from pgherd.plan.status.derive import StatusFacts, derive_status
 from tests.pgherd.plan.statuses import CHANGE, NOW, account, told
 from tests.pgherd.plan.worlds import CRASHING, KEY, LEADER, PREVIOUS, REPLICA, STARTING, One, decoded, make_cluster
 from tests.support.kube.argo_cd import assess
+from tests.support.kube.operation_objects import operation
 
 PULL = CRASHING.but(message="Back-off pulling image")
 COPYING = REPLICA.but(state="creating replica")
@@ -220,6 +221,14 @@ def test_a_hibernated_cluster_is_healthy(life: Life) -> None:
 )
 def test_argo_cd_also_reads_the_status_of_the_zalando_operator(status: Any, expected: str) -> None:
     assert assess({**Life().resource, "status": status})[0] == expected
+
+
+@pytest.mark.parametrize(
+    ("phase", "expected"),
+    [("", "Progressing"), ("Running", "Progressing"), ("Succeeded", "Healthy"), ("Failed", "Degraded")],
+)
+def test_argo_cd_shows_the_phase_of_an_operation(phase: str, expected: str) -> None:
+    assert assess(operation("Restore", status={"phase": phase} if phase else None))[0] == expected
 
 
 def test_the_status_has_the_facts_for_the_columns(life: Life) -> None:
