@@ -7,6 +7,7 @@ spec:
   teamId: acid
   postgresql: {version: "18", tuning: auto}
   numberOfInstances: 3
+  deletionProtection: true
   spreadMembers: true
   patroni: {synchronous_mode: true, failsafe_mode: true, ttl: 20, loop_wait: 1, retry_timeout: 3}
   synchronousTimeoutSeconds: 4

@@ -411,6 +411,13 @@ spec:
               fieldPath: metadata.namespace
         - name: PGHERD_SPREAD
           value: app.kubernetes.io/name=pgherd,app.kubernetes.io/instance=pgherd
+        startupProbe:
+          failureThreshold: 150
+          httpGet:
+            path: /healthz
+            port: api
+          periodSeconds: 2
+          timeoutSeconds: 5
         livenessProbe:
           failureThreshold: 6
           httpGet:

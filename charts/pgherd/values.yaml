@@ -111,6 +111,11 @@ securityContext:
   readOnlyRootFilesystem: true
 
 # -- The operator's probes. null disables a probe.
+startupProbe:
+  httpGet: {path: /healthz, port: api}
+  periodSeconds: 2
+  timeoutSeconds: 5
+  failureThreshold: 150
 livenessProbe:
   httpGet: {path: /healthz, port: api}
   initialDelaySeconds: 10
@@ -135,6 +140,11 @@ tolerations: []
 affinity: {}
 # -- With null, the replicas prefer different nodes, and the standby moves away from the leader when a node returns.
 topologySpreadConstraints: null
+
+deletionPolicies:
+  # -- Let Kubernetes refuse to delete a cluster with spec.deletionProtection, or its namespace (docs/deletion.md).
+  # Takes effect on Kubernetes 1.30 or later, if the chart creates cluster-wide roles.
+  enabled: true
 
 webhook:
   # -- Reject invalid manifests and unconfirmed deletions before they are stored (docs/install.md). Needs

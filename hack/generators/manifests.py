@@ -81,6 +81,7 @@ OWN: Mapping[str, Any] = {
     "resources": _closed(requests=OBJECT, limits=OBJECT, claims=LIST),
     "podSecurityContext": OBJECT,
     "securityContext": OBJECT,
+    "startupProbe": _or_null(OBJECT),
     "livenessProbe": _or_null(OBJECT),
     "readinessProbe": _or_null(OBJECT),
     "podDisruptionBudget": _closed(enabled=YES, maxUnavailable={"type": ["integer", "string"]}),
@@ -92,6 +93,7 @@ OWN: Mapping[str, Any] = {
     "tolerations": OBJECTS,
     "affinity": OBJECT,
     "topologySpreadConstraints": _or_null(OBJECTS),
+    "deletionPolicies": _closed(enabled=YES),
     "webhook": _closed(enabled=YES, failurePolicy={"enum": ["Ignore", "Fail"]}, certificateSecret=NAME),
     "apiTokenSecret": TEXT,
     "console": _closed(
@@ -174,11 +176,11 @@ def _yaml(documents: list[Any]) -> str:
     return str(yaml.safe_dump_all(documents, sort_keys=False, allow_unicode=True, width=120))
 
 
-def rendered() -> list[dict[str, Any]]:
+def rendered(*options: str) -> list[dict[str, Any]]:
     """The chart without Helm's own labels, as for ``kubectl apply``."""
     command = [str(programs.find("helm")), "template", "pgherd", str(CHART), "--namespace", "pgherd"]
     done = subprocess.run(
-        [*command, "--values", str(MANIFESTS / "values.yaml")], capture_output=True, text=True, check=False
+        [*command, *options, "--values", str(MANIFESTS / "values.yaml")], capture_output=True, text=True, check=False
     )
     if done.returncode:
         raise SystemExit(f"helm template: {done.stderr}")
@@ -212,6 +214,7 @@ def manifests() -> dict[Path, str]:
     account = "postgres-pod"
     pods = [one for one in objects if one["kind"] in KEPT_KINDS or one["metadata"]["name"] == account]
     operator = [one for one in objects if one not in pods]
+    with_policies = rendered("--api-versions", "admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy")
     head = GENERATED.format(source="charts/pgherd")
     return {
         MANIFESTS / "crds.yaml": head + _yaml(crds()),
@@ -219,6 +222,9 @@ def manifests() -> dict[Path, str]:
         + "# What database pods stand on: keep it while there are clusters.\n"
         + _yaml(pods),
         MANIFESTS / "operator.yaml": head + _yaml(operator),
+        MANIFESTS / "deletion-protection.yaml": head
+        + "# Needs Kubernetes 1.30 or later, so kustomization.yaml does not list it.\n"
+        + _yaml([one for one in with_policies if one not in objects]),
     }
 
 

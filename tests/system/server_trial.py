@@ -61,6 +61,7 @@ def check_rows(cluster: Cluster, expected: str, database: str = LEDGER) -> None:
 def temporary(cluster: Cluster) -> Iterator[Cluster]:
     """Delete the cluster after a success."""
     yield cluster
+    cluster.change(deletionProtection=False)
     cluster.api.call("DELETE", cluster.path)
 
 

@@ -764,6 +764,10 @@ spec:
                 description: Database name to owner. Missing databases are created and owners corrected, nothing is dropped.
                   The name consists of letters, digits, `_` and `-`, the owner is a role of this cluster; other entries are
                   skipped with a warning.
+              deletionProtection:
+                type: boolean
+                description: Refuse to delete this cluster or its namespace. If the resource disappears anyway, the database
+                  keeps running.
               dockerImage:
                 type: string
                 description: Spilo image for this cluster.

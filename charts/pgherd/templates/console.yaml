@@ -70,6 +70,11 @@ spec:
           httpGet: {path: /health, port: http}
           periodSeconds: 5
           timeoutSeconds: 5
+        startupProbe:
+          httpGet: {path: /health, port: http}
+          periodSeconds: 2
+          timeoutSeconds: 5
+          failureThreshold: 150
         livenessProbe:
           httpGet: {path: /health, port: http}
           initialDelaySeconds: 10

@@ -103,6 +103,9 @@ spec:
         {{- with .Values.extraEnvs }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
+        {{- with and .Values.livenessProbe .Values.startupProbe }}
+        startupProbe: {{- toYaml . | nindent 10 }}
+        {{- end }}
         {{- with .Values.livenessProbe }}
         livenessProbe: {{- toYaml . | nindent 10 }}
         {{- end }}

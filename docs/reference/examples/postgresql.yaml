@@ -246,6 +246,9 @@ spec:
   # The name consists of letters, digits, `_` and `-`, the owner is a role of this cluster; other
   # entries are skipped with a warning.
   databases: {"foo": "example"}
+  # Refuse to delete this cluster or its namespace. If the resource disappears anyway, the database
+  # keeps running.
+  deletionProtection: true
   # Spilo image for this cluster.
   dockerImage: "example"
   # Verify each new base backup by restoring it to a separate volume. The status reports the result.

@@ -19,6 +19,7 @@ from pgherd.api.manifest.postgresql import subject_of
 from pgherd.client.manifests.findings import Findings, findings
 from pgherd.client.manifests.line_numbers import Document
 from pgherd.errors import ManifestError
+from pgherd.facts.deletion_protection import refusal_for
 from pgherd.plan.deletion.tear_down import unconfirmed
 from pgjobs.keys import CONTROLLER
 
@@ -74,6 +75,8 @@ def judge(request: Mapping[str, Any], policy: Policy) -> Verdict:
 
 
 def _deletion(resource: Mapping[str, Any], policy: Policy) -> Verdict:
+    if refusal := refusal_for(resource):
+        return Verdict(refusal, 403, "Forbidden")
     name = resource["metadata"]["name"]
     blocked = unconfirmed(name, _annotations(resource), policy.config, policy.today)
     if blocked is None:

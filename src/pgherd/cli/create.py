@@ -24,6 +24,7 @@ from pgherd.client.manifests.new_manifest import Choices, new_manifest, owner_lo
 from pgherd.client.objects import at_path
 from pgherd.client.settings import readable
 from pgherd.errors import Fault, ManifestError, PgherdError
+from pgherd.facts import deletion_protection
 from pgherd.kube.client import NO_VERSION
 from pgherd.kube.resources import POSTGRESQLS
 
@@ -43,9 +44,12 @@ def choose(options: Mapping[str, Any], *, may_ask: bool) -> Choices:
     chosen = {name: value for name, value in options.items() if value is not None}
     for name in AMOUNTS & chosen.keys():
         _checked(name, chosen[name])
-    for name, question in QUESTIONS.items() if may_ask and sys.stdin.isatty() else ():
+    asks = may_ask and sys.stdin.isatty()
+    for name, question in QUESTIONS.items() if asks else ():
         if name not in chosen and (name != "secret" or chosen["bucket"]):
             chosen[name] = _ask(name, question)
+    if asks and deletion_protection.FIELD not in chosen.get("fields", {}) and _wants_protection():
+        chosen["fields"] = {**chosen.get("fields", {}), deletion_protection.FIELD: True}
     if chosen.get("secret") and not chosen.get("bucket"):
         raise typer.BadParameter("needs --bucket", param_hint="--secret")
     if chosen.get("password_secret", "").count("/") > 1:
@@ -66,6 +70,11 @@ def _ask(name: str, question: str) -> str:
     # The prompt writes a blank to standard output even with err=True, which would break a saved manifest.
     with redirect_stdout(sys.stderr):
         return str(typer.prompt(question, default, show_default=bool(default), value_proc=partial(_checked, name)))
+
+
+def _wants_protection() -> bool:
+    with redirect_stdout(sys.stderr):
+        return typer.confirm("Protect the cluster from deletion?", default=True)
 
 
 def show(name: str, namespace: str, choices: Choices, config: OperatorConfiguration | None = None) -> dict[str, Any]:

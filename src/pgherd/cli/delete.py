@@ -21,6 +21,7 @@ from pgherd.client.views.members import pods_of, read_members, server_version
 from pgherd.client.views.overview import find
 from pgherd.client.views.preview import preview_cluster
 from pgherd.errors import PgherdError
+from pgherd.facts.deletion_protection import refusal_for
 from pgherd.kube.client import Preconditions
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.plan.deletion.preview import DeletionPreview, deletion_preview
@@ -45,6 +46,8 @@ async def delete(invocation: Invocation, name: str, options: DeletionOptions) ->
         if options.dry_run:
             _preview(await _outlook(session, name))
             return
+        if refusal := refusal_for(resource):
+            raise PgherdError(refusal)
         await _require_no_transfer(session, name)
         if not options.yes:
             confirm(await _question(session, name), yes=False)

@@ -130,6 +130,7 @@ async def facts_of(session: Session, result: ClusterPreview, options: PlanOption
         "cluster": str(plan.cluster),
         "configuration": result.configuration,
         "intent": list(result.intent),
+        "endsDeletionProtection": result.ends_protection,
         "steps": [
             {
                 "number": number,
@@ -260,6 +261,8 @@ def _print_table(steps: Sequence[Mapping[str, Any]], *, everything: bool) -> Non
 
 def print_plan(facts: dict[str, Any], options: PlanOptions) -> None:
     steps = facts["steps"]
+    if facts["endsDeletionProtection"]:
+        output.verbatim(f"{facts['cluster']}: this edit ends the deletion protection", style="yellow")
     if steps and facts["intent"]:
         output.verbatim(f"{facts['cluster']}: {'; '.join(facts['intent'])}", style="bold")
     if not steps and facts["hasTenants"]:

@@ -22,6 +22,7 @@ from pgherd.api.configuration.operator_configuration import OperatorConfiguratio
 from pgherd.controllers.counters import PassCounters, PassResult
 from pgherd.controllers.current import CLUSTER
 from pgherd.controllers.dead_leaders import INPUTS, DeadLeaders
+from pgherd.controllers.events import EventMessage
 from pgherd.controllers.historian import Historian
 from pgherd.controllers.lost_definition import HELD, deleted_with_crd
 from pgherd.controllers.meanwhile import Meanwhile
@@ -35,6 +36,7 @@ from pgherd.controllers.tenants.rounds import TenantRounds
 from pgherd.controllers.unfinished import Unfinished, all_transient
 from pgherd.errors import Fenced, PgherdError
 from pgherd.facts.catalogs import Catalogs
+from pgherd.facts.deletion_protection import is_protected
 from pgherd.facts.key import Key
 from pgherd.facts.observed import Observed
 from pgherd.facts.postgresql import PostgresqlResource
@@ -56,6 +58,7 @@ from pgherd.observe.databases import Databases
 from pgherd.observe.members import Silences
 from pgherd.observe.observer import Observer
 from pgherd.observe.trials import Trials
+from pgherd.plan.deletion.tear_down import UNMANAGED
 from pgherd.plan.plan import Plan, Section
 from pgherd.plan.restored_secrets import original_namespace, plan_restored_secrets
 from pgherd.planning.passes import PlannedPass, is_deleting, plan_pass, plan_tear_down
@@ -303,7 +306,7 @@ class Controller:
             self.observer.named.doubt(key)
         if is_deleting(planned.observed) or key in self.deleted:
             if gone and not any(planned.plan.steps) and not planned.plan.blocked:
-                self.deleted.pop(key, None)
+                self._end_deletion(planned.observed)
             self.databases.evict(key)
             self.trials.evict(key)
             self.silences.evict(key)
@@ -313,6 +316,12 @@ class Controller:
                 self.databases.settle(planned.observed, planned.context)
             else:
                 self.databases.read_again(key)
+
+    def _end_deletion(self, observed: Observed) -> None:
+        self.deleted.pop(observed.key, None)
+        if is_protected(observed.resource):
+            logger.warning("%s: %s", observed.key, UNMANAGED)
+            self.reporter.tell(observed, EventMessage("Delete", UNMANAGED, "Warning"))
 
 
 def _asks_for_a_new_pod(change: Change) -> bool:

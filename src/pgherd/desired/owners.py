@@ -8,6 +8,8 @@ from pgherd.desired.manifest import Manifest, present, without_nulls
 
 def owner_references(ctx: Context) -> list[Manifest]:
     """``OWN``. Claims, service accounts, role bindings and objects of other namespaces never get it."""
+    if ctx.postgresql.spec.deletion_protection:
+        return []
     owners: list[Manifest] = [without_nulls(owner) for owner in ctx.postgresql.metadata.owner_references or ()]
     if ctx.config.kubernetes.enable_owner_references and all(owner.get("uid") != ctx.uid for owner in owners):
         owners.append(controller_reference(ctx))

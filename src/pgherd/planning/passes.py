@@ -27,6 +27,7 @@ from pgherd.desired.template_check import own_libraries
 from pgherd.errors import Fault, ManifestError, Misnamed
 from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.certificates import ServerIdentity
+from pgherd.facts.deletion_protection import is_protected
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.pods import Pod
 from pgherd.facts.secret import Secret
@@ -182,7 +183,7 @@ async def plan_pass(
     """Plan for a cluster that is not being deleted. Reads the catalogs if roles or databases may differ."""
     manifest = observed.manifest
     if not isinstance(manifest, Postgresql):
-        return PlannedPass(observed, Plan(observed.key))
+        return _with_invalid_manifest(observed, config)
     if (blind := without_rights(observed)) is not None:
         return PlannedPass(observed, blind)
     try:
@@ -191,7 +192,7 @@ async def plan_pass(
         observed = await _with_evidence(observed, requested, trial, now, has_access=databases.access)
         context = await computed(effective_context, observed, requested)
     except ManifestError as fault:
-        return PlannedPass(replace(observed, manifest=fault), Plan(observed.key))
+        return _with_invalid_manifest(replace(observed, manifest=fault), config)
     addresses = superuser_addresses(observed, context)
     if databases.access and asks_for_needs(observed, context):
         observed = replace(observed, needs=await observe_needs(addresses))
@@ -202,6 +203,12 @@ async def plan_pass(
     observed = replace(observed, replication=replication, creations=databases.creations(observed.key))
     observed = replace(observed, last_catalogs=databases.last_catalogs(observed.key))
     return PlannedPass(observed, await computed(_plan, Cluster(observed, config, context, now)), context)
+
+
+def _with_invalid_manifest(observed: Observed, config: OperatorConfiguration) -> PlannedPass:
+    """Change nothing, except that ``spec.deletionProtection`` takes effect."""
+    steps = tuple(plan_kept_objects(observed, config)) if is_protected(observed.resource) else ()
+    return PlannedPass(observed, Plan(observed.key, (Section("kept objects", steps),) if steps else ()))
 
 
 async def _with_evidence(

@@ -115,6 +115,7 @@ spec:
     bar: {builtinLocale: C.UTF-8}
   clientCertificates: {zalando: {required: false}}
   spreadMembers: true
+  deletionProtection: false
   backup:
     destination: s3://bucket/path
     endpoint: https://s3.example.com

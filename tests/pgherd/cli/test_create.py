@@ -34,16 +34,16 @@ def spec(*assignments: str) -> dict[str, Any]:
 
 
 def test_the_production_example_is_what_the_command_prints(capsys: pytest.CaptureFixture[str]) -> None:
-    fields = {"volume": {"maxSize": "100Gi"}, "maintenanceWindows": ["Sun:02:00-04:00"]}
+    fields = {"volume": {"maxSize": "100Gi"}, "maintenanceWindows": ["Sun:02:00-04:00"], "deletionProtection": True}
     show("acid-shop", "", Choices(bucket="s3://shop-backups", secret="shop-backups", fields=fields))
     printed = capsys.readouterr()
     assert (yaml.safe_load(printed.out), printed.err) == (read("production"), "")
 
 
-def test_new_manifests_cause_neither_advice_nor_warnings() -> None:
+def test_new_manifests_lack_only_the_protection_and_cause_no_warnings() -> None:
     named = (new_manifest(name, "", Choices(members=1)) for name in ("shop", "acid-1", "a-pg-b", "a-b-c"))
     for manifest in (read("first"), yaml.safe_load(example("default")), *named):
-        assert list(missing(manifest["spec"])) == []
+        assert [one.fields for one in missing(manifest["spec"])] == [{"deletionProtection": True}]
         assert findings(Document(manifest, {})) == Findings()
 
 
@@ -76,7 +76,7 @@ def test_following_the_advice_leads_to_the_same_settings() -> None:
     changed = manifest = read("pooler")
     for advice in on_settings("acid-shop", manifest["spec"]):
         changed = merged(changed, patch_of(shlex.split(advice.fix.code.removeprefix("pgherd set acid-shop"))))
-    assert changed["spec"] == with_recommended(manifest["spec"]) != manifest["spec"]
+    assert changed["spec"] == with_recommended(manifest["spec"]) | {"deletionProtection": True} != manifest["spec"]
 
 
 @pytest.mark.parametrize(
@@ -104,8 +104,9 @@ def test_a_wrong_amount_is_asked_again(monkeypatch: pytest.MonkeyPatch) -> None:
     keyboard, terminal = os.openpty()
     with open(keyboard, "wb", buffering=0) as keys, open(terminal) as answers:
         monkeypatch.setattr("sys.stdin", answers)
-        keys.write(b"\n20GB\n 2Gi\n\n")
-        assert choose({}, may_ask=True) == Choices(memory="2Gi")
+        keys.write(b"\n20GB\n 2Gi\n\n\n")
+        assert choose({}, may_ask=True) == Choices(memory="2Gi", fields={"deletionProtection": True})
+        assert choose({}, may_ask=False) == Choices()
 
 
 @pytest.mark.system

@@ -104,6 +104,11 @@ def reasons(spec: dict[str, Any], options: dict[str, Any] | None = None) -> list
         ({"standby": {"standby_host": "x"}}, {}, "StandbyMembers"),
         ({}, {"min_instances": 3}, "InstanceLimits"),
         ({"enableShmVolume": False}, {}, "ShmVolumeStays"),
+        (
+            {"metadata": {"labels": {"app.kubernetes.io/instance": "shop"}}},
+            {"inherited_labels": ["app.kubernetes.io/instance"]},
+            "TrackingLabelInherited",
+        ),
     ],
 )
 def test_faults_are_reported(spec: dict[str, Any], options: dict[str, Any], reason: str) -> None:

@@ -740,6 +740,7 @@ OWN_FIELDS = {
             "topologySpreadConstraints": [_SPREAD],
         },
     ),
+    "deletionProtection": _spec(_OWNED, deletionProtection=True),
     "spreadMembers": _spec(spreadMembers=True),
     "spreadMembers+constraint": _spec({"topologySpreadConstraints": [_SPREAD]}, spreadMembers=True),
 }

@@ -21,6 +21,7 @@ def test_the_archive_is_listed_or_reported_as_missing(archived: bool) -> None:
         outlook=outlook,
         clock=Clock(datetime(2026, 3, 2, tzinfo=UTC), "UTC"),
         uid="u",
+        refusal="",
         mistyped=False,
         confirmation={},
         offers={"delete"},

@@ -151,6 +151,7 @@ class Reader:
         return self.shell(f"kubectl apply -f - <<'END'\n{manifest}END")
 
     def delete(self, name: str) -> None:
+        self._patch(f"postgresql {name}", {"spec": {"deletionProtection": None}})
         self.shell(f"kubectl delete postgresql {name}")
 
     def write(self, name: str, text: str) -> None:

@@ -143,7 +143,7 @@ def test_production() -> None:
         assert has_backup(endpoint)
         reader.delete("acid-shop")
 
-        reader.run("pgherd create", typing="1Gi\n1Gi\n\ny\n")
+        reader.run("pgherd create", typing="1Gi\n1Gi\n\ny\ny\n")
         reader.cluster().wait_settled(members=3)
         reader.delete("acid-shop")
         reader.run("--dry-run")

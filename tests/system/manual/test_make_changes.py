@@ -110,8 +110,10 @@ def make_mistakes(reader: Reader) -> None:
 
 
 def delete_a_claim(reader: Reader) -> None:
-    reader.reach("ClaimDeleted")
+    reader.reach("deletionProtection: true")
     shop = reader.create(numberOfInstances=1)
+    reader.run("--yes", status=1)
+    reader.reach("ClaimDeleted")
     reader.sql(orders(3))
     reader.shell("kubectl delete pvc pgdata-acid-shop-0 --wait=false")
     reader.compare_status("ClaimDeleted")

@@ -21,6 +21,7 @@ from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.api.types import ROLE_NAME
 from pgherd.errors import Fault
 from pgherd.fields.paths import path_of, shown
+from pgjobs.keys import CLONE_UNTIL
 
 DATABASE_CONTAINER = "postgres"
 
@@ -51,7 +52,13 @@ def check_postgresql(postgresql: Postgresql, config: OperatorConfiguration, *, c
         new = (*new_name_faults(postgresql.name), *_switched_off(postgresql, config), *_sources(postgresql))
     always = (*_roles(postgresql), *_containers(postgresql), *_extensions(postgresql))
     sections = (*service_faults(postgresql), *pooler_faults(postgresql), *_backup(postgresql), *_delay(postgresql))
-    return [*always, *sections, *new, *_quantities(postgresql)]
+    return [*always, *sections, *new, *_quantities(postgresql), *_protection(postgresql)]
+
+
+def _protection(postgresql: Postgresql) -> Iterator[Fault]:
+    if postgresql.spec.deletion_protection and CLONE_UNTIL in (postgresql.metadata.annotations or {}):
+        fix = f"remove the field, or the annotation {CLONE_UNTIL}"
+        yield Fault("spec.deletionProtection", "is not allowed in a temporary clone", fix)
 
 
 def _roles(postgresql: Postgresql) -> Iterator[Fault]:

@@ -95,6 +95,8 @@ class PostgresqlSpec(ApiModel):
     consists of letters, digits, `_` and `-`, the owner is a role of this cluster; other entries are skipped with a
     warning.
     """
+    deletion_protection: bool | None = Field(default=None, alias="deletionProtection")
+    """Refuse to delete this cluster or its namespace. If the resource disappears anyway, the database keeps running."""
     docker_image: str | None = Field(default=None, alias="dockerImage")
     """Spilo image for this cluster."""
     enable_backup_proof: bool | None = Field(default=None, alias="enableBackupProof")

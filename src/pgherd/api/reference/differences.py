@@ -214,7 +214,7 @@ SCHEMA_DIFFERENCES: tuple[Difference, ...] = (
     ),
     Difference(
         r"spec\.(additionalServices|backup|clientCertificates|databaseOptions|spreadMembers|standby\.(delay|stop_at)"
-        r"|tenants|userOptions|preparedDatabases.*\.defaultSchema)\b.*",
+        r"|deletionProtection|tenants|userOptions|preparedDatabases.*\.defaultSchema)\b.*",
         "not available, or only through variables and manual steps",
         "available, off by default",
         "everyday needs belong in the manifest, where they are validated and forecast",

@@ -27,6 +27,8 @@ class Recommendation:
     finding: str
     cost: str
     suits: Callable[[Spec], bool] = lambda _: True
+    needs_consent: bool = False
+    """True if a new manifest gets it only on request."""
 
 
 def _has_replicas(spec: Spec) -> bool:
@@ -87,6 +89,12 @@ RECOMMENDATIONS = (
         "restarts the poolers",
         lambda spec: _has_pooler(spec) and at_path(spec, "connectionPooler.resources") is None,
     ),
+    Recommendation(
+        {"deletionProtection": True},
+        "One wrong prune, or the deletion of the namespace, can delete this cluster.",
+        "restarts nothing; the field must be removed before a deletion; see docs/deletion.md",
+        needs_consent=True,
+    ),
 )
 
 
@@ -102,7 +110,7 @@ def with_recommended(spec: Spec) -> dict[str, Any]:
     """Return the spec with the recommended settings that it lacks."""
     result = dict(spec)
     for one in missing(spec):
-        for path, value in one.fields.items():
+        for path, value in () if one.needs_consent else one.fields.items():
             result = merged(result, _nested(path, value))
     return result
 

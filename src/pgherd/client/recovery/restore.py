@@ -33,7 +33,7 @@ OMITTED_FIELDS = (
     "clone", "standby", "hibernated", "streams", "enableLogicalBackup", "import", "export", "enableScheduledJobs",
     "connectionPooler", "enableConnectionPooler", "enableReplicaConnectionPooler",
     "serviceAnnotations", "masterServiceAnnotations", "replicaServiceAnnotations", "masterNodePort", "replicaNodePort",
-    "additionalServices", "tenants",
+    "additionalServices", "tenants", "deletionProtection",
 )  # fmt: skip
 """Fields that only the source may have.
 

@@ -39,6 +39,7 @@ OMITTED_FIELDS = frozenset(
         "enableBackupProof", "enableLogicalBackup", "fastFailover", "hibernated", "livenessProbe",
         "logicalBackupRetention", "logicalBackupSchedule", "maintenanceWindows", "patroni", "sidecars", "standby",
         "maxReplicaLag", "spreadMembers", "synchronousTimeoutSeconds", "topologySpreadConstraints",
+        "deletionProtection",
     }
 )  # fmt: skip
 """Fields that neither the data nor the pod needs. All others are copied, including fields added in the future."""

@@ -25,6 +25,7 @@ from pgherd.client.views.performance import current_statements, named
 from pgherd.client.views.server_age import on_age, read_versions
 from pgherd.errors import PgherdError
 from pgherd.kube.resources import PODS
+from pgjobs.keys import CLONE_UNTIL
 
 T = TypeVar("T")
 TABLES_SHOWN = 20
@@ -70,6 +71,8 @@ async def read_care(session: Session, name: str) -> Care:
     found.advice.sort(key=lambda advice: TOPICS.index(advice.topic))
     found.tables = sorted((table for table in found.tables if table.size), key=lambda one: -one.size)[:TABLES_SHOWN]
     inherited = await _inherited(session, resource)
+    if CLONE_UNTIL in (resource["metadata"].get("annotations") or {}):
+        inherited = {**inherited, "deletionProtection": False}  # a temporary clone refuses it
     found.recommended = list(on_settings(name, {**inherited, **resource["spec"]}))
     versions = await read_versions(session, members)
     found.outdated = on_age(versions.of_members)

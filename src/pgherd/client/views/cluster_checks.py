@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
@@ -21,6 +22,8 @@ from pgherd.client.views.server_age import on_age, read_versions
 from pgherd.conditions.details import details_of
 from pgherd.errors import Forbidden, KubernetesError, NotFound, PgherdError
 from pgherd.facts import fingerprint
+from pgherd.facts.deletion_protection import is_protected
+from pgherd.facts.view import View
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import (
     CHILDREN,
@@ -41,6 +44,10 @@ from pgjobs.keys import APPLIED
 LISTED = 3
 """Number of missing permissions that a check names."""
 CLUSTERS_AT_ONCE = 8
+_BINDING = "ValidatingAdmissionPolicyBinding"
+POLICY_BINDINGS = Resource(
+    "admissionregistration.k8s.io", "v1", f"{_BINDING.lower()}s", _BINDING, View, namespaced=False
+)
 
 
 async def installation(session: Session) -> AsyncIterator[Check]:
@@ -151,17 +158,38 @@ async def database_clusters(session: Session, *, everywhere: bool) -> list[Check
     """Check the clusters of the session's namespace, or of all. The first row says which."""
     if not everywhere:
         scope = Check("namespaces", CheckState.OK, f"only {session.namespace} is checked; -A checks all")
-        return [scope, *await refused_objects(session), *await server_ages(session)]
+        return [scope, *await _of_namespace(session)]
     try:
         clusters = await session.kube.list(POSTGRESQLS, Selection(""))
     except KubernetesError as error:
         return [Check("namespaces", CheckState.MISSING, str(error), "check each namespace with -n")]
     checks = [Check("namespaces", CheckState.OK, "all are checked")]
     for namespace in sorted({cluster.metadata.namespace for cluster in clusters}):
-        there = session.in_namespace(namespace)
-        found = [*await refused_objects(there), *await server_ages(there)]
+        found = await _of_namespace(session.in_namespace(namespace))
         checks += [replace(check, title=f"{check.title} in {namespace}") for check in found]
     return checks
+
+
+async def _of_namespace(session: Session) -> list[Check]:
+    return [*await refused_objects(session), *await deletion_policies(session), *await server_ages(session)]
+
+
+async def deletion_policies(session: Session) -> list[Check]:
+    """Check that the chart's admission policies are installed, if a cluster relies on them."""
+    title, protected, bindings = "deletion protection", "", []
+    try:
+        clusters = await session.kube.list(POSTGRESQLS, Selection(session.namespace))
+        protected = ", ".join(one.metadata.name for one in clusters if is_protected(one))
+        with suppress(NotFound):
+            bindings = await session.kube.list(POLICY_BINDINGS) if protected else []
+    except KubernetesError as error:
+        return [Check(title, CheckState.WARNING, f"unknown: {error}")] if protected else []
+    if not protected:
+        return []
+    if {one.metadata.name.rpartition("-protected-")[2] for one in bindings} >= {"clusters", "namespaces"}:
+        return [Check(title, CheckState.OK, "the admission policies are installed")]
+    found = f"the admission policies are missing, so deleting the namespace destroys {protected}"
+    return [Check(title, CheckState.WARNING, found, "on Kubernetes 1.30 or later, install them: see docs/deletion.md")]
 
 
 async def refused_objects(session: Session) -> list[Check]:

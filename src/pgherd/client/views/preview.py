@@ -29,6 +29,7 @@ from pgherd.conditions.details import details_of
 from pgherd.desired.databases.secrets import role_secrets
 from pgherd.errors import Forbidden, NotFound
 from pgherd.facts import decoding
+from pgherd.facts.deletion_protection import is_protected
 from pgherd.facts.key import Key
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.operations import PostgresOperation
@@ -105,6 +106,8 @@ class ClusterPreview:
     """The part of ``blind`` that is about objects and settings, and not about running servers."""
     intent: tuple[str, ...] = ()
     """The edits of the manifest, in the words that the history will use."""
+    ends_protection: bool = False
+    """True if the edit turns ``spec.deletionProtection`` off."""
 
     @property
     def untried(self) -> list[str]:
@@ -160,17 +163,20 @@ async def preview_cluster(
     durations = Durations(measured(entries), pauses(entries))
     ahead = forecast(result, config, now, durations)
     at_once = _at_once(ahead, partial(forecast, config=config, now=now, measured=durations), result, now)
-    intent = tuple(map(of_edit, await _edits(session, resource, scenario)))
-    return ClusterPreview(planned, config, settings.source, ahead, blind, at_once, lacking, intent)
+    edits, ends_protection = await _edits(session, resource, scenario)
+    intent = tuple(map(of_edit, edits))
+    return ClusterPreview(planned, config, settings.source, ahead, blind, at_once, lacking, intent, ends_protection)
 
 
-async def _edits(session: Session, edited: PostgresqlResource, scenario: Scenario) -> tuple[Edit, ...]:
-    """Compare the scenario's manifest with the stored one."""
+async def _edits(session: Session, edited: PostgresqlResource, scenario: Scenario) -> tuple[tuple[Edit, ...], bool]:
+    """Return the scenario's edits of the stored manifest, and True if they end its deletion protection."""
     if scenario.manifest is None and scenario.patch is None:
-        return ()
+        return (), False
     spec = fields(edited.spec)
     stored = await session.kube.find(POSTGRESQLS.at(*edited.key))
-    return (creation_of(spec), *contents_of(spec)) if stored is None else edits_between(fields(stored.spec), spec)
+    if stored is None:
+        return (creation_of(spec), *contents_of(spec)), False
+    return edits_between(fields(stored.spec), spec), is_protected(stored) and not is_protected(edited)
 
 
 async def _resource(session: Session, name: str, scenario: Scenario) -> PostgresqlResource:

@@ -168,6 +168,7 @@ def _claim_retention(ctx: Context) -> Manifest:
     options = ctx.config.kubernetes
     policy = options.persistent_volume_claim_retention_policy or {}
     may_delete = options.enable_persistent_volume_claim_deletion or ctx.is_temporary_clone or not owner_references(ctx)
+    may_delete = may_delete and not ctx.postgresql.spec.deletion_protection
     return {
         "whenDeleted": "Delete" if policy.get("when_deleted") == "delete" and may_delete else "Retain",
         "whenScaled": "Delete" if policy.get("when_scaled") == "delete" and replica_count(ctx) else "Retain",

@@ -158,8 +158,10 @@ def _difference(observed: Observed, ctx: Context, present: Delivered | None) -> 
     variables = _variables(pod)
     changed = tuple(name for name, value in option_variables(ctx).items() if variables.get(name) != value)
     separable = not changed and (pod.get("securityContext") or {}) == pod_security(ctx)
-    # The takeover has its own rules for the variables that the Zalando operator wrote.
-    return _Difference(image, extensions, () if current.metadata.adoptable else changed, separable)
+    # The takeover has its own rules for the variables that the Zalando operator wrote. A restored template has
+    # those of another cluster, so its members cannot keep them.
+    is_foreign = current.metadata.adoptable or is_being_restored(observed)
+    return _Difference(image, extensions, () if is_foreign else changed, separable)
 
 
 def _variables(pod: Manifest) -> Mapping[str, str]:

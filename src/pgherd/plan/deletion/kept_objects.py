@@ -1,4 +1,4 @@
-"""Keeps the garbage collector from the Secrets and claims that the configuration keeps after a deletion.
+"""Keeps the garbage collector from the objects that an option or ``spec.deletionProtection`` keeps.
 
 An apply cannot remove their owner references. Those belong to the request that created the object, to the Zalando
 operator or to Kubernetes, and the Secret of a removed user is no longer applied at all.
@@ -12,8 +12,11 @@ import msgspec
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.desired.manifest import without_nulls
+from pgherd.facts.config_and_storage import HISTORY, ConfigMap
+from pgherd.facts.deletion_protection import is_protected
 from pgherd.facts.metadata import OwnerReference
 from pgherd.facts.observed import Observed
+from pgherd.facts.view import View
 from pgherd.plan.deletion.tear_down import Group, groups, members_of
 from pgherd.plan.steps import PatchObject
 
@@ -23,15 +26,14 @@ KINDS = ("PersistentVolumeClaim", "Secret")
 
 def plan_kept_objects(observed: Observed, config: OperatorConfiguration) -> Iterator[PatchObject]:
     """Remove the references to owners that are deleted together with the cluster."""
-    deleted = {kind for group in groups(observed, config) for kind in group.kinds}
-    kept = Group(tuple(kind for kind in KINDS if kind not in deleted))
-    for kind, view in members_of(kept, observed, config):
+    keeper = "spec.deletionProtection" if is_protected(observed.resource) else "the configuration"
+    for kind, view in _kept(observed, config):
         metadata = view.metadata
         remaining = [owner for owner in metadata.owner_references if not _must_go(owner, observed)]
         if len(remaining) == len(metadata.owner_references) or metadata.deleting:
             continue
         yield PatchObject(
-            reason="the configuration keeps it when the cluster is deleted",
+            reason=f"{keeper} keeps it when the cluster is deleted",
             kind=kind,
             namespace=metadata.namespace,
             name=metadata.name,
@@ -39,6 +41,14 @@ def plan_kept_objects(observed: Observed, config: OperatorConfiguration) -> Iter
             what="remove the owner reference",
             resource_version=metadata.resource_version,
         )
+
+
+def _kept(observed: Observed, config: OperatorConfiguration) -> list[tuple[str, View]]:
+    """Pods stay with their StatefulSet. Operations and the history belong to one resource."""
+    deleted = {kind for group in groups(observed, config) for kind in group.kinds}
+    kinds = {*KINDS, *deleted} - ({"Pod", "PostgresOperation"} if is_protected(observed.resource) else deleted)
+    found = members_of(Group(tuple(sorted(kinds))), observed, config)
+    return [(kind, view) for kind, view in found if not (isinstance(view, ConfigMap) and HISTORY in view.data)]
 
 
 def _must_go(owner: OwnerReference, observed: Observed) -> bool:

@@ -37,6 +37,7 @@ from pgherd.desired.names import (
 )
 from pgherd.desired.template_check import NAME_SUFFIX
 from pgherd.facts import volume_kinds
+from pgherd.facts.deletion_protection import is_protected, refusal
 from pgherd.facts.member_volumes import MemberVolumes
 from pgherd.facts.observed import Observed
 from pgherd.facts.pods import Pod
@@ -55,6 +56,10 @@ from pgjobs.keys import SECRET_CLUSTER
 FINALIZER = "postgres-operator.acid.zalan.do"
 DELETED = "the cluster was deleted"
 ALL_GONE = "all children are gone"
+UNMANAGED = (
+    "the resource was deleted although it has spec.deletionProtection, so the database keeps running without the "
+    "operator. To fix: apply its manifest again"
+)
 RELEASE = "remove the finalizer"
 RECHECK = 30.0
 """Seconds; every deletion also arrives as an event."""
@@ -90,11 +95,13 @@ def groups(observed: Observed, config: OperatorConfiguration) -> Iterator[Group]
 
 
 def protection(observed: Observed, config: OperatorConfiguration, today: str) -> Blocked | None:
-    """Block the deletion if a required delete protection annotation is missing (spec api 5.1).
+    """Block the deletion if the manifest forbids it, or if a required annotation is missing (spec api 5.1).
 
     ``today`` is the date in UTC, ``YYYY-MM-DD``.
     """
     resource = observed.resource
+    if is_protected(resource):
+        return Blocked("deletion", refusal(observed.key))
     if observed.is_temporary_clone:
         return None
     return unconfirmed(observed.key.name, resource.metadata.annotations if resource else {}, config, today)
@@ -120,15 +127,29 @@ def plan_deletion(observed: Observed, config: OperatorConfiguration, now: dateti
 
     With ``gone``, the resource no longer exists: ``observed`` has its last known state, and there is no finalizer.
     """
+    if is_protected(observed.resource):
+        return Plan(observed.key, (Section("deletion", tuple(_leave_running(observed, gone=gone))),))
     if blocked := protection(observed, config, now.date().isoformat()):
         return Plan(observed.key, (Section("deletion", blocked=(blocked,)),))
     first = tuple(before_deletion(observed, config))
     if any(isinstance(step, Switchover) for step in first):
         return Plan(observed.key, (Section("deletion", first),))
-    steps = (*first, *_next_group(observed, config, now)) or (() if gone else tuple(_release(observed, config)))
+    steps = (*first, *_next_group(observed, config, now))
+    if not steps and not gone:
+        left = sorted(_left(observed, config)) if config.kubernetes.enable_secrets_deletion else []
+        steps = tuple(_release(observed, ALL_GONE, *left))
     # A section of its own, so that its failure does not stop the deletion.
     release = (Section("transfers", abandon),) if (abandon := tuple(transfer.before_deletion(observed))) else ()
     return Plan(observed.key, (*release, Section("deletion", steps)))
+
+
+def _leave_running(observed: Observed, *, gone: bool) -> Iterator[Step]:
+    """Delete nothing, and let the resource go, so that its manifest can be applied again."""
+    for operation in observed.operations or ():
+        if operation.metadata.deleting:
+            yield from release_operation(operation, DELETED)
+    if not gone:
+        yield from _release(observed, UNMANAGED)
 
 
 def _next_group(observed: Observed, config: OperatorConfiguration, now: datetime) -> Iterator[Step]:
@@ -260,12 +281,11 @@ def _with_keys(observed: Observed, step: Delete) -> Delete:
     return DeleteWithKeys(**vars(step), address=member.address)
 
 
-def _release(observed: Observed, config: OperatorConfiguration) -> Iterator[Step]:
+def _release(observed: Observed, reason: str, *left: str) -> Iterator[Step]:
     resource = observed.resource
-    left = sorted(_left(observed, config)) if config.kubernetes.enable_secrets_deletion else []
     if resource is not None and FINALIZER in resource.metadata.finalizers:
         yield PatchObject(
-            reason="; ".join((ALL_GONE, *left)),
+            reason="; ".join((reason, *left)),
             kind="postgresql",
             namespace=observed.key.namespace,
             name=observed.key.name,

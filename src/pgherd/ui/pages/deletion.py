@@ -7,6 +7,7 @@ from datetime import UTC, datetime
 from pgherd.client.views.overview import find
 from pgherd.client.views.preview import preview_cluster
 from pgherd.errors import PgherdError
+from pgherd.facts.deletion_protection import refusal_for
 from pgherd.kube.client import Preconditions
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.plan.deletion.preview import deletion_preview
@@ -17,6 +18,7 @@ async def delete(request: PageRequest) -> Page:
     """Preview the deletion (GET) or perform it (POST). The UID protects a newer cluster of the same name."""
     key, mistyped = request.key, False
     resource = await find(request.session, key.name)
+    refusal = refusal_for(resource)
     ahead = await preview_cluster(request.session, key.name, "")
     request.unread.sentences.extend(ahead.unread)
     options = ahead.config.kubernetes
@@ -26,6 +28,8 @@ async def delete(request: PageRequest) -> Page:
     }
     confirmation = {name: value for name, value in confirmation.items() if name}
     if request.http.method == "POST":
+        if refusal:
+            raise PgherdError(refusal)
         form = await request.http.form()
         if form.get("uid") != resource["metadata"]["uid"]:
             raise PgherdError(f"{key} was deleted and recreated since this page was opened. To fix: open it again")
@@ -37,5 +41,6 @@ async def delete(request: PageRequest) -> Page:
             return go_to("/")
     outlook = deletion_preview(ahead.planned.observed, ahead.config, datetime.now(UTC))
     content = {"key": key, "outlook": outlook, "confirmation": confirmation, "uid": resource["metadata"]["uid"]}
+    content["refusal"] = refusal
     status = 422 if mistyped else 200
     return Page("deletion.html", {**content, "mistyped": mistyped, "offers": await request.offers()}, key, status)

@@ -20,6 +20,7 @@ from pgherd.client.session import Session
 from pgherd.client.settings import of_cluster
 from pgherd.client.views.operators import operators
 from pgherd.errors import Forbidden, KubernetesError, ManifestError, NotFound, PgherdError
+from pgherd.facts.deletion_protection import refusal_for
 from pgherd.facts.key import Key
 from pgherd.kube.client import Selection
 from pgherd.kube.resources import DEPLOYMENTS, PODS, POSTGRESQLS, SERVICES, STATEFUL_SETS, Resource
@@ -92,6 +93,8 @@ async def update(request: PageRequest) -> Any:
 
 async def delete(request: PageRequest) -> None:
     """Delete the resource. This endpoint has no confirmation, so deletion protection still applies."""
+    if refusal := refusal_for(await _whole(request, POSTGRESQLS)):
+        raise Forbidden(refusal, code=403)
     await request.kube.delete(POSTGRESQLS.at(*request.key))
 
 

@@ -157,6 +157,7 @@ def test_the_production_cluster_is_backed_up_and_proved(kubectl):
         eventually(lambda: cluster.condition("BackedUp").get("status") == "True", "a base backup is in the store")
         kubectl("create", "job", "first-proof", "--from=cronjob/acid-shop-backup-proof")
         kubectl("wait", "job/first-proof", "--for=condition=Complete", "--timeout=4m")
+        cluster.change(deletionProtection=False)
         kubectl("delete", "postgresql,job", "--all")
         kubectl("wait", "pod", "--all", "--for=delete", "--timeout=4m")
 

@@ -135,7 +135,9 @@ def new_scene(cleanup: contextlib.ExitStack, fields: Mapping[str, Any], *, relea
     place = cleanup.enter_context(_platform(release, has_bucket=has_bucket))
     place.operator.start()
     manifest = yaml.safe_load(pgherd(place, "create", NAME, "--dry-run").stdout)
-    manifest["spec"] = merged(example("production") if production else manifest["spec"], fields)
+    # The platform deletes the cluster with its namespace.
+    unprotected = merged(example("production"), {"deletionProtection": None})
+    manifest["spec"] = merged(unprotected if production else manifest["spec"], fields)
     archived_wal = partial(wal_in_folder, Path(place.home, "archives"))
     if has_bucket:
         endpoint = cleanup.enter_context(Servers(place.own_address)).variables("s3", "")["AWS_ENDPOINT"]

@@ -211,7 +211,7 @@ def _in_the_pods() -> Iterator[Mistake]:
             **_below("clone", s3_access_key_id="wrong", s3_secret_access_key="wrong"),
             **dict.fromkeys(("enableLogicalBackup", "enableBackupProof", "enableServerCertificate"), True),
             **dict.fromkeys(("spreadMembers", "podSecurityRestricted", "volume.isSubPathExpr"), True),
-            **dict.fromkeys(("enableScheduledJobs", "backup.recover"), False),
+            **dict.fromkeys(("enableScheduledJobs", "backup.recover", "deletionProtection"), False),
             "patroni.initdb[encodng]": "UTF8",
             "additionalVolumes[0].targetContainers": ["postgresql"],
             "postgresql.tuning": "auto",

@@ -1,4 +1,4 @@
-"""A page that was opened before its cluster was deleted and recreated changes nothing of the new one."""
+"""Edits and deletions of a cluster that was recreated, is protected, or is applied by a tool."""
 
 from __future__ import annotations
 
@@ -49,3 +49,20 @@ async def test_neither_a_change_nor_a_deletion_reaches_the_new_cluster(
     change["apply"] = "{uid}/{generation}".format(**present["metadata"])
     assert (await browser.post(f"{PAGE}/plan", data=change)).status_code == 303
     assert (await server.kube.get(CLUSTER))["spec"]["numberOfInstances"] == 1
+
+
+async def test_a_protected_cluster_is_not_deleted(server: Server, browser: httpx2.AsyncClient) -> None:
+    await server.kube.create(POSTGRESQLS, {**MANIFEST, "spec": {**MANIFEST["spec"], "deletionProtection": True}})
+    present = await server.kube.get(CLUSTER)
+    deletion = {"name": "default/acid-minimal-cluster", "uid": present["metadata"]["uid"]}
+    for answer in (await browser.get(f"{PAGE}/delete"), await browser.post(f"{PAGE}/delete", data=deletion)):
+        assert "deletionProtection=false" in answer.text
+    assert await server.kube.get(CLUSTER) == present
+
+
+async def test_the_plan_has_the_change_for_git(server: Server, browser: httpx2.AsyncClient) -> None:
+    await server.kube.create(POSTGRESQLS, MANIFEST, manager="argocd-controller")
+    edited = yaml.safe_dump({**MANIFEST, "spec": {**MANIFEST["spec"], "numberOfInstances": 1}})
+    answer = await browser.post(f"{PAGE}/plan", data={"manifest": edited, "begun": yaml.safe_dump(MANIFEST)})
+    assert "Argo CD (argocd-controller) will undo this change" in answer.text
+    assert "<pre>  spec:\n    numberOfInstances: 1</pre>" in answer.text
