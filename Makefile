@@ -5,7 +5,7 @@ PYTEST_ARGS ?=
 # Hundreds of processes import the same modules, so they must share bytecode.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: site krew help up down test test-system test-long test-crash test-console test-forecast test-attacks test-archive test-upgrade soak soak-user soak-faults check wording fmt docs benchmarks clean kubernetes kubernetes-down bucket images install uninstall manifests test-kubernetes test-disaster test-update
+.PHONY: site krew help up down test test-system test-long test-crash test-console test-forecast test-attacks test-archive test-upgrade soak soak-user soak-faults check wording fmt docs benchmarks clean kubernetes kubernetes-down bucket images install uninstall manifests test-kubernetes test-disaster test-gitops test-update
 
 # List the targets.
 help:
@@ -91,6 +91,11 @@ kubernetes-down: ## stop it and keep its data (`python3 hack/kubernetes wipe` re
 test-disaster:
 	@hack/environment.sh development
 	$(BIN)/python -m tests.system.disaster_trial
+
+# Apply the production example in a loop, delete it, and restore its namespace (after `make images`).
+test-gitops:
+	@hack/environment.sh development
+	$(BIN)/python -m tests.system.gitops_trial
 
 # Update the previous release on a real Kubernetes under writes (after `make images`).
 test-update:

@@ -123,8 +123,7 @@ class KubernetesPlatform(Platform):
 
     def volume(self, pod: str, template: str = "pgdata") -> Path:
         """Return the folder of a member's volume. The nodes of `make kubernetes` keep it on this machine."""
-        name = self.api.get(f"{self.core}/persistentvolumeclaims/{template}-{pod}")["spec"]["volumeName"]
-        return Path(self.api.get(f"/api/v1/persistentvolumes/{name}")["spec"]["local"]["path"])
+        return folder_of(self.api, self.api.get(f"{self.core}/persistentvolumeclaims/{template}-{pod}"))
 
     def join_network(self, node: str) -> None:
         """Make this thread's later connections from that node's network."""
@@ -146,10 +145,19 @@ class KubernetesPlatform(Platform):
             hack("component", node, "kubelet", "on")
 
     def pids(self, pod: str) -> dict[int, str]:
-        """Return the pod's processes. They are all visible on the host that runs the nodes."""
-        status = self.api.get(f"{self.core}/pods/{pod}")["status"]
-        ids = [one.get("containerID", "").rpartition("/")[2] for one in status.get("containerStatuses", [])]
-        return command_lines([pid for mark in ids if mark for pid in _members(mark)])
+        return processes_of(self.api, pod)
+
+
+def folder_of(api: Api, claim: Mapping[str, Any]) -> Path:
+    """Return the folder of a bound claim."""
+    return Path(api.get(f"/api/v1/persistentvolumes/{claim['spec']['volumeName']}")["spec"]["local"]["path"])
+
+
+def processes_of(api: Api, pod: str) -> dict[int, str]:
+    """Return the pod's processes. They are all visible on the host that runs the nodes."""
+    status = api.get(f"{api.root()}/pods/{pod}")["status"]
+    ids = [one.get("containerID", "").rpartition("/")[2] for one in status.get("containerStatuses", [])]
+    return command_lines([pid for mark in ids if mark for pid in _members(mark)])
 
 
 def _members(container: str) -> Iterator[int]:

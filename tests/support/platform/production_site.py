@@ -7,6 +7,7 @@ import contextlib
 import ctypes
 import os
 import re
+import shutil
 import socket
 import subprocess
 import sys
@@ -110,14 +111,21 @@ def new_kubernetes(home: Path, checkouts: set[Path]) -> Iterator[Path]:
 
 
 @contextlib.contextmanager
-def site(home: Path, relay: Relay, checkout: Path = ROOT, **changes: object) -> Iterator[Cluster]:
+def site(
+    home: Path, relay: Relay, checkout: Path = ROOT, namespace: str = "default", **changes: object
+) -> Iterator[Cluster]:
     """Start a new Kubernetes, install the checkout's operator, and apply its example with the store's address.
 
     ``changes`` are merged into the example's ``spec``.
     """
     helm, kubectl = program("helm"), program("kubectl")
     with new_kubernetes(home, {checkout, ROOT}) as kubeconfig, inside():
-        api = Api.of_kubeconfig(kubeconfig, "default")
+        api = Api.of_kubeconfig(kubeconfig, namespace)
+        if namespace != "default":
+            run(kubectl, "create", "namespace", namespace)
+            # kubectl writes YAML, which the cluster's own scripts cannot read.
+            os.environ["KUBECONFIG"] = str(shutil.copy(kubeconfig, kubeconfig.with_name("user.kubeconfig")))
+            run(kubectl, "config", "set-context", "--current", "--namespace", namespace)
         manifest = yaml.safe_load((checkout / "examples/production.yaml").read_text())
         manifest = merged(manifest, {"spec": changes})
         manifest["spec"]["backup"]["endpoint"] = relay.listen(urlsplit(api.server).hostname)
