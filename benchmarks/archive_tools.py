@@ -55,6 +55,8 @@ class Place:
     database: Database
     folder: Path
     store: Mapping[str, str]
+    server: Mapping[str, object] = field(default_factory=dict)
+    """pgBackRest's settings for another server than ``database``."""
 
 
 Start = Callable[[Place], AbstractContextManager[Tool]]
@@ -124,7 +126,7 @@ def pgbackrest(program: str, more: Mapping[str, object], place: Place) -> Iterat
             "repo1-s3-key": place.store["AWS_ACCESS_KEY_ID"],
             "repo1-s3-key-secret": place.store["AWS_SECRET_ACCESS_KEY"],
         }
-    server = {"pg1-path": data, "pg1-socket-path": place.database.folder, "pg1-user": "postgres"}
+    server = {"pg1-path": data, "pg1-socket-path": place.database.folder, "pg1-user": "postgres", **place.server}
     lines = ["[global]", *(f"{name}={value}" for name, value in settings.items())]
     lines += ["[global:archive-push]", f"process-max={THREADS}"]
     lines += ["[demo]", *(f"{name}={value}" for name, value in server.items())]

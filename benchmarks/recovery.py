@@ -17,20 +17,16 @@ One PostgreSQL holds pgbench's tables. Each tool backs it up to one S3 store, an
 from __future__ import annotations
 
 import argparse
-import asyncio
-import multiprocessing
 import os
 import random
 import shlex
 import shutil
-import socket
 import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from urllib.parse import urlsplit
 
 import psycopg
 from archive_tools import OURS, Place, Tool, ours, pgbackrest, run
@@ -47,6 +43,7 @@ from pgarchive.processors import usable_cores
 from pgherd_instance.jobs.restore.restore_in_place import STARTS
 from tests.pgarchive.databases import Database, place
 from tests.support.stores.object_stores import Servers
+from tests.support.stores.slow_store import DelayingProxy
 
 PEER = "pgBackRest"
 BEST = {
@@ -61,38 +58,6 @@ SERVER = {"archive_mode": "off", "shared_buffers": "256MB", "max_wal_size": "4GB
 SERVER["recovery_init_sync_method"] = "syncfs"
 UPDATE = "UPDATE pgbench_accounts SET abalance = abalance + 1 WHERE aid >= %s AND aid < %s"
 ROWS_AT_ONCE = 20_000
-
-
-class DelayingProxy:
-    """Forwards TCP connections in its own process. What a client sends first, or after an answer, is delayed."""
-
-    def __init__(self, address: str) -> None:
-        self.seconds, self._store = multiprocessing.Value("d", 0.0, lock=False), urlsplit(address)
-        listener = socket.create_server((self._store.hostname, 0))
-        self.address = f"https://{self._store.hostname}:{listener.getsockname()[1]}"
-        multiprocessing.get_context("fork").Process(
-            target=lambda: asyncio.run(self._serve(listener)), daemon=True
-        ).start()
-
-    async def _serve(self, listener: socket.socket) -> None:
-        await (await asyncio.start_server(self._forward, sock=listener, limit=1 << 20)).serve_forever()
-
-    async def _forward(self, client_in: asyncio.StreamReader, client_out: asyncio.StreamWriter) -> None:
-        store_in, store_out = await asyncio.open_connection(self._store.hostname, self._store.port, limit=1 << 20)
-        is_answered = True
-
-        async def pump(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-            nonlocal is_answered
-            with suppress(OSError):
-                while piece := await reader.read(1 << 20):
-                    is_request, is_answered = reader is client_in and is_answered, reader is store_in
-                    if is_request:
-                        await asyncio.sleep(self.seconds.value)
-                    writer.write(piece)
-                    await writer.drain()
-            writer.close()
-
-        await asyncio.gather(pump(client_in, store_out), pump(store_in, client_out))
 
 
 def timed(name: str, work: Callable[[], object], times: dict[str, float]) -> None:

@@ -37,6 +37,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from pgherd.desired.patroni.image_defaults import IMAGE_PARAMETERS
 from pgherd.desired.patroni.tuning import GB, MB, MemberSize, tune
 from pgherd_instance.config import defaults
+from tests.support.host.control_groups import cgroup
 from tests.support.host.polling import eventually
 from tests.support.servers.postgresql_server import UNPRIVILEGED_ID, binaries, unprivileged
 
@@ -81,19 +82,6 @@ class Server:
         """Return seconds, seconds of CPU, and MiB of WAL."""
         cpu = int((self.groups["cpuacct"] / "cpuacct.usage").read_text()) / 1e9
         return time.monotonic(), cpu, float(self.sql("SELECT pg_current_wal_lsn() - '0/0'")) / MB
-
-
-@contextmanager
-def cgroup(controller: str) -> Iterator[Path]:
-    """Create a cgroup below that of this process, whose limits still apply."""
-    own = re.search(rf"[:,]{controller}(?:,\w+)?:/(.*)", Path("/proc/self/cgroup").read_text())[1]
-    group = Path("/sys/fs/cgroup", controller, own, f"pgherd-tuning-{os.getpid()}")
-    group.mkdir(exist_ok=True)  # cpu and cpuacct often share a hierarchy
-    try:
-        yield group
-    finally:
-        if group.exists():
-            group.rmdir()
 
 
 @contextmanager

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import os
 import tempfile
+from collections.abc import Iterator
+from contextvars import ContextVar
 from pathlib import Path
 
 from tests.support.host import janitor
@@ -16,6 +19,17 @@ NEEDED = 8 << 30
 """Free bytes below which the disk is used."""
 CREATED: list[Path] = []
 """The folders that this process has created. Many no longer exist."""
+_ON_DISK = ContextVar("on_disk", default=False)
+
+
+@contextlib.contextmanager
+def on_disk() -> Iterator[None]:
+    """Create the block's scratch folders on the disk, for a test that limits the page cache."""
+    before = _ON_DISK.set(True)
+    try:
+        yield
+    finally:
+        _ON_DISK.reset(before)
 
 
 def scratch_folder(prefix: str, disk: str | None = None) -> Path:
@@ -24,7 +38,7 @@ def scratch_folder(prefix: str, disk: str | None = None) -> Path:
     Tests kill processes and never cut the power, so disk writes would only cost time. Benchmarks and the random
     faults always use the disk.
     """
-    in_memory = os.environ.keys() & {"PYTEST_VERSION", IN_MEMORY} and _memory_is_usable()
+    in_memory = os.environ.keys() & {"PYTEST_VERSION", IN_MEMORY} and _memory_is_usable() and not _ON_DISK.get()
     return disk_folder(prefix, MEMORY if in_memory else disk)
 
 
