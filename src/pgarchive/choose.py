@@ -78,6 +78,7 @@ class Choice:
     """The problem of the chosen backup, if it was named or there is no better one."""
     last_commit: datetime | None = None
     """The last commit that recovery replays. A recovery to the end also gets what is archived meanwhile."""
+    last_commit_lsn: int = 0
     beyond: int | None = None
     """The LSN of the first record that is known to be after the target."""
     last_needed: str = ""

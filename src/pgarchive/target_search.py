@@ -137,6 +137,7 @@ def _locate(reader: WalReader, choice: Choice, target: Target) -> Answer:
         choice,
         wal_size=len(backwards) * size,
         last_commit=commit.time if commit else None,
+        last_commit_lsn=commit.lsn if commit else 0,
         beyond=beyond.lsn if beyond else None,
         last_needed=str(reader.segment(needed)) if target.is_limited else "",
         substitutes=dict(_substitutes(reader, backup, needed)),

@@ -24,7 +24,7 @@ PAGE = 8192
 _PAGE_HEADER = struct.Struct("<HHIQI")
 LONG_HEADER = struct.Struct("<HHIQIIQ")
 """The first page of a segment: magic, flags, timeline, address, remaining length, padding, system identifier."""
-_SHORT, _LONG = 24, 40
+_SHORT, FIRST_RECORD = 24, 40
 """Bytes of a page's header; the first page of a segment has the long one."""
 
 _ALIGNMENT = 8
@@ -129,7 +129,7 @@ def _pages(segment: Segment, pieces: Pieces) -> Iterator[tuple[int, int, bytes]]
             if address != position:
                 # Never written, or left from an earlier use of the file: the WAL ends here.
                 return
-            header = _SHORT if position % segment.size else _LONG
+            header = _SHORT if position % segment.size else FIRST_RECORD
             yield position + header, remaining, bytes(content[at + header : at + PAGE])
             position += PAGE
         rest = bytes(content[whole:])

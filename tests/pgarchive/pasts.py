@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 
 from pgarchive import backup
+from pgarchive.archive import Archive
 from pgarchive.archiver.archived_until import archived_until
 from pgarchive.archiver.tail_sender import TailSender
 from pgarchive.archiver.wal_directory import WalDirectory
@@ -18,6 +19,8 @@ from tests.pgarchive.servers import MAJOR
 from tests.support.host.polling import eventually
 
 AT_ONCE = 1e-9
+FIRST_LINK = 48
+"""Offset of ``xl_prev`` in the first record of a WAL file."""
 
 
 @dataclass
@@ -75,6 +78,16 @@ class Past:
             self._rows_of_primary = set(self._rows_of_replica)
         self._promote()
 
+    def snapshot(self) -> None:
+        """Return to the volume as it was at ``lag``. It ends its WAL file in another way than the archived one does."""
+        database = self.source.database
+        database.stop("immediate")
+        shutil.rmtree(database.data)
+        (database.folder / "replica").rename(database.data)
+        self._rows_of_primary = set(self._rows_of_replica)
+        database.start(**self.source.archiving)
+        self.switchover()
+
     def _promote(self) -> None:
         database = self.source.database
         (database.data / "standby.signal").touch()
@@ -109,3 +122,11 @@ def lost_after(events: str) -> Iterator[Past]:
                 getattr(past, event)()
             database.stop("immediate")
         yield past
+
+
+def break_link(archive: Archive, name: str) -> None:
+    """Store a WAL file again, as if it continued another version of the previous one. That must end with a switch."""
+    content = bytearray(b"".join(archive.wal.read(name)))
+    content[FIRST_LINK] ^= 8
+    stored = next(filter(archive.store.stat, archive.codec.names(f"wal_005/{name}")))
+    archive.store.write(stored, archive.codec.encode([bytes(content)]))

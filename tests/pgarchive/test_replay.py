@@ -17,6 +17,7 @@ from pgarchive import recovery, restore, tails, target_search
 from pgarchive.archive import read_contents
 from pgarchive.archiver.recovery import fetching
 from pgarchive.archiver.stop import position_before
+from pgarchive.catalog import Directory, Found, read_catalog
 from pgarchive.choose import Impossible, Target
 from pgarchive.names import format_lsn
 from pgarchive.wal import open_archive
@@ -24,6 +25,7 @@ from pgarchive.wal_records import PAGE
 from pgherd_instance.jobs import promotion_report
 from pgherd_instance.jobs.promotion import replay_to_end
 from pgherd_instance.postgres import recovery_report
+from pgherd_instance.postgres.replay_check import ReplayCheck
 from pgherd_instance.system.volume import VolumeLayout
 from tests.pgarchive.databases import Database, place, restore_command
 from tests.pgarchive.pasts import Past, lost_after
@@ -79,10 +81,23 @@ def by_recovery(past: Past, timeline: int | None = None) -> Outcome:
     answer = target_search.find(archive, read_contents(archive), Target(timeline=timeline))
     if isinstance(answer, Impossible):
         return set(), str(answer)
+    return by_plan(past, Found(Directory(past.variables, archive, read_contents(archive)), *answer))[0], ""
+
+
+def plan_of(past: Past) -> Found:
+    return read_catalog([past.variables]).find(Target())
+
+
+def by_plan(past: Past, plan: Found) -> tuple[set[int], str]:
+    """Return the rows and the report. The check must accept the replay."""
     with first_backup(past) as copy, fetching(past.variables, copy.data) as command:
-        recovery.write(copy.data, recovery.settings(*answer, command))
-        with copy.running():
-            return rows_of(copy), ""
+        recovery.write(copy.data, recovery.settings(plan.choice, plan.limit, command))
+        with copy.running(log_timezone="UTC"):
+            rows, check = rows_of(copy), ReplayCheck(plan, copy.data)
+            check.require_target()
+        for line in (copy.folder / "log").read_text().splitlines():
+            check.read(line)
+        return rows, check.report()
 
 
 def by_member(past: Past) -> Outcome:
@@ -119,6 +134,32 @@ def past(request: pytest.FixtureRequest) -> Iterator[Past]:
 @pytest.mark.parametrize("way", [by_recovery, by_member, long(by_standby_cluster)])
 def test_each_way_reaches_the_last_archived_commit(past, way):
     assert way(past) == (past.rows, "")
+
+
+def test_the_report_has_a_commit_that_was_archived_after_the_plan():
+    with lost_after("file") as past:
+        early = plan_of(past)
+        with past.source.database.running(**past.source.archiving) as connection:
+            past.file()
+            connection.execute("BEGIN; INSERT INTO event VALUES (0); ROLLBACK")
+        assert by_plan(past, early) == ({1, 2}, plan_of(past).choice.report)
+        assert early.choice.last_commit < plan_of(past).choice.last_commit
+
+
+def test_a_record_that_was_still_being_written_into_the_tail_is_no_damage():
+    with lost_after("file") as past:
+        archive, database = past.source.archive, past.source.database
+        with database.running(**past.source.archiving) as connection:
+            past.file()
+            before = plan_of(past).choice.report
+            connection.execute("SELECT pg_logical_emit_message(false, '', repeat('x', 1 << 20) || 'its end')")
+            past.tail()
+            eventually(lambda: plan_of(past).choice.report != before)
+            database.stop("immediate")
+        *_, last = tails.listed(archive.store)
+        torn = tails.read(archive.store, archive.codec, last.segment)[: last.end].replace(b"its end", bytes(7))
+        archive.wal.push_tail(replace(last, series=last.time + 1, time=last.time + 1, start=0), [bytes(torn)])
+        assert by_plan(past, plan_of(past)) == ({1, 2}, before)
 
 
 @pytest.mark.parametrize(

@@ -16,10 +16,11 @@ from pgarchive.catalog import Found
 from pgarchive.choose import Choice, Target
 from pgarchive.names import Timeline, parse_lsn
 from pgarchive.succession.latest import Continued
-from pgherd_instance.postgres import older_server, postmaster
+from pgherd_instance.postgres import older_server, postmaster, replay_check
 from pgherd_instance.postgres.data_directory import control
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.replay import reporting_progress
+from pgherd_instance.postgres.replay_check import ReplayCheck
 from pgherd_instance.system import whole_files
 from pgherd_instance.system.volume import REPLAYING
 
@@ -33,13 +34,14 @@ def check_server(programs: Path, found: Found) -> str:
 def restore_files(layout: InstanceLayout, data: Path, target: Target, found: Found, options: restore.Options) -> Found:
     """Replace whatever else ``data`` contains. Return ``found``, or the older backup that replaced a damaged one.
 
-    The errors are those of :func:`pgarchive.fallback.restore`.
+    The errors are those of :func:`pgarchive.fallback.restore`, and ShortReplay.
     """
     # The end of a successor's archive may be a time in that of its source. An older backup must stop there too.
     target = replace(target, time=target.time or found.limit.time)
     note, goal = data / REPLAYING, _goal(found.choice, target)
     is_replaying = note.exists() and (data / "recovery.signal").exists() and not (data / restore.MARK).exists()
     postmaster.stop(data)
+    replay_check.refuse_repetition(found, data)
     if is_replaying and note.read_text() == goal and _is_on(found.choice.timeline, control(layout, data)):
         recovery.write_substitutes(data, found.choice)
         return found
@@ -66,9 +68,14 @@ def _is_on(timeline: Timeline, state: Mapping[str, str]) -> bool:
 
 
 @contextlib.contextmanager
-def replaying(found: Found, data: Path) -> Iterator[Mapping[str, str]]:
-    """Yield the parameters with which a server on ``data`` replays up to the target, and report its progress."""
+def replaying(found: Found, data: Path) -> Iterator[tuple[Mapping[str, str], ReplayCheck]]:
+    """Yield the parameters and the check for a server on ``data``, and report its progress. Raises ShortReplay."""
     archive = found.directory.archive
     joined = archive.wal if isinstance(archive.store, Continued) else None
-    with fetching(found.directory.variables, data, joined) as command, reporting_progress(data, found.choice):
-        yield {**recovery.settings(found.choice, found.limit, command), "recovery_end_command": f"rm -f {REPLAYING}"}
+    check, own = ReplayCheck(found, data), {**replay_check.SETTINGS, "recovery_end_command": f"rm -f {REPLAYING}"}
+    with (
+        check.explaining(),
+        fetching(found.directory.variables, data, joined) as command,
+        reporting_progress(data, found.choice),
+    ):
+        yield {**recovery.settings(found.choice, found.limit, command), **own}, check

@@ -13,11 +13,11 @@ import os
 import re
 import signal
 import subprocess
-import sys
 import tempfile
 import threading
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from pathlib import Path
+from typing import Protocol
 
 from pgarchive.choose import Choice
 from pgarchive.contents import segment_size_of
@@ -34,6 +34,7 @@ logger = logging.getLogger(__name__)
 
 PAUSE = 0.05
 DRAIN_TIMEOUT = 10.0
+STANDARD_ERROR = 2
 PORT = "5432"
 """Part of the socket's name, regardless of ``PGPORT``."""
 LOCKS = "64"
@@ -63,20 +64,38 @@ _ISOLATED = {
 }
 
 
+class Check(Protocol):
+    """Gets each line of a recovery's log, and can refuse its result (:mod:`pgherd_instance.postgres.replay_check`)."""
+
+    def read(self, line: str) -> None: ...
+
+    def require_target(self) -> None: ...
+
+
 def replay(
-    data: Path, programs: Path, settings: Mapping[str, str], environment: Mapping[str, str], log: int | None = None
+    data: Path,
+    programs: Path,
+    settings: Mapping[str, str],
+    environment: Mapping[str, str],
+    log: int | None = None,
+    check: Check | None = None,
 ) -> None:
     """Start PostgreSQL on ``data``, wait until recovery has finished, and stop it cleanly.
 
     The arguments and errors are those of :func:`recovered`.
     """
-    with recovered(data, programs, settings, environment, log):
+    with recovered(data, programs, settings, environment, log, check):
         logger.info("recovery is complete")
 
 
 @contextlib.contextmanager
 def recovered(
-    data: Path, programs: Path, settings: Mapping[str, str], environment: Mapping[str, str], log: int | None = None
+    data: Path,
+    programs: Path,
+    settings: Mapping[str, str],
+    environment: Mapping[str, str],
+    log: int | None = None,
+    check: Check | None = None,
 ) -> Iterator[str]:
     """Recover ``data`` and run it as a :func:`private_server`.
 
@@ -84,7 +103,12 @@ def recovered(
     """
     if not (data / "standby.signal").exists():
         (data / "recovery.signal").touch(mode=0o600)
-    with private_server(data, programs, settings, environment, log) as directory:
+    with (
+        _piped_log(check.read, log) if check else contextlib.nullcontext(log) as output,
+        private_server(data, programs, settings, environment, output) as directory,
+    ):
+        if check:
+            check.require_target()
         yield directory
 
 
@@ -115,15 +139,16 @@ def beside_original(
 
 
 @contextlib.contextmanager
-def _piped_log(listen: Callable[[str], None]) -> Iterator[int]:
-    """Yield a file descriptor whose lines go to ``listen`` and to our standard error."""
+def _piped_log(listen: Callable[[str], None], onward: int | None = None) -> Iterator[int]:
+    """Yield a file descriptor whose lines go to ``listen`` and then to ``onward`` or our standard error."""
     reading, writing = os.pipe()
+    output = os.dup(STANDARD_ERROR if onward is None else onward)
 
     def read() -> None:
-        with open(reading, errors="replace") as lines:
+        with open(reading, errors="replace") as lines, open(output, "w", buffering=1, errors="replace") as copy:
             for line in lines:
                 listen(line)
-                sys.stderr.write(line)
+                copy.write(line)
 
     reader = threading.Thread(target=read, name="server log", daemon=True)
     reader.start()

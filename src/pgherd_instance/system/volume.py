@@ -18,6 +18,8 @@ HISTORY = "pgherd.history"
 """The record in a data directory (:mod:`pgherd_instance.generations.history`)."""
 REPLAYING = "pgherd.replaying"
 """Exists in a copy from the end of its files' restore to the end of its recovery, and names the target."""
+SHORT_REPLAY = "pgherd.short-replay"
+"""Exists in a copy whose replay has ended before its target."""
 WRITTEN_BY = "pgherd.written-by"
 """The record of :mod:`pgherd_instance.postgres.written_by` in a data directory."""
 GATE_FILE = "pgherd.closed-gate"
@@ -52,8 +54,8 @@ class VolumeLayout:
         return self.data.with_name(f"{self.data.name}_new")
 
     def has_unfinished_restore(self) -> bool:
-        """True if :attr:`new` holds a restore in place that runs, or that another attempt can continue."""
-        return any((self.new / name).exists() for name in (MARK, REPLAYING))
+        """True if :attr:`new` holds a restore in place that runs, can be continued, or is kept for inspection."""
+        return any((self.new / name).exists() for name in (MARK, REPLAYING, SHORT_REPLAY))
 
     @property
     def old(self) -> Path:

@@ -21,8 +21,8 @@ from pathlib import Path
 
 from pgarchive import damage, data_size, proof, recovery, restore, target_search
 from pgarchive.archive import Archive, open_archive, read_contents
-from pgarchive.archiver.recovery import fetching
 from pgarchive.backup import await_wal
+from pgarchive.catalog import Directory, Found
 from pgarchive.choose import Impossible, Target
 from pgarchive.contents import Contents
 from pgarchive.errors import ArchiveError, Damaged, Missing
@@ -35,7 +35,7 @@ from pgherd_instance.jobs.backup import evidence
 from pgherd_instance.jobs.backup.integrity import Count, Inconclusive, Unsound, compare_files, examine
 from pgherd_instance.jobs.bootstrap import post_init
 from pgherd_instance.jobs.copy import restored_data
-from pgherd_instance.postgres import extended_installation, older_server
+from pgherd_instance.postgres import archive_copy, extended_installation, older_server
 from pgherd_instance.postgres.headroom import Headroom, NoHeadroom
 from pgherd_instance.postgres.replay import beside_original, prepared_transactions, recovered
 from pgherd_instance.system import signals, tablespaces, user
@@ -156,22 +156,24 @@ def _examine(environment: Environment, source: Source, data: Path) -> Count:
     for link in choice.chain:
         damage.record(source.archive, link.name, "")
     compare_files(data, environment.paths.bin_dir(source.major))
-    with fetching(source.variables, data) as command:
-        return _recover_and_read(environment, source, headroom, recovery.settings(choice, limit, command))
+    recovery.write_substitutes(data, choice)
+    plan = Found(Directory(source.variables, source.archive, contents), choice, limit)
+    return _recover_and_read(environment, source, headroom, plan)
 
 
-def _recover_and_read(environment: Environment, source: Source, headroom: Headroom, target: Mapping[str, str]) -> Count:
+def _recover_and_read(environment: Environment, source: Source, headroom: Headroom, plan: Found) -> Count:
     """Raise Unsound or Damaged if the server fails with evidence of damage."""
     data, programs, found = headroom.directory, environment.paths.bin_dir(source.major), evidence.Evidence()
     own = {"fsync": "off", "max_prepared_transactions": str(max(PREPARED, prepared_transactions(data, programs)))}
-    settings = {**headroom.server_settings(), **evidence.SETTINGS, **own, **target}
+    settings = {**headroom.server_settings(), **evidence.SETTINGS, **own}
     variables = {**patroni_environment(environment, str(programs)), **source.variables}
     relocated = list(VolumeLayout(data).proof_tablespaces.glob("*"))
     try:
         with (
+            archive_copy.replaying(plan, data) as (target, check),
             headroom.watching(data),
             beside_original(data, relocated, found.add) as log,
-            recovered(data, programs, settings, variables, log) as socket,
+            recovered(data, programs, {**settings, **target}, variables, log, check) as socket,
         ):
             # This comes first, because the next step would repair a damaged index.
             count = examine(programs, socket, environment.superuser.name)

@@ -12,6 +12,7 @@ import logging
 import os
 import re
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from datetime import datetime
 from functools import partial
 from pathlib import Path
@@ -33,6 +34,7 @@ from pgherd_instance.jobs.copy import basebackup, copy_progress, predecessor
 from pgherd_instance.jobs.copy.clone_source import latest_namesake, refuse_other_namespace
 from pgherd_instance.jobs.copy.copied_data import Copy
 from pgherd_instance.postgres import archive_copy, connection, older_server, recovery_report
+from pgherd_instance.postgres.replay_check import ShortReplay
 from pgherd_instance.system.errors import ConfigurationError, InstanceError
 from pgherd_instance.system.volume import major_of
 
@@ -103,6 +105,10 @@ def from_archive(arguments: Sequence[str]) -> int:
             selection = predecessor.selection_of(_own_archive(), given, options.recovery_target_time)
             with copy_progress.reporting(options.datadir, f"restoring {choice.chain[-1].name}"):
                 _restore(found, target, copy, selection)
+    except ShortReplay as error:
+        earlier = "set spec.clone.timestamp to that time, or " if error.refusal.nearest else ""
+        fix = f"To fix: {earlier}back up the source and clone its latest data"
+        raise InstanceError(f"cannot create the clone: {error.with_fix(fix)}") from None
     except ArchiveError as error:
         raise InstanceError(f"cannot create the clone: {error}") from None
     return 0
@@ -115,10 +121,11 @@ def _restore(found: Found, target: Target, copy: Copy, selection: str) -> None:
     found = archive_copy.restore_files(copy.layout, data, target, found, how)
     progress.say(f"replaying the WAL up to {found.limit}")
     continues = bool(selection) and _can_continue(found, target, copy)
-    recover = partial(copy.continue_wal, is_source_gone=False) if continues else copy.end_recovery
-    with archive_copy.replaying(found, data) as settings:
+    with archive_copy.replaying(found, data) as (settings, check):
+        copy = replace(copy, check=check)
+        recover = partial(copy.continue_wal, is_source_gone=False) if continues else copy.end_recovery
         recover({**resources(connection.patroni()), **settings}, {**without_archives(os.environ), **variables})
-    recovery_report.write(data, f"restored from {found.directory.archive.store}: {found.choice.report}")
+    recovery_report.write(data, f"restored from {found.directory.archive.store}: {check.report()}")
     if continues:
         uid, _, time = selection.partition("@")
         _record_succession(Origin({}, selection, uid, ControlFile.read(data).timeline, int(copy.target), time))

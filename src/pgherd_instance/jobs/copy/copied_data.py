@@ -28,7 +28,7 @@ from pgherd_instance.postgres import obstacles, older_server, older_target
 from pgherd_instance.postgres.data_directory import delete_scratch
 from pgherd_instance.postgres.pg_upgrade import pg_upgrade
 from pgherd_instance.postgres.programs import InstanceLayout, run
-from pgherd_instance.postgres.replay import beside_original, recovered, replay
+from pgherd_instance.postgres.replay import Check, beside_original, recovered, replay
 from pgherd_instance.postgres.wal_placement import place_wal
 from pgherd_instance.system.errors import ConfigurationError, InstanceError
 from pgherd_instance.system.tablespaces import SharedTablespace
@@ -52,6 +52,8 @@ class Copy:
     data: Path
     target: str
     libraries: str
+    check: Check | None = None
+    """Set for a recovery from an archive."""
 
     @classmethod
     def beginning(cls, patroni: Mapping[str, Any], data: Path) -> Copy:
@@ -83,7 +85,7 @@ class Copy:
         place_wal(self.layout.data)
         if source == self.target:
             with _apart_from_source(self.layout.data) as log:
-                replay(self.layout.data, self._programs(source), settings, environment, log)
+                replay(self.layout.data, self._programs(source), settings, environment, log, self.check)
             if timeline := timelines.unused(self.target, environment):
                 timelines.separate(self.layout, self.layout.data, self.target, timeline)
             else:
@@ -104,7 +106,9 @@ class Copy:
         place_wal(data)
         with (
             contextlib.nullcontext() if is_source_gone else _apart_from_source(data) as log,
-            recovered(data, self._programs(self.target), {**settings, **KEEP_WAL}, environment, log) as socket,
+            recovered(
+                data, self._programs(self.target), {**settings, **KEEP_WAL}, environment, log, self.check
+            ) as socket,
         ):
             # The publishers of subscriptions do not send the lost commits again.
             login = restored_data.login(socket, self.layout.superuser.name)
@@ -143,7 +147,7 @@ class Copy:
         """Finish recovery, run the upgrade checks, and create the empty cluster of the new version."""
         layout, libraries = self.layout, new_cluster.loadable(self.layout, source, self.libraries)
         settings = {**settings, PRELOADED: libraries}
-        with recovered(layout.data, self._programs(source), settings, environment, log) as socket:
+        with recovered(layout.data, self._programs(source), settings, environment, log, self.check) as socket:
             conninfo = make_conninfo(host=socket, user=layout.superuser.name, dbname="postgres")
             share = run(layout, [layout.program(self.target, "pg_config"), "--sharedir"]).stdout.strip()
             own_extensions.drop(conninfo, Path(share) / "extension")

@@ -33,6 +33,7 @@ from pgherd_instance.jobs.copy import clone, copy_progress, predecessor
 from pgherd_instance.jobs.copy.copied_data import Copy
 from pgherd_instance.jobs.copy.predecessor import Undecided
 from pgherd_instance.postgres import archive_copy, connection, recovery_report
+from pgherd_instance.postgres.replay_check import ShortReplay
 from pgherd_instance.system.errors import InstanceError
 
 logger = logging.getLogger(__name__)
@@ -92,15 +93,17 @@ def _recover(variables: Mapping[str, str], data: Path, selection: str) -> None:
     if str(major) != copy.target:
         raise ArchiveError(f"the latest data needs PostgreSQL {major}; the next start uses it if the image has it")
     archive_copy.check_server(connection.programs(), decision.found)
-    restored = _restore(decision.found, copy)
+    try:
+        report = _restore(decision.found, copy)
+    except ShortReplay as error:
+        problem = error.with_fix(predecessor.way_out(decision.source, error.refusal))
+        raise ArchiveError(f"in the archive {decision.source}, {problem}") from None
     if _signs(namesakes.read(namespace), decision.source) != _signs(decision.archives, decision.source):
         raise ArchiveError("another cluster with this name has written to the store during the recovery")
     if decision.source.uid != namesakes.uid:
         timeline = ControlFile.read(copy.layout.data).timeline
         namesakes.succeed(decision.archives, Origin({}, selection, decision.source.uid, timeline, major))
-    recovery_report.write(
-        copy.layout.data, f"continues the archive {namesakes.root(decision.source.uid)}: {restored.choice.report}"
-    )
+    recovery_report.write(copy.layout.data, f"continues the archive {namesakes.root(decision.source.uid)}: {report}")
     copy.move_into_place()
 
 
@@ -143,15 +146,15 @@ def _latest(namesakes: Namesakes, source: Namesake) -> Found:
     return found
 
 
-def _restore(found: Found, copy: Copy) -> Found:
-    """Restore and replay. Return ``found``, or the older backup that replaced a damaged one."""
+def _restore(found: Found, copy: Copy) -> str:
+    """Restore and replay. Return the report."""
     data, variables = copy.layout.data, found.directory.variables
     progress.say(f"restoring {found.choice.chain[-1].name}")
     found = archive_copy.restore_files(
         copy.layout, data, Target(), found, restore.Options(threads=restore.threads_of(variables))
     )
     progress.say("replaying the WAL up to the end of the archive")
-    with archive_copy.replaying(found, data) as target:
+    with archive_copy.replaying(found, data) as (target, check):
         settings = {**clone.resources(connection.patroni()), **target}
-        copy.continue_wal(settings, {**os.environ, **variables}, is_source_gone=True)
-    return found
+        replace(copy, check=check).continue_wal(settings, {**os.environ, **variables}, is_source_gone=True)
+    return check.report()

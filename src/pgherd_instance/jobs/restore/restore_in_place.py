@@ -34,6 +34,7 @@ from pgherd_instance.postgres.data_directory import CONTROL, control, delete_scr
 from pgherd_instance.postgres.headroom import Headroom, NoHeadroom
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.replay import beside_original, replay
+from pgherd_instance.postgres.replay_check import ShortReplay
 from pgherd_instance.system import disk_space, tablespaces
 from pgherd_instance.system.errors import InstanceError
 
@@ -63,7 +64,8 @@ def check(layout: InstanceLayout, target_time: str, backup: str = "") -> str:
 def restore_data(layout: InstanceLayout, target_time: str, backup: str = "") -> int:
     """Restore into ``layout.new``, shut it down cleanly, and return the timeline on which it can continue.
 
-    Raises InstanceError, in which case the current data is unchanged. After an outage of the store, the copy stays.
+    Raises InstanceError, in which case the current data is unchanged. The copy stays after an outage of the store,
+    and after a replay that has ended early.
     """
     found = _find(layout, target_time, backup)
     if not layout.has_unfinished_restore():
@@ -73,6 +75,9 @@ def restore_data(layout: InstanceLayout, target_time: str, backup: str = "") -> 
     except Unavailable as error:
         fix = "To fix: repeat the command within an hour, and it continues where it stopped"
         raise InstanceError(f"the archive is unavailable: {error}. {fix}") from None
+    except ShortReplay as error:
+        earlier = "restore that time, or " if error.refusal.nearest else ""
+        raise InstanceError(error.with_fix(f"To fix: {earlier}take a backup to make later times restorable")) from None
     except tablespaces.SharedTablespace as error:
         raise InstanceError(f"{error}, and {NO_TABLESPACES}") from None
     except NoHeadroom as error:
@@ -95,16 +100,16 @@ def _restore(layout: InstanceLayout, target: Target, found: Found) -> None:
         options = replace(headroom.restore_options(variables), records_damage=True)
         found = archive_copy.restore_files(layout, layout.new, target, found, options)
         with (
-            archive_copy.replaying(found, layout.new) as recovery,
+            archive_copy.replaying(found, layout.new) as (recovery, replay_check),
             headroom.watching(layout.new),
             beside_original(layout.new) as log,
         ):
             settings = {**headroom.server_settings(), **recovery}
-            replay(layout.new, connection.programs(), settings, {**os.environ, **variables}, log)
+            replay(layout.new, connection.programs(), settings, {**os.environ, **variables}, log, replay_check)
         older_server.check_data(connection.programs(), layout.new)
-        recovery_report.write(layout.new, f"restored in place: {found.choice.report}")
+        recovery_report.write(layout.new, f"restored in place: {replay_check.report()}")
     except Exception as error:
-        if not isinstance(error, Unavailable):
+        if not isinstance(error, Unavailable | ShortReplay):
             delete_scratch(layout.new)
         raise
 

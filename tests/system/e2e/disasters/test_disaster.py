@@ -14,9 +14,11 @@ from pathlib import Path
 import pytest
 
 from pgarchive import tails
+from pgarchive.archive import open_archive
 from pgarchive.ownership import heartbeat, record
 from pgarchive.store import open_store
 from pgarchive.store.directory import DirectoryStore
+from tests.pgarchive.pasts import break_link
 from tests.support.host.system_processes import signal_all
 from tests.support.platform.clusters import SYNCHRONOUS, Cluster, Writer, example
 from tests.support.platform.disasters import (
@@ -204,6 +206,26 @@ def test_a_waiting_cluster_leads_to_what_can_be_restored(place):
     cluster.change(clone={"cluster": cluster.name, "uid": second.parent.name, "timestamp": at})
     cluster.wait_settled(members=1)
     assert rows(cluster) >= written
+
+
+def test_a_replay_that_ends_early_names_a_time_that_works(place):
+    cluster = Cluster(place.api, "acid-lost").create(**SPEC)
+    written = write_into_tail(place, cluster)
+    cluster.ask("SELECT pg_switch_wal()")
+    unlinked = cluster.ask("SELECT pg_walfile_name(pg_switch_wal()) FROM lo_create(0)")
+    write_into_tail(place, cluster)
+    archive = lose(place, cluster)
+    break_link(open_archive({"WALG_FILE_PREFIX": str(next(archive.glob("*/wal_005")).parent)}), unlinked)
+    next(archive.glob(f"*/wal_005/{unlinked}*")).chmod(0o644)
+    silence(archive)
+
+    cluster.create(**PRODUCTION)
+    pattern = r"incorrect prev-link.* nearest possible target is (\S+\d). To fix: choose that time"
+    at = eventually(lambda: re.search(pattern, cluster.condition("Ready").get("message", "")), "it has failed")[1]
+    cluster.change(clone={"cluster": cluster.name, "uid": archive.parent.name, "timestamp": at})
+    cluster.wait_settled(members=MEMBERS)
+    assert rows(cluster) >= written
+    wait_for(cluster, "Recovered", f"last commit at {at}")
 
 
 def test_one_cure_after_another_ends_the_wait(place):
