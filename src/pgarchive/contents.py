@@ -77,6 +77,15 @@ class Branch:
     backups: tuple[Backup, ...]
 
 
+@dataclass(frozen=True, order=True)
+class ProofAttempt:
+    """The last attempt to prove the backup that was finished at ``backup``. ``stored`` is by the store's clock."""
+
+    stored: datetime
+    backup: datetime
+    passed: bool
+
+
 @dataclass(frozen=True)
 class Contents:
     """``segments`` maps complete segments to their upload time. ``timelines`` are those with a history file.
@@ -104,6 +113,8 @@ class Contents:
     """Those of the problems above that are the store's refusals, and no damage."""
     earlier_key: frozenset[str] = frozenset()
     """The backups that only an earlier key reads."""
+    last_proof: ProofAttempt | None = None
+    """The latest attempt among all backups."""
     of_walg: frozenset[str] = frozenset()
     """The backups that WAL-G is known to have taken. It finds changed blocks without PostgreSQL's WAL summaries."""
     ends: Mapping[Segment, datetime] = field(default_factory=dict)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from datetime import datetime
@@ -17,7 +17,7 @@ from itertools import pairwise
 
 from pgarchive import damage, proof
 from pgarchive.archive import Archive
-from pgarchive.contents import Contents, Run
+from pgarchive.contents import Contents, ProofAttempt, Run
 from pgarchive.encryption import HEAD
 from pgarchive.errors import ArchiveError, Damaged, Missing, Refused
 from pgarchive.listed_parts import SHOWN, ListedParts
@@ -42,6 +42,7 @@ class _Finding:
     lists_files: bool = True
     is_damaged: bool = False
     is_ours: bool = True
+    attempt: ProofAttempt | None = None
 
 
 def survey(archive: Archive, contents: Contents, timeline: int | None = None) -> Contents:
@@ -73,6 +74,7 @@ def survey_backups(archive: Archive, contents: Contents) -> Contents:
         doubts={name: one.doubt for name, one in found.items() if one.doubt},
         damaged=frozenset(name for name, one in found.items() if one.is_damaged),
         earlier_key=frozenset(name for name, one in found.items() if one.key not in ("", archive.codec.fingerprint)),
+        last_proof=max((one.attempt for one in found.values() if one.attempt), default=None),
         of_walg=frozenset(name for name, one in found.items() if not one.is_ours),
     )
 
@@ -92,13 +94,18 @@ def _examine(archive: Archive, backup: Backup) -> _Finding:
         key = _key_of(archive, small, backup.key)
     except (Damaged, Missing, Refused) as error:
         return _Finding(flaw=error)
-    doubt = _failed_proof(archive, backup) if proof.DOCUMENT in objects else ""
+    passed, doubt = _read_proof(archive, backup) if proof.DOCUMENT in objects else (False, "")
     if backup.corrupt_pages:
         doubt = f"{backup.name} has corrupt pages: {', '.join(backup.corrupt_pages)}"
     recorded = damage.read(archive, backup.name, objects.values()) if damage.DOCUMENT in objects else ""
     lists_files = backup.version < 2 or "files_metadata.json" in objects
     return _Finding(
-        doubt=recorded or doubt, key=key, lists_files=lists_files, is_damaged=bool(recorded), is_ours=is_ours
+        doubt=recorded or doubt,
+        key=key,
+        lists_files=lists_files,
+        is_damaged=bool(recorded),
+        is_ours=is_ours,
+        attempt=_last_attempt(backup, objects, passed=passed),
     )
 
 
@@ -121,12 +128,20 @@ def _require_parts(archive: Archive, backup: Backup, parts: Sequence[StoredObjec
         raise Damaged(next(listed.cut_off(parts), in_all))
 
 
-def _failed_proof(archive: Archive, backup: Backup) -> str:
+def _last_attempt(backup: Backup, objects: Mapping[str, StoredObject], *, passed: bool) -> ProofAttempt | None:
+    times = [objects[name].modified for name in (proof.DOCUMENT, proof.NOT_TESTED) if name in objects]
+    return ProofAttempt(max(times), backup.finished, passed) if times else None
+
+
+def _read_proof(archive: Archive, backup: Backup) -> tuple[bool, str]:
+    """Return True if the proof has passed, and the doubt that it raises."""
     try:
         result = proof.read(archive, backup.name)
     except (Damaged, Refused) as error:
-        return f"the proof of {backup.name} cannot be read: {error}"
-    return f"the proof of {backup.name} failed: {result.problem}" if result and result.problem else ""
+        return False, f"the proof of {backup.name} cannot be read: {error}"
+    if result and result.problem:
+        return False, f"the proof of {backup.name} failed: {result.problem}"
+    return result is not None, ""
 
 
 def _key_of(archive: Archive, stored: StoredObject, recorded: str = "") -> str:

@@ -275,11 +275,11 @@ CONDITIONS: Mapping[str, Description] = {
     ConditionType.BACKUP_PROVED: Description(
         Topic.BACKUPS,
         "backup.md#backup-proofs",
-        Evidence(Witness.API_SERVER, "The Job that restored a backup", "its schedule"),
+        Evidence(Witness.API_SERVER, "The Job that restored a backup, and its stored proof", "its schedule"),
         {
             Reason.PROVED: Meaning(ROUTINE, "the message says which base backup was restored and verified"),
             Reason.NOT_PROVED: Meaning(
-                ACTION, "the newest base backup could not be restored, or is damaged", names_edits=True
+                ACTION, "the last restore test failed, could not run, or is overdue", names_edits=True
             ),
         },
     ),
@@ -290,7 +290,9 @@ CONDITIONS: Mapping[str, Description] = {
         {
             Reason.DUMP_COMPLETE: Meaning(ROUTINE, "the message says when the last logical backup was finished"),
             Reason.DUMP_FAILED: Meaning(
-                ACTION, "the last Job of the schedule failed; the message says how to read its log", names_edits=True
+                ACTION,
+                "the last Job of the schedule failed or is overdue; the message says what to do",
+                names_edits=True,
             ),
             Reason.NO_DUMP: Meaning(NOTE, "the first logical backup is not finished"),
         },

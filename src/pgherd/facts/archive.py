@@ -36,6 +36,10 @@ class Archive:
     """The parameter ``archive_mode`` of the leader is off."""
     backup: str = ""
     """When the newest base backup was finished."""
+    tested: str = ""
+    """When the backup of the last stored proof was finished."""
+    test_failed: str = ""
+    """Time of that proof, if it has failed or could not run."""
     restore: int = 0
     """Expected seconds of its restore; 0 if they are few or unknown."""
     progress: str = ""
@@ -100,6 +104,8 @@ def archive_of(members: Iterable[Member]) -> Archive | None:
         overdue=all(tag.get("overdue") is True for tag in reports),
         off=leader.get("off") is True,
         backup=_text(newest, "backup"),
+        tested=_text(newest, "tested"),
+        test_failed=_text(newest, "test_failed"),
         restore=restore if isinstance(restore := newest.get("restore"), int) else 0,
         progress=next(filter(None, (_text(tag, "progress") for _, tag in said)), ""),
         settings=_text(newest, "settings"),

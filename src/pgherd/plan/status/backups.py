@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from datetime import datetime, timedelta
 from typing import Any
 
 from pgherd.api.conditions import ConditionType, Reason
@@ -28,6 +29,10 @@ CORRUPT_FIX = (
     "Sound backups are kept. To fix: reinitialize that member from a sound one, or restore; then take a backup"
 )
 KEY_FIX = "To fix: put it back, or add it to spec.env as PGARCHIVE_EARLIER_KEY_1. The running pods still have it"
+LONGEST_JOB, RESTORES_PER_JOB = timedelta(days=2), 10
+"""A Job is overdue after this time plus that of so many restores. It may be slow, so it is not stopped."""
+PROOF_VALID = timedelta(days=35)
+"""Allows for a monthly schedule."""
 StoredStatus = Mapping[str, Any]
 """The status currently stored in the resource."""
 
@@ -146,8 +151,8 @@ def _restorable(archive: Archive) -> str:
 def proof_conditions(observed: Observed, previous: StoredStatus) -> Sequence[DerivedCondition]:
     """Return the BackupProved condition; none if restore tests are disabled or have not run yet.
 
-    The job succeeds only if it has verified the newest backup. The previous result stays until the newest backup has
-    been tested. Times are UTC strings, so they sort chronologically.
+    The CronJob tells when a Job has last succeeded, but only a stored proof tells which backup was tested. A failure
+    stays until a later success. Times are UTC strings, so they sort chronologically.
     """
     kind = ConditionType.BACKUP_PROVED
     job = observed.child("CronJob", proof_job_name(observed.key.name))
@@ -155,36 +160,78 @@ def proof_conditions(observed: Observed, previous: StoredStatus) -> Sequence[Der
         return ()
     if refusal := observed.refusal_of(job):
         return (DerivedCondition(kind, False, Reason.NOT_PROVED, refusal, details=REFUSED),)
-    archive = archive_of(observed.patroni.members) if isinstance(observed.patroni, PatroniCluster) else None
-    tried, succeeded = job.status.last_schedule_time, job.status.last_successful_time
-    if archive and archive.backup and tried >= archive.backup:
-        if succeeded >= tried:
-            message = f"the base backup of {archive.backup} was restored and verified"
-            return (DerivedCondition(kind, True, Reason.PROVED, message),)
-        if not job.status.active:
-            problem = f"the restore test of the base backup of {archive.backup} failed or could not run"
-            message = f"{problem}; see pgherd backups {observed.key.name}"
-            return (DerivedCondition(kind, False, Reason.NOT_PROVED, message),)
-    return [
+    archive, tried, succeeded = _archive(observed), job.status.last_schedule_time, job.status.last_successful_time
+    stored = [
         DerivedCondition(kind, known["status"] == "True", Reason(known["reason"]), known["message"])
         for known in previous.get("conditions") or ()
         if known.get("type") == kind
     ]
+    failed = f"failed or could not run; see pgherd backups {observed.key.name}"
+    if not archive.backup:
+        return stored
+    # A Job that had to wait for the previous one was scheduled before that one's success.
+    if archive.test_failed > succeeded:
+        message = f"the restore test of the base backup of {archive.tested} {failed}"
+        return (DerivedCondition(kind, False, Reason.NOT_PROVED, message),)
+    if succeeded and succeeded >= tried:
+        is_named = archive.tested and not archive.test_failed
+        backup = f"the base backup of {archive.tested}" if is_named else f"a base backup from before {succeeded}"
+        return (DerivedCondition(kind, True, Reason.PROVED, f"{backup} was restored and verified"),)
+    was_too_early = not succeeded and tried < (archive.since or archive.backup)
+    if job.status.active or was_too_early:
+        return stored
+    return (DerivedCondition(kind, False, Reason.NOT_PROVED, f"the restore test of {tried} {failed}"),)
+
+
+def _archive(observed: Observed) -> Archive:
+    return archive_of(observed.patroni.members if isinstance(observed.patroni, PatroniCluster) else ()) or Archive()
+
+
+def overdue_results(observed: Observed, now: datetime) -> Iterator[DerivedCondition]:
+    """Yield the conditions whose last result no longer counts."""
+    longest = LONGEST_JOB + RESTORES_PER_JOB * timedelta(seconds=_archive(observed).restore)
+    proofs = observed.child("CronJob", proof_job_name(observed.key.name))
+    if isinstance(proofs, CronJob) and (problem := _stuck(proofs, now - longest) or _expired(proofs, now)):
+        yield DerivedCondition(ConditionType.BACKUP_PROVED, False, Reason.NOT_PROVED, problem)
+    for problem in filter(None, (_stuck(job, now - longest) for job in _dump_jobs(observed))):
+        yield DerivedCondition(ConditionType.DUMPED, False, Reason.DUMP_FAILED, problem)
+
+
+def _stuck(job: CronJob, earliest: datetime) -> str:
+    began = max(job.status.last_schedule_time, job.status.last_successful_time)
+    if not (job.status.active and began and datetime.fromisoformat(began) < earliest):
+        return ""
+    name = job.status.active[0].get("name")
+    fix = (
+        f"if its pod makes no progress, remove the cause and run kubectl delete job -n {job.metadata.namespace} {name}"
+    )
+    return f"the Job of {began} has not ended, and no other one can start. To fix: {fix}"
+
+
+def _expired(job: CronJob, now: datetime) -> str:
+    last = job.status.last_successful_time
+    if not last or now < datetime.fromisoformat(last) + PROOF_VALID:
+        return ""
+    fix = f"let CronJob/{job.metadata.name} run at least once a month (backup_proof_schedule)"
+    return f"no restore test has succeeded since {last}. To fix: {fix}"
+
+
+def _dump_jobs(observed: Observed) -> Iterator[CronJob]:
+    jobs = (job for job in observed.children.get("CronJob", {}).values() if isinstance(job, CronJob))
+    return (
+        job for job in jobs if job.metadata.labels.get("application") == LOGICAL_BACKUP and not job.metadata.deleting
+    )
 
 
 def dump_conditions(observed: Observed) -> Iterator[DerivedCondition]:
     """Derive the Dumped condition from the CronJob's status, which works with any backup image."""
     kind = ConditionType.DUMPED
-    for job in observed.children.get("CronJob", {}).values():
-        if not isinstance(job, CronJob) or job.metadata.deleting:
-            continue
-        if job.metadata.labels.get("application") != LOGICAL_BACKUP:
-            continue
+    for job in _dump_jobs(observed):
         began, last = job.status.last_schedule_time, job.status.last_successful_time
         made = f"the last logical backup was finished at {last}" if last else ""
         failures = _failed_dumps(observed, since=last)
         # A Job that had to wait for the previous one was scheduled before that one's success.
-        has_failed = bool(failures) if job.status.active else began > last
+        has_failed = bool(failures) or (began > last and not job.status.active)
         if refusal := observed.refusal_of(job):
             yield DerivedCondition(
                 kind, False, Reason.DUMP_FAILED, "; ".join(filter(None, (refusal, made))), details=REFUSED

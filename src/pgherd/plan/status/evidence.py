@@ -14,6 +14,7 @@ from pgherd.conditions.table import CONDITIONS, GRACE, Witness
 from pgherd.facts.observed import Observed
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.plan import DerivedCondition
+from pgherd.plan.status.backups import overdue_results
 from pgherd.plan.status.facts import StatusFacts
 
 Gaps = Mapping[str, float]
@@ -23,7 +24,8 @@ FRESH_LOCK = timedelta(minutes=1)
 
 
 def proved(verdicts: Sequence[DerivedCondition], facts: StatusFacts, now: datetime) -> Iterator[DerivedCondition]:
-    """Yield the conditions, with ``Unknown`` for those whose witness is silent."""
+    """Yield the conditions, with ``Unknown`` for those whose witness is silent, and without overdue results."""
+    verdicts = verdicts if facts.desired == 0 else _with_overdue(verdicts, facts.observed, now)
     silences = {witness: _silence(witness, facts.observed, now) for witness in Witness}
     for verdict in verdicts:
         description = CONDITIONS[verdict.type]
@@ -34,6 +36,15 @@ def proved(verdicts: Sequence[DerivedCondition], facts: StatusFacts, now: dateti
         silence = silences[CONDITIONS[kind].evidence.witness]
         if facts.desired != 0 and kind not in derived and silence and facts.stored(kind):
             yield _unknown(kind, silence)
+
+
+def _with_overdue(verdicts: Sequence[DerivedCondition], observed: Observed, now: datetime) -> list[DerivedCondition]:
+    """A known failure stays, because it names the cause."""
+    by_type = {verdict.type: verdict for verdict in verdicts}
+    for overdue in overdue_results(observed, now):
+        if overdue.type not in by_type or by_type[overdue.type].reason is not overdue.reason:
+            by_type[overdue.type] = overdue
+    return list(by_type.values())
 
 
 def _unknown(kind: ConditionType, message: str) -> DerivedCondition:

@@ -10,6 +10,8 @@
     the most recent ranges that cannot be restored, each as ``[begin, end]``
 ``broken``, ``corrupt``, ``unverified``
     why the latest data cannot be restored; the newest backup's corrupt pages, or why they were not checked
+``tested``, ``test_failed``
+    when the backup of the last stored proof finished; and the time of that proof, unless it has passed
 ``found``
     when this member first found the facts above. A check that finds the same changes nothing
 ``overdue``
@@ -206,6 +208,9 @@ def _findings(contents: Contents, broken: str) -> dict[str, Any]:
         facts |= {"full_because": newest.no_increment} if newest.no_increment else {}
         facts |= {"corrupt": f"{', '.join(newest.corrupt_pages)} on {newest.hostname}"} if newest.corrupt_pages else {}
         facts |= {"unverified": newest.unchecked} if newest.unchecked else {}
+    if attempt := contents.last_proof:
+        facts |= {"tested": attempt.backup.strftime(_TIME)}
+        facts |= {} if attempt.passed else {"test_failed": attempt.stored.strftime(_TIME)}
     return facts
 
 

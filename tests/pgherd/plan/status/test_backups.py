@@ -171,31 +171,58 @@ def test_the_archive_is_not_judged_while_patroni_is_unreachable() -> None:
     assert silent == dict.fromkeys(("Archiving", "BackedUp"), "Unknown Unknown: Patroni is unreachable")
 
 
-def proved(status: dict[str, Any], *, backup: str = BACKUPS["backup"], previous: Any = "Running") -> dict[str, Any]:
+def proved(status: dict[str, Any], *, previous: Any = "Running", **tag: Any) -> dict[str, Any]:
     """The status with a job that proves backups."""
-    facts = account([LEADER.but(tags={"archive": {**BACKUPS, "backup": backup}})], previous=previous)
+    facts = account([LEADER.but(tags={"archive": {**BACKUPS, **tag}})], previous=previous)
     job = decode(CronJob, json.dumps({"metadata": {"name": "acid-demo-backup-proof"}, "status": status}).encode())
     children = {**facts.observed.children, "CronJob": {job.metadata.name: job}}
     return derive_status(replace(facts, observed=replace(facts.observed, children=children)), NOW)
 
 
-def test_the_result_of_the_last_test_restore() -> None:
-    tried = {"lastScheduleTime": "2026-03-02T05:00:00Z"}
-    healthy = proved({**tried, "lastSuccessfulTime": "2026-03-02T05:04:00Z"})
-    assert (
-        told(healthy)["BackupProved"]
-        == "True Proved: the base backup of 2026-03-02T01:00:09Z was restored and verified"
-    )
-    # While the newer backup waits or is being restored, the older result counts.
-    for_later = "2026-03-03T01:00:05Z"
-    assert told(proved(tried, backup=for_later, previous=healthy))["BackupProved"] == told(healthy)["BackupProved"]
-    running = {"active": [{"name": "acid-demo-backup-proof-1"}], "lastScheduleTime": "2026-03-03T05:00:00Z"}
-    assert told(proved(running, backup=for_later, previous=healthy))["BackupProved"] == told(healthy)["BackupProved"]
-    assert "BackupProved" not in told(proved(running))
-    assert told(proved({**tried, "lastSuccessfulTime": "2026-03-01T05:04:00Z"}))["BackupProved"] == (
-        "False NotProved: the restore test of the base backup of 2026-03-02T01:00:09Z failed or could not run; "
+PASSED = {"lastScheduleTime": "2026-03-01T05:00:00Z", "lastSuccessfulTime": "2026-03-01T05:04:00Z"}
+ACTIVE = {"active": [{"name": "proof-1"}]}
+NEXT_DAY = {**PASSED, "lastScheduleTime": "2026-03-02T05:00:00Z"}
+
+
+def proof(status: dict[str, Any], **facts: Any) -> str:
+    return told(proved(status, **facts)).get("BackupProved", "")
+
+
+def test_only_a_stored_proof_names_its_backup() -> None:
+    assert proof(PASSED) == "True Proved: a base backup from before 2026-03-01T05:04:00Z was restored and verified"
+    named = proof(PASSED, tested="2026-03-01T01:00:09Z")
+    assert named == "True Proved: the base backup of 2026-03-01T01:00:09Z was restored and verified"
+
+
+def test_a_result_stays_while_the_next_proof_runs() -> None:
+    for earlier in (PASSED, NEXT_DAY, {}):
+        assert proof(NEXT_DAY | ACTIVE, previous=proved(earlier)) == proof(earlier)
+
+
+def test_a_job_before_the_first_backup_is_no_failure() -> None:
+    assert proof({"lastScheduleTime": "2026-02-25T01:00:00Z"}) == ""
+
+
+def test_a_newer_backup_does_not_hide_a_failed_proof() -> None:
+    assert proof(NEXT_DAY, backup="2026-03-02T05:30:00Z", previous=proved(PASSED)) == (
+        "False NotProved: the restore test of 2026-03-02T05:00:00Z failed or could not run; "
         "see pgherd backups acid-demo"
     )
+
+
+def test_a_delayed_proof_does_not_inherit_the_success_of_the_previous_one() -> None:
+    for status in (PASSED, PASSED | ACTIVE):
+        assert proof(status, tested=BACKUPS["since"], test_failed="2026-03-01T06:00:00Z").startswith("False NotProved")
+        assert proof(status, tested=BACKUPS["since"], test_failed="2026-03-01T04:00:00Z").startswith("True")
+
+
+def test_a_proof_expires() -> None:
+    stuck = {**ACTIVE, "lastScheduleTime": "2026-02-27T05:00:00Z"}
+    for previous in ("Running", proved(PASSED)):
+        assert proof(stuck, previous=previous).startswith("False NotProved: the Job of 2026-02-27T05:00:00Z has not")
+    assert proof(stuck, previous=proved(PASSED), restore=86400) == proof(PASSED)
+    assert proof(dict.fromkeys(PASSED, "2026-02-01T05:00:00Z")).startswith("True")
+    assert proof(dict.fromkeys(PASSED, "2026-01-01T05:00:00Z")).startswith("False NotProved: no restore test has")
 
 
 def test_only_the_cron_job_of_dumps_says_whether_there_are_dumps() -> None:
@@ -216,13 +243,17 @@ def test_only_the_cron_job_of_dumps_says_whether_there_are_dumps() -> None:
     labels = {"application": "spilo-logical-backup"}
     dumps = {"metadata": {"name": "logical-backup-acid-demo", "labels": labels}, "status": done}
     assert dumped(own, dumps) == "True DumpComplete: the last logical backup was finished at 2026-03-02T05:04:00Z"
+    stuck = {**dumps, "status": dict.fromkeys(done, "2026-02-01T05:00:00Z") | ACTIVE}
+    assert str(dumped(stuck)).startswith("False DumpFailed: the Job of 2026-02-01T05:00:00Z has not ended")
 
 
-@pytest.mark.parametrize("scheduled", ["05:00", "04:00"], ids=["on time", "after a slow dump"])
-def test_a_dump_is_not_good_while_it_is_retried(scheduled: str) -> None:
+@pytest.mark.parametrize(
+    ("scheduled", "jobs"), [("05:00", ACTIVE), ("04:00", ACTIVE), ("04:00", {})], ids=["on time", "delayed", "ended"]
+)
+def test_a_dump_is_not_good_after_a_failed_attempt(scheduled: str, jobs: dict[str, Any]) -> None:
     metadata = {"name": "dump", "labels": {"application": "spilo-logical-backup"}}
     times = {"lastSuccessfulTime": "2026-03-02T04:01:00Z", "lastScheduleTime": f"2026-03-02T{scheduled}:00Z"}
-    job = decode(CronJob, json.dumps({"metadata": metadata, "status": {**times, "active": [{"name": "a"}]}}).encode())
+    job = decode(CronJob, json.dumps({"metadata": metadata, "status": {**times, **jobs}}).encode())
 
     def dumped(failed_at: str) -> str:
         end = {"exitCode": 1, "finishedAt": failed_at, "message": "NoSuchBucket"}

@@ -18,8 +18,9 @@ from pgarchive.commands.backups import described
 from pgarchive.proof import Proof
 from pgherd.cli.backups import remarks
 from pgherd_instance.config.wal_environment import BUCKETS_DIRECTORY
-from pgherd_instance.jobs.backup import integrity
+from pgherd_instance.jobs.backup import archive_status, integrity
 from pgherd_instance.jobs.backup.evidence import Evidence
+from pgherd_instance.system.volume import VolumeLayout
 from tests.pgarchive.timelines import full_backup
 from tests.pgherd_instance import api_server
 from tests.pgherd_instance.jobs.upgrade.upgrades import archives
@@ -88,6 +89,8 @@ def test_a_volume_that_is_too_small_leaves_the_backup_untested(proofs: Proofs) -
             pytest.skip("mounting a small file system needs root")
         assert "was not tested: 20 MiB are free on the volume" in proofs.verdict()
     assert described(proofs.archive)[-1]["proof"] is None
+    VolumeLayout(proofs.source.data).check_needed.touch()
+    wait("the member reports it", lambda: "test_failed" in archive_status.read(proofs.source.data), proofs.source)
 
 
 @pytest.mark.cluster
