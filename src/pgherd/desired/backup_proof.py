@@ -10,6 +10,7 @@ CronJob's status, and the details are in ``proof.json`` next to the backup.
 
 from __future__ import annotations
 
+from pgherd.api.quantity import canonical
 from pgherd.desired.annotations import pod_annotations, shared_pod_annotations
 from pgherd.desired.context import Context
 from pgherd.desired.labels import proof_labels
@@ -39,8 +40,8 @@ def is_proved(ctx: Context) -> bool:
     return bool(ctx.config.enable_backup_proof if enabled is None else enabled)
 
 
-def desired_proof_job(ctx: Context) -> Manifest | None:
-    """Return the CronJob; ``None`` when it is switched off.
+def desired_proof_job(ctx: Context, grown: str = "") -> Manifest | None:
+    """Return the CronJob; ``None`` when it is switched off. ``grown`` replaces the manifest's volume size.
 
     :raises pgherd.errors.ManifestError: as the StatefulSet, whose environment it shares.
     """
@@ -48,7 +49,7 @@ def desired_proof_job(ctx: Context) -> Manifest | None:
         return None
     labels, annotations = proof_labels(ctx), shared_pod_annotations(ctx)
     # A failed attempt is retried at the next scheduled time, when the outcome may differ.
-    job = {"backoffLimit": 0, "ttlSecondsAfterFinished": _TTL, "template": _pod_template(ctx)}
+    job = {"backoffLimit": 0, "ttlSecondsAfterFinished": _TTL, "template": _pod_template(ctx, grown)}
     return {
         "apiVersion": "batch/v1",
         "kind": "CronJob",
@@ -64,10 +65,11 @@ def desired_proof_job(ctx: Context) -> Manifest | None:
     }
 
 
-def _pod_template(ctx: Context) -> Manifest:
+def _pod_template(ctx: Context, grown: str) -> Manifest:
     placements = [placement for placement in pod_volumes(ctx).placements if _is_shared(placement)]
+    claim = claim_spec(ctx) | ({"resources": {"requests": {"storage": canonical(grown)}}} if grown else {})
     # No labels, because the operator uses them to find the members' claims.
-    data = {"name": VolumeLayout.VOLUME, "ephemeral": {"volumeClaimTemplate": {"spec": claim_spec(ctx)}}}
+    data = {"name": VolumeLayout.VOLUME, "ephemeral": {"volumeClaimTemplate": {"spec": claim}}}
     volumes = {VolumeLayout.VOLUME: data}
     volumes |= {placement.volume["name"]: placement.volume for placement in placements}
     metadata = {"namespace": ctx.namespace, "labels": proof_labels(ctx), "annotations": pod_annotations(ctx)}

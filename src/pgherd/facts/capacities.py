@@ -10,8 +10,9 @@ from pgherd.api.quantity import parse
 from pgherd.facts.instances import Instance
 from pgherd.facts.member_volumes import MemberVolumes
 from pgherd.facts.observed import Observed
-from pgherd.facts.volume_kinds import WAL
+from pgherd.facts.volume_kinds import WAL, VolumeKind
 from pgherd.facts.wal_volume import wal_report
+from pgjobs.keys import VOLUME_ADJUSTED
 from pgjobs.wal_volume import Stage
 
 
@@ -51,3 +52,17 @@ def _sizes(volumes: MemberVolumes, count: int) -> tuple[int, ...]:
 def _has_wal_with_data(observed: Observed, instance: Instance) -> bool:
     report = wal_report(instance.member)
     return observed.wal_stage_of(instance.name) is not Stage.USE or bool(report and report.problem)
+
+
+def claim_sizes(observed: Observed, kind: VolumeKind) -> Mapping[str, int]:
+    """Return the size of each claim in whole GiB, as the Zalando operator compares them (spec objects 12)."""
+    return {
+        name: max(parse(claim.spec.storage) // 2**30, _adjusted(claim.metadata.annotations.get(VOLUME_ADJUSTED, "")))
+        for name, claim in observed.volumes_of(kind).claims.items()
+        if claim.spec.storage
+    }
+
+
+def _adjusted(text: str) -> int:
+    size = text.partition(",")[0].removesuffix("Gi")
+    return int(size) if size.isdigit() else 0

@@ -121,6 +121,12 @@ class Member:
         return "" if self.state in HEALTHY_STATES else str(self.tags.get("copying") or "")
 
     @property
+    def space_needed(self) -> int:
+        """MiB that the data volume will hold when the running copy is complete; 0 if that is unknown."""
+        needed = self.tags.get("space_needed")
+        return needed if self.copying and isinstance(needed, int) else 0
+
+    @property
     def waits_to_recover(self) -> bool:
         """True if :attr:`copying` is the reason why the copy has not begun."""
         return self.copying.startswith("waits to recover: ")

@@ -132,6 +132,11 @@ class VolumeLayout:
         return self.beside("copying")
 
     @property
+    def space_needed(self) -> Path:
+        """The file with the MiB that will be in use when that copy is complete."""
+        return self.beside("space-needed")
+
+    @property
     def rewind_fingerprint(self) -> Path:
         """The file that describes the data before ``pg_rewind``."""
         return self.beside("before_rewind")

@@ -7,13 +7,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pgherd.api.quantity import parse
 from pgherd.desired.backup_proof import desired_proof_job
 from pgherd.desired.logical_backup import desired_backup_job
 from pgherd.desired.replicas import replica_count
 from pgherd.facts.archive import archive_of
+from pgherd.facts.capacities import claim_sizes
 from pgherd.facts.no_data import is_still_empty
 from pgherd.facts.observed import Observed
 from pgherd.facts.view import View, fields
+from pgherd.facts.volume_kinds import DATA
 from pgherd.facts.workloads import CronJob
 from pgherd.plan.apply import plan_apply
 from pgherd.plan.cluster import Cluster
@@ -29,11 +32,17 @@ def plan_logical_backup(cluster: Cluster) -> Iterator[Step]:
 def plan_backup_proof(cluster: Cluster) -> Iterator[Step]:
     if cluster.context.template_check.holds_template:
         return  # a Job with an image that cannot be pulled would block all later ones
-    manifest = desired_proof_job(cluster.context)
+    manifest = desired_proof_job(cluster.context, _grown_size(cluster))
     if manifest is not None and _awaits_recovery(cluster.observed, cluster.live(manifest)):
         manifest = {**manifest, "spec": {**manifest["spec"], "suspend": True}}
     if manifest is not None and (replica_count(cluster.context) or cluster.live(manifest) is not None):
         yield from plan_apply(cluster, manifest)
+
+
+def _grown_size(cluster: Cluster) -> str:
+    """Return the size of the members' volumes; empty if they do not grow by themselves."""
+    volume, largest = cluster.postgresql.spec.volume, max(claim_sizes(cluster.observed, DATA).values(), default=0)
+    return max(volume.size, min(f"{largest}Gi", volume.max_size, key=parse), key=parse) if volume.max_size else ""
 
 
 def _awaits_recovery(observed: Observed, job: View | None) -> bool:

@@ -8,22 +8,37 @@ Sizes are compared in whole GiB, as in the Zalando operator, so a claim that it 
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator
 
 from pgherd.api.quantity import parse
 from pgherd.facts.config_and_storage import PersistentVolumeClaim
-from pgherd.facts.volume_kinds import VolumeKind
+from pgherd.facts.volume_kinds import DATA, VolumeKind
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import PatchObject, Step
-from pgherd.plan.volumes.growth import GIBIBYTE, Size, desired_size
+from pgherd.plan.volumes.growth import AFTER_COPY, GIBIBYTE, Size, desired_size, space_needed
 
 
 def plan_claims(cluster: Cluster) -> Iterator[Step | Blocked]:
+    yield from _beyond_limit(cluster)
     if cluster.config.kubernetes.storage_resize_mode not in ("pvc", "mixed"):
         return
     for kind in cluster.context.volumes:
         yield from _plan_kind(cluster, kind)
+
+
+def _beyond_limit(cluster: Cluster) -> Iterator[Blocked]:
+    """Name the members that wait for more space than the manifest allows."""
+    volume = cluster.context.volumes[DATA]
+    field, text = ("maxSize", volume.max_size) if volume.max_size else ("size", volume.size)
+    for one in cluster.observed.instances:
+        if one.member is not None and one.member.waits_to_recover:
+            limit = max(parse(text), parse(volume.size)) / GIBIBYTE
+            if (needed := space_needed(one, math.ceil(limit))) > limit:
+                problem = f"it needs {needed:.1f} GiB, but {DATA.field}.{field} is {text}"
+                fix = f"To fix: set it to {math.ceil(100 * needed / AFTER_COPY)}Gi"
+                yield Blocked(f"copy the data to {one.name}", f"{problem}. {fix}", needs_user=True)
 
 
 def _plan_kind(cluster: Cluster, kind: VolumeKind) -> Iterator[Step | Blocked]:

@@ -1,7 +1,8 @@
 """Computes the size of volumes, which grow automatically up to their ``maxSize``.
 
 Invariant: all volumes of a kind have the same size, because they hold the same data. When one is nearly full, all
-claims grow by a quarter. Claims created later grow to the same size.
+claims grow by a quarter. Claims created later grow to the same size. If a member is about to copy more data than
+fits, they grow to the size of that data in one step.
 
 A member's usage counts only if its file system is as large as its claim. Otherwise the last resize is still in
 progress, or the volume is a directory on a shared disk that a claim cannot enlarge.
@@ -9,19 +10,21 @@ progress, or the volume is a directory on a shared disk that a claim cannot enla
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping
 from dataclasses import dataclass
 
 from pgherd.api.quantity import parse
 from pgherd.facts.data_volume import data_volume
 from pgherd.facts.instances import Instance
-from pgherd.facts.volume_kinds import VolumeKind
+from pgherd.facts.volume_kinds import DATA, VolumeKind
 from pgherd.plan.cluster import Cluster
-from pgjobs.keys import VOLUME_ADJUSTED
 
 GIBIBYTE = 2**30
 FILLED = 80
 """Threshold in percent. It allows for resizes that take minutes, or that are limited to a few per day."""
+AFTER_COPY = 70
+"""Usage in percent for which a volume is sized before a copy. The rest is for WAL and for the data that it adds."""
 LARGER = 1.1
 """A file system that exceeds its claim by this factor is a shared disk."""
 FACTOR = 4
@@ -46,6 +49,11 @@ def desired_size(cluster: Cluster, kind: VolumeKind, sizes: Mapping[str, int]) -
     limit, largest = parse(volume.max_size) // GIBIBYTE, max(sizes.values())
     for instance in cluster.observed.instances:
         size = sizes.get(kind.claim_name(instance.name), 0)
+        needed = space_needed(instance, size) if kind is DATA else 0
+        if largest < limit and 100 * needed > FILLED * max(largest, float(parse(volume.size)) / GIBIBYTE):
+            grown = max(declared.gibibytes, min(limit, math.ceil(100 * needed / AFTER_COPY)))
+            reason = f"{instance.name} copies {needed:.1f} GiB; {kind.field}.maxSize allows {volume.max_size}"
+            return Size(grown, f"{grown}Gi", reason)
         if size == largest < limit and (used := _used(instance, kind, size)) >= FILLED:
             grown = min(limit, size + max(1, -(-size // FACTOR)))
             reason = f"{instance.name} has used {used} % of its {kind.noun}"
@@ -56,23 +64,17 @@ def desired_size(cluster: Cluster, kind: VolumeKind, sizes: Mapping[str, int]) -
     return Size(kept, f"{kept}Gi", f"the {kind.noun}s of the other members have grown to this size")
 
 
+def space_needed(instance: Instance, size: int) -> float:
+    """Return the GiB that a member's copy needs of its claim of ``size`` GiB; 0 on a shared disk."""
+    volume = data_volume(instance.member)
+    if instance.member is None or volume is None or volume.size / 1024 > LARGER * max(size, 1):
+        return 0
+    return instance.member.space_needed / 1024
+
+
 def _used(instance: Instance, kind: VolumeKind, size: int) -> int:
     """Return the usage in percent; 0 unless the file system matches ``size`` GiB, allowing for its overhead."""
     volume = data_volume(instance.member, kind)
     if volume is None or not 0.85 * size <= volume.size / 1024 <= LARGER * size:
         return 0
     return volume.used
-
-
-def claim_sizes(cluster: Cluster, kind: VolumeKind) -> Mapping[str, int]:
-    """Return the size of each claim in whole GiB, as the Zalando operator compares them (spec objects 12)."""
-    return {
-        name: max(parse(claim.spec.storage) // GIBIBYTE, _adjusted(claim.metadata.annotations.get(VOLUME_ADJUSTED, "")))
-        for name, claim in cluster.observed.volumes_of(kind).claims.items()
-        if claim.spec.storage
-    }
-
-
-def _adjusted(text: str) -> int:
-    size = text.partition(",")[0].removesuffix("Gi")
-    return int(size) if size.isdigit() else 0

@@ -15,11 +15,12 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 
+from pgherd.facts.capacities import claim_sizes
 from pgherd.facts.volume_kinds import DATA, VolumeKind
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step, Wait
-from pgherd.plan.volumes.growth import Size, claim_sizes, desired_size
+from pgherd.plan.volumes.growth import Size, desired_size
 from pgjobs.keys import VOLUME_ADJUSTED, VOLUME_ASKED
 
 LATER = "later"
@@ -80,7 +81,7 @@ def plan_provider_volumes(cluster: Cluster) -> Iterator[Step | Blocked]:
 
 
 def _plan_kind(cluster: Cluster, kind: VolumeKind, mode: str) -> Iterator[Step | Blocked]:
-    sizes = claim_sizes(cluster, kind)
+    sizes = claim_sizes(cluster.observed, kind)
     size = desired_size(cluster, kind, sizes)
     for instance in cluster.observed.instances:
         name = kind.claim_name(instance.name)

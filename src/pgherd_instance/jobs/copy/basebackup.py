@@ -23,7 +23,7 @@ from pgarchive import changed_pages
 from pgarchive.processors import usable_cores
 from pgarchive.progress import Progress, readable
 from pgarchive.server import ServerError
-from pgherd_instance.jobs.copy import copy_progress, new_data
+from pgherd_instance.jobs.copy import copy_progress, new_data, space
 from pgherd_instance.postgres import connection, local_files, older_server
 from pgherd_instance.postgres.wal_placement import basebackup_options
 from pgherd_instance.system import termination_log
@@ -48,6 +48,7 @@ def main(arguments: Sequence[str]) -> int:
     options, _ = parser.parse_known_args(arguments)
     older_server.check_writer(connection.programs(), source_version(options.connstring))
     with copy_progress.reporting(options.datadir, "copying the leader"):
+        space.await_for(options.datadir, source_size(options.connstring))
         is_copied = _copy_changed_pages(options.datadir, options.connstring, options.retries)
         if not (is_copied or copy(new_data.staging(options.datadir), options.connstring, options.retries)):
             return 1
@@ -63,6 +64,17 @@ def source_version(connstring: str) -> ServerVersion | None:
     except psycopg.Error as error:
         logger.warning("cannot read the version of the source: %s", error)
         return None
+
+
+def source_size(connstring: str) -> int:
+    """Return the bytes in the source's default tablespace, or 0 if this login may only replicate."""
+    try:
+        with psycopg.connect(connstring, dbname="postgres", connect_timeout=10) as server:
+            [(size,)] = server.execute("SELECT pg_catalog.pg_tablespace_size('pg_default')")
+    except psycopg.Error as error:
+        logger.info("the size of the source is unknown: %s", error)
+        return 0
+    return int(size)
 
 
 def copies_changed_pages(data: Path) -> bool:

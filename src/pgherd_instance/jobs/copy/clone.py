@@ -30,7 +30,7 @@ from pgarchive.succession.latest import find_continued
 from pgarchive.succession.namesakes import Namesakes
 from pgherd_instance.config.archive_settings import FROM_ARCHIVE
 from pgherd_instance.generations import timelines
-from pgherd_instance.jobs.copy import basebackup, copy_progress, predecessor
+from pgherd_instance.jobs.copy import basebackup, copy_progress, predecessor, space
 from pgherd_instance.jobs.copy.clone_source import latest_namesake, refuse_other_namespace
 from pgherd_instance.jobs.copy.copied_data import Copy
 from pgherd_instance.postgres import archive_copy, connection, older_server, recovery_report
@@ -54,6 +54,7 @@ def from_primary(arguments: Sequence[str]) -> int:
         copy.require(str(source.major))
         older_server.check_writer(connection.programs(), source)
     with copy_progress.reporting(options.datadir, "copying the source"):
+        space.await_for(options.datadir, basebackup.source_size(options.connstring))
         if not basebackup.copy(copy.layout.data, options.connstring, retries=2):
             return 1
     # A copy of a standby has this file, and would wait for more WAL forever.
@@ -118,6 +119,7 @@ def _restore(found: Found, target: Target, copy: Copy, selection: str) -> None:
     """Create the data directory. ``selection`` is set if the source is an earlier cluster with the same name."""
     data, variables = copy.layout.data, found.directory.variables
     how = restore.Options(threads=restore.threads_of(variables))
+    space.await_for_backups(copy.data, found.choice.chain)
     found = archive_copy.restore_files(copy.layout, data, target, found, how)
     progress.say(f"replaying the WAL up to {found.limit}")
     continues = bool(selection) and _can_continue(found, target, copy)

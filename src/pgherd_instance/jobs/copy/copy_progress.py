@@ -14,7 +14,7 @@ from pgarchive.progress import say
 from pgherd_instance.system import progress_file
 from pgherd_instance.system.volume import VolumeLayout
 
-TAG = "copying"
+TAG, SPACE_TAG = "copying", "space_needed"
 WAITS = "waits to recover: "
 """Begins a line that gives a reason instead of progress. The operator copies such a line into the status."""
 _LOADED = time.time()
@@ -24,6 +24,7 @@ _LOADED = time.time()
 @contextmanager
 def reporting(data: Path, begin: str) -> Iterator[None]:
     """Publish ``begin`` and then each progress line until the block ends."""
+    VolumeLayout(data).space_needed.unlink(missing_ok=True)
     with progress_file.publishing(VolumeLayout(data).copy_progress):
         say(begin)
         yield
@@ -32,3 +33,11 @@ def reporting(data: Path, begin: str) -> Iterator[None]:
 def read(data: Path) -> str:
     """Return the latest progress line, or '' if no copy is running."""
     return progress_file.read(VolumeLayout(data).copy_progress, since=_LOADED)
+
+
+def space_needed(data: Path) -> int:
+    """Return the MiB that the running copy has asked for (:mod:`pgherd_instance.jobs.copy.space`), or 0."""
+    try:
+        return int(VolumeLayout(data).space_needed.read_text()) if read(data) else 0
+    except (OSError, ValueError):
+        return 0

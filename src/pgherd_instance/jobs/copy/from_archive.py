@@ -22,7 +22,7 @@ from pgarchive.names import parse_lsn
 from pgarchive.ownership.guard import is_own
 from pgarchive.store import PATIENCE, SHORT_PATIENCE
 from pgarchive.survey import survey
-from pgherd_instance.jobs.copy import basebackup, copy_progress, new_data
+from pgherd_instance.jobs.copy import basebackup, copy_progress, new_data, space
 from pgherd_instance.postgres import connection, older_server, unproven_data
 from pgherd_instance.system import termination_log
 from pgherd_instance.system.volume import VolumeLayout
@@ -91,8 +91,10 @@ def main(arguments: Sequence[str]) -> int:
         with copy_progress.reporting(options.datadir, f"restoring {choice.chain[-1].name}"):
             how = restore.Options(threads=restore.threads_of(variables))
             if leader:
+                space.await_for(options.datadir, basebackup.source_size(options.connstring))
                 restore.restore(open_archive(variables), choice.chain, directory, how)
             else:
+                space.await_for_backups(options.datadir, choice.chain)
                 backup = choice.chain[-1]
                 unproven_data.note_backup(VolumeLayout(options.datadir), backup.timeline, backup.start_lsn)
                 fallback.restore(archive, contents, target, (choice, target), directory, how)

@@ -29,7 +29,7 @@ from pgherd_instance.config import wal_environment
 from pgherd_instance.config.environment import Environment
 from pgherd_instance.config.machine import Machine
 from pgherd_instance.config.wal_environment import CLONE, OWN
-from pgherd_instance.jobs.copy import clone, copy_progress, predecessor
+from pgherd_instance.jobs.copy import clone, copy_progress, predecessor, space
 from pgherd_instance.jobs.copy.copied_data import Copy
 from pgherd_instance.jobs.copy.predecessor import Undecided
 from pgherd_instance.postgres import archive_copy, connection, recovery_report
@@ -150,6 +150,7 @@ def _restore(found: Found, copy: Copy) -> str:
     """Restore and replay. Return the report."""
     data, variables = copy.layout.data, found.directory.variables
     progress.say(f"restoring {found.choice.chain[-1].name}")
+    space.await_for_backups(copy.data, found.choice.chain)
     found = archive_copy.restore_files(
         copy.layout, data, Target(), found, restore.Options(threads=restore.threads_of(variables))
     )

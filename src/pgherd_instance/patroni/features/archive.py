@@ -35,6 +35,7 @@ def tags(ha: Any) -> dict[str, Any]:
     variables = os.environ.get(WAL_ENVIRONMENT)
     facts = archive_status.tag(data) | archive_status.key_in(Path(variables)) if variables else {}
     own: dict[str, Any] = {archive_status.TAG: facts, copy_progress.TAG: copy_progress.read(data)}
+    own[copy_progress.SPACE_TAG] = copy_progress.space_needed(data)
     own[recovery_report.TAG] = recovery_report.read(data)
     with contextlib.suppress(OSError):
         own["namesakes"] = VolumeLayout(data).namesakes.read_text() if facts else ""

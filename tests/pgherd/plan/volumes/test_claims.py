@@ -91,6 +91,29 @@ def test_a_volume_grows_only_when_its_file_system_is_the_claims(real: int) -> No
     assert growing("10Gi", "13Gi", "13Gi", real=real) == []
 
 
+def copying(gibibytes: int, live: str = "10Gi", real: int = 10_000, **volume: str) -> list[str]:
+    tags = {"volume": {"size": real, "used": 1}, "copying": "waits to recover: …", "space_needed": gibibytes * 1024}
+    members = [LEADER, REPLICA.but(state="creating replica", tags=tags)]
+    made = plan(members, spec={"volume": {"size": "10Gi", **volume}}, extra=[claim("pgdata-acid-demo-1", live)])
+    return lines(made, "volumes")
+
+
+def test_a_volume_grows_to_the_size_of_a_copy_in_one_step() -> None:
+    assert copying(63, maxSize="100Gi") == [
+        "grow from 10Gi to 90Gi on PersistentVolumeClaim/pgdata-acid-demo-1 "
+        "(acid-demo-1 copies 63.0 GiB; spec.volume.maxSize allows 100Gi)"
+    ]
+    assert copying(63, "90Gi", maxSize="100Gi") == []
+    assert copying(7, maxSize="100Gi") == []
+    assert copying(630, real=900_000, maxSize="100Gi") == [], "a claim cannot enlarge a shared disk"
+
+
+def test_a_copy_beyond_the_limit_names_the_size_to_set() -> None:
+    held = "copy the data to acid-demo-1 is held back: it needs 63.0 GiB, but spec.volume.{}. To fix: set it to 90Gi"
+    assert copying(63) == [held.format("size is 10Gi")]
+    assert copying(63, "50Gi", maxSize="50Gi") == [held.format("maxSize is 50Gi")]
+
+
 def test_the_precondition_is_the_version_that_was_seen() -> None:
     made = plan([LEADER], spec={"volume": {"size": "6Gi"}}, extra=[claim("pgdata-acid-demo-0", "5Gi")])
     (step,) = [step for step in made.steps if step.subject.startswith("PersistentVolumeClaim")]

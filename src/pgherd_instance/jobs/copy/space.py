@@ -1,0 +1,45 @@
+"""Asks for a volume that holds the data, before a copy writes anything.
+
+The member publishes the size in a tag, and the operator grows the claims in one step. A copy fills a volume faster
+than it could grow by quarters, and providers allow only a few changes a day.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
+
+from pgarchive import data_size
+from pgarchive.progress import readable, say
+from pgarchive.sentinel import Backup
+from pgherd_instance.jobs.copy import copy_progress
+from pgherd_instance.system import disk_space, whole_files
+from pgherd_instance.system.volume import VolumeLayout
+
+PATIENCE = 600.0
+"""Seconds after which the copy begins anyway. A file system that compresses can hold more than its free space."""
+PAUSE = 5.0
+
+
+def await_for_backups(data: Path, chain: Sequence[Backup]) -> None:
+    """The share of this volume is unknown if the data has tablespaces."""
+    if not chain[-1].tablespaces:
+        await_for(data, data_size.of_chain(chain).known)
+
+
+def await_for(data: Path, size: int) -> None:
+    """Wait until the staging directory of ``data`` can have ``size`` bytes. Call it while the progress is reported."""
+    layout, deadline, progress = VolumeLayout(data), time.monotonic() + PATIENCE, copy_progress.read(data)
+    missing, volume = size - disk_space.used_by(layout.staging), disk_space.measure(layout.root)
+    needed = volume.size - volume.free + missing
+    with suppress(OSError):
+        whole_files.write(layout.space_needed, str(needed // disk_space.MEBIBYTE))
+    if missing <= volume.free:
+        return
+    while missing > (volume := disk_space.measure(layout.root)).free and time.monotonic() < deadline:
+        problem = f"the data needs {readable(needed)}, but the volume has {readable(volume.size)}"
+        say(f"{copy_progress.WAITS}{problem}. If it does not grow, increase spec.volume.size")
+        time.sleep(PAUSE)
+    say(progress)
