@@ -111,6 +111,8 @@ class Contents:
     """Those of the backups in doubt whose download has failed. They are in no recovery window."""
     denied: frozenset[str] = frozenset()
     """Those of the problems above that are the store's refusals, and no damage."""
+    frozen: frozenset[str] = frozenset()
+    """The backups whose flaw is their storage class. The user can retrieve them."""
     earlier_key: frozenset[str] = frozenset()
     """The backups that only an earlier key reads."""
     last_proof: ProofAttempt | None = None

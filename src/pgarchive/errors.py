@@ -31,6 +31,10 @@ class Refused(Unavailable):
     """The store denied access. Some stores also respond this way for a missing object."""
 
 
+class Frozen(Refused):
+    """The object is in a storage class from which it must be retrieved first, such as Glacier."""
+
+
 class Postponed(Unavailable):
     """The server is shutting down and will retry after its next start. This is not a failure."""
 

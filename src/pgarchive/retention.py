@@ -53,7 +53,9 @@ def expire(contents: Contents, policy: Policy, now: datetime, proved: Collection
     The window ends no later than the store's timestamp of the newest WAL, so a fast local clock expires nothing early.
     """
     start = min(now, max(contents.segments.values(), default=now)) - policy.window
-    counted = [backup for backup in restorable(contents) if not contents.doubt_of(backup)]
+    # Otherwise, nothing would expire in a bucket that freezes backups before the end of the window.
+    flaws = {name: flaw for name, flaw in contents.flaws.items() if name not in contents.frozen}
+    counted = [backup for backup in restorable(replace(contents, flaws=flaws)) if not contents.doubt_of(backup)]
     anchor = next((backup for backup in counted[policy.backups - 1 :] if backup.finished <= start), None)
     if anchor is None:
         return Deletion()

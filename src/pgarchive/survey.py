@@ -19,7 +19,7 @@ from pgarchive import damage, proof
 from pgarchive.archive import Archive
 from pgarchive.contents import Contents, ProofAttempt, Run
 from pgarchive.encryption import HEAD
-from pgarchive.errors import ArchiveError, Damaged, Missing, Refused
+from pgarchive.errors import ArchiveError, Damaged, Frozen, Missing, Refused
 from pgarchive.listed_parts import SHOWN, ListedParts
 from pgarchive.names import WAL_DIRECTORY, BackupName, Segment, Timeline
 from pgarchive.sentinel import Backup
@@ -73,6 +73,7 @@ def survey_backups(archive: Archive, contents: Contents) -> Contents:
         denied=_denied(one.flaw for one in found.values()),
         doubts={name: one.doubt for name, one in found.items() if one.doubt},
         damaged=frozenset(name for name, one in found.items() if one.is_damaged),
+        frozen=frozenset(name for name, one in found.items() if isinstance(one.flaw, Frozen)),
         earlier_key=frozenset(name for name, one in found.items() if one.key not in ("", archive.codec.fingerprint)),
         last_proof=max((one.attempt for one in found.values() if one.attempt), default=None),
         of_walg=frozenset(name for name, one in found.items() if not one.is_ours),
@@ -92,6 +93,8 @@ def _examine(archive: Archive, backup: Backup) -> _Finding:
         _require_parts(archive, backup, parts, is_ours=is_ours)
         small = min(parts, key=lambda part: ("/backup_label." not in part.name, part.size))
         key = _key_of(archive, small, backup.key)
+        # The rules that move objects to another storage class leave small ones alone.
+        deque(archive.store.read(max(parts, key=lambda part: part.size).name, 0, 1), maxlen=0)
     except (Damaged, Missing, Refused) as error:
         return _Finding(flaw=error)
     passed, doubt = _read_proof(archive, backup) if proof.DOCUMENT in objects else (False, "")

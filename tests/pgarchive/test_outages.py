@@ -13,13 +13,14 @@ from datetime import timedelta
 import pytest
 
 from pgarchive import full, restore
-from pgarchive.archive import Archive, open_archive
+from pgarchive.archive import Archive, open_archive, read_contents
 from pgarchive.draft import Draft
 from pgarchive.errors import AlreadyStored, Missing, Refused, Unavailable
 from pgarchive.names import BackupName
 from pgarchive.sentinel import Backup
 from pgarchive.store import clients, open_store
 from pgarchive.store.remote import PROBE
+from pgarchive.survey import survey_backups
 from tests.pgarchive.databases import Database, place, source
 from tests.support.stores.scripted_store import (
     CONFLICT,
@@ -249,6 +250,19 @@ def test_each_request_of_a_backup_and_of_its_restore_may_fail(scripted: Scripted
     assert any("partNumber" in call.query for call in proxy.calls)
     proxy.fail_each_once(*faults)
     restored(archive, backup)
+
+
+@pytest.mark.cluster
+def test_a_backup_whose_large_parts_are_frozen_is_not_restorable(scripted: Scripted, server: Database) -> None:
+    proxy, variables = scripted
+    archive = open_archive(variables)
+    backup = full.back_up(archive, server.data, server.conninfo, full.Options())
+    for fault in (Fault(403, "InvalidObjectState"), Fault(409, "BlobArchived")):
+        with proxy.meeting(fault, when=lambda call: call.method == "GET" and "/part_" in call.path):
+            found = survey_backups(archive, read_contents(archive))
+        assert (found.chain(backup), found.frozen) == (None, {backup.name})
+        assert fault.code in found.flaw_of(backup)
+    assert survey_backups(archive, read_contents(archive)).chain(backup)
 
 
 @pytest.mark.cluster

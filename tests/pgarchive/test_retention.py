@@ -154,3 +154,10 @@ def test_a_segment_that_arrives_during_the_deletion_stays(store: Store) -> None:
     archive = Archive(store, codec_of({}))
     remove(archive, seen, keep(seen, seen.backups[-1:]))
     assert list(archive.wal.names()) == [str(Segment(1, 3))]
+
+
+def test_frozen_backups_still_expire() -> None:
+    sound = contents([full_backup(number) for number in (12, 16, 20, 24)], range(10, 30))
+    old = [backup.name for backup in sound.backups[:-1]]
+    frozen = replace(sound, flaws=dict.fromkeys(old, "403 InvalidObjectState"), frozen=frozenset(old))
+    assert set(expire(frozen, Policy(2, timedelta()), time_of(30)).backups) == set(old[:2])

@@ -10,12 +10,13 @@ import re
 
 from obstore.exceptions import BaseError, NotSupportedError, PermissionDeniedError, UnauthenticatedError
 
-from pgarchive.errors import AlreadyStored, ArchiveError, Missing, Refused, Unavailable
+from pgarchive.errors import AlreadyStored, ArchiveError, Frozen, Missing, Refused, Unavailable
 
 MISSING = ("NoSuchKey", "BlobNotFound")
 """Error codes for a missing object: S3 and Google, then Azure."""
 TAKEN = "BlobAlreadyExists"
 DENIED = "AccessDenied"
+FROZEN = ("InvalidObjectState", "BlobArchived", "BlobBeingRehydrated")
 UPLOAD_GONE = ("NoSuchUpload", "InvalidBlockList")
 """The multipart upload no longer exists. The object may already be complete."""
 WRONG_REGION = ("AuthorizationHeaderMalformed", "IncorrectEndpoint", "PermanentRedirect")
@@ -80,8 +81,8 @@ def meaning(error: Exception, name: str, store: object) -> ArchiveError:
         return AlreadyStored(f"{name} is in {store} already")
     if code in MISSING or _BLOB_NOT_FOUND in text:
         return Missing(f"{name} is not in {store}")
-    if code in UPLOAD_GONE:
-        return UploadGone(message)
+    if code in (*UPLOAD_GONE, *FROZEN):
+        return UploadGone(message) if code in UPLOAD_GONE else Frozen(message)
     if code in WRONG_REGION or "BareRedirect" in text:
         return WrongRegion(f"{message}; set AWS_REGION to the region of the bucket")
     if status == 400 and not code:
