@@ -9,10 +9,10 @@ from __future__ import annotations
 import os
 import socket
 import threading
-from collections.abc import Collection, Generator, Iterator, Sequence
+from collections.abc import Callable, Collection, Generator, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
@@ -51,6 +51,10 @@ class Options:
     no_increment: str = ""
     memory: Memory = CONTAINER
     patience: float = PATIENCE
+    renewal: float = 300.0
+    """Seconds between two signs of life while the backup waits for the check of its pages."""
+    after_claim: Callable[[BackupName], None] = field(default=lambda _: None)
+    """Runs when other members can see the backup, and ends it by raising an error."""
 
     def budget(self) -> Budget:
         return Budget(self.memory, self.patience)
@@ -75,13 +79,14 @@ def back_up(archive: Archive, data: Path, conninfo: str, options: Options, place
         start = server.start(connection, identity, "pgarchive")
         known = server.tablespace_links(connection)
         with Draft(archive, BackupName(str(start.segment)), options.budget()) as draft:
+            options.after_claim(draft.name)
             if identity.in_recovery:
                 # The next restartpoint would remove these segments.
                 recall_wal(archive.wal, WalDirectory(data, ""), start.segment, server.received(connection))
             progress = Progress(f"storing {draft.name}", server.size(connection))
             files = _without_new_tablespaces(walk(data, by_name=False), known)
             _store_files(draft, _Queue(files), options, progress, check)
-            corrupt_pages = check.corrupt_pages()
+            corrupt_pages = check.corrupt_pages(draft.renew, options.renewal)
             control = _read_control(data)
             stopped = server.stop(connection, identity, start)
             backup = Backup(

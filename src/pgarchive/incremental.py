@@ -52,6 +52,7 @@ def back_up(
         segment = Segment.at(copy.start_lsn, copy.timeline, identity.segment_size)
         name = BackupName(str(segment), BackupName.parse(parent.name).start)
         with Draft(archive, name, options.budget()) as draft:
+            options.after_claim(draft.name)
             received = _Received(copy, new_manifest)
             entries = received.entries()
             while first := next(entries, None):

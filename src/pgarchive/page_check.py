@@ -11,8 +11,8 @@ from __future__ import annotations
 
 import logging
 import re
-from collections.abc import Sequence
-from concurrent.futures import Future, ThreadPoolExecutor
+from collections.abc import Callable, Sequence
+from concurrent.futures import Future, ThreadPoolExecutor, wait
 from contextlib import ExitStack
 from typing import Self
 
@@ -71,8 +71,10 @@ class PageCheck:
         if wrong and self._places and len(self._corrupt) < NAMED_PAGES and _RELATION.fullmatch(file):
             self._corrupt.add(f"block {(offset + first) // PAGE + wrong.start()} of {file}")
 
-    def corrupt_pages(self) -> tuple[str, ...]:
-        """Wait for the server, and name the first few corrupt pages."""
+    def corrupt_pages(self, meanwhile: Callable[[], None], seconds: float) -> tuple[str, ...]:
+        """Wait for the server, and name the first few corrupt pages. ``meanwhile`` runs every so many ``seconds``."""
+        while self._verified and wait([self._verified], seconds).not_done:
+            meanwhile()
         try:
             self._corrupt.update(self._verified.result() if self._verified else ())
         except ServerError as error:

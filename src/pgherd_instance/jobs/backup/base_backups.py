@@ -17,10 +17,11 @@ import fcntl
 import json
 import logging
 import os
+import random
 import ssl
 import time
 import urllib.request
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
@@ -34,13 +35,13 @@ from psycopg import pq
 from psycopg.conninfo import make_conninfo
 
 from pgarchive import backup, environment, numbers, proof, removal, renewal, retention, server, switches, writers
-from pgarchive.archive import Archive, open_archive, read_contents
+from pgarchive.archive import Archive, backups, open_archive, read_contents
 from pgarchive.archiver.disk import request_backup
 from pgarchive.backup import NotArchived
 from pgarchive.contents import Contents
 from pgarchive.draft import NoNewCheckpoint
 from pgarchive.errors import ArchiveError, ConfigurationError, Refused
-from pgarchive.names import BACKUP_DIRECTORY, SENTINEL_SUFFIX
+from pgarchive.names import BACKUP_DIRECTORY, SENTINEL_SUFFIX, BackupName
 from pgarchive.ownership.guard import NotOwner, require_owner
 from pgarchive.survey import survey
 from pgherd_instance.config.environment import is_on
@@ -75,6 +76,10 @@ class Duty(Enum):
 
 class ServerNotReady(Exception):
     """A backup is due while this member's server is down or starting, as after the start of its pod."""
+
+
+class TakenByAnother(Exception):
+    """Another member has begun the scheduled backup too."""
 
 
 @dataclass(frozen=True)
@@ -127,6 +132,10 @@ def main(arguments: Sequence[str]) -> int:
         except ServerNotReady:
             logger.info("the base backup waits until PostgreSQL accepts connections")
             next_check = datetime.now(UTC) + SOON
+        except TakenByAnother:
+            logger.info("another member takes the base backup")
+            # Both may have given way.
+            next_check, status = datetime.now(UTC) + SOON * random.uniform(1, 3), 0
         except Delayed as delay:
             logger.error("%s", delay)
             next_check, waiting = delay.retry, {"", request}
@@ -252,13 +261,29 @@ def take_backup(
         primary=primary,
         replication=tuple(make_conninfo(**login) for login in connection.replication()),
     )
-    policy = replace(policy, increments=0) if full else policy
+    policy = replace(policy, increments=0) if full else giving_way(policy, archive, settings_of(variables).schedule)
     try:
         backup.back_up(archive, connection.data(), make_conninfo(**local), policy)
     except NoNewCheckpoint:
         if full or leader is None or leader["role"] != "standby_leader":
             raise
         logger.info("no base backup is needed: the source has been quiet since the last one")
+
+
+def giving_way(policy: backup.Policy, archive: Archive, schedule: str) -> backup.Policy:
+    """Return a policy whose backup raises TakenByAnother if it is no longer due.
+
+    Members can decide at the same time. Each decides again after its claim, so at least one sees the other.
+    """
+    own: set[str] = set()
+
+    def decide_again(name: BackupName) -> None:
+        own.add(name.directory)
+        last_write = _last_write(archive, own)
+        if not decide(Contents(backups(archive)), last_write, schedule, Duty.YES, datetime.now(UTC)).make:
+            raise TakenByAnother
+
+    return replace(policy, copy=replace(policy.copy, after_claim=decide_again))
 
 
 def settings_of(variables: Mapping[str, str]) -> Settings:
@@ -365,10 +390,10 @@ def cluster_members() -> Sequence[Mapping[str, Any]]:
     return members
 
 
-def _last_write(archive: Archive) -> datetime | None:
-    """Return the time of the last upload of an unfinished backup, or None."""
+def _last_write(archive: Archive, own: Collection[str] = ()) -> datetime | None:
+    """Return the time of the last upload of an unfinished backup outside the ``own`` directories, or None."""
     finished = {stored.name for stored in archive.store.listing(BACKUP_DIRECTORY).objects}
-    directories = archive.store.listing(BACKUP_DIRECTORY).directories
+    directories = set(archive.store.listing(BACKUP_DIRECTORY).directories).difference(own)
     unfinished = [directory for directory in directories if f"{directory}{SENTINEL_SUFFIX}" not in finished]
     times = [stored.modified for directory in unfinished for stored in archive.store.tree(directory)]
     return max(times, default=None)
