@@ -11,7 +11,8 @@ own privileges is kept and reported, because privileges cannot be reassigned.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from datetime import datetime
 
 from pgherd.desired.context import Credential, NextLogin
@@ -189,8 +190,20 @@ def plan_expired_logins(cluster: Cluster) -> Iterator[Step | Blocked]:
             if secret.role in needs_certificate and "LOGIN" in login.flags:
                 reason = f"it is a previous login of role {secret.role}, which needs a certificate"
                 yield AlterRole(reason=reason, role=name, flags=("NOLOGIN",), method=cluster.roles.method)
-            elif made and made < oldest:
+            elif made and made < oldest and not _was_just_replaced(cluster, secret, name, logins[secret.role]):
                 yield from _drop(login, secret.role)
+
+
+def _was_just_replaced(cluster: Cluster, secret: RoleSecret, login: str, logins: Iterable[str]) -> bool:
+    """True for half an interval after the Secret got the next login. A rotation can be later than the retention."""
+    recent = cluster.now - interval(cluster.context) / 2
+    following = min((name for name in logins if name > login), default="")
+    present = cluster.observed.child("Secret", secret.name, secret.namespace)
+    if present is not None and following in ("", cluster.context.credentials[secret.role].username):
+        with suppress(KeyError, ValueError, TypeError):
+            return datetime.fromisoformat(present.metadata.annotations[ROTATED]) > recent
+    drawn = login_date(secret.role, following)
+    return drawn is not None and drawn >= recent.date()
 
 
 def _drop(login: RoleFacts, role: str) -> Iterator[Step | Blocked]:

@@ -185,6 +185,14 @@ def test_previous_logins_are_dropped_after_the_retention_and_their_objects_stay(
     ]
 
 
+def test_a_late_rotation_keeps_the_login_that_applications_use() -> None:
+    world = running(BY_LOGIN, password_rotation_user_retention=180)
+    happens(world, days=91)
+    assert happens(world, days=182)[-1].startswith("publish the new password")
+    assert happens(world, days=44) == []
+    assert happens(world, days=2) == ["drop role/app260601"]
+
+
 def test_a_role_that_never_rotated_has_no_previous_logins() -> None:
     world = running({})
     has(world, previous("app200101"))
