@@ -151,11 +151,16 @@ class NamedObjectsReader:
         return fault
 
     async def certificate_ends(self, cluster: Key, tls: Tls | None) -> float | None:
-        """Return the expiry time of the manifest's certificate."""
+        """Return the earliest expiry of the manifest's certificate and its CAs."""
         if tls is None or not tls.secret_name:
             return None
         certificates = await self._certificate(cluster.namespace, tls.secret_name)
-        return await asyncio.to_thread(expiry, tls, certificates) if isinstance(certificates, Mapping) else None
+        authorities = await self._certificate(cluster.namespace, tls.ca_secret_name or tls.secret_name)
+        if not isinstance(certificates, Mapping):
+            return None
+        return await asyncio.to_thread(
+            expiry, tls, certificates, authorities if isinstance(authorities, Mapping) else {}
+        )
 
     async def _certificate(self, namespace: str, name: str) -> Mapping[str, Secret] | Unknown | None:
         return await self._known(SECRETS.at(namespace, name), lambda found: found.data, CERTIFICATE)

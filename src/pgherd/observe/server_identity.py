@@ -9,7 +9,8 @@ from __future__ import annotations
 
 import posixpath
 import ssl
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from typing import Any
 
 from pgherd.api.manifest.server import Tls
@@ -32,8 +33,7 @@ def identity(
     those Secrets.
     """
     chain, key = _pair(tls, certificates)
-    directory = "/tlsca" if tls.ca_secret_name else "/tls"
-    authority = authorities.get(_key(tls.ca_file, directory)) if tls.ca_file else None
+    authority = _authority(tls, authorities) if tls.ca_file else None
     if not (chain and key and authority):
         return None
     try:
@@ -46,17 +46,38 @@ def identity(
     return ServerIdentity(name.replace("*", cluster, 1), authority.reveal()) if name else None
 
 
-def expiry(tls: Tls, certificates: Mapping[str, Secret]) -> float | None:
-    """Return the certificate's expiry as a Unix timestamp, or None if it is unusable."""
+def expiry(tls: Tls, certificates: Mapping[str, Secret], authorities: Mapping[str, Secret]) -> float | None:
+    """Return the earliest expiry of the certificate and its CAs as a Unix timestamp, or None if it is unusable."""
     chain, key = _pair(tls, certificates)
     if not (chain and key):
         return None
     try:
         client = _client(chain.reveal())  # trusted by itself, whoever has signed it
         client.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN | AT_ANY_TIME
-        return float(ssl.cert_time_to_seconds(_verified(chain.reveal(), key, client)["notAfter"]))
+        certificate = _verified(chain.reveal(), key, client)
+        if authority := _authority(tls, authorities):
+            with suppress(ssl.SSLError, ValueError, TypeError):
+                client.load_verify_locations(cadata=authority.reveal())
+        return _end_of_chain(certificate, client.get_ca_certs())
     except (ssl.SSLError, ValueError, KeyError):
         return None
+
+
+def _end_of_chain(certificate: Mapping[str, Any], known: Iterable[Mapping[str, Any]]) -> float:
+    """A bundle may have unrelated CAs, and the previous certificate of a renewed one."""
+    newest = {one["subject"]: one for one in sorted(known, key=_end)}
+    chain = [certificate]
+    while issuer := newest.pop(chain[-1]["issuer"], None):
+        chain.append(issuer)
+    return min(map(_end, chain))
+
+
+def _end(certificate: Mapping[str, Any]) -> float:
+    return float(ssl.cert_time_to_seconds(certificate["notAfter"]))
+
+
+def _authority(tls: Tls, authorities: Mapping[str, Secret]) -> Secret | None:
+    return authorities.get(_key(tls.ca_file or "ca.crt", "/tlsca" if tls.ca_secret_name else "/tls"))
 
 
 def _pair(tls: Tls, certificates: Mapping[str, Secret]) -> tuple[Secret | None, Secret | None]:

@@ -56,7 +56,17 @@ async def test_the_expiry_of_a_certificate_is_known_for_any_signer_and_after_it_
         assert _ends(pair) == pytest.approx(time.time() + 7 * 86400, abs=600)
     assert _ends(_expired(signed, tmp_path)) == 1577934245  # 2020-01-02T03:04:05Z
     assert _ends(Pair("no certificate", signed.key)) is None
-    assert expiry(Tls(secretName="t"), {}) is None
+    assert expiry(Tls(secretName="t"), {}, {}) is None
+
+
+async def test_the_expiry_is_the_earliest_in_the_chain() -> None:
+    authority, unrelated = await make_pair("ours", AUTHORITY, 3 * DAY), await make_pair("other", AUTHORITY, DAY)
+    previous = await make_pair("ours", AUTHORITY, 2 * DAY)
+    signed = await make_pair("db", server_extensions(["db"]), 90 * DAY, authority)
+    soon = pytest.approx(time.time() + 3 * 86400, abs=600)
+    assert _ends(signed, unrelated.certificate + authority.certificate + previous.certificate) == soon
+    assert _ends(Pair(signed.certificate + authority.certificate, signed.key)) == soon
+    assert _ends(signed, "no certificate") == pytest.approx(time.time() + 90 * 86400, abs=600)
 
 
 def _expired(pair: Pair, folder: Path) -> Pair:
@@ -76,5 +86,7 @@ def _expired(pair: Pair, folder: Path) -> Pair:
     return Pair((folder / "certificate").read_text(), pair.key)
 
 
-def _ends(pair: Pair) -> float | None:
-    return expiry(Tls(secretName="t"), {"tls.crt": Secret(pair.certificate), "tls.key": pair.key})
+def _ends(pair: Pair, bundle: str = "") -> float | None:
+    return expiry(
+        Tls(secretName="t"), {"tls.crt": Secret(pair.certificate), "tls.key": pair.key}, {"ca.crt": Secret(bundle)}
+    )
