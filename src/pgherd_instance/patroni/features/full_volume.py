@@ -1,8 +1,8 @@
 """Makes the database read-only while one of its volumes is nearly full (:mod:`pgherd_instance.system.disk_space`).
 
 A thread measures every second, because a fast writer can fill a small volume between two of Patroni's cycles. The
-thread only wakes Patroni, which applies the parameter like any other. No state is stored: a restarted Patroni measures
-again.
+thread limits the logs and wakes Patroni, which applies the parameter like any other. No state is stored: a restarted
+Patroni measures again.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
+from pgherd_instance.postgres import log_limit
 from pgherd_instance.system import disk_space
 from pgherd_instance.system.wal_volume import WalVolume, target_of
 
@@ -52,7 +53,7 @@ class FullVolumeGuard:
             try:
                 self._observe(ha, data, wal)
             except OSError as error:
-                logger.warning("cannot measure the free space of %s: %s", error.filename, error.strerror)
+                logger.warning("cannot measure or free the space of %s: %s", error.filename, error.strerror)
             time.sleep(POLL_INTERVAL)
 
     def _observe(self, ha: Any, data: Path, wal: WalVolume | None) -> None:
@@ -67,6 +68,7 @@ class FullVolumeGuard:
         if refuses != self.refuses:
             self.refuses = refuses
             ha.wakeup()
+        log_limit.trim(data, data.with_name("pg_log"), volume)
 
     def apply(self, ha: Any) -> None:
         """Apply the read-only state and terminate remaining writers. Runs in Patroni's main thread.
