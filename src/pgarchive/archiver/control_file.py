@@ -8,10 +8,12 @@ from pathlib import Path
 
 from pgarchive.data_directory import CONTROL
 
-_FIELDS = struct.Struct("<8xI4xI28xI92xI")
-"""Format version, state, timeline of the last checkpoint, timeline of the minimum recovery point."""
-_NEWEST_FORMAT = 1800
-"""The offsets hold for PostgreSQL 12 to 18. The last one moves if a newer version adds to the checkpoint record."""
+_FIELDS = struct.Struct("<8xI4xI28xI92xI4xI")
+"""Format version, state, timeline of the last checkpoint, and that of the minimum recovery point up to 18 and in 19.
+
+The last one moves if a version adds to the checkpoint record, so a test reads the file of each supported version.
+"""
+_FORMAT_OF_18 = 1800
 _IN_ARCHIVE_RECOVERY = 5
 
 
@@ -28,6 +30,6 @@ class ControlFile:
     @classmethod
     def read(cls, data: Path) -> ControlFile:
         """Raises OSError."""
-        version, state, checkpoint, recovery_point = _FIELDS.unpack_from((data / CONTROL).read_bytes())
-        timeline = max(checkpoint, recovery_point) if version <= _NEWEST_FORMAT else checkpoint
+        version, state, checkpoint, up_to_18, since_19 = _FIELDS.unpack_from((data / CONTROL).read_bytes())
+        timeline = max(checkpoint, up_to_18 if version <= _FORMAT_OF_18 else since_19)
         return cls(timeline, in_recovery=state == _IN_ARCHIVE_RECOVERY)
