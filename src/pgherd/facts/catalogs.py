@@ -145,7 +145,7 @@ class Catalogs:
     contents: Mapping[str, Contents | Unknown] = field(default_factory=dict)
     """Database → what is inside; only what was asked for (:mod:`pgherd.facts.contents`)."""
     transaction_id_age: int | None = None
-    """Highest transaction ID or multixact age of any database. At two billion, PostgreSQL stops accepting writes."""
+    """Highest transaction ID or multixact age, or half the multixact members. At two billion, writes fail."""
     unread_roles: frozenset[str] = frozenset()
     """Names of all other roles. They exist, but nothing else is known about them."""
     creations: Mapping[str, Creation] = field(default_factory=dict)

@@ -27,8 +27,12 @@ from pgherd.facts.verifiers import Verifier
 from pgherd.lanes import computed
 from pgherd.postgres.connection import Connection, Query, fetch, fetch_together
 
+# Before version 19, there are 2^32 multixact members, 52352 in each file. Half their number has the limit of an age.
 _SERVER = """
-SELECT current_setting('server_version_num')::int, max(greatest(age(datfrozenxid), mxid_age(datminmxid))),
+SELECT current_setting('server_version_num')::int,
+       greatest(max(age(datfrozenxid)), max(mxid_age(datminmxid)),
+                (SELECT (count(*) - 1) * 52352 / 2 FROM pg_ls_dir('pg_multixact/members')
+                  WHERE current_setting('server_version_num')::int < 190000)),
        ARRAY(SELECT rolname::text FROM pg_roles),
        ARRAY(SELECT rolname::text FROM pg_roles WHERE rolsuper OR rolname ~ '^pg_.*_server_(files|program)$')
   FROM pg_database

@@ -150,3 +150,13 @@ async def test_a_read_reports_the_age_of_the_oldest_transaction(server: Server, 
         for _ in range(50):
             await conn.execute("SELECT txid_current()")
     assert ages[1] >= ages[0] + 50
+
+
+async def test_multixact_members_count_towards_that_age(server: Server, conn: Connection) -> None:
+    """Empty files stand in for 52 million members."""
+    await conn.execute("COPY (SELECT WHERE false) TO PROGRAM 'cd pg_multixact/members && touch $(seq 1000 1999)'")
+    seen = await observe(Databases(), make_cluster([LEADER], spec={}), server)
+    await conn.execute("COPY (SELECT WHERE false) TO PROGRAM 'rm pg_multixact/members/1???'")
+    assert isinstance(seen, Catalogs)
+    is_counted = seen.transaction_id_age == pytest.approx(2**31 * 1000 / 82040, rel=0.01)
+    assert is_counted == (conn.info.server_version < 190000)
