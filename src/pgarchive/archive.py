@@ -17,6 +17,7 @@ from pgarchive.names import (
     WAL_DIRECTORY,
     BackupName,
     Segment,
+    Timeline,
     is_history,
 )
 from pgarchive.ownership.guard import open_guarded
@@ -100,12 +101,17 @@ def list_contents(archive: Archive, earlier: Contents | None = None) -> Contents
                 yield Segment.parse(plain, size), stored.modified
 
     index = SegmentIndex(segments())
-    for name in sorted(histories):
+    # No recovery reads the files from before the oldest backup, and later files repeat their content.
+    oldest, parents = min((backup.timeline for backup in found), default=0), dict[int, Timeline]()
+    for name in sorted(histories, reverse=True):
         number = int(name.partition(".")[0], 16)
         try:
-            timelines[number] = archive.wal.read_timeline(number)
+            timelines[number] = parents.get(number) or archive.wal.read_timeline(number)
         except (Damaged, Missing) as error:
             unreadable[name] = str(error)
+        else:
+            if (parent := timelines[number].parent) and parent.number < oldest:
+                parents[parent.number] = parent
     for name, problem in broken.items():
         with contextlib.suppress(ValueError):
             if Segment.parse(name, size) not in index:
