@@ -39,6 +39,8 @@ class Record:
     is_complete: bool = False
 
 
+UNCHECKED = "unchecked"
+"""A key of ``digests`` while the check after a restore is due. Released pods ignore a record with another field."""
 MIXED = Record()
 """A repair has begun, so the unique indexes may have different orders."""
 

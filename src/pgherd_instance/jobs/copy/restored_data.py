@@ -51,7 +51,9 @@ def prepare(conninfo: str, data: Path, *, own_slots: bool = False) -> None:
     gate.mark(data, closed=True)
     try:
         repair = Repair(conninfo, is_foreign=True, checks_all=True)
-        repair.before_clients()
+        # In a clone, a check in the background would block and distort a rehearsal.
+        if not (own_slots and repair.postpone()):
+            repair.before_clients()
         gate.mark(data, closed=bool(repair.at_risk))
     except psycopg.Error as error:
         logger.error("cannot check the order of the indexes: %s", sessions.message(error))

@@ -64,6 +64,7 @@ class Repair:
         recorded = self._comparison.recorded
         self._was_complete = recorded is None or recorded.is_complete
         self._checks_all = checks_all or not self._was_complete
+        self._is_check_due = recorded is not None and order_record.UNCHECKED in recorded.digests
         self._in_each_database(self._compare)
         if not self._comparison.has_same_libraries:
             self.at_risk |= {name: why for name, why in self.unchecked.items() if _NO_LOCALE not in why[0]}
@@ -83,6 +84,10 @@ class Repair:
         self.at_risk.clear()
         self._record(is_complete=not (self._checks_all or any(self._unproven.values())))
         self._in_each_database(self._repair_b_trees)
+        if self._is_check_due and (self._found_disorder or not self.succeeded):
+            self._checks_all = True
+            self._record(is_complete=False)
+        self._is_check_due = False
 
     def finish(self) -> None:
         """Rebuild the other indexes, and record the new versions in each database that has no problem."""
@@ -90,8 +95,17 @@ class Repair:
         if self.succeeded:
             self._record(is_complete=True)
 
+    def postpone(self) -> bool:
+        """Leave the check of the B-trees to the primary, and return True, if the record vouches for their order."""
+        is_same_order = self._comparison.has_same_libraries and not any(self._unproven.values())
+        self._is_check_due = is_same_order and self._was_complete and self.succeeded
+        if self._is_check_due:
+            self._record(is_complete=True)
+        return self._is_check_due
+
     def before_clients(self) -> None:
         """Repair the B-trees of a private server. If any was out of order, the record asks its primary to continue."""
+        self._is_check_due = False
         self.guard()
         self._in_each_database(lambda server: server.execute(_WITHOUT_CLIENTS), self._repair_b_trees)
         is_other_order = self._comparison.recorded is not None and any(self._unproven.values())
@@ -193,7 +207,8 @@ class Repair:
                 server.execute(statement.encode())
 
     def _doubted(self, server: Session) -> list[str]:
-        checks_all = self._checks_all or collations.fenced_tables(server)  # a fence outlives the record in an upgrade
+        # A fence outlives the record in an upgrade.
+        checks_all = self._checks_all or self._is_check_due or collations.fenced_tables(server)
         return collations.names(server) if checks_all else self._unproven.get(server.info.dbname, [])
 
     def _suspects(self, server: Session) -> list[Index]:
@@ -214,7 +229,9 @@ class Repair:
         self.rebuilt += 1
 
     def _record(self, *, is_complete: bool) -> None:
-        self._write(order_record.MIXED if self.at_risk else replace(self._comparison.own, is_complete=is_complete))
+        own = self._comparison.own
+        digests = {**own.digests, order_record.UNCHECKED: "yes"} if self._is_check_due else own.digests
+        self._write(order_record.MIXED if self.at_risk else replace(own, digests=digests, is_complete=is_complete))
 
     def _write(self, record: order_record.Record) -> None:
         with self._connect() as server:

@@ -13,7 +13,7 @@ import pytest
 from pgherd.postgres.needs import read_needs
 from pgherd_instance.jobs.copy import restored_data
 from pgherd_instance.jobs.upkeep.repair import Repair
-from pgherd_instance.postgres import gate, sessions, statistics
+from pgherd_instance.postgres import gate, order_record, sessions, statistics
 from tests.pgherd_instance.queries import conninfo, rows
 from tests.support.host.polling import eventually
 from tests.support.servers.postgresql_server import Server
@@ -58,7 +58,7 @@ def repaired(server: Server) -> Repair:
 def test_a_restore_rebuilds_only_what_is_out_of_order(moved: Server, tmp_path: Path) -> None:
     assert rows(moved, MISSED_CODES, "shop") != [(0,)]
     rows(moved, "ALTER DATABASE shop SET default_transaction_read_only = on")
-    restored_data.prepare(conninfo(moved), tmp_path / "data")
+    restored_data.prepare(conninfo(moved), tmp_path / "data", own_slots=True)
     assert rows(moved, MISSED_CODES, "shop") == [(0,)]
     assert sorted(rows(moved, REBUILT, "shop")) == [("100% json",), ("codes_pkey",)]
     assert not gate.is_closed(tmp_path / "data")
@@ -77,6 +77,21 @@ def test_a_restore_in_the_same_order_only_records_it(spilo: Server, tmp_path: Pa
         with promoted_copy(server) as unchecked_image:
             at_risk = Repair(conninfo(unchecked_image), is_foreign=False).at_risk
     assert at_risk == {"shop": ["index public.codes_pkey: not checked"]}
+
+
+def test_a_recovery_with_a_matching_record_leaves_the_check_to_the_primary(moved: Server, tmp_path: Path) -> None:
+    """The record is wrong here, so the rebuilt indexes show when the check runs."""
+    with sessions.connect(conninfo(moved)) as server:
+        order_record.begin(server)
+        restored_data.prepare(conninfo(moved), tmp_path / "data", own_slots=True)
+        assert not gate.is_closed(tmp_path / "data")
+        assert rows(moved, REBUILT, "shop") == []
+        assert repaired(moved).rebuilt == 3
+        assert rows(moved, MISSED_CODES, "shop") == [(0,)]
+
+        restored_data.prepare(conninfo(moved), tmp_path / "data", own_slots=True)
+        assert repaired(moved).rebuilt == 0
+        assert order_record.UNCHECKED not in str(order_record.read(server.execute))
 
 
 def test_duplicates_stop_no_restore_but_fence_their_table(moved: Server, tmp_path: Path) -> None:
