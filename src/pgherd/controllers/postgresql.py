@@ -42,6 +42,7 @@ from pgherd.facts.observed import Observed
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.kube.queue import Priority, Queue
 from pgherd.kube.resources import (
+    CLAIMS,
     CONFIG_MAPS,
     ENDPOINTS,
     NODES,
@@ -50,6 +51,7 @@ from pgherd.kube.resources import (
     POSTGRES_OPERATIONS,
     POSTGRESQLS,
     SECRETS,
+    STATEFUL_SETS,
     Resource,
 )
 from pgherd.kube.store import Change
@@ -107,12 +109,7 @@ class Controller:
         self.tenants.on_change(change)
         if change.resource is POSTGRES_DATABASES:
             return
-        if change.resource is POSTGRESQLS:
-            for key in change.clusters:
-                if isinstance(change.old, PostgresqlResource) and change.new is None:
-                    self.deleted[key] = change.old
-                else:
-                    self.deleted.pop(key, None)
+        self._follow_deletions(change)
         self.rollout.on_change(change)
         self.dead_leaders.on_change(change)
         touched = self.observer.caches.on_node(change) if change.resource is NODES else change.clusters
@@ -125,6 +122,18 @@ class Controller:
                 self.queue.add_after(key, GATHER, Priority.CHANGE)
             else:
                 self.queue.add(key, Priority.RESYNC if change.initial else Priority.CHANGE)
+
+    def _follow_deletions(self, change: Change) -> None:
+        """A teardown ends when the cluster returns. A restore of its namespace begins with the claims."""
+        is_new_claim = change.resource is CLAIMS and change.old is None and change.new is not None
+        for key in change.clusters:
+            if isinstance(change.old, PostgresqlResource) and change.new is None:
+                self.deleted[key] = change.old
+            elif change.resource is POSTGRESQLS:
+                self.deleted.pop(key, None)
+            elif is_new_claim and key in self.deleted and not self.observer.caches.get(STATEFUL_SETS, *key):
+                del self.deleted[key]
+                logger.warning("%s: the deletion ends, because someone has created a claim for the cluster", key)
 
     def resync_all(self) -> None:
         """Queue every cluster at resync priority."""
@@ -187,8 +196,8 @@ class Controller:
             return None  # it was recreated; the event is still to come
         config = self.configuration()
         planned = await self._observe_and_plan(target, config, gone=resource is None)
-        is_outdated = resource is not None and not await self._is_newest(planned.observed, resource)
-        if is_outdated or not await self.rollout.begin(planned, config):
+        is_current = key in self.deleted if resource is None else await self._is_newest(planned.observed, resource)
+        if not is_current or not await self.rollout.begin(planned, config):
             self.queue.add_after(key, SOON)
             return None
         self.reporter.tell_failovers(planned.observed, await self.historian.begin(planned, config))

@@ -186,3 +186,20 @@ def test_a_copy_with_the_path_of_the_original_s_archive_waits_for_its_own(place,
     copy.change(env=[{"name": "WAL_BUCKET_SCOPE_SUFFIX", "value": "/trial"}])
     copy.wait_settled(members=1)
     assert_has_only(copy, saved)
+
+
+@pytest.mark.long
+def test_a_slow_deletion_does_not_delete_the_restored_claims(place, tmp_path):
+    cluster = start_original(place, members=1)
+    backup, saved = back_up(place, cluster, tmp_path)
+    service = f"{cluster.core}/services/{NAME}-repl"
+    cluster.api.merge(service, {"metadata": {"finalizers": ["example.com/load-balancer"]}})
+    cluster.api.call("DELETE", cluster.path)
+    eventually(lambda: "deletionTimestamp" in cluster.api.get(service)["metadata"], "only the last objects are left")
+
+    backup.restore(cluster.api, BEFORE_THE_RESOURCE)
+    wait_until_held(cluster)
+    cluster.api.merge(service, {"metadata": {"finalizers": None}})
+    backup.restore(cluster.api)
+    cluster.wait_settled(members=1)
+    assert_has_only(cluster, saved)
