@@ -39,6 +39,7 @@ from pgherd.plan.tenants.steps import (
     TenantStep,
     WriteSecret,
 )
+from pgjobs.keys import SECRET_TENANT
 
 UNLIMITED = -1
 _NOT_TEXT = frozenset("\0\N{REPLACEMENT CHARACTER}")
@@ -82,11 +83,22 @@ def _secret_obstacle(tenant: Tenant, secret: SecretObject | None) -> Answer | No
         return None
     name, owner = secret.metadata.name, secret.metadata.owner(KIND)
     if not belongs_to(secret, tenant):
-        fix = "change spec.secretName of this object, or delete that Secret"
-        return Answer(TenantReason.SECRET_TAKEN, f"Secret {name} is not this object's. To fix: {fix}")
+        return Answer(TenantReason.SECRET_TAKEN, f"Secret {name} {_taken(tenant, secret)}")
     if secret.metadata.deleting or (owner is not None and owner.uid != tenant.request.metadata.uid):
         return Answer(TenantReason.CREATING, f"waiting until Kubernetes has deleted the previous Secret {name}")
     return None
+
+
+def _taken(tenant: Tenant, secret: SecretObject) -> str:
+    """Explain a Secret of another object. In a restored namespace, the usual fix would lead to an empty database."""
+    owner, original = tenant.record.owner, secret.metadata.annotations.get(SECRET_TENANT, "")
+    if original == str(owner) or original.partition("/")[2] != owner.name:
+        return "is not this object's. To fix: change spec.secretName of this object, or delete that Secret"
+    return (
+        f"is a copy of that of {original}, and may lead to the original's data. To fix: name the restored cluster in "
+        f"spec.cluster, give the restored database to {owner} in its spec.tenants.assign, and then delete that Secret. "
+        f"If you only delete it, you get an empty database on {tenant.offer.cluster}"
+    )
 
 
 def _server_obstacle(tenant: Tenant, ownership: Ownership) -> Answer | None:

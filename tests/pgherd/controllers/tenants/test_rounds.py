@@ -135,6 +135,21 @@ async def test_a_broken_tenant_affects_no_other(shared: SharedCluster) -> None:
     assert [shared.run(WIKI, READ), shared.run(GIT, READ), *shared.column(OPEN_TO_ALL)] == ["wiki_main", "git_main"]
 
 
+async def test_the_cure_for_a_restored_object_leads_to_its_data(shared: SharedCluster) -> None:
+    await serve(shared, WIKI)
+    saved = shared.find("secrets", SECRET)
+    kept = {key: saved["metadata"][key] for key in ("name", "labels", "annotations")}
+    shared.delete(WIKI)
+    shared.localkube.api.create("secrets", {"metadata": {**kept, "namespace": "git"}, "data": saved["data"]})
+    shared.apply(GIT)
+    await shared.settle()
+    assert "give the restored database to git/main in its spec.tenants.assign" in shared.answer(GIT)
+    shared.consent(assign={"wiki_main": GIT})
+    shared.delete("git/main-postgres", "secrets")
+    await shared.settle()
+    assert (shared.run(GIT, READ), shared.column(DATABASES)) == ("wiki_main", ["wiki_main"])
+
+
 async def test_a_dropped_database_returns_empty_with_a_warning(shared: SharedCluster) -> None:
     await serve(shared, WIKI)
     shared.run(WIKI, "DROP DATABASE wiki_main", dbname="postgres")
