@@ -20,6 +20,8 @@ from pgherd.facts.patroni_state import PatroniState
 from pgherd.history.ledger import Cause, Entry, Ledger, Origin
 
 NO_CHANGE = "[]"
+_LEADS_EXISTING_DATA = ("Switchover", "GrantLead")
+"""The steps that start a timeline in a cluster which is created on running members or on restored volumes."""
 TOLERANCE = timedelta(seconds=60)
 """Clocks differ, and Patroni writes its line some seconds after the promotion."""
 REQUESTED = "Patroni's API"
@@ -150,8 +152,8 @@ def _explained(ledger: Ledger, changes: Sequence[TimelineChange], now: datetime)
     """
     dated = {change.timeline: change.at or now for change in changes if change.at or change.timeline > ledger.timeline}
     for entry in ledger.entries:
-        for step in entry.steps if not entry.created else ():
-            if not step.moves_leader:
+        for step in entry.steps:
+            if not (step.kind in _LEADS_EXISTING_DATA if entry.created else step.moves_leader):
                 continue
             end = entry.ended or now if step.seconds is None else step.began + timedelta(seconds=step.seconds)
             away = {timeline: max(step.began - at, at - end, timedelta()) for timeline, at in dated.items()}

@@ -106,6 +106,13 @@ def test_the_first_timeline_of_a_clone_is_not_a_failover() -> None:
     assert notes(note_failovers(ledger, changes, NOW)) == ["demo-7 took over from demo-6 (timeline 8)"]
 
 
+def test_the_switchover_of_an_adoption_is_not_a_failover() -> None:
+    switchover = RecordedStep("switch over", "", "Switchover", NOW)
+    entry = Entry(number=1, began=NOW, causes=(Cause(Origin.CREATION),), steps=(switchover,))
+    changes = read_changes(patronis((6, NOW + timedelta(seconds=1))))
+    assert not notes(note_failovers(Ledger(number=2, entries=(entry,), timeline=1), changes, NOW))
+
+
 def test_the_timelines_of_a_clones_source_are_not_failovers() -> None:
     ledger = Ledger(number=2, entries=(Entry(number=1, began=NOW, causes=(Cause(Origin.CREATION),)),), timeline=1)
     changes = read_changes(json.dumps([[1, 4000, "no target"], *json.loads(patronis((2, NOW)))]))

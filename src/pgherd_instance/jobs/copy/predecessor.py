@@ -112,7 +112,8 @@ def check(variables: Mapping[str, str], data: Path) -> None:
             namesakes.succeed(archives, namesakes.origin(namesakes.uid))
         # The cluster's own archive may have no sign of life yet.
         replaced = namesakes.origin(namesakes.uid).replaces
-        found = warning([one for one in archives if replaced.get(one.uid) != one.heartbeat], namesakes.uid)
+        remaining = [one for one in candidates(archives) if replaced.get(one.uid) != one.heartbeat]
+        found = warning(remaining, namesakes.uid)
     except ArchiveError as error:
         logger.warning("cannot look for other archives of this name: %s", error)
         found = f"cannot be searched, so a recovery would wait: {error}" if setting == "true" else ""

@@ -108,6 +108,17 @@ def test_a_deliberate_new_start_replaces_the_archives_of_its_namespace(tmp_path,
     assert choose(Namesakes(own).read("team"), "next").uid == str(UUID(int=3))
 
 
+def test_no_warning_names_the_predecessor_of_the_predecessor(tmp_path):
+    *_, own = chain = [used(tmp_path, number, "team") for number in (1, 2, 3)]
+    for earlier, later in zip(Namesakes(own).read("team"), chain[1:], strict=False):
+        Namesakes(later).succeed([earlier], Origin())
+    layout = VolumeLayout(tmp_path / "data")
+    layout.data.mkdir()
+    (layout.data / "PG_VERSION").write_text("18")
+    check(own, layout.data)
+    assert not layout.namesakes.exists()
+
+
 def test_an_unreadable_store_is_not_an_empty_one(tmp_path):
     with pytest.raises(Unavailable):
         Namesakes({"WALG_FILE_PREFIX": f"{tmp_path}/unmounted/spilo/shop/wal"}).read("team")
