@@ -6,10 +6,15 @@ manifest's UID and generation. If it names none, the controller fetches the newe
 
 from __future__ import annotations
 
+from datetime import datetime, timedelta
+
 from pgherd.desired.version import raised_version
 from pgherd.facts.operations import PostgresOperation
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.progress import Progress, failed, pending
+
+SUCCESSOR_ARRIVES = timedelta(minutes=2)
+"""Limits the wait for another UID. That of an operation in a restored namespace never comes."""
 
 
 def wait_for_manifest(cluster: Cluster, operation: PostgresOperation) -> Progress | None:
@@ -20,9 +25,11 @@ def wait_for_manifest(cluster: Cluster, operation: PostgresOperation) -> Progres
     manifest = resource.metadata
     if spec.manifest_uid not in ("", manifest.uid):
         # Generations start again at 1. If the cached manifest is the older object, its successor is still to come.
-        if (manifest.creation_timestamp or "") > (operation.metadata.creation_timestamp or ""):
+        requested = operation.metadata.creation_timestamp or ""
+        is_overdue = requested and cluster.now - datetime.fromisoformat(requested) > SUCCESSOR_ARRIVES
+        if is_overdue or (manifest.creation_timestamp or "") > requested:
             return failed(f"postgresql {manifest.name} was deleted and created again. To fix: repeat the request")
-        return pending(f"waits for the postgresql {manifest.name} whose UID is {spec.manifest_uid}", recheck=False)
+        return pending(f"waits for the postgresql {manifest.name} whose UID is {spec.manifest_uid}")
     if spec.manifest_generation is None:
         return _wait_for_version(cluster, operation)
     if manifest.generation < spec.manifest_generation:

@@ -44,9 +44,10 @@ def test_the_deadline_ends_the_wait() -> None:
     ("created", "phase", "message"),
     [
         ("10:59:00", "Failed", "postgresql acid-demo was deleted and created again. To fix: repeat the request"),
+        ("11:00:00", "Failed", "postgresql acid-demo was deleted and created again. To fix: repeat the request"),
         ("11:59:30", "Pending", "waits for the postgresql acid-demo whose UID is uid-other"),
     ],
-    ids=["of a deleted manifest", "of a successor that is not cached yet"],
+    ids=["of a deleted manifest", "restored with its manifest", "of a successor that is not cached yet"],
 )
 def test_an_operation_never_begins_on_another_manifest(created: str, phase: str, message: str) -> None:
     written = status(operation("Restart", created=created), manifestGeneration=1, manifestUid="uid-other")
