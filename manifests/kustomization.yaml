@@ -7,3 +7,4 @@ resources:
 - crds.yaml
 - database-pods.yaml
 - operator.yaml
+# On Kubernetes 1.30 or later, also apply deletion-protection.yaml (docs/deletion.md).

@@ -1,7 +1,6 @@
 """``make test-gitops``: tools apply, delete and restore the production example on real Kubernetes, under writes.
 
-This is no pytest test, because it needs its own Kubernetes with the whole chart. It prints the output of
-``docs/gitops.md``.
+This is no pytest test, because it needs its own Kubernetes with the whole chart.
 """
 
 from __future__ import annotations

@@ -123,13 +123,13 @@ async def _outlook(session: Session, name: str) -> DeletionPreview:
 
 def _preview(outlook: DeletionPreview) -> None:
     """Print the objects that would be deleted or kept."""
-    if outlook.blocked is not None:
-        output.say(f"held back   {outlook.blocked.what}: {outlook.blocked.because}", style="yellow")
     for name in outlook.goes:
         output.say(f"delete      {name}")
     for name, reason in outlook.stays.items():
         output.say(f"keep        {name}: {reason}")
     output.say(outlook.data)
+    if outlook.blocked is not None:
+        output.say(f"held back   {outlook.blocked.what}: {outlook.blocked.because}", style="yellow")
 
 
 async def await_end(session: Session, cluster: Object, labels: Mapping[str, str]) -> None:

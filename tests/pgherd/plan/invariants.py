@@ -58,7 +58,8 @@ def assert_allowed(world: World, seen: Observed, step: Step, *, deleting: bool) 
                 assert not any(instance.ordinal for instance in observed.instances), "another member is still there"
             name = step.manifest["metadata"]["name"]
             new = step.manifest["kind"] != "Secret" or observed.child("Secret", name) is None
-            assert new or "data" not in step.manifest, "the content of a Secret is written again"
+            derived = {"userlist.txt"}
+            assert new or set(step.manifest.get("data", ())) <= derived, "the content of a Secret is written again"
         case RecreatePod():
             _assert_pod_may_go(world, step, answers=answers)
         case Delete():

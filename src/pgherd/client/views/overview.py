@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
@@ -21,7 +22,7 @@ from pgherd.facts.operations import PostgresOperation
 from pgherd.facts.unknown import Unknown
 from pgherd.fields.operation_stages import STAGES
 from pgherd.kube.reader import Selection
-from pgherd.kube.resources import EVENTS, POSTGRESQLS, SERVICES
+from pgherd.kube.resources import EVENTS, POSTGRESQLS, SERVICES, STATEFUL_SETS
 from pgjobs.server_versions import ServerVersion
 
 EVENTS_SHOWN = 8
@@ -97,8 +98,17 @@ async def find(session: ReadingSession, name: str, *, for_backups: bool = False)
         deleted = f"If it was deleted: pgherd backups {name} -n {session.namespace} --deleted. " if for_backups else ""
         raise PgherdError(
             f"postgresql {session.namespace}/{name} does not exist on {session.server}; {there} in this namespace. "
-            f"{deleted}To list all clusters: pgherd get -A"
+            f"{await _leftovers(session, name)}{deleted}To list all clusters: pgherd get -A"
         ) from None
+
+
+async def _leftovers(session: ReadingSession, name: str) -> str:
+    """Return a sentence if the members have outlived their resource, as those of a protected cluster do."""
+    with suppress(PgherdError):
+        found = await session.kube.find(STATEFUL_SETS.at(session.namespace, name))
+        if found is not None and found.metadata.ownership and not found.metadata.deleting:
+            return "Its StatefulSet still exists; to manage it, apply its manifest again. "
+    return ""
 
 
 def _facts(resource: Mapping[str, Any], members: Members, runs: str) -> dict[str, Any]:

@@ -53,6 +53,7 @@ def test_a_deleted_resource_leaves_its_database_to_the_next_one(way, finalizers)
             writer.progress()
         assert (api.find(cluster.path), children(cluster), writer.errors) == (None, before, [])
 
+        assert "apply its manifest again" in pgherd(place, "status", cluster.name).stderr
         password = cluster.password("zalando")
         cluster.create(**SPEC, deletionProtection=True)
         eventually(lambda: any(archive_of(place, cluster).rglob("*sentinel*")), "the new archive has a backup")
