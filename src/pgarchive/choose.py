@@ -245,6 +245,9 @@ def _obstacle(contents: Contents, timeline: Timeline, runs: Sequence[Run], backu
         file = str(run.missing)
     elif target.timeline is None and (history := contents.lost_history(timeline, backup)):
         file = history
+    elif target.is_limited and str(run.missing) not in contents.unreadable:
+        ending = f"the archive's WAL ends before {target}"
+        return f"{ending}: either nothing was committed since, or it still lacks the WAL file {run.missing}"
     elif target.is_limited:
         file = str(run.missing)
     else:
