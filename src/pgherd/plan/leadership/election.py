@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from pgherd.desired.replicas import replica_count
 from pgherd.facts.admission import awaits_data
 from pgherd.facts.election import election, is_unproven
+from pgherd.facts.instances import Instance
 from pgherd.facts.observed import Observed
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.diagnosis import state, why_missing
@@ -67,14 +68,23 @@ def members_to_compare(cluster: Cluster) -> int:
 def needs_parallel_start(observed: Observed) -> bool:
     """True while ``ordered_ready`` would keep a member from starting. Without a leader, no replica becomes ready."""
     found, live = election(observed), observed.statefulset
-    if found is None:
-        return awaits_data(observed)
+    if found is None and awaits_data(observed):
+        return True
+    if found is None and not _awaits_reports(observed):
+        return False
     if live is not None and live.spec.pod_management_policy == "Parallel":
         return True
     present = {instance.ordinal for instance in observed.instances}
-    last = found.size if live is None else live.spec.replicas
+    size = found.size if found else len(present) + 1
+    last = size if live is None else live.spec.replicas
     missing = max((ordinal for ordinal in range(last) if ordinal not in present), default=-1)
-    return found.is_stuck and any(one.ordinal < missing and not one.ready for one in observed.instances)
+    is_stuck = found.is_stuck if found else any(map(_has_no_readable_data, observed.instances))
+    return is_stuck and any(one.ordinal < missing and not one.ready for one in observed.instances)
+
+
+def _has_no_readable_data(instance: Instance) -> bool:
+    """A member with a damaged control file stays in this state, and never reports."""
+    return instance.status is not None and (instance.status.role, instance.status.state) == ("uninitialized", "stopped")
 
 
 def describe_election(observed: Observed) -> str:
@@ -116,6 +126,8 @@ def _why_silent(observed: Observed, name: str) -> str:
     instance = next((one for one in observed.instances if one.name == name), None)
     if instance is None:
         return why_missing(observed) or "it has no pod yet"
+    if _has_no_readable_data(instance):
+        return "it has no readable data; see its log"
     if instance.status is not None and instance.status.role == "uninitialized":
         return "it restores the archive, which may have later commits"
     if instance.status is not None and instance.status.state == "running":
