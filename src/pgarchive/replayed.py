@@ -19,6 +19,7 @@ from pgarchive.names import Segment, format_lsn
 from pgarchive.target_search import find, find_in_surveyed
 from pgarchive.wal_reader import WalReader
 from pgarchive.wal_records import FIRST_RECORD, PAGE
+from pgjobs.keys import SHORT_REPLAY
 
 
 def is_short(found: Found, end: int) -> bool:
@@ -67,7 +68,7 @@ def refusal(found: Found, end: int, cause: str) -> Impossible:
     """Describe a short replay, with the latest time that is known to need no more WAL. Raises ArchiveError."""
     archive, contents, backup = found.directory.archive, found.directory.contents, found.choice.chain[-1]
     place = f"{format_lsn(end)} in {_segment(contents, found.choice, end)}"
-    reason = f"the replay ended at {place}, before {found.limit}: {cause or 'PostgreSQL found no further WAL'}"
+    reason = f"{SHORT_REPLAY} {place}, before {found.limit}: {cause or 'PostgreSQL found no further WAL'}"
     commit = last_commit(found, contents, end) if end > backup.finish_lsn else None
     # The WAL after the break can have earlier times, if its writer ran beside the other one.
     for time in filter(None, (commit, backup.finished, backup.started)):

@@ -20,6 +20,7 @@ from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
 from pgherd.conditions.details import details_of
 from pgherd.errors import Overloaded, PgherdError, Unreachable
+from pgjobs.keys import SHORT_REPLAY
 
 T = TypeVar("T")
 
@@ -46,7 +47,10 @@ async def until(poll: Callable[[], Awaitable[T | None]], seconds: float, otherwi
 
 
 async def report_until(session: Session, cluster: str, reached: Callable[[], Awaitable[bool]]) -> None:
-    """Print the progress of the operator and the members until ``reached`` is true. There is no timeout."""
+    """Print the progress of the operator and the members until ``reached`` is true.
+
+    There is no timeout. Raises PgherdError if the cluster's data cannot be restored.
+    """
     async with reporting_delays(session, cluster):
         await _report_until(session, cluster, reached)
 
@@ -59,7 +63,10 @@ async def _report_until(session: Session, cluster: str, reached: Callable[[], Aw
             if await reached():
                 _warn_of_missing_files(await find(session, cluster))
                 return
-            progressing = conditions_of(await find(session, cluster)).get("Progressing", {})
+            conditions = conditions_of(await find(session, cluster))
+            if SHORT_REPLAY in (problem := conditions.get("Ready", {}).get("message", "")):
+                raise PgherdError(f"{cluster}: {problem}")
+            progressing = conditions.get("Progressing", {})
             members = (await read_members(session, cluster, ask_patroni=False)).rows
             message = progressing.get("message")
             if progressing.get("reason") == "Creating":

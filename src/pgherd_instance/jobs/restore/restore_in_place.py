@@ -16,6 +16,7 @@ from psycopg.conninfo import make_conninfo
 
 from pgarchive import data_size, environment
 from pgarchive.archive import open_archive
+from pgarchive.archiver.disk import request_backup
 from pgarchive.catalog import Found, directories_of, read_catalog
 from pgarchive.choose import Impossible, Target
 from pgarchive.errors import ArchiveError, Unavailable
@@ -76,6 +77,7 @@ def restore_data(layout: InstanceLayout, target_time: str, backup: str = "") -> 
         fix = "To fix: repeat the command within an hour, and it continues where it stopped"
         raise InstanceError(f"the archive is unavailable: {error}. {fix}") from None
     except ShortReplay as error:
+        request_backup(layout.data, "a restore could not replay the archived WAL")
         earlier = "restore that time, or " if error.refusal.nearest else ""
         raise InstanceError(error.with_fix(f"To fix: {earlier}take a backup to make later times restorable")) from None
     except tablespaces.SharedTablespace as error:
