@@ -26,7 +26,7 @@ from pgherd_instance.dcs.kubernetes_api import Api, ApiError
 from pgherd_instance.postgres import recovery_report, unproven_data
 from pgherd_instance.supervisor import pause
 from pgherd_instance.system import whole_files
-from pgherd_instance.system.volume import VolumeLayout, major_of
+from pgherd_instance.system.volume import ORIGINAL_FILE, VolumeLayout, major_of
 from pgherd_instance.system.volume_owner import VolumeOwner
 from pgjobs.admission import Request, copied_from, is_stamped, request_in, stamp
 from pgjobs.keys import ADMISSION_REQUEST, LAST_RESTORE, MADE_FOR
@@ -175,6 +175,9 @@ def _record(start: Start, environment: Environment) -> None:
     if original := start.original:
         logger.warning("the data is a copy of the cluster with uid %s in %s", original.uid, original.namespace)
         original.write(layout.original)
+        for directory in layout.all_data():
+            if directory != layout.data and major_of(directory):
+                original.write(directory / ORIGINAL_FILE)
         (layout.data / recovery_report.FILE).unlink(missing_ok=True)
         if original.namespace != start.owner.namespace:
             _mark_as_clone(environment)

@@ -87,7 +87,8 @@ def describe_admission(observed: Observed) -> str:
         if request.problem:
             return f"{RESTORED}, and {request.problem}"
     if awaits_data(observed) and _all_are_empty(observed):
-        fix = "repeat the restore with the volumes' contents, or restore the original's archive with pgherd restore"
+        clone = "delete this cluster, and create it with spec.clone: the original's cluster, uid and timestamp: latest"
+        fix = f"repeat the restore with the volumes' contents, or {clone}"
         return f"{RESTORED}, but its volumes are empty. To fix: {fix}"
     return f"{RESTORED}, and its members start once it is separated from the original" if held else ""
 

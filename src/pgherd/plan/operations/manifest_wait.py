@@ -27,7 +27,7 @@ def wait_for_manifest(cluster: Cluster, operation: PostgresOperation) -> Progres
         # Generations start again at 1. If the cached manifest is the older object, its successor is still to come.
         requested = operation.metadata.creation_timestamp or ""
         is_overdue = requested and cluster.now - datetime.fromisoformat(requested) > SUCCESSOR_ARRIVES
-        if is_overdue or (manifest.creation_timestamp or "") > requested:
+        if is_overdue or (manifest.creation_timestamp or "") >= requested:
             return failed(f"postgresql {manifest.name} was deleted and created again. To fix: repeat the request")
         return pending(f"waits for the postgresql {manifest.name} whose UID is {spec.manifest_uid}")
     if spec.manifest_generation is None:

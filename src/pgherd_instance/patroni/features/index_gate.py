@@ -16,7 +16,7 @@ from patroni.postgresql.misc import PostgresqlRole, PostgresqlState
 
 from pgherd_instance.postgres import gate, order_record
 from pgherd_instance.system.patching import Original, wrap
-from pgherd_instance.system.volume import VolumeLayout
+from pgherd_instance.system.volume import ORIGINAL_FILE, VolumeLayout
 
 logger = logging.getLogger(__name__)
 
@@ -83,6 +83,9 @@ def _keep_closed(write: Original, config: Any, *arguments: Any) -> Any:
         return write(config, *arguments)
     # Patroni discards restored data if a write of its bootstrap fails.
     with gate.editing(data, read_only=not server.bootstrapping):
+        if (data / ORIGINAL_FILE).exists():
+            gate.mark(data, closed=True)
+            (data / ORIGINAL_FILE).replace(VolumeLayout(data).original)
         if gate.is_closed(data) and not server.is_running():
             gate.prepare_start(data)
         return write(config, *arguments)

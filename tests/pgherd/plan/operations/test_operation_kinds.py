@@ -44,7 +44,7 @@ def test_the_deadline_ends_the_wait() -> None:
     ("created", "phase", "message"),
     [
         ("10:59:00", "Failed", "postgresql acid-demo was deleted and created again. To fix: repeat the request"),
-        ("11:00:00", "Failed", "postgresql acid-demo was deleted and created again. To fix: repeat the request"),
+        ("11:00:05", "Failed", "postgresql acid-demo was deleted and created again. To fix: repeat the request"),
         ("11:59:30", "Pending", "waits for the postgresql acid-demo whose UID is uid-other"),
     ],
     ids=["of a deleted manifest", "restored with its manifest", "of a successor that is not cached yet"],

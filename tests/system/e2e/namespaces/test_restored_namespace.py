@@ -24,6 +24,7 @@ from tests.support.platform.namespace_backups import (
 )
 from tests.support.platform.platforms import eventually, platform
 from tests.support.servers.etcd_server import etcd_server
+from tests.system.e2e.commands import command
 
 pytestmark = [pytest.mark.cluster, pytest.mark.needs("folders")]
 
@@ -168,6 +169,11 @@ def test_without_the_files_only_a_successor_starts(place, tmp_path):
     copy = Cluster(create_namespace(place.api, "trial"), NAME)
     backup.restore(copy.api, empty=claims)
     assert wait_for_message(copy, "Ready", "its volumes are empty")["status"] == "False"
+    copy.api.call("DELETE", copy.path)
+    eventually(lambda: not (copy.children(CLAIMS) or copy.children("services")), "the copy is deleted")
+    source = {"cluster": NAME, "uid": original.resource["metadata"]["uid"], "timestamp": "latest"}
+    copy.create(numberOfInstances=1, clone=source).wait_settled(members=1)
+    assert eventually(lambda: has_later_commit(copy), "the cure has worked")
     delete_namespace(copy.api)
     delete_namespace(original.api)
     silence(archive)
@@ -203,3 +209,37 @@ def test_a_slow_deletion_does_not_delete_the_restored_claims(place, tmp_path):
     backup.restore(cluster.api)
     cluster.wait_settled(members=1)
     assert_has_only(cluster, saved)
+
+
+@pytest.mark.long
+def test_a_damaged_first_volume_leaves_a_cure(place, tmp_path):
+    backup, saved = back_up(place, start_original(place), tmp_path)
+    (tmp_path / f"pgdata-{NAME}-0/pgroot/data/global/pg_control").write_bytes(b"")
+    backup.restore(place.api)
+    copy = Cluster(place.api, NAME)
+    assert "no readable data" in wait_for_message(copy, "Ready", f"pgherd failover {NAME} --to {NAME}-1")["message"]
+    command(place, "failover", NAME, "--to", f"{NAME}-1")
+    command(place, "rebuild", NAME, "--member", f"{NAME}-0")
+    copy.wait_settled(members=2)
+    assert_has_only(copy, saved)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("change", [("restore", "--at", "latest", "--in-place"), ("upgrade", "--to", "18")])
+def test_a_rollback_in_a_copy_does_not_use_the_original_s_slots(place, tmp_path, change):
+    original = start_original(place, members=1, postgresql={"version": "17"})
+    command(place, *change, NAME, "-n", "shop")
+    original.wait_settled(members=1)
+    backup, _ = back_up(place, original, tmp_path)
+    backup.restore(place.api)
+    copy = Cluster(place.api, NAME)
+    copy.wait_settled(members=1)
+    command(place, change[0], NAME, "--back")
+    assert eventually(lambda: copy.ask(SUBSCRIPTION), "it admits clients") == ["false", None]
+    assert copy.ask(JOBS) == "off"
+    assert not any("publisher" in line for line in lines_since_the_last_start(place))
+
+
+def lines_since_the_last_start(place):
+    logs = sorted((place.volume(f"{NAME}-0") / "pgroot/pg_log").glob("*.csv"), key=lambda file: file.stat().st_mtime)
+    return logs[-1].read_text().rpartition("starting PostgreSQL")[2].splitlines()
