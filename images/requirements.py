@@ -26,6 +26,7 @@ DESIRED: Mapping[str, Mapping[str, tuple[str, ...]]] = {
         "google-crc32c": (),
         "lz4": (),
         "lzallright": (),
+        "numpy": (),
         "obstore": (),
         "pynacl": (),
     },

@@ -103,7 +103,7 @@ def back_up(archive: Archive, data: Path, conninfo: str, policy: Policy) -> Back
         logger.info("full backup: %s", made)
         was_due = isinstance(parent, Backup)
         options = replace(policy.copy, no_increment=made if was_due else "")
-        backup = full.back_up(archive, data, conninfo, options, policy.replication)
+        backup = full.back_up(archive, data, conninfo, options)
     if backup.corrupt_pages:
         logger.error("%s has corrupt pages: %s", backup.name, ", ".join(backup.corrupt_pages))
     logger.info("%s: %d bytes, %d in the archive", backup.name, backup.uncompressed_size, backup.compressed_size)

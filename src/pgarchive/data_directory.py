@@ -71,13 +71,10 @@ def is_left_out(file: str) -> bool:
     return file in _LEFT_OUT or (bool(separator) and directory in EMPTY_DIRECTORIES)
 
 
-def walk(root: Path, *, by_name: bool = True) -> Iterator[Found]:
-    """Yield directories before their contents, starting with the root (empty name). Skip files that vanish.
-
-    Without ``by_name``, the order is the file system's, as in the server's own base backup.
-    """
+def walk(root: Path) -> Iterator[Found]:
+    """Yield directories before their contents, starting with the root (empty name). Skip files that vanish."""
     yield Found("", str(root), root.stat())
-    yield from _below(str(root), "", by_name=by_name)
+    yield from _below(str(root), "")
 
 
 def selected(prefix: str, names: Collection[str]) -> set[str]:
@@ -93,13 +90,12 @@ def selected(prefix: str, names: Collection[str]) -> set[str]:
     }
 
 
-def _below(directory: str, prefix: str, *, by_name: bool) -> Iterator[Found]:
+def _below(directory: str, prefix: str) -> Iterator[Found]:
     try:
         entries = list(os.scandir(directory))
     except FileNotFoundError:
         return
-    if by_name:
-        entries.sort(key=lambda entry: entry.name)
+    entries.sort(key=lambda entry: entry.name)
     wanted = selected(prefix, [entry.name for entry in entries])
     for entry in (entry for entry in entries if entry.name in wanted):
         name = prefix + entry.name
@@ -110,4 +106,4 @@ def _below(directory: str, prefix: str, *, by_name: bool) -> Iterator[Found]:
             continue
         yield Found(name, path, state)
         if entry.is_dir() and name not in EMPTY_DIRECTORIES:
-            yield from _below(path, f"{name}/", by_name=by_name)
+            yield from _below(path, f"{name}/")

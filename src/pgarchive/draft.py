@@ -98,11 +98,6 @@ class Draft:
             store.write(self._maker, [claim])
         self._remove_files()
 
-    def renew(self) -> None:
-        """Show that the writer is active while it uploads nothing. Some buckets refuse to replace an object."""
-        with suppress(ArchiveError):
-            self._archive.store.write(f"{self._maker}-{secrets.token_hex(4)}", [b"active"])
-
     def _remove_files(self) -> None:
         """Remove all objects except the claim."""
         files = [stored.name for stored in self._archive.store.tree(self.name.directory)]

@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 import socket
 import threading
-from collections.abc import Callable, Collection, Generator, Iterator, Sequence
+from collections.abc import Callable, Collection, Generator, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from dataclasses import dataclass, field
@@ -27,6 +27,7 @@ from pgarchive.archiver.wal_directory import WalDirectory
 from pgarchive.compression import Piece
 from pgarchive.data_directory import CONTROL, Found, walk
 from pgarchive.draft import Draft
+from pgarchive.increment import PAGE
 from pgarchive.ledger import Packed
 from pgarchive.memory import CONTAINER, PATIENCE, Budget, Memory
 from pgarchive.names import BackupName
@@ -51,8 +52,6 @@ class Options:
     no_increment: str = ""
     memory: Memory = CONTAINER
     patience: float = PATIENCE
-    renewal: float = 300.0
-    """Seconds between two signs of life while the backup waits for the check of its pages."""
     after_claim: Callable[[BackupName], None] = field(default=lambda _: None)
     """Runs when other members can see the backup, and ends it by raising an error."""
 
@@ -60,10 +59,8 @@ class Options:
         return Budget(self.memory, self.patience)
 
 
-def back_up(archive: Archive, data: Path, conninfo: str, options: Options, places: Sequence[str] = ()) -> Backup:
+def back_up(archive: Archive, data: Path, conninfo: str, options: Options) -> Backup:
     """Take a full backup. Its WAL may not be archived yet: see ``backup.await_wal``.
-
-    ``places`` are the replication connections to try for the check of the pages; the default is ``conninfo``.
 
     :raises ServerError: the server refuses, or the session with it ended.
     :raises AlreadyStored: a replica that replayed no checkpoint since its last backup would start at the same place.
@@ -71,10 +68,8 @@ def back_up(archive: Archive, data: Path, conninfo: str, options: Options, place
     :raises Unavailable: the upload failed. Whatever was stored is removed.
     """
     started = datetime.now(UTC)
-    with (
-        closing(server.connect(conninfo)) as connection,
-        PageCheck((places or [conninfo]) if server.has_checksums(connection) else ()) as check,
-    ):
+    with closing(server.connect(conninfo)) as connection:
+        check = PageCheck(data, has_checksums=server.has_checksums(connection))
         identity = server.identify(connection)
         start = server.start(connection, identity, "pgarchive")
         known = server.tablespace_links(connection)
@@ -84,11 +79,12 @@ def back_up(archive: Archive, data: Path, conninfo: str, options: Options, place
                 # The next restartpoint would remove these segments.
                 recall_wal(archive.wal, WalDirectory(data, ""), start.segment, server.received(connection))
             progress = Progress(f"storing {draft.name}", server.size(connection))
-            files = _without_new_tablespaces(walk(data, by_name=False), known)
+            files = _without_new_tablespaces(walk(data), known)
             _store_files(draft, _Queue(files), options, progress, check)
-            corrupt_pages = check.corrupt_pages(draft.renew, options.renewal)
             control = _read_control(data)
             stopped = server.stop(connection, identity, start)
+            # From PostgreSQL 19, checksums can be turned off meanwhile.
+            corrupt_pages = check.corrupt_pages(start.lsn, stopped.lsn) if server.has_checksums(connection) else ()
             backup = Backup(
                 name=str(draft.name),
                 start_lsn=start.lsn,
@@ -192,12 +188,12 @@ def _pack(found: Found, buffer: _Buffer, packed: list[Packed], check: PageCheck)
         yield from buffer.add(tar.header(name, state))
         left, checksum = state.st_size, 0
         while left:
+            if buffer.is_full:
+                yield buffer.take()
             piece = buffer.read(descriptor, left)
             checksum = crc32c(checksum, piece)
             check.inspect(found.name, state.st_size - left, piece)
             left -= len(piece)
-            if buffer.is_full:
-                yield buffer.take()
         yield from buffer.add(bytes(tar.padding(state.st_size)))
     finally:
         os.close(descriptor)
@@ -217,7 +213,7 @@ class _Buffer:
 
     @property
     def is_full(self) -> bool:
-        return self._used == len(self._view)
+        return self._used + PAGE > len(self._view)
 
     def add(self, content: bytes) -> Iterator[Piece]:
         """Append content shorter than the buffer. If it does not fit, yield the buffered data first."""
@@ -228,7 +224,8 @@ class _Buffer:
 
     def read(self, descriptor: int, limit: int) -> memoryview:
         """Read at least one byte. A file that has shrunk is padded with zeros; WAL replay truncates it again."""
-        free = self._view[self._used : self._used + limit]
+        whole_pages = (len(self._view) - self._used) // PAGE * PAGE
+        free = self._view[self._used : self._used + min(limit, whole_pages)]
         count = os.readv(descriptor, [free])
         if not count:
             free[:] = bytes(len(free))

@@ -8,14 +8,9 @@ protocol, its wrapper of libpq does.
 from __future__ import annotations
 
 import logging
-import os
 import re
-import select
-import socket
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import suppress
 
-import psycopg
 from psycopg import pq
 from psycopg.conninfo import make_conninfo
 
@@ -25,10 +20,9 @@ from pgarchive.server import ServerError, refusal
 logger = logging.getLogger(__name__)
 
 NAMED_PAGES = 5
-"""Maximum number of corrupt pages that a backup names. The server's log has more."""
+"""Maximum number of corrupt pages that a backup names. The log has more."""
 _CORRUPT_PAGE = re.compile(r'checksum verification failed in file "(?:\./)?(.+)", block (\d+)')
 _DATA_CORRUPTED = b"XX001"
-_BLACKHOLE_SINCE = 150000
 _NEW_ARCHIVE, _DATA, _MANIFEST = b"n", b"d", b"m"
 _OPTIONS = (
     "LABEL 'pgarchive', CHECKPOINT 'fast', WAIT false, TABLESPACE_MAP true, MANIFEST 'yes', MANIFEST_CHECKSUMS 'CRC32C'"
@@ -54,11 +48,6 @@ class ReplicationConnection:
     def close(self) -> None:
         self._connection.finish()
 
-    def interrupt(self) -> None:
-        """End the wait of another thread. The server stops when it next sends something."""
-        with suppress(OSError, psycopg.Error), socket.socket(fileno=os.dup(self._connection.socket)) as shared:
-            shared.shutdown(socket.SHUT_RDWR)
-
     def _notice(self, notice: pq.abc.PGresult) -> None:
         if notice.error_field(pq.DiagnosticField.SEVERITY_NONLOCALIZED) != b"WARNING":
             return
@@ -67,45 +56,19 @@ class ReplicationConnection:
         if (page := _CORRUPT_PAGE.search(message)) and len(self._pages) < NAMED_PAGES:
             self._pages.append(f"block {page[2]} of {page[1]}")
 
-    @refusal("cannot start the verification")
-    def start_verification(self) -> None:
-        """Start a base backup that only verifies checksums, and wait for its checkpoint. Raises ServerError."""
-        if self._connection.server_version >= _BLACKHOLE_SINCE:
-            self._connection.send_query(b"BASE_BACKUP (CHECKPOINT 'fast', WAIT false, TARGET 'blackhole')")
-        else:
-            self._connection.send_query(b"BASE_BACKUP FAST NOWAIT")
-        self.result()
-
     @refusal("the server aborted the base backup")
     def corrupt_pages(self) -> Sequence[str]:
-        """Discard the rest of the base backup, and name the pages that it found corrupt. Raises ServerError.
+        """Name the pages that the finished base backup found corrupt. Raises ServerError.
 
         The server fails the command for them only after it has sent a complete backup.
         """
-        while result := self._next_result():
-            if result.status == pq.ExecStatus.COPY_OUT:
-                self._discard_copy()
-            elif result.error_field(pq.DiagnosticField.SQLSTATE) == _DATA_CORRUPTED:
+        while result := self._connection.get_result():
+            if result.error_field(pq.DiagnosticField.SQLSTATE) == _DATA_CORRUPTED:
                 # The warnings may be suppressed or translated.
                 return self._pages or ["pages that the server's log names"]
-            elif result.status == pq.ExecStatus.FATAL_ERROR and not self._pages:
+            if result.status == pq.ExecStatus.FATAL_ERROR and not self._pages:
                 raise ServerError(f"the base backup failed: {result.get_error_message()}")
         return self._pages
-
-    def _discard_copy(self) -> None:
-        while (size := self._connection.get_copy_data(1)[0]) >= 0:
-            if not size:
-                self._receive()
-
-    def _next_result(self) -> pq.abc.PGresult | None:
-        while self._connection.is_busy():
-            self._receive()
-        return self._connection.get_result()
-
-    def _receive(self) -> None:
-        """Wait here, because psycopg holds the GIL while libpq waits."""
-        select.select([self._connection.socket], [], [])
-        self._connection.consume_input()
 
     @refusal("the server rejected the manifest of the earlier backup")
     def upload_manifest(self, pieces: Iterable[bytes]) -> None:

@@ -96,9 +96,9 @@ def summarizes_wal(connection: psycopg.Connection[tuple[object, ...]]) -> bool:
 
 @refusal("cannot read data_checksums")
 def has_checksums(connection: psycopg.Connection[tuple[object, ...]]) -> bool:
-    """True if the server's pages have checksums and the usual size."""
-    row = connection.execute("SELECT current_setting('data_checksums'), current_setting('block_size')").fetchone()
-    return row == ("on", "8192")
+    """True if the server's pages have checksums, and its pages and files have the usual size."""
+    query = "SELECT current_setting('data_checksums'), current_setting('block_size'), current_setting('segment_size')"
+    return connection.execute(query).fetchone() == ("on", "8192", "1GB")
 
 
 @refusal("cannot read the server's timeline")

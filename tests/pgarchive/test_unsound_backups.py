@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import os
+import random
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import replace
 
 import pytest
 
@@ -44,14 +44,32 @@ def test_corrupt_pages_are_named_and_carry_no_increment(major: int) -> None:
 
         overwrite(3 * PAGE + 5000, b"oops")
         first = back_up(original, CHAIN)
-        # The server skips this page, because its LSN seems to be from after the backup's start.
+        # Its LSN seems to be from after the backup's start.
         overwrite(5 * PAGE, b"\x7f" * 512)
         second = back_up(original, CHAIN)
-        unchecked = back_up(original, replace(FULL, replication=(f"{original.database.conninfo} user=unknown",)))
+        overwrite(6 * PAGE, bytes(512))
+        overwrite(7 * PAGE, bytes(PAGE))
+        third = back_up(original, FULL)
     assert (sound.corrupt_pages, sound.unchecked) == ((), "")
     assert (first.corrupt_pages, bool(first.parent)) == ((f"block 3 of {file}",), major >= 17)
     assert (second.corrupt_pages, second.parent) == ((f"block 3 of {file}", f"block 5 of {file}"), None)
-    assert "cannot open a replication connection" in unchecked.unchecked
+    assert third.corrupt_pages == (*second.corrupt_pages, f"block 6 of {file}")
+
+
+def test_the_check_agrees_with_pg_checksums_in_each_file_of_a_relation() -> None:
+    chance, name = random.Random(1), "base/1/99999.3"
+    with source(17, "--wal-segsize=1") as original:
+        database, file = original.database, original.database.data / name
+        file.write_bytes(chance.randbytes(300 * PAGE))
+        file.chmod(0o666)
+        for mode in ("--disable", "--enable"):
+            assert database.program("pg_checksums", mode, "--no-sync", database.data).returncode == 0
+        content, blocks = bytearray(file.read_bytes()), (0, 127, 128, 299)
+        for block in blocks:
+            content[block * PAGE + chance.randrange(PAGE)] ^= 1
+        file.write_bytes(content)
+        with database.running(**original.archiving):
+            assert back_up(original, FULL).corrupt_pages == tuple(f"block {block} of {name}" for block in blocks)
 
 
 def test_a_broken_chain_and_a_failed_proof_carry_no_increment() -> None:

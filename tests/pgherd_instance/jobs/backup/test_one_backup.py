@@ -2,23 +2,19 @@
 
 from __future__ import annotations
 
-import os
-import signal
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from datetime import timedelta
 
 import pytest
 
-from pgarchive import backup, full, sentinel
+from pgarchive import backup, sentinel
 from pgarchive.archive import backups
 from pgarchive.draft import Draft
 from pgarchive.names import BackupName
 from pgherd_instance.jobs.backup.base_backups import TakenByAnother, giving_way
 from tests.pgarchive.databases import Source, source
 from tests.pgarchive.servers import MAJOR
-from tests.support.host.polling import eventually
 from tests.support.host.schedules import in_half_a_day
 
 pytestmark = pytest.mark.system
@@ -47,28 +43,3 @@ def test_an_overdue_backup_gives_way_to_one_that_has_begun_meanwhile(original: S
         take()
     take()
     assert len(backups(archive)) == 2
-
-
-@pytest.mark.long
-def test_a_backup_keeps_its_claim_while_the_pages_are_checked(original: Source) -> None:
-    database, stopped = original.database, []
-    with (database.data / "slow").open("wb") as file:
-        file.truncate(64 << 30)
-
-    def hold_the_check(_: BackupName) -> None:
-        with database.connect() as connection:
-            [(pid,)] = eventually(lambda: connection.execute("SELECT pid FROM pg_stat_replication").fetchall())
-        os.kill(pid, signal.SIGSTOP)
-        stopped.append(pid)
-        os.truncate(database.data / "slow", 0)
-
-    options = full.Options(renewal=0.1, after_claim=hold_the_check)
-    with ThreadPoolExecutor(1) as thread:
-        made = thread.submit(full.back_up, original.archive, database.data, database.conninfo, options)
-        try:
-            eventually(lambda: made.done() or len(list(original.root.glob("*/*/maker-*"))) > 1)
-            assert not made.done(), made.result()
-        finally:
-            for pid in stopped:
-                os.kill(pid, signal.SIGCONT)
-    assert backups(original.archive)[0].name == made.result().name
