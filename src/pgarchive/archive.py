@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import cached_property, partial
@@ -25,7 +26,7 @@ from pgarchive.ownership.record import version_in, without_version
 from pgarchive.segment_index import SegmentIndex
 from pgarchive.sentinel import Backup
 from pgarchive.store import PATIENCE, Store, open_store
-from pgarchive.stored_backups import read_sentinels
+from pgarchive.stored_backups import REQUESTS_AT_ONCE, read_sentinels
 from pgarchive.unrecorded import complete_history
 from pgarchive.wal import WalArchive
 
@@ -85,7 +86,6 @@ def list_contents(archive: Archive, earlier: Contents | None = None) -> Contents
     size = segment_size_of(found)
     known = earlier if earlier and _is_continued(earlier, found) else Contents(())
     after = f"{WAL_DIRECTORY}/{BackupName.parse(known.backups[-1].name).start[:-1]}" if known.backups else ""
-    timelines = dict(known.timelines)
     histories = set(filter(is_history, known.unreadable))
     # Before the segments, because a tail is deleted once its segment is there.
     newest, broken = _list_tails(archive.store)
@@ -101,22 +101,40 @@ def list_contents(archive: Archive, earlier: Contents | None = None) -> Contents
                 yield Segment.parse(plain, size), stored.modified
 
     index = SegmentIndex(segments())
-    # No recovery reads the files from before the oldest backup, and later files repeat their content.
-    oldest, parents = min((backup.timeline for backup in found), default=0), dict[int, Timeline]()
-    for name in sorted(histories, reverse=True):
-        number = int(name.partition(".")[0], 16)
-        try:
-            timelines[number] = parents.get(number) or archive.wal.read_timeline(number)
-        except (Damaged, Missing) as error:
-            unreadable[name] = str(error)
-        else:
-            if (parent := timelines[number].parent) and parent.number < oldest:
-                parents[parent.number] = parent
+    oldest = min((backup.timeline for backup in found), default=0)
+    timelines, problems = _read_timelines(archive.wal, histories, oldest)
+    timelines, unreadable = {**known.timelines, **timelines}, unreadable | problems
     for name, problem in broken.items():
         with contextlib.suppress(ValueError):
             if Segment.parse(name, size) not in index:
                 unreadable[name] = problem
     return Contents(found, index, timelines, size, archive.major, tails=newest, unreadable=unreadable)
+
+
+def _read_timelines(wal: WalArchive, files: set[str], oldest: int) -> tuple[dict[int, Timeline], dict[str, str]]:
+    """Return the timelines of these history files, and the problems of the unreadable ones.
+
+    No recovery reads a file from before the ``oldest`` timeline with a backup, so its content comes from a later one.
+    """
+    numbers = {name: int(name.partition(".")[0], 16) for name in sorted(files, reverse=True)}
+    timelines, parents, problems = dict[int, Timeline](), dict[int, Timeline](), dict[str, str]()
+
+    def read(name: str) -> Timeline | None:
+        try:
+            return wal.read_timeline(numbers[name])
+        except (Damaged, Missing) as error:
+            problems[name] = str(error)
+            return None
+
+    needed = [name for name in numbers if numbers[name] >= oldest]
+    with ThreadPoolExecutor(REQUESTS_AT_ONCE) as threads:
+        fetched = dict(zip(needed, threads.map(read, needed), strict=True))
+    for name, number in numbers.items():
+        if timeline := fetched[name] if name in fetched else parents.get(number) or read(name):
+            timelines[number] = timeline
+            if parent := timeline.parent:
+                parents[parent.number] = parent
+    return timelines, dict(sorted(problems.items()))
 
 
 def _is_continued(earlier: Contents, backups: Sequence[Backup]) -> bool:
