@@ -9,7 +9,7 @@ One PostgreSQL holds pgbench's tables. In each round, every tool starts with an 
 The order of the tools rotates between rounds. A step is one command that a user or PostgreSQL would run.
 
 The output has the median times, and the median of each round's ratio to pgarchive. A ratio above 1 is slower than
-pgarchive. CPU covers the command and its children, and its sessions in the server, which verify the page checksums for
+pgarchive. CPU covers the command and its children, and its sessions in the server, which make the increments of
 pgarchive. It is omitted for WAL, which pgarchive sends from a long-running process.
 """
 

@@ -1,6 +1,6 @@
 """A database of ten times its memory: the reads of its backup, and the time until a client commits after its loss.
 
-    .venv/bin/python benchmarks/first_client.py [recovery] [timelines] [--segments 40]
+    .venv/bin/python benchmarks/first_client.py [recovery] [timelines] [--segments 40] [--megabytes 2560]
 
 Needs root, cgroups version 1, and pgBackRest 2.55 or newer, on the PATH or in ``PGBACKREST``.
 
@@ -10,8 +10,9 @@ and each request to its S3 store takes 30 ms more.
 * Reads: the bytes that the pod reads from the disk during ``pgherd backup``, which verifies each page.
 * Recovery: the cluster is deleted, and its manifest is applied again. The time ends when a role of the manifest commits
   through the Service. pgBackRest restores its own backup of the same server, and a plain PostgreSQL replays the same
-  WAL, within the same limits. It has the settings of ``recovery.py``, and no operator, pod or Patroni to start.
+  WAL, within the same limits. It has bundles and ``archive-async``, and no operator, pod or Patroni to start.
 * Timelines: ``pgherd backups`` for a small cluster, before and after 299 promotions. Each time is a median of five.
+  A backup of the first timeline remains, so each history file is read.
 """
 
 from __future__ import annotations
@@ -19,6 +20,7 @@ from __future__ import annotations
 import argparse
 import os
 import random
+import re
 import statistics
 import subprocess
 import sys
@@ -47,6 +49,8 @@ from tests.system.e2e.commands import command, done
 
 MAJOR, DISK_RATE, TIMELINES = 18, 125_000_000, 300
 UPDATE = "UPDATE orders SET amount = amount + 1 WHERE key = ANY (ARRAY(SELECT md5(n::text) FROM unnest(%s::int[]) n))"
+FOR_A_FULL_RESTORE = {"repo1-block": "n", "process-max": 4, "archive-check": "n"}
+STEP = re.compile(r"starting Patroni|progress: [^:]*$|recovery is complete|initialized a new cluster")
 COMMIT = "CREATE TABLE first_client AS SELECT 1"
 
 
@@ -121,32 +125,36 @@ def within_limits(site: SlowSite, work: Callable[[], None]) -> None:
         control_groups.move([os.getpid()], group.parent)
 
 
-def measure_recovery(site: SlowSite, segments: int) -> None:
+def measure_recovery(site: SlowSite, size: int, segments: int) -> None:
     cluster = backed_up(create(site, "grown"))
-    rows = grow(cluster, 10 * MEMORY)
+    rows = grow(cluster, size)
     with cluster.connect() as session:
         session.execute("VACUUM ANALYZE orders")
     wait_archived(cluster)
     settings = {name: cluster.ask(f"SHOW {name}") for name in ("shared_buffers", "max_wal_size")}
     with place(MAJOR) as copy, ExitStack() as stack:
         stack.callback(copy.stop, "immediate")
-        server = {"pg1-path": data_of(site, cluster), "pg1-socket-path": cluster.ask("SHOW unix_socket_directories")}
+        server = {
+            "pg1-path": cluster.ask("SHOW data_directory"),
+            "pg1-socket-path": cluster.ask("SHOW unix_socket_directories"),
+        }
         store = {**site.servers.variables("s3-tls", "peer"), "AWS_ENDPOINT": site.line.address}
-        program, options = os.environ.get("PGBACKREST") or "pgbackrest", {**BEST, "archive-check": "n"}
+        program, options = os.environ.get("PGBACKREST") or "pgbackrest", {**BEST, **FOR_A_FULL_RESTORE}
         peer = stack.enter_context(pgbackrest(program, options, Place(copy, copy.folder, store, server)))
         first, archive = cluster.ask("SELECT pg_walfile_name(pg_current_wal_lsn() + 1)"), site.archive_of(cluster)
         run(peer.full)
         site.slow_down(pods=1, disk_rate=DISK_RATE)
         measure_reads(site, cluster)
         update_at_random(cluster, rows, segments)
+        give_wal(peer, archive, first, copy.folder)
         command(site.place, "delete", cluster.name)
         eventually(lambda: not cluster.children("persistentvolumeclaims"), "its volume is gone")
         is_silent_at, times = time.monotonic() + SILENT_AFTER, dict[str, float]()
-        give_wal(peer, archive, first, copy.folder)
         timed(PEER, lambda: within_limits(site, lambda: recover_peer(peer, copy, settings)), times)
     time.sleep(max(0, is_silent_at - time.monotonic()))
     timed(OURS, lambda: recover_ours(site, cluster.name), times)
-    print(site.place.api.stream(f"{cluster.core}/pods/{cluster.name}-0/log"), file=sys.stderr)
+    log = site.place.api.stream(f"{cluster.core}/pods/{cluster.name}-0/log")
+    print(*(line for line in log.splitlines() if STEP.search(line)), sep="\n")
     show(f"recovery with {segments} WAL files; load {os.getloadavg()[0]:.0f}", times)
 
 
@@ -191,8 +199,13 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("parts", nargs="*", default=["recovery", "timelines"])
     parser.add_argument("--segments", type=int, default=40)
+    parser.add_argument("--megabytes", type=int, default=10 * MEMORY >> 20)
     options = parser.parse_args()
-    parts = {"recovery": lambda site: measure_recovery(site, options.segments), "timelines": measure_timelines}
+    os.umask(0o022)  # importing Patroni has restricted it
+    parts = {
+        "recovery": lambda site: measure_recovery(site, options.megabytes << 20, options.segments),
+        "timelines": measure_timelines,
+    }
     for part in options.parts:
         with slow_site() as site:
             parts[part](site)

@@ -26,6 +26,7 @@ AREAS = {
     ],
     "disasters": [],
     "namespaces": [],
+    "grown": [],
     "interruptions": [],
     "upgrades": ["pgherd_instance/generations/*"],
     "upgrade-jobs": ["pgherd_instance/jobs/*upgrade/*"],

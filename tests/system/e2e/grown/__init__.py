@@ -1,0 +1,1 @@
+"""Clusters that have grown or aged."""
