@@ -12,6 +12,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from itertools import count
 from pathlib import Path
 
@@ -25,6 +26,7 @@ from pgarchive.names import BACKUP_DIRECTORY, BackupName, Segment, Timeline
 from pgarchive.numbers import number
 from pgarchive.sentinel import Backup
 from pgarchive.server import Identity, ServerError
+from pgarchive.stall import StallLimit
 from pgarchive.survey import survey_backups
 
 logger = logging.getLogger(__name__)
@@ -39,7 +41,7 @@ SHORTEST_PAUSE, LONGEST_PAUSE = 0.05, 1.0
 class Policy:
     """A full backup gets at most ``increments`` increments (0 disables them), until it is ``age`` old.
 
-    ``wait`` is the time in seconds for the backup's WAL to reach the archive. A backup of a replica uses the conninfo
+    ``wait`` limits each wait for WAL, in seconds without progress. A backup of a replica uses the conninfo
     ``primary`` to request a starting checkpoint and a final WAL switch. ``replication`` lists conninfo strings to try
     for a replication connection; the default is the backup's own.
     """
@@ -109,7 +111,8 @@ def back_up(archive: Archive, data: Path, conninfo: str, policy: Policy) -> Back
     logger.info("%s: %d bytes, %d in the archive", backup.name, backup.uncompressed_size, backup.compressed_size)
     if identity.in_recovery:
         _supply_wal(archive, data, conninfo, policy.primary, backup, identity.segment_size)
-    await_wal(archive, backup, identity.segment_size, policy.wait)
+    archiver = (policy.primary or conninfo) if identity.in_recovery else conninfo
+    await_wal(archive, backup, identity.segment_size, policy.wait, archiver)
     return backup
 
 
@@ -191,21 +194,32 @@ def objection(archive: Archive, stored: tuple[Backup, ...], parent: Backup) -> s
     return chain.flaw_of(parent) or chain.corruption_of(parent) or key or age
 
 
-def await_wal(archive: Archive, backup: Backup, segment_size: int, seconds: float) -> None:
-    """Wait until the backup's WAL is archived. Raises NotArchived, Damaged."""
-    deadline, pause = time.monotonic() + seconds, SHORTEST_PAUSE
+def await_wal(archive: Archive, backup: Backup, segment_size: int, seconds: float, archiver: str = "") -> None:
+    """Wait until the backup's WAL is archived. Raises Damaged, and NotArchived if no file arrives for ``seconds``.
+
+    Earlier files count too if ``archiver`` is the conninfo of the server that sends them.
+    """
+    pause = SHORTEST_PAUSE
     timeline = Timeline(BackupName.parse(backup.name).timeline)
     for segment in timeline.segments(backup.start_lsn, backup.finish_lsn, segment_size):
+        limit = StallLimit(seconds, partial(_archived_before, segment, archiver))
         while not any(archive.wal.has(str(copy)) for copy in _copies(archive, backup, segment)):
             if backup.finish_lsn < segment.end and backup_tail.is_stored(archive.wal, backup, segment):
                 return
-            if time.monotonic() > deadline:
+            if limit.is_reached():
                 raise NotArchived(
                     f"{backup.name} is stored, but cannot be restored before the WAL file {segment} is archived,"
                     " which did not happen in time; check archive_command"
                 )
             time.sleep(pause)
             pause = min(2 * pause, LONGEST_PAUSE)
+
+
+def _archived_before(segment: Segment, archiver: str) -> str | None:
+    """Return how far the server has got with its backlog. Later files do not bring a lost segment closer."""
+    with suppress(ServerError):
+        return min(server.last_archived(archiver), str(segment)) if archiver else None
+    return None
 
 
 def _copies(archive: Archive, backup: Backup, segment: Segment) -> Iterator[Segment]:

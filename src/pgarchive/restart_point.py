@@ -15,6 +15,7 @@ import psycopg
 from pgarchive import server
 from pgarchive.names import parse_lsn
 from pgarchive.server import ServerError
+from pgarchive.stall import StallLimit
 
 logger = logging.getLogger(__name__)
 
@@ -25,17 +26,17 @@ def renew(replica: str, primary: str, used: int, segment_size: int, seconds: flo
     """Let the replica have a checkpoint in a later WAL file than the position ``used``.
 
     ``replica`` and ``primary`` as for ``server.connect``. Raises ServerError if the primary refuses the checkpoint, or
-    if the replica does not replay it in so many seconds.
+    if the replica gets no closer to it for so many seconds.
     """
     with server.connect(replica) as connection:
         if _last_checkpoint(connection) // segment_size > used // segment_size:
             return
         logger.info("no checkpoint since the last backup; requesting one on the primary")
-        desired = _checkpoint(primary)
-        deadline = time.monotonic() + seconds
+        desired, record = _checkpoint(primary)
+        limit = StallLimit(seconds, lambda: min(_replayed(connection), record))
         while _last_checkpoint(connection) < desired:
-            if time.monotonic() > deadline:
-                raise ServerError(f"the replica has not replayed the primary's checkpoint within {seconds:.0f} s")
+            if limit.is_reached():
+                raise ServerError(f"the replica has got no closer to the primary's checkpoint for {seconds:.0f} s")
             time.sleep(PAUSE)
 
 
@@ -48,9 +49,18 @@ def _last_checkpoint(connection: psycopg.Connection[tuple[object, ...]]) -> int:
     return parse_lsn(str(row[0]))
 
 
+@server.refusal("cannot read the replayed position")
+def _replayed(connection: psycopg.Connection[tuple[object, ...]]) -> int:
+    ((position,),) = connection.execute("SELECT coalesce(pg_last_wal_replay_lsn(), '0/0')::text").fetchall()
+    return parse_lsn(str(position))
+
+
 @server.refusal("cannot run a checkpoint on the primary")
-def _checkpoint(primary: str) -> int:
+def _checkpoint(primary: str) -> tuple[int, int]:
+    """Return the LSNs at which the new checkpoint begins and ends."""
     with server.connect(primary) as connection:
         # A backup is named after its first WAL file.
         connection.execute("SELECT pg_switch_wal()")
-        return _last_checkpoint(connection)
+        redo = _last_checkpoint(connection)
+        ((record,),) = connection.execute("SELECT checkpoint_lsn::text FROM pg_control_checkpoint()").fetchall()
+        return redo, parse_lsn(str(record))

@@ -127,6 +127,14 @@ def switch_wal(conninfo: str) -> bool:
         return bool(connection.execute("SELECT pg_switch_wal() WHERE NOT pg_is_in_recovery()").fetchone())
 
 
+@refusal("cannot read the archiver's position")
+def last_archived(conninfo: str) -> str:
+    """Return the name of the file that the server has archived last, or ''. Raises ServerError."""
+    with connect(conninfo) as connection:
+        ((name,),) = connection.execute("SELECT last_archived_wal FROM pg_stat_archiver").fetchall()
+        return str(name or "")
+
+
 @refusal("cannot read the received position")
 def received(connection: psycopg.Connection[tuple[object, ...]]) -> int:
     """Return the position up to which a standby's WAL files are written. Raises ServerError.

@@ -267,6 +267,18 @@ def test_the_first_backup_of_a_cluster_with_small_segments() -> None:
         assert isinstance(choose(read_contents(original.archive), Target(lsn=made.finish_lsn)), Choice)
 
 
+@pytest.mark.long
+def test_a_backup_waits_for_an_archiver_that_works_through_a_backlog() -> None:
+    with source(17) as original:
+        primary, policy = original.database, replace(FULL, wait=5)
+        slow = {**original.archiving, "archive_command": f"sleep 1; {original.archiving['archive_command']}"}
+        with primary.running(**slow) as connection:
+            for _ in range(3 * int(policy.wait)):
+                connection.execute("SELECT pg_logical_emit_message(true, 'test', ''), pg_switch_wal()")
+            made = backup.back_up(original.archive, primary.data, primary.conninfo, policy)
+            assert original.archive.wal.has(BackupName.parse(made.name).start)
+
+
 def test_a_backup_whose_last_segment_is_completed_after_a_promotion_is_restorable() -> None:
     with source(17) as original, place(17) as replica:
         primary, archive = original.database, original.archive

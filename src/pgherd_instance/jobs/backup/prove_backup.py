@@ -46,7 +46,7 @@ logger = logging.getLogger(__name__)
 
 COMMAND = "prove-backup"
 WAL_TIMEOUT = 60.0
-"""Seconds to wait for the WAL of a very recent backup to reach the archive."""
+"""Seconds to wait for each WAL file of a very recent backup to reach the archive."""
 PREPARED = 100
 """Least ``max_prepared_transactions``. The source may have raised its own since the backup."""
 
