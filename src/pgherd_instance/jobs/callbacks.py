@@ -13,13 +13,15 @@ import subprocess
 import sys
 import time
 from collections.abc import Sequence
+from pathlib import Path
 
 import psycopg
 
+from pgarchive.stall import StallLimit
 from pgherd_instance.jobs import promotion_report
 from pgherd_instance.jobs.bootstrap import post_init
 from pgherd_instance.jobs.upgrade import finish
-from pgherd_instance.postgres import connection, passwords, sessions
+from pgherd_instance.postgres import connection, passwords, replay, sessions
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.restarts import repeat_after_restart
 from pgherd_instance.system import supervision
@@ -28,8 +30,8 @@ from pgherd_instance.system.errors import InstanceError
 logger = logging.getLogger(__name__)
 
 END_OF_RECOVERY = 3600.0
-"""Seconds to wait for a promotion. A standby that lags or is blocked by a query has to replay WAL first. Patroni stops
-this program if the role changes again."""
+"""Seconds without progress of the replay before a promotion. A query can block it. Patroni stops this program if the
+role changes again."""
 SETUP_PAUSES = (0.0, 2.0, 10.0, 60.0)
 """Seconds before each attempt."""
 
@@ -50,7 +52,7 @@ def on_role_change(arguments: Sequence[str]) -> int:
     layout, conninfo = InstanceLayout.configured(connection.patroni()), sessions.local()
     is_promotion = action == "on_role_change"
     if is_promotion:
-        _wait_for_primary(conninfo)
+        _wait_for_primary(conninfo, layout.data)
         promotion_report.report(layout.data, connection.member_name(), conninfo)
     if finish.is_due(layout):
         finish.request_backup(layout)
@@ -97,10 +99,10 @@ def _begin(name: str) -> None:
     subprocess.Popen(command, stdin=subprocess.DEVNULL, start_new_session=True)
 
 
-def _wait_for_primary(conninfo: str) -> None:
-    """Wait until the server accepts writes. Raises InstanceError after a timeout."""
-    deadline = time.monotonic() + END_OF_RECOVERY
-    while time.monotonic() < deadline:
+def _wait_for_primary(conninfo: str, data: Path) -> None:
+    """Wait until the server accepts writes. Raises InstanceError if its recovery stalls."""
+    limit = StallLimit(END_OF_RECOVERY, lambda: replay.current_segment(data))
+    while not limit.is_reached():
         try:
             with sessions.connect(conninfo) as server:
                 if not sessions.value(server, sessions.IS_REPLICA):
@@ -108,4 +110,4 @@ def _wait_for_primary(conninfo: str) -> None:
         except psycopg.OperationalError as error:
             logger.info("waiting for the server: %s", str(error).strip())
         time.sleep(0.5)
-    raise InstanceError(f"the server is still in recovery {END_OF_RECOVERY:.0f} s after its promotion")
+    raise InstanceError(f"the server is still in recovery, and has replayed nothing for {END_OF_RECOVERY:.0f} s")

@@ -8,15 +8,19 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
 import signal
 import time
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from pathlib import Path
+
+from pgarchive.stall import StallLimit
 
 # Must fit in the watchdog's ``SAFETY_MARGIN``. No session continues after SIGQUIT, so a process that is still alive
 # after this time is stopped or blocked on I/O.
 IMMEDIATE_SHUTDOWN = 1.5
 FAST_SHUTDOWN = 60.0
+"""Seconds without progress of the last checkpoint. No client can write meanwhile."""
 
 
 def find(data: Path) -> int | None:
@@ -38,6 +42,26 @@ def is_ready(data: Path, pid: int) -> bool:
     except (OSError, ValueError):
         return False
     return (first, last) == (str(pid), "ready")
+
+
+def socket_directory(data: Path) -> str:
+    """Return where the server of this data directory listens. Raises OSError if it does not."""
+    if directory := "".join((data / "postmaster.pid").read_text().splitlines()[4:5]):
+        return directory
+    raise FileNotFoundError(f"the server of {data} has no socket yet")
+
+
+def checkpoint_progress(data: Path) -> list[str] | None:
+    """Return a value that changes while the checkpointer writes or flushes files; None if unknown."""
+    server = find(data)
+    for pid in children(server) if server else ():
+        process = Path(f"/proc/{pid}")
+        with contextlib.suppress(OSError):
+            if re.search(rb": checkpointer\b", (process / "cmdline").read_bytes()):
+                # A flush shows only as another wait for the disk.
+                text = (process / "io").read_text() + ((process / "status").read_text() if state(pid) == "D" else "")
+                return re.findall(r"^(?:wchar|voluntary_ctxt_switches):.*", text, re.MULTILINE)
+    return None
 
 
 def has_processes(data: Path) -> bool:
@@ -72,14 +96,16 @@ def stop(data: Path, *, gently: bool = False) -> bool:
     pid = find(data)
     if pid is None:
         return False
-    for number, timeout in ((signal.SIGINT, FAST_SHUTDOWN), (signal.SIGQUIT, IMMEDIATE_SHUTDOWN)):
-        if number == signal.SIGQUIT or gently:
-            _send(number, [pid])
-            if _has_ended(pid, data, time.monotonic() + timeout):
-                return True
+    if gently:
+        _send(signal.SIGINT, [pid])
+        if _has_ended(pid, data, FAST_SHUTDOWN, lambda: checkpoint_progress(data)):
+            return True
+    _send(signal.SIGQUIT, [pid])
+    if _has_ended(pid, data, IMMEDIATE_SHUTDOWN):
+        return True
     # Backends would survive the postmaster, so kill them too.
     _send(signal.SIGKILL, [pid, *children(pid)])
-    _has_ended(pid, data, time.monotonic() + IMMEDIATE_SHUTDOWN)
+    _has_ended(pid, data, IMMEDIATE_SHUTDOWN)
     return True
 
 
@@ -101,9 +127,10 @@ def children(parent: int) -> list[int]:
     return pids
 
 
-def _has_ended(pid: int, data: Path, deadline: float) -> bool:
+def _has_ended(pid: int, data: Path, seconds: float, progress: Callable[[], object] = lambda: None) -> bool:
+    limit = StallLimit(seconds, progress)
     while find(data) == pid and state(pid) not in ("", "Z"):
-        if time.monotonic() > deadline:
+        if limit.is_reached():
             return False
         time.sleep(0.02)
     return True

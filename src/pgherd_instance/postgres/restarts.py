@@ -12,12 +12,14 @@ from datetime import datetime
 
 import psycopg
 
-from pgherd_instance.postgres import sessions
+from pgarchive.stall import StallLimit
+from pgherd_instance.postgres import connection, postmaster, replay, sessions
+from pgherd_instance.postgres.programs import InstanceLayout
 
 logger = logging.getLogger(__name__)
 
 RESTART = 600.0
-"""Seconds to wait for a server that does not accept connections."""
+"""Seconds to wait for a server that accepts no connections, and neither replays WAL nor writes a checkpoint."""
 STARTED_AS_PRIMARY = "SELECT pg_catalog.pg_postmaster_start_time() WHERE NOT pg_catalog.pg_is_in_recovery()"
 
 
@@ -39,16 +41,21 @@ def repeat_after_restart(conninfo: str, work: Callable[[], bool]) -> bool:
     return False
 
 
+def _progress() -> object:
+    data = InstanceLayout.configured(connection.patroni()).data
+    return replay.current_segment(data), postmaster.checkpoint_progress(data)
+
+
 def _start_time(conninfo: str) -> datetime | None:
     """Wait for the server. Return its start time, or None if it is a replica or stays unreachable."""
-    deadline = time.monotonic() + RESTART
+    limit = StallLimit(RESTART, _progress)
     while True:
         try:
             with sessions.connect(conninfo) as server:
                 started: datetime | None = sessions.value(server, STARTED_AS_PRIMARY)
                 return started
         except psycopg.OperationalError as error:
-            if time.monotonic() > deadline:
+            if limit.is_reached():
                 logger.error("cannot connect to the server: %s", str(error).strip())
                 return None
         time.sleep(0.5)
