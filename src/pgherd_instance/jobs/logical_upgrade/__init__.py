@@ -9,6 +9,7 @@ changes are copied while no client can reach either server.
    Clients are not affected. The program holds a lock. If it dies, the supervisor drops its slots so that they retain no
    WAL, and the next attempt starts over.
 3. When the lag is small, the old server stops, as in an in-place upgrade (``pgherd_instance.jobs.upgrade``).
+   The new one replicates until clients pause (:mod:`follower`).
 4. :mod:`handover` starts both servers privately. It transfers the last changes, and the sequences and roles
    (:mod:`differences`), which logical replication omits. A crash up to this point returns to the old version.
 5. The directories are swapped and the new version serves. The old data stays intact for a :mod:`rollback`.

@@ -5,7 +5,9 @@ If either raises InstanceError, the current version keeps serving.
 
 from __future__ import annotations
 
+import math
 import time
+from contextlib import ExitStack
 from dataclasses import replace
 from functools import partial
 
@@ -16,6 +18,8 @@ from pgherd_instance.jobs.cutover import checks
 from pgherd_instance.jobs.cutover.prepare import job_type
 from pgherd_instance.jobs.cutover.stop import stop_the_server
 from pgherd_instance.jobs.logical_upgrade import differences, obstacles, preparation, publisher, rollback
+from pgherd_instance.jobs.logical_upgrade.follower import Subscriber
+from pgherd_instance.jobs.logical_upgrade.subscriber import Monitor
 from pgherd_instance.jobs.runner import Job
 from pgherd_instance.postgres import older_target, postmaster, sessions
 from pgherd_instance.postgres.data_directory import delete_scratch
@@ -23,7 +27,8 @@ from pgherd_instance.system import lock, tablespaces
 from pgherd_instance.system.volume import major_of
 from pgjobs import Goal, Phase
 
-CATCH_UP_TIMEOUT = 120.0
+STAYS_READY = 30.0
+"""Seconds of lag after which a job is no longer ready. Operators up to 0.3.0 fail a switch that meets this change."""
 
 
 def upgrade(job: Job, request: Journal) -> None:
@@ -43,22 +48,37 @@ def upgrade(job: Job, request: Journal) -> None:
         passed = f"all checks passed; the previous version will replicate from the new one{note}"
         job.say(Phase.DONE, passed)
         return
-
-    def may_end() -> bool:
-        nonlocal request
-        if request.members == 1:
-            # A member that was added meanwhile gets a copy, which rules out a return to the old data.
-            request = replace(request, members=max(1, len(dcs.read().members)))
-        job.say(Phase.READY, f"PostgreSQL {request.target} has caught up and can take over")
-        return job.may_reach(Goal.PAUSE)
-
-    source = sessions.local()
-    preparation.prepare(layout, source, request.target, lambda text: job.say(Phase.CHECK, text), may_end)
+    source, say = sessions.local(), partial(job.say, Phase.CHECK)
     try:
-        stop_the_server(job, request)
+        with ExitStack() as running:
+            monitor = running.enter_context(preparation.replicating(layout, source, request.target, say))
+            request = _await_goal(job, request, source, monitor)
+            publisher.require_complete(source)
+            stop_the_server(job, request, Subscriber(layout, source, layout.new, monitor.keep_running, running.close))
     except BaseException:
         preparation.delete_preparation(layout, source)
         raise
+
+
+def _await_goal(job: Job, request: Journal, source: str, monitor: Monitor) -> Journal:
+    """Report the lag until the job has been ready once, and may pause. Return the updated request."""
+    ready_at = -math.inf
+    while True:
+        monitor.keep_running()
+        behind, all_follow = publisher.behind(source)
+        # A subscriber that retries a change is connected for moments, and may lag little.
+        if all_follow and behind <= preparation.MAX_LAG and not monitor.is_retrying:
+            ready_at = time.monotonic()
+            job.say(Phase.READY, f"PostgreSQL {request.target} has caught up and can take over")
+        elif time.monotonic() > ready_at + STAYS_READY:
+            job.say(Phase.CHECK, f"the new version is catching up: {behind >> 20} MiB left; the database is available")
+        if math.isfinite(ready_at):
+            if request.members == 1:
+                # A member that was added meanwhile gets a copy, which rules out a return to the old data.
+                request = replace(request, members=max(1, len(job.dcs.read().members)))
+            if job.may_reach(Goal.PAUSE):
+                return request
+        time.sleep(preparation.PAUSE)
 
 
 def _roll_back(job: Job, request: Journal) -> None:
@@ -70,26 +90,27 @@ def _roll_back(job: Job, request: Journal) -> None:
     request = replace(request, target=major_of(layout.beside(note.folder)), kind=Kind.ROLLBACK, beside=note.folder)
     checks.require_leader(job.dcs)
     job.say(Phase.CHECK, "the previous version is applying the last changes; the database is available")
-    deadline = time.monotonic() + CATCH_UP_TIMEOUT
+    source, data, awaiting = sessions.local(), layout.beside(note.folder), ExitStack()
 
-    def limited(_: str) -> None:
+    def require_replication() -> None:
         if rollback.read(layout) is None:
             raise checks.Refused(
                 "replication to the previous version has just ended (repeat the command to see what a rollback loses)"
             )
-        if time.monotonic() > deadline:
-            raise checks.Refused("the previous version did not catch up in time")
 
-    source = sessions.local()
+    def stop() -> None:
+        awaiting.close()
+        require_replication()
+        postmaster.stop(data, gently=True)
+
     # Before PostgreSQL 18, the replication stalls without its publication.
     publisher.require_complete(source)
-    # The replication may have exited at a restart of the primary.
-    with lock.awaiting_replication(layout.directory):
-        preparation.catch_up(layout, source, limited)
-    # The handover checks this again, but by then the clients are disconnected.
-    publisher.require_complete(source)
-    postmaster.stop(layout.beside(request.beside), gently=True)
-    stop_the_server(job, request)
+    follower = Subscriber(layout, source, data, require_replication, stop)
+    with awaiting:
+        # The replication may have exited at a restart of the primary.
+        awaiting.enter_context(lock.awaiting_replication(layout.directory))
+        follower.catch_up(lambda text: job.say(Phase.CHECK, f"{text}; the database is available"))
+        stop_the_server(job, request, follower)
 
 
 ROLLBACK = job_type(_roll_back)

@@ -25,7 +25,7 @@ from pgherd_instance.system.errors import InstanceError
 logger = logging.getLogger(__name__)
 
 TIMEOUT = 30.0
-"""Seconds allowed for the last changes. The lag was small, and clients are waiting."""
+"""Seconds allowed for the last changes. It is fixed, because clients wait. :mod:`follower` has applied the backlog."""
 PUBLISHER_SETTINGS = {
     "port": PORT,
     # Enough for all slots that exist in the data directory.

@@ -10,7 +10,6 @@ import logging
 import os
 import signal
 import threading
-import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import replace
@@ -37,7 +36,7 @@ from pgherd_instance.system.volume import major_of
 logger = logging.getLogger(__name__)
 
 MAX_LAG = 1024 * 1024
-"""Maximum lag of the new server when the old one stops, in bytes. Applying it takes milliseconds."""
+"""Maximum lag of the new server at which it is ready to take over, in bytes."""
 PAUSE = 0.5
 WAL_FOR_COPIES = {"wal_keep_size": "1GB"}
 """Lets the replicas' copies of the new version resume after a short disconnection, and after the handover."""
@@ -51,23 +50,20 @@ class _VolumeFull(BaseException):
     """Raised by a signal handler. It is no Exception, because logging would swallow that."""
 
 
-def prepare(layout: InstanceLayout, source: str, target: str, say: Say, may_end: Callable[[], bool]) -> None:
-    """Build version ``target`` in ``layout.new`` and replicate to it until ``may_end`` returns True.
+@contextmanager
+def replicating(layout: InstanceLayout, source: str, target: str, say: Say) -> Iterator[subscriber.Monitor]:
+    """Build version ``target`` in ``layout.new`` and replicate to it until the block ends.
 
     The new server is then shut down, and the primary's slots retain later changes. ``source`` connects to
     the primary as superuser. ``say`` receives progress messages.
 
-    :raises InstanceError: the preparation failed and was removed from the primary.
+    :raises InstanceError: the preparation failed. The caller then calls :func:`delete_preparation`.
     """
     delete_preparation(layout, source)
     subscriber.end(source)
     (layout.directory / PUBLISHED).touch()
-    try:
-        with disk_space_guard(layout):
-            _prepare(layout, source, target, say, may_end)
-    except BaseException:
-        delete_preparation(layout, source)
-        raise
+    with disk_space_guard(layout), _subscribed(layout, source, target, say) as monitor:
+        yield monitor
 
 
 @contextmanager
@@ -79,7 +75,7 @@ def disk_space_guard(layout: InstanceLayout) -> Iterator[None]:
     full = ""
 
     def give_up(*_: object) -> None:
-        raise _VolumeFull
+        raise _VolumeFull(f"{full} is almost full")
 
     def watch(ended: threading.Event) -> None:
         nonlocal full
@@ -92,13 +88,14 @@ def disk_space_guard(layout: InstanceLayout) -> Iterator[None]:
     try:
         with threads.beside_block(watch, "disk-space"):
             yield
-    except _VolumeFull:
-        raise InstanceError(f"{full} is almost full") from None
+    except _VolumeFull as error:
+        raise InstanceError(str(error)) from None
     finally:
         signal.signal(signal.SIGUSR2, previous)
 
 
-def _prepare(layout: InstanceLayout, source: str, target: str, say: Say, may_end: Callable[[], bool]) -> None:
+@contextmanager
+def _subscribed(layout: InstanceLayout, source: str, target: str, say: Say) -> Iterator[subscriber.Monitor]:
     say("copying the data; the database is available")
     with listening(say):
         position = _copy(layout, source, target)
@@ -112,14 +109,7 @@ def _prepare(layout: InstanceLayout, source: str, target: str, say: Say, may_end
         conninfo = private_conninfo(layout, socket)
         subscriber.subscribe(conninfo, source, position, int(target))
         _analyze(layout, target, socket)
-        monitor = subscriber.Monitor(conninfo, source, f"{Path.cwd()}/last_upgrade.log in the primary's pod")
-        catch_up(layout, source, say, monitor)
-        while not may_end():
-            time.sleep(PAUSE)
-            catch_up(layout, source, say, monitor)
-        publisher.require_complete(source)
-        with connected(conninfo, "postgres") as server:
-            server.execute("CHECKPOINT")
+        yield subscriber.Monitor(conninfo, source, f"{Path.cwd()}/last_upgrade.log in the primary's pod")
 
 
 def delete_preparation(layout: InstanceLayout, source: str) -> None:
@@ -156,6 +146,8 @@ def _open_to_replicas(layout: InstanceLayout) -> Mapping[str, str]:
         "ssl": "on",
         "listen_addresses": postgresql["listen"].rpartition(":")[0].strip("[]"),
         "hba_file": str(rules),
+        # The shutdown waits this long for a silent replica, while clients pause.
+        "wal_sender_timeout": "20s",
         **WAL_FOR_COPIES,
     }
 
@@ -208,25 +200,6 @@ def _analyze(layout: InstanceLayout, target: str, socket: str) -> None:
     if analyzed.returncode:
         logger.warning("vacuumdb --analyze-only: %s", analyzed.stderr.strip()[-300:])
         layout.unanalyzed.touch()
-
-
-def catch_up(layout: InstanceLayout, source: str, say: Say, monitor: subscriber.Monitor | None = None) -> None:
-    """Wait until the subscriber's lag is small, and no change is failing.
-
-    A subscriber that retries a change is connected for moments, and may lag little. A ``monitor`` knows of that.
-    Without one, the subscriber must confirm all changes from before this call.
-    """
-    past = 0 if monitor else publisher.position(source).lsn
-    while True:
-        if monitor:
-            monitor.keep_running()
-        behind, all_follow = publisher.behind(source, past)
-        if all_follow and behind <= MAX_LAG and not (monitor and monitor.is_retrying):
-            return
-        if full := wal_volume.nearly_full(layout.root):
-            raise InstanceError(f"{full} is almost full, and the subscriber is {behind >> 20} MiB behind")
-        say(f"the new version is catching up: {behind >> 20} MiB left; the database is available")
-        time.sleep(PAUSE)
 
 
 def clean_up(_: Sequence[str]) -> int:

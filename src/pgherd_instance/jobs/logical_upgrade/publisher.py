@@ -22,7 +22,7 @@ from pgherd_instance.postgres import sessions
 from pgherd_instance.postgres.obstacles import Obstacle, in_database
 from pgherd_instance.postgres.sessions import Session
 from pgherd_instance.replication import catch_up, limits, publishable
-from pgherd_instance.replication.slots import Slots, create_slot
+from pgherd_instance.replication.slots import Slot, Slots, create_slot
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.lock import SLOTS
 
@@ -219,6 +219,12 @@ def behind(conninfo: str, past: int = 0) -> tuple[int, bool]:
         own = _own_slots(server)
         follow = [slot.sender and (slot.confirmed or 0) >= past for slot in own.read() if slot.database is not None]
         return max(own.lag().values(), default=0), bool(follow) and all(follow)
+
+
+def pending(conninfo: str, past: int) -> list[Slot]:
+    """Return the slots that have not confirmed this position."""
+    with connected(conninfo, "postgres") as server:
+        return [slot for slot in _own_slots(server).read() if (slot.confirmed or 0) < past]
 
 
 def position(conninfo: str) -> Position:

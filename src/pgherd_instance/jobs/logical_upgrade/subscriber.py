@@ -7,6 +7,7 @@ catalog.
 from __future__ import annotations
 
 from collections.abc import Mapping
+from datetime import datetime
 
 from psycopg import sql
 from psycopg.conninfo import make_conninfo
@@ -29,6 +30,11 @@ WHERE s.subname = %s AND d.datname = pg_catalog.current_database()
 DISABLED = """
 SELECT d.datname FROM pg_catalog.pg_subscription AS s JOIN pg_catalog.pg_database AS d ON d.oid = s.subdbid
 WHERE s.subname = %s AND NOT s.subenabled
+"""
+LAST_MESSAGES = """
+SELECT s.subslotname::text, w.last_msg_send_time
+FROM pg_catalog.pg_subscription AS s JOIN pg_catalog.pg_stat_subscription AS w ON w.subid = s.oid
+WHERE w.received_lsn IS NOT NULL
 """
 SEQUENCES = """
 SELECT n.nspname, c.relname FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON n.oid = c.relnamespace
@@ -123,6 +129,17 @@ class Monitor:
         self._retries[database] = now
         with connected(self._conninfo, database) as server:
             subscriptions.enable(server, NAME)
+
+
+def last_messages(conninfo: str) -> Mapping[str, datetime]:
+    """Return for each slot when the last message was sent that its worker has read."""
+    with connected(conninfo, "postgres") as server:
+        return dict(server.execute(LAST_MESSAGES).fetchall())
+
+
+def checkpoint(conninfo: str) -> None:
+    with connected(conninfo, "postgres") as server:
+        server.execute("CHECKPOINT")
 
 
 def end(conninfo: str) -> None:
