@@ -25,6 +25,7 @@ from pgherd.plan.operations import evidence
 from pgherd.plan.operations.pod_job import (
     ACKNOWLEDGED_WITHIN,
     SILENT_FOR,
+    is_logical,
     is_paused,
     is_silent,
     job_id,
@@ -244,7 +245,14 @@ def _has_dissolved(switch: Switch) -> bool:
         return False
     # The job of a rollback first lets the previous data catch up.
     is_idle = switch.phase in (None, JobPhase.CHECK) and switch.operation.spec.action != "Revert"
-    return switch.pauses and (is_idle or switch.primary.name != switch.name)
+    return switch.pauses and ((is_idle and not _catches_up(switch)) or switch.primary.name != switch.name)
+
+
+def _catches_up(switch: Switch) -> bool:
+    """True if the job of a logical upgrade is alive. It may have fallen behind since it was ready."""
+    report = switch.report
+    has_heartbeat = report is not None and report.goal is not None
+    return is_logical(switch.operation) and has_heartbeat and not is_silent(switch.cluster, report)
 
 
 def _way_out(switch: Switch) -> str:

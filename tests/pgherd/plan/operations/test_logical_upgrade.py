@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Mapping
 from typing import Any
 
@@ -51,6 +52,14 @@ def test_a_logical_upgrade_switches_when_replicas_are_ready_and_the_window_is_op
         write("Running", "PostgreSQL 18 takes over"),
         f"PostgreSQL 18 takes over in {ZERO}, with every row {why}",
     ]
+
+
+@pytest.mark.parametrize(("at", "phase"), [("11:59:55", "Running"), ("11:58:00", "Failed")])
+def test_a_job_that_falls_behind_as_the_switch_begins_goes_on_while_it_reports(at: str, phase: str) -> None:
+    report = {"id": NAME, "goal": "prepare", "phase": "check", "message": "9 MiB left", "at": f"2026-03-02T{at}Z"}
+    behind = LEADER.but(annotations={"pgherd.io/upgrade": json.dumps(report)})
+    written = logical([behind, REPLICA], begun("check", "upgrade the primary"))
+    assert any(line.startswith(f"set the phase to {phase}") for line in written)
 
 
 def test_a_logical_upgrade_is_abandoned_if_its_version_is_no_longer_requested() -> None:
