@@ -59,6 +59,7 @@ FIND_MEMBER = "find the member with the last rows"
 PREPARE_WITHOUT_SERVER, SWITCH_WITHOUT_SERVER = "restore while no server runs", "the restored data lead"
 SEARCHING = "searching the archive for the recovery target"
 ANSWERS_WITHIN = timedelta(minutes=3)
+"""Limits the wait for a member that does not report. A job with a heartbeat may take longer."""
 
 
 def restore(cluster: Cluster, operation: PostgresOperation) -> Progress:
@@ -179,7 +180,8 @@ def _find_member(cluster: Cluster, operation: PostgresOperation) -> Progress:
     }
     told = {name: report for name, report in asked.items() if report and report.phase.is_final}
     if not told or len(told) < len(asked):
-        if finding.age(cluster.now) > ANSWERS_WITHIN:
+        beats = [one.at for one in asked.values() if one and not (one.phase.is_final or is_silent(cluster, one))]
+        if finding.age(cluster.now) > ANSWERS_WITHIN and not any(beats):
             # A member with an older image does not understand the request, and would not keep its data either.
             silent = ", ".join(name for name in asked if name not in told) or "no member"
             return failed(_suggest_clone(cluster, operation, f"{silent} does not answer"))
@@ -187,7 +189,7 @@ def _find_member(cluster: Cluster, operation: PostgresOperation) -> Progress:
             one for one in _reachable(cluster) if one.name not in told and is_silent(cluster, asked[one.name], finding)
         )
         act = (_start(cluster, operation, member, Goal.CHECK) for member in again)
-        return running("finding the member with the newest WAL", None, *act)
+        return replace(running("finding the member with the newest WAL", None, *act), evidence="".join(beats))
     name, best = max(told.items(), key=lambda entry: entry[1].result_as(CutoverResult).wal)
     if best.phase is JobPhase.FAILED:
         return failed(best.message)

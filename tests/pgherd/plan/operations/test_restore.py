@@ -58,6 +58,13 @@ def test_if_no_server_starts_the_member_with_the_latest_rows_restores() -> None:
     assert any("Pending" in line for line in steps([REPLICA.but(state="starting")]))
 
 
+@pytest.mark.parametrize(("at", "phase"), [("11:59:55", "Running"), ("11:58:00", "Failed")])
+def test_a_member_may_search_its_wal_for_as_long_as_it_reports(at: str, phase: str) -> None:
+    report = {"id": NAME, "goal": "check", "phase": "check", "at": f"2026-03-02T{at}Z"}
+    searching = DOWN.but(annotations={"pgherd.io/upgrade": json.dumps(report)})
+    assert phase in steps([ends(DOWN, "1"), searching], begun(FIND, since="11:30:00"))[0]
+
+
 def ends(member: One, wal: str) -> One:
     """Return a member that has reported the end of its data."""
     report = {"operation": f"{NAME}-first", "phase": "done", "message": "nothing is in the way", "wal": wal}
