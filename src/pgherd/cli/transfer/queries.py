@@ -29,7 +29,9 @@ from pgjobs import CHECK_TRANSFER, COMPARE_TRANSFER, released
 from pgjobs.transfer import CompareResult, Stage, TransferRequest
 
 CHECKED_WITHIN = 600.0
+"""Seconds. It is fixed, because the check grows with the schema and not with the rows."""
 COMPARED_WITHIN = 86400.0
+"""Seconds. It is fixed, because the pod answers only once. It only ends a command that the user has left behind."""
 NOT_COMPARED = "the image of this cluster compares only rows, and names no other difference between source and target"
 
 

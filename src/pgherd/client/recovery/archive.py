@@ -38,7 +38,10 @@ from pgjobs.queries import ArchiveEntry
 STEADY_AFTER = timedelta(minutes=6)
 """Kubernetes restarts a crash-looping container at least every five minutes."""
 TIMEOUT = 300.0
-"""Timeout in seconds. An archive may contain a million files."""
+"""Timeout in seconds. An archive may contain a million files.
+
+It is fixed, because the pod reports nothing before its answer.
+"""
 
 
 @dataclass(frozen=True)

@@ -25,7 +25,10 @@ from pgjobs.queries import ArchiveArguments, ArchiveEntry
 READER = "archive"
 """The name of the container."""
 ENDS_WITHIN = 300
-"""Timeout in seconds. An archive may contain a million files."""
+"""Timeout in seconds. An archive may contain a million files.
+
+It is fixed, because the pod reports nothing before its answer.
+"""
 PAUSE = 0.3
 _OF_ITS_OWN = frozenset({"emptyDir", "secret", "configMap", "projected"})
 """Volume types that a second pod can mount. They include the archive's credentials."""

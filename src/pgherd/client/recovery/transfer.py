@@ -23,7 +23,10 @@ from pgjobs.dumps.column_versions import VersionFilter
 SET_TIMEOUTS = "SET LOCAL lock_timeout = '10s'; SET LOCAL statement_timeout = 0"
 """Lock waits are limited, because a waiting lock request blocks other users of the table."""
 LONG = 24 * 3600.0
-"""Timeout in seconds. Validating a foreign key scans the whole table."""
+"""Timeout in seconds. Validating a foreign key scans the whole table, and reports no progress.
+
+So this is fixed, and only ends a command that the user has left behind.
+"""
 SPARE = 1.2
 """Disk space needed, relative to the size of the data, which also passes through the WAL."""
 

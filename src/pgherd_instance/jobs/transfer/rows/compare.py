@@ -43,7 +43,10 @@ GROUP BY 1
 """
 BEGIN: LiteralString = "BEGIN ISOLATION LEVEL REPEATABLE READ"
 CATCHES_UP_WITHIN = 10.0
-"""Seconds to wait for the target before the table is locked."""
+"""Seconds to wait for the target before the table is locked.
+
+It is fixed, because a target that lags more would miss :data:`HELD_FOR`, and writers would wait in vain.
+"""
 HELD_FOR = 1.0
 """Seconds to wait for it while the table is locked."""
 MAX_SHOWN = 3

@@ -30,6 +30,7 @@ from pgherd_instance.replication import catch_up, limits
 from pgherd_instance.system.errors import InstanceError
 
 CATCHES_UP_WITHIN = 30.0
+"""Seconds. It is fixed, because it bounds the pause. A target that needs longer before the pause must not cause one."""
 SLOT_WITHIN = 10
 REPLICAS_WITHIN = 2.0
 BEHIND = """
