@@ -41,6 +41,7 @@ def restore(
                 raise Damaged(str(other)) from None
             _require_same_tablespaces(answer, other, error)
             answer = other
+            options.before_fallback(other[0].chain)
         else:
             recovery.write_substitutes(data, choice)
             return answer

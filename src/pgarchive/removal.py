@@ -4,39 +4,51 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Iterator
+from datetime import UTC, datetime
 
-from pgarchive import tails
+from pgarchive import holds, tails
 from pgarchive.archive import Archive
 from pgarchive.codec import split_name
 from pgarchive.contents import Contents
 from pgarchive.errors import Refused
 from pgarchive.names import BACKUP_DIRECTORY, WAL_DIRECTORY, BackupName, Segment, is_segment
-from pgarchive.retention import Deletion, garbage, sparing
+from pgarchive.retention import Deletion, garbage, sparing, without_held
 
 logger = logging.getLogger(__name__)
 
 
-def remove(archive: Archive, contents: Contents, deletion: Deletion) -> None:
-    """Carry out a deletion. Raises Unavailable; a retry deletes the rest.
+def unheld(archive: Archive, contents: Contents, deletion: Deletion, now: datetime | None = None) -> Deletion:
+    """Return the part of the deletion that no running restore reads. Raises Unavailable."""
+    return without_held(contents, deletion, holds.held(archive.store, now or datetime.now(UTC)))
 
-    If the store protects a backup, its chain and its WAL stay too. Refused is raised after all else is deleted.
+
+def remove(archive: Archive, contents: Contents, deletion: Deletion, now: datetime | None = None) -> Deletion:
+    """Carry out a deletion, except for what is held at the time ``now``. Return what was deleted.
+
+    If the store protects a backup, its chain and its WAL stay too. Refused is raised after all else is deleted. Also
+    raises Unavailable; a retry deletes the rest.
     """
     wal = list(_wal_objects(archive, contents, deletion))
     refusal = None
-    selected = deletion.backups
-    for name in selected:
+    selected = deletion
+    holds.delete_expired(archive.store, now or datetime.now(UTC))
+    deletion = unheld(archive, contents, deletion, now)
+    for name in selected.backups:
         try:
-            if name in deletion.backups:  # not the parent of a protected one
+            if name in deletion.backups:  # neither held nor the parent of a protected one
                 _remove_backup(archive, BackupName.parse(name))
+                # That can take minutes, in which a restore may have begun.
+                deletion = unheld(archive, contents, deletion, now)
         except Refused as error:
             refusal, deletion = error, sparing(contents, deletion, contents.by_name[name])
-    if refusal:
+    if deletion != selected:
         wal = list(_wal_objects(archive, contents, deletion))
     archive.store.delete(wal)
     if wal:
         logger.info("deleted %d WAL files", len(wal))
     if refusal:
         raise refusal
+    return deletion
 
 
 def _remove_backup(archive: Archive, name: BackupName) -> None:

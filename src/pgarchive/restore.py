@@ -98,6 +98,8 @@ class Options:
     before_write: Callable[[int], None] = field(default=lambda _: None)
     records_damage: bool = False
     """Lets :mod:`pgarchive.fallback` write to the archive. A copy of another cluster only reads."""
+    before_fallback: Callable[[Sequence[Backup]], None] = lambda _: None
+    """Called with the chain that replaces a damaged one."""
 
 
 @dataclass(frozen=True)

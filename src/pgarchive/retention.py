@@ -16,7 +16,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 
 from pgarchive.contents import Contents
-from pgarchive.names import Segment
+from pgarchive.names import BackupName, Segment
 from pgarchive.segment_index import SegmentIndex
 from pgarchive.sentinel import Backup
 
@@ -52,7 +52,7 @@ def expire(contents: Contents, policy: Policy, now: datetime, proved: Collection
 
     The window ends no later than the store's timestamp of the newest WAL, so a fast local clock expires nothing early.
     """
-    start = min(now, max(contents.segments.values(), default=now)) - policy.window
+    start = store_time(contents, now) - policy.window
     # Otherwise, nothing would expire in a bucket that freezes backups before the end of the window.
     flaws = {name: flaw for name, flaw in contents.flaws.items() if name not in contents.frozen}
     counted = [backup for backup in restorable(replace(contents, flaws=flaws)) if not contents.doubt_of(backup)]
@@ -63,6 +63,21 @@ def expire(contents: Contents, policy: Policy, now: datetime, proved: Collection
     if any(backup.name in contents.doubts and backup.finished >= since for backup in contents.backups):
         since = min(since, next((backup.finished for backup in counted if backup.name in proved), since))
     return keep(contents, [backup for backup in contents.backups if backup.finished >= since])
+
+
+def store_time(contents: Contents, now: datetime) -> datetime:
+    """Return a time that has passed by both the local clock and the store's."""
+    return min(now, max(contents.segments.values(), default=now))
+
+
+def without_held(contents: Contents, deletion: Deletion, held: Collection[str]) -> Deletion:
+    """Return the deletion without these backups, their chains and their WAL. A backup may be a predecessor's."""
+    names = {*held, *_with_chains(contents, [one for one in contents.backups if one.name in held])}
+    segments = deletion.segments
+    for start in sorted(BackupName.parse(name).start for name in names):
+        # A segment's name is its timeline in eight digits, and then its position.
+        segments = tuple(one for one in segments if (name := str(one))[:8] < start[:8] or name[8:] < start[8:])
+    return Deletion(tuple(name for name in deletion.backups if name not in names), segments)
 
 
 def sparing(contents: Contents, deletion: Deletion, backup: Backup) -> Deletion:

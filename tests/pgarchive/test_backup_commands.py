@@ -10,11 +10,11 @@ from pathlib import Path
 import pytest
 
 from pgarchive.__main__ import main
-from pgarchive.backup import policy_of
+from pgarchive.backup import Policy, back_up, policy_of
 from pgarchive.commands.backups import parse_time
 from pgarchive.commands.walg_backups import deletion_of
 from pgarchive.errors import ConfigurationError, Missing
-from tests.pgarchive.databases import place, source
+from tests.pgarchive.databases import place, restore_command, source
 from tests.pgarchive.timelines import contents, full_backup, increment_on
 
 WALG = Path(__file__).parent / "walg"
@@ -161,3 +161,25 @@ def test_from_a_backup_to_a_running_copy(monkeypatch: pytest.MonkeyPatch, capsys
         assert "recovery" not in (copy.data / "postgresql.auto.conf").read_text()
         assert main(["restore", str(copy.data)]) == 1
         assert "is not empty" in capsys.readouterr().err
+
+
+@pytest.mark.system
+def test_a_restore_outlasts_the_retention(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
+    with source(17) as original, place(17) as copy:
+        monkeypatch.setenv("WALG_FILE_PREFIX", str(original.root))
+        database, made = original.database, []
+        with database.running(**original.archiving) as session:
+            for number in range(3):
+                made.append(back_up(original.archive, database.data, database.conninfo, Policy(increments=0)).name)
+                session.execute(f"CREATE TABLE after_{number} ()")
+        assert main(["restore", str(copy.data), "--backup", made[0]]) == 0
+        assert main(["delete", "--keep", "2", "--days", "0", "--confirm"]) == 0
+        assert main(["wal-g", "delete", "retain", "1", "--confirm"]) == 0
+        assert main(["verify", made[0]]) == 0
+        assert capsys.readouterr().out.count(f"held by a restore: {made[0]}") == 2
+        assert main(["wal-g", "delete", "everything", "--confirm"]) != 0
+        with copy.running(restore_command=restore_command(original.root)) as session:
+            copy.recovered()
+            session.execute("TABLE after_1")
+        assert main(["wal-g", "delete", "everything", "FORCE", "--confirm"]) == 0
+        assert not list(original.archive.store.tree(""))

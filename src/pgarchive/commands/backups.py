@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from pgarchive.archive import Archive
     from pgarchive.choose import Target, Window
     from pgarchive.commands import Verbs
+    from pgarchive.contents import Contents
     from pgarchive.retention import Deletion
     from pgarchive.sentinel import Backup
 
@@ -97,7 +98,7 @@ def make(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
 
 
 def restore(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
-    from pgarchive import fallback, recovery, target_search
+    from pgarchive import fallback, holds, recovery, target_search
     from pgarchive import restore as restoring
     from pgarchive.archive import open_archive, read_contents
     from pgarchive.choose import Impossible
@@ -113,7 +114,10 @@ def restore(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
     if not options.dry_run:
         places = {oid: Path(directory) for oid, _, directory in (text.partition("=") for text in options.tablespace)}
         how = restoring.Options(places, restoring.threads_of(variables))
-        choice, limit = fallback.restore(archive, contents, target, answer, options.data, how)
+        with holds.holding(archive.store, contents, choice.chain, holds.REPLAY) as hold:
+            choice, limit = fallback.restore(
+                archive, contents, target, answer, options.data, replace(how, before_fallback=hold.cover)
+            )
         command = f"{shlex.quote(sys.executable)} -m pgarchive wal-fetch %f %p"
         recovery.write(options.data, recovery.settings(choice, limit, command, options.action))
     sys.stdout.write(f"{choice.report}\n")
@@ -286,11 +290,21 @@ def expire(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
         policy = replace(policy, window=timedelta(days=options.days))
     contents = survey.survey(archive, read_contents(archive))
     deletion = retention.expire(contents, policy, datetime.now(UTC), proof.passed(archive, contents.backups))
-    show_deletion(deletion, done=options.confirm)
+    delete_unheld(archive, contents, deletion, confirm=options.confirm)
     if options.confirm:
-        removal.remove(archive, contents, deletion)
         removal.remove_garbage(archive, contents)
     return 0
+
+
+def delete_unheld(archive: Archive, contents: Contents, deletion: Deletion, *, confirm: bool) -> None:
+    """Print the deletion, and carry it out with ``confirm``."""
+    from pgarchive import removal
+
+    free = removal.unheld(archive, contents, deletion)
+    sys.stdout.writelines(f"held by a restore: {name}\n" for name in deletion.backups if name not in free.backups)
+    show_deletion(free, done=confirm)
+    if confirm:
+        removal.remove(archive, contents, free)
 
 
 def show_deletion(deletion: Deletion, *, done: bool) -> None:

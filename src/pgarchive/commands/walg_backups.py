@@ -11,7 +11,7 @@ from datetime import datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from pgarchive.commands.backups import show_deletion
+from pgarchive.commands.backups import delete_unheld, show_deletion
 
 if TYPE_CHECKING:
     from pgarchive.commands import Verbs
@@ -61,7 +61,7 @@ def backup_push(options: argparse.Namespace, variables: Mapping[str, str]) -> in
 
 def backup_fetch(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
     """Restore the files only. The caller writes its own recovery settings."""
-    from pgarchive import restore
+    from pgarchive import holds, restore
     from pgarchive.archive import open_archive, read_contents
     from pgarchive.errors import Missing
     from pgarchive.survey import survey_backups
@@ -77,7 +77,8 @@ def backup_fetch(options: argparse.Namespace, variables: Mapping[str, str]) -> i
         raise Missing(f"{archive.store} has no backup {name}, or its chain is incomplete")
     if distrust := contents.distrust_of(chain[-1]):
         sys.stderr.write(f"the data may be corrupt: {distrust}\n")
-    restore.restore(archive, chain, options.data, restore.Options(threads=restore.threads_of(variables)))
+    with holds.holding(archive.store, contents, chain, holds.REPLAY):
+        restore.restore(archive, chain, options.data, restore.Options(threads=restore.threads_of(variables)))
     return 0
 
 
@@ -127,13 +128,20 @@ def _entry(backup: Backup, detail: bool) -> Mapping[str, Any]:
 def delete_backups(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
     from pgarchive import removal
     from pgarchive.archive import open_archive, read_contents
+    from pgarchive.errors import ConfigurationError
+    from pgarchive.locate import LATEST
 
     archive = open_archive(variables)
     contents = read_contents(archive)
     deletion = deletion_of(contents, options.what, options.words)
+    if options.what != "everything":
+        delete_unheld(archive, contents, deletion, confirm=options.confirm)
+        return 0
+    if "FORCE" not in options.words and removal.unheld(archive, contents, deletion) != deletion:
+        raise ConfigurationError("the archive", "is held by a restore", "delete everything FORCE deletes it anyway")
     show_deletion(deletion, done=options.confirm)
     if options.confirm:
-        removal.remove(archive, contents, deletion)
+        removal.remove(archive, contents, deletion, now=LATEST)
     return 0
 
 

@@ -153,6 +153,11 @@ class GuardedStore:
         """Created on first use, because a reader needs no second connection."""
         return self._make_guard()
 
+    @property
+    def unguarded(self) -> Store:
+        """The store without the check, for the holds that any reader may leave."""
+        return self._store
+
     def __str__(self) -> str:
         return str(self._store)
 

@@ -48,7 +48,7 @@ MAX_CLOCK_SKEW = timedelta(minutes=15)
 """Maximum clock skew. S3 rejects requests beyond it."""
 PROBE = ".pgarchive-create"
 """An empty object that tests whether the store supports conditional writes."""
-SHORT_LIVED = ("wal_tails/", "owner/")
+SHORT_LIVED = ("wal_tails/", "owner/", "holds/")
 """Directories whose objects are deleted or replaced within hours."""
 
 T = TypeVar("T")

@@ -95,6 +95,10 @@ class Continued:
     def __init__(self, earlier: Store, later: Store, timeline: int) -> None:
         self._earlier, self._later, self._timeline = earlier, later, timeline
 
+    @property
+    def parts(self) -> tuple[Store, Store]:
+        return self._earlier, self._later
+
     def __str__(self) -> str:
         return f"{self._earlier} and {self._later}"
 

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from pathlib import Path
 
-from pgarchive import fallback, recovery, restore, writers
+from pgarchive import fallback, holds, recovery, restore, writers
 from pgarchive.archiver.recovery import fetching
 from pgarchive.catalog import Found
 from pgarchive.choose import Choice, Target
@@ -31,7 +31,14 @@ def check_server(programs: Path, found: Found) -> str:
     return older_server.check_writer(programs, writer)
 
 
-def restore_files(layout: InstanceLayout, data: Path, target: Target, found: Found, options: restore.Options) -> Found:
+def holding(found: Found) -> contextlib.AbstractContextManager[holds.Hold]:
+    """Keep the retention from deleting the backups and their WAL during the block."""
+    return holds.holding(found.directory.archive.store, found.directory.contents, found.choice.chain)
+
+
+def restore_files(
+    layout: InstanceLayout, data: Path, target: Target, found: Found, options: restore.Options, *, hold: holds.Hold
+) -> Found:
     """Replace whatever else ``data`` contains. Return ``found``, or the older backup that replaced a damaged one.
 
     The errors are those of :func:`pgarchive.fallback.restore`, and ShortReplay.
@@ -49,6 +56,7 @@ def restore_files(layout: InstanceLayout, data: Path, target: Target, found: Fou
         # The restore continues what an earlier attempt has left, or empties it and its tablespaces.
         (data / restore.MARK).touch()
     archive, contents = found.directory.archive, found.directory.contents
+    options = replace(options, before_fallback=hold.cover)
     choice, limit = fallback.restore(archive, contents, target, (found.choice, found.limit), data, options)
     whole_files.write(note, _goal(choice, target))
     return replace(found, choice=choice, limit=limit)

@@ -62,6 +62,7 @@ SOON = timedelta(minutes=1)
 CHECK_INTERVAL = timedelta(hours=1)
 MAX_LAG = 64 << 20
 """Maximum lag of a replica that takes a backup, in bytes."""
+HELD = "Some expired backups stay, because a restore holds them"
 REPLICAS = ("replica", "sync_standby", "quorum_standby")
 LEADERS = ("leader", "standby_leader")
 
@@ -309,7 +310,7 @@ def settings_of(variables: Mapping[str, str]) -> Settings:
 def expire(archive: Archive, contents: Contents, number: int | None) -> tuple[Contents, str]:
     """Apply the retention, and return what is left. It keeps ``number`` backups and days, or everything for None.
 
-    If the store refuses, the backups stay, and the second result says why.
+    If the store refuses or a restore holds them, the backups stay, and the second result says why.
     """
     if number is None:
         return contents, ""
@@ -318,11 +319,11 @@ def expire(archive: Archive, contents: Contents, number: int | None) -> tuple[Co
         deletion = retention.expire(contents, policy, datetime.now(UTC), proof.passed(archive, contents.backups))
         with suppress(Refused):
             removal.remove_garbage(archive, contents)
-        removal.remove(archive, contents, deletion)
+        deleted = removal.remove(archive, contents, deletion, retention.store_time(contents, datetime.now(UTC)))
     except ArchiveError as error:
         logger.error("cannot delete expired backups: %s", error)
         return survey(archive, read_contents(archive)), f"Some expired backups cannot be deleted: {error}"
-    return retention.remaining(contents, deletion), ""
+    return retention.remaining(contents, deleted), "" if deleted == deletion else HELD
 
 
 def decide(contents: Contents, last_write: datetime | None, schedule: str, duty: Duty, now: datetime) -> Plan:

@@ -19,7 +19,7 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
 
-from pgarchive import damage, data_size, proof, recovery, restore, target_search
+from pgarchive import damage, data_size, holds, proof, recovery, restore, target_search
 from pgarchive.archive import Archive, open_archive, read_contents
 from pgarchive.backup import await_wal
 from pgarchive.catalog import Directory, Found
@@ -84,8 +84,9 @@ def main(_: Sequence[str]) -> int:
         if earlier and not earlier.problem:
             logger.info("%s was verified at %s", backup.name, earlier.finished)
             return 0
-        outcome = prove(environment, source)
-        proof.write(source.archive, backup.name, outcome)
+        with holds.holding(source.archive.store, source.contents, source.contents.chain(backup) or [backup]):
+            outcome = prove(environment, source)
+            proof.write(source.archive, backup.name, outcome)
     except NotTested as error:
         with contextlib.suppress(ArchiveError):
             proof.write_not_tested(source.archive, backup.name, str(error))

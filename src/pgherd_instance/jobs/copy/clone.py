@@ -23,6 +23,7 @@ from pgarchive.archiver.control_file import ControlFile
 from pgarchive.catalog import Found, directories_of, read_catalog
 from pgarchive.choose import Impossible, Target
 from pgarchive.errors import ArchiveError
+from pgarchive.holds import Hold
 from pgarchive.ownership.record import version_in
 from pgarchive.store import PATIENCE, SHORT_PATIENCE
 from pgarchive.succession.candidates import Origin
@@ -104,8 +105,11 @@ def from_archive(arguments: Sequence[str]) -> int:
             copy.require(str(choice.chain[-1].major))
             archive_copy.check_server(connection.programs(), found)
             selection = predecessor.selection_of(_own_archive(), given, options.recovery_target_time)
-            with copy_progress.reporting(options.datadir, f"restoring {choice.chain[-1].name}"):
-                _restore(found, target, copy, selection)
+            with (
+                copy_progress.reporting(options.datadir, f"restoring {choice.chain[-1].name}"),
+                archive_copy.holding(found) as hold,
+            ):
+                _restore(found, target, copy, selection, hold)
     except ShortReplay as error:
         earlier = "set spec.clone.timestamp to that time, or " if error.refusal.nearest else ""
         fix = f"To fix: {earlier}back up the source and clone its latest data"
@@ -115,12 +119,12 @@ def from_archive(arguments: Sequence[str]) -> int:
     return 0
 
 
-def _restore(found: Found, target: Target, copy: Copy, selection: str) -> None:
+def _restore(found: Found, target: Target, copy: Copy, selection: str, hold: Hold) -> None:
     """Create the data directory. ``selection`` is set if the source is an earlier cluster with the same name."""
     data, variables = copy.layout.data, found.directory.variables
     how = restore.Options(threads=restore.threads_of(variables))
     space.await_for_backups(copy.data, found.choice.chain)
-    found = archive_copy.restore_files(copy.layout, data, target, found, how)
+    found = archive_copy.restore_files(copy.layout, data, target, found, how, hold=hold)
     progress.say(f"replaying the WAL up to {found.limit}")
     continues = bool(selection) and _can_continue(found, target, copy)
     with archive_copy.replaying(found, data) as (settings, check):

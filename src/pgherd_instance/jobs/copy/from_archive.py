@@ -8,12 +8,12 @@ from __future__ import annotations
 import argparse
 import logging
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import psycopg
 
-from pgarchive import data_size, environment, fallback, restore, writers
+from pgarchive import data_size, environment, fallback, holds, restore, writers
 from pgarchive.archive import open_archive, read_contents
 from pgarchive.choose import Choice, Impossible, Target, choose
 from pgarchive.contents import Contents
@@ -88,7 +88,10 @@ def main(arguments: Sequence[str]) -> int:
         if directory.exists():
             # Left by an earlier attempt. The restore continues it, or empties it and its tablespaces.
             (directory / restore.MARK).touch()
-        with copy_progress.reporting(options.datadir, f"restoring {choice.chain[-1].name}"):
+        with (
+            copy_progress.reporting(options.datadir, f"restoring {choice.chain[-1].name}"),
+            holds.holding(archive.store, contents, choice.chain, holds.REPLAY) as hold,
+        ):
             how = restore.Options(threads=restore.threads_of(variables))
             if leader:
                 space.await_for(options.datadir, basebackup.source_size(options.connstring))
@@ -97,7 +100,9 @@ def main(arguments: Sequence[str]) -> int:
                 space.await_for_backups(options.datadir, choice.chain)
                 backup = choice.chain[-1]
                 unproven_data.note_backup(VolumeLayout(options.datadir), backup.timeline, backup.start_lsn)
-                fallback.restore(archive, contents, target, (choice, target), directory, how)
+                fallback.restore(
+                    archive, contents, target, (choice, target), directory, replace(how, before_fallback=hold.cover)
+                )
                 VolumeLayout(options.datadir).from_archive.write_text("")
         new_data.complete(options.datadir)
     except ArchiveError as error:

@@ -21,6 +21,7 @@ from pgarchive.archiver.control_file import ControlFile
 from pgarchive.catalog import Found
 from pgarchive.choose import Impossible, Target
 from pgarchive.errors import ArchiveError
+from pgarchive.holds import Hold
 from pgarchive.ownership.heartbeat import SILENT_AFTER
 from pgarchive.succession.candidates import Namesake, Origin
 from pgarchive.succession.latest import find_continued
@@ -94,7 +95,8 @@ def _recover(variables: Mapping[str, str], data: Path, selection: str) -> None:
         raise ArchiveError(f"the latest data needs PostgreSQL {major}; the next start uses it if the image has it")
     archive_copy.check_server(connection.programs(), decision.found)
     try:
-        report = _restore(decision.found, copy)
+        with archive_copy.holding(decision.found) as hold:
+            report = _restore(decision.found, copy, hold)
     except ShortReplay as error:
         problem = error.with_fix(predecessor.way_out(decision.source, error.refusal))
         raise ArchiveError(f"in the archive {decision.source}, {problem}") from None
@@ -146,13 +148,13 @@ def _latest(namesakes: Namesakes, source: Namesake) -> Found:
     return found
 
 
-def _restore(found: Found, copy: Copy) -> str:
+def _restore(found: Found, copy: Copy, hold: Hold) -> str:
     """Restore and replay. Return the report."""
     data, variables = copy.layout.data, found.directory.variables
     progress.say(f"restoring {found.choice.chain[-1].name}")
     space.await_for_backups(copy.data, found.choice.chain)
     found = archive_copy.restore_files(
-        copy.layout, data, Target(), found, restore.Options(threads=restore.threads_of(variables))
+        copy.layout, data, Target(), found, restore.Options(threads=restore.threads_of(variables)), hold=hold
     )
     progress.say("replaying the WAL up to the end of the archive")
     with archive_copy.replaying(found, data) as (target, check):

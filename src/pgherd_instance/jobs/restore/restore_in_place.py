@@ -21,6 +21,7 @@ from pgarchive.catalog import Found, directories_of, read_catalog
 from pgarchive.choose import Impossible, Target
 from pgarchive.errors import ArchiveError, Unavailable
 from pgarchive.history import Generation
+from pgarchive.holds import Hold
 from pgarchive.locate import Refusal, locate
 from pgarchive.names import parse_lsn
 from pgarchive.ownership.guard import require_owner
@@ -72,7 +73,8 @@ def restore_data(layout: InstanceLayout, target_time: str, backup: str = "") -> 
     if not layout.has_unfinished_restore():
         delete_scratch(layout.new)
     try:
-        _restore(layout, _target(target_time, backup), found)
+        with archive_copy.holding(found) as hold:
+            _restore(layout, _target(target_time, backup), found, hold)
     except Unavailable as error:
         fix = "To fix: repeat the command within an hour, and it continues where it stopped"
         raise InstanceError(f"the archive is unavailable: {error}. {fix}") from None
@@ -96,11 +98,11 @@ def restore_data(layout: InstanceLayout, target_time: str, backup: str = "") -> 
     return timelines.after(max(current, timelines.newest(found.directory.archive)))
 
 
-def _restore(layout: InstanceLayout, target: Target, found: Found) -> None:
+def _restore(layout: InstanceLayout, target: Target, found: Found, hold: Hold) -> None:
     headroom, variables = Headroom(layout.root), found.directory.variables
     try:
         options = replace(headroom.restore_options(variables), records_damage=True)
-        found = archive_copy.restore_files(layout, layout.new, target, found, options)
+        found = archive_copy.restore_files(layout, layout.new, target, found, options, hold=hold)
         with (
             archive_copy.replaying(found, layout.new) as (recovery, replay_check),
             headroom.watching(layout.new),

@@ -79,7 +79,7 @@ def test_a_copy_leaves_an_archive_without_a_record_to_its_source(pods: Pods) -> 
     switch(copy)
     tried = "SELECT archived_count + failed_count > 0 FROM pg_stat_archiver"
     wait("the copy has tried to archive", lambda: copy.sql(tried) == "t", copy)
-    assert files(prefix) == before
+    assert files(prefix) == before | {"holds"}, "only the empty folder of its hold is new"
     assert "of another cluster" in wait("the copy reports it", lambda: status(copy).get("conflict"), copy)
 
     source.start()

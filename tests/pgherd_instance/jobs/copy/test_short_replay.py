@@ -52,6 +52,7 @@ def test_a_clone_fails_where_a_restored_volume_has_continued_the_archive(pods: P
 
     failure = failure_of(clone)
     assert CAUSE in failure
+    assert any(folder.glob("holds/base_*")), "the next attempt needs the same backup"
     inspected = VolumeLayout(clone.data).staging / "inspected"
     inspected.touch()
     assert failure_of(clone) == failure
