@@ -9,6 +9,9 @@ from pgherd.facts.instances import WRITTEN_BY_OTHERS
 
 Annotations = dict[str, str]
 
+NO_CONSOLIDATION = {"karpenter.sh/do-not-disrupt": "true", "cluster-autoscaler.kubernetes.io/safe-to-evict": "false"}
+"""Keep autoscalers from removing the node of a running pod. Unlike a budget, they do not hold ``kubectl drain``."""
+
 
 def inherited_annotations(ctx: Context) -> Annotations:
     """``INH``: annotations of the resource that its children carry too, chosen by exact key."""
@@ -35,6 +38,11 @@ def workload_annotations(ctx: Context) -> Annotations:
 def pod_annotations(ctx: Context) -> Annotations:
     """``POD ⊕ INH ⊕ IAM``: template of database pods."""
     return {**shared_pod_annotations(ctx), **iam_annotation(ctx)}
+
+
+def job_pod_annotations(ctx: Context) -> Annotations:
+    """Template of proofs and dumps, which start from zero after an eviction. The user's values take precedence."""
+    return {**NO_CONSOLIDATION, **pod_annotations(ctx)}
 
 
 def shared_pod_annotations(ctx: Context) -> Annotations:

@@ -11,7 +11,7 @@ CronJob's status, and the details are in ``proof.json`` next to the backup.
 from __future__ import annotations
 
 from pgherd.api.quantity import canonical
-from pgherd.desired.annotations import pod_annotations, shared_pod_annotations
+from pgherd.desired.annotations import job_pod_annotations, shared_pod_annotations
 from pgherd.desired.context import Context
 from pgherd.desired.labels import proof_labels
 from pgherd.desired.manifest import Manifest, present, without_nulls
@@ -72,7 +72,7 @@ def _pod_template(ctx: Context, grown: str) -> Manifest:
     data = {"name": VolumeLayout.VOLUME, "ephemeral": {"volumeClaimTemplate": {"spec": claim}}}
     volumes = {VolumeLayout.VOLUME: data}
     volumes |= {placement.volume["name"]: placement.volume for placement in placements}
-    metadata = {"namespace": ctx.namespace, "labels": proof_labels(ctx), "annotations": pod_annotations(ctx)}
+    metadata = {"namespace": ctx.namespace, "labels": proof_labels(ctx), "annotations": job_pod_annotations(ctx)}
     pod = present(
         {
             "restartPolicy": "Never",

@@ -13,7 +13,11 @@ from pgherd.desired.logical_backup import desired_backup_job
 from pgherd.desired.manifest import Manifest
 from pgherd.desired.names import ServiceRole
 from pgherd.desired.network.additional_services import desired_additional_services
-from pgherd.desired.network.disruption_budgets import desired_critical_budget, desired_primary_budget
+from pgherd.desired.network.disruption_budgets import (
+    desired_critical_budget,
+    desired_primary_budget,
+    desired_replica_budget,
+)
 from pgherd.desired.network.endpoints import desired_master_endpoints
 from pgherd.desired.network.network_policy import desired_network_policy
 from pgherd.desired.network.services import desired_service
@@ -41,6 +45,7 @@ def desired_children(ctx: Context) -> tuple[Manifest, ...]:
         *(desired_role_secret(ctx, desired) for desired in role_secrets(ctx)),
         desired_primary_budget(ctx),
         desired_critical_budget(ctx),
+        *_some(desired_replica_budget(ctx)),
         *((desired_network_policy(ctx),) if ctx.config.kubernetes.enable_network_policies else ()),
         *(desired_pooler_auth_secret(ctx, role) for role in sidecar_poolers(ctx)),
         desired_statefulset(ctx),

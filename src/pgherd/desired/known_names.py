@@ -19,6 +19,7 @@ from pgherd.desired.names import (
     pooler_name,
     primary_budget_name,
     proof_job_name,
+    replica_budget_name,
     secret_name,
     service_name,
 )
@@ -45,7 +46,12 @@ def known_names(ctx: Context) -> Mapping[str, tuple[str, ...]]:
         "Secret": (*secrets, record_name(ctx.name), *(pooler_auth_secret(ctx, role) for role in ServiceRole)),
         "Deployment": poolers,
         "CronJob": (*backup_job_names(ctx.name, ctx.config), proof_job_name(ctx.name)),
-        "PodDisruptionBudget": (primary_budget_name(ctx.name, ctx.config), critical_budget_name(ctx.name), *poolers),
+        "PodDisruptionBudget": (
+            primary_budget_name(ctx.name, ctx.config),
+            critical_budget_name(ctx.name),
+            replica_budget_name(ctx.name),
+            *poolers,
+        ),
         "NetworkPolicy": (ctx.name,),
         "FabricEventStream": stream_object_names(ctx),
     }

@@ -5,7 +5,12 @@ It sees nothing of the manifest's environment, volumes or TLS.
 
 from __future__ import annotations
 
-from pgherd.desired.annotations import custom_pod_annotations, iam_annotation, pod_annotations, shared_pod_annotations
+from pgherd.desired.annotations import (
+    custom_pod_annotations,
+    iam_annotation,
+    job_pod_annotations,
+    shared_pod_annotations,
+)
 from pgherd.desired.context import Context
 from pgherd.desired.labels import backup_labels
 from pgherd.desired.manifest import Manifest, present, without_nulls
@@ -65,7 +70,7 @@ def _annotations(ctx: Context) -> dict[str, str]:
 
 def _pod_template(ctx: Context) -> Manifest:
     placement = secret_placement(ctx)
-    metadata = {"namespace": ctx.namespace, "labels": backup_labels(ctx), "annotations": pod_annotations(ctx)}
+    metadata = {"namespace": ctx.namespace, "labels": backup_labels(ctx), "annotations": job_pod_annotations(ctx)}
     pod = present(
         {
             "restartPolicy": "Never",

@@ -60,6 +60,10 @@ def primary_budget_name(cluster: str, config: OperatorConfiguration) -> str:
     return expand(config.kubernetes.pdb_name_format, cluster=cluster)
 
 
+def replica_budget_name(cluster: str) -> str:
+    return f"{cluster}-repl"
+
+
 def critical_budget_name(cluster: str) -> str:
     return f"postgres-{cluster}-critical-op-pdb"
 

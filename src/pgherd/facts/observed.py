@@ -39,7 +39,7 @@ from pgherd.facts.trials import NO_RESULTS, TrialResults
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import View, fields
 from pgherd.facts.volume_kinds import DATA, KINDS, WAL, VolumeKind
-from pgherd.facts.workloads import Deployment, StatefulSet
+from pgherd.facts.workloads import BudgetSelector, Deployment, StatefulSet
 from pgjobs.image_needs import Needs
 from pgjobs.keys import RECORDED_STORE
 from pgjobs.wal_volume import Stage
@@ -65,6 +65,7 @@ class Observed:
     ``leaving``: draining node → reason (:mod:`pgherd.facts.draining_nodes`).
     ``rollout_wait_reason``: why the cluster waits for a rollout slot (:mod:`pgherd.facts.rollout_slots`); empty
     when this one need not wait.
+    ``budgets``: name → selector of all disruption budgets in the namespace; read only if the replicas are to get one.
     ``zones``: member → zone of its node, where that is known.
     ``creations``: how the databases with ``spec.databaseOptions`` were created, as the catalogs last showed.
     ``last_catalogs``: the newest reading of the shared catalogs, even if ``catalogs`` were not read in this pass.
@@ -97,6 +98,7 @@ class Observed:
     leaving: Mapping[str, str] = field(default_factory=dict)
     zones: Mapping[str, str] = field(default_factory=dict)
     creations: Mapping[str, Creation] = field(default_factory=dict)
+    budgets: Mapping[str, BudgetSelector] | Unknown = field(default_factory=dict)
     staying: bool = False
     image_volumes: bool = False
     rollout_wait_reason: str = ""

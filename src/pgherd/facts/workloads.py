@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from datetime import datetime
 from typing import Any
 
 import msgspec
@@ -13,7 +15,7 @@ from pgherd.facts.view import EMPTY, Condition, Part, View, fields
 
 
 class Selector(Part, frozen=True, kw_only=True):
-    """``matchLabels`` of a label selector; expressions are not used by our kinds."""
+    """``matchLabels`` of a label selector."""
 
     match_labels: dict[str, str] = {}
 
@@ -122,15 +124,58 @@ class CronJob(View, frozen=True, kw_only=True):
         force_setattr(self, "spec", self.spec.copy())
 
 
+class Requirement(Part, frozen=True, kw_only=True):
+    """One of a selector's ``matchExpressions``."""
+
+    key: str
+    operator: str
+    values: tuple[str, ...] = ()
+
+    def is_met_by(self, labels: Mapping[str, str]) -> bool:
+        found = labels.get(self.key) in self.values if self.operator in ("In", "NotIn") else self.key in labels
+        return found == (self.operator in ("In", "Exists"))
+
+
+class BudgetSelector(Selector, frozen=True, kw_only=True):
+    """A complete label selector."""
+
+    match_expressions: tuple[Requirement, ...] = ()
+
+    def selects(self, labels: Mapping[str, str]) -> bool:
+        has_labels = self.match_labels.items() <= labels.items()
+        return has_labels and all(one.is_met_by(labels) for one in self.match_expressions)
+
+
+class BudgetCondition(Condition, frozen=True, kw_only=True):
+    """A condition with the time of its last change."""
+
+    last_transition_time: datetime | None = None
+
+
+class PodDisruptionBudgetStatus(Part, frozen=True, kw_only=True):
+    """``expected_pods`` is 0 until Kubernetes has counted them."""
+
+    expected_pods: int = 0
+    current_healthy: int = 0
+    conditions: tuple[BudgetCondition, ...] = ()
+
+    @property
+    def refuses_since(self) -> datetime | None:
+        """The time since which no eviction is allowed, or None."""
+        refusals = (one for one in self.conditions if (one.type, one.status) == ("DisruptionAllowed", "False"))
+        return next((one.last_transition_time for one in refusals), None)
+
+
 class PodDisruptionBudgetSpec(Part, frozen=True, kw_only=True):
     """``min_available`` is a number or a percentage, as written."""
 
     min_available: int | str | None = None
     max_unavailable: int | str | None = None
-    selector: Selector = Selector()
+    selector: BudgetSelector = BudgetSelector()
 
 
 class PodDisruptionBudget(View, frozen=True, kw_only=True):
     """``policy/v1``."""
 
     spec: PodDisruptionBudgetSpec = PodDisruptionBudgetSpec()
+    status: PodDisruptionBudgetStatus = PodDisruptionBudgetStatus()

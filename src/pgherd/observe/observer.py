@@ -19,6 +19,7 @@ from pgherd.desired.context import Context
 from pgherd.desired.databases.secrets import role_secrets
 from pgherd.desired.databases.user_options import password_sources
 from pgherd.desired.known_names import known_names
+from pgherd.desired.network.disruption_budgets import desired_replica_budget
 from pgherd.desired.pods.references import Reference, pod_references
 from pgherd.desired.pods.store import store_references
 from pgherd.desired.server_certificate import server_tls
@@ -147,8 +148,17 @@ class Observer:
         )
         observed = await self._with_uncached_claims(observed)
         observed = replace(observed, refusals=await read_refusals(self.surroundings.kube, observed, datetime.now(UTC)))
-        observed = await self._with_backup_key(observed)
+        observed = await self._with_budgets(await self._with_backup_key(observed), config)
         return await self._with_store_secrets(observed, config)
+
+    async def _with_budgets(self, observed: Observed, config: OperatorConfiguration) -> Observed:
+        manifest = observed.manifest
+        if not (
+            isinstance(manifest, Postgresql) and desired_replica_budget(Context(postgresql=manifest, config=config))
+        ):
+            return observed
+        is_drained = any(one.node in observed.leaving for one in observed.instances)
+        return replace(observed, budgets=await self.surroundings.budgets(observed.key.namespace, fresh=is_drained))
 
     async def _with_backup_key(self, observed: Observed) -> Observed:
         archive = None if isinstance(observed.patroni, Unknown) else archive_of(observed.patroni.members)

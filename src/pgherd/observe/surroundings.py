@@ -8,13 +8,16 @@ is fetched every time.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
+from pgherd.errors import Forbidden
 from pgherd.facts.account_role import AccountRole
 from pgherd.facts.config_and_storage import SecretObject
-from pgherd.kube.client import Kube
-from pgherd.kube.resources import SECRETS, SERVICE_ACCOUNTS, resource_of
+from pgherd.facts.unknown import Unknown
+from pgherd.facts.workloads import BudgetSelector
+from pgherd.kube.client import Kube, Selection
+from pgherd.kube.resources import DISRUPTION_BUDGETS, SECRETS, SERVICE_ACCOUNTS, resource_of
 
 CACHE_TTL = 1800.0
 DOUBT_TTL = 1.0
@@ -28,6 +31,18 @@ class Surroundings:
         self.kube = kube
         self._seen: dict[tuple[str, str, str], float] = {}
         self._roles: dict[tuple[str, str, str], AccountRole] = {}
+        self._budgets: dict[str, tuple[float, Mapping[str, BudgetSelector] | Unknown]] = {}
+
+    async def budgets(self, namespace: str, *, fresh: bool) -> Mapping[str, BudgetSelector] | Unknown:
+        """Return the selectors of all disruption budgets by name. The caches have only those with our labels."""
+        now = asyncio.get_running_loop().time()
+        if fresh or namespace not in self._budgets or self._budgets[namespace][0] + CACHE_TTL <= now:
+            try:
+                listed = await self.kube.list(DISRUPTION_BUDGETS, Selection(namespace))
+                self._budgets[namespace] = now, {one.metadata.name: one.spec.selector for one in listed}
+            except Forbidden as refusal:
+                self._budgets[namespace] = now, Unknown(str(refusal))
+        return self._budgets[namespace][1]
 
     async def secret(self, namespace: str, name: str) -> SecretObject | None:
         """A credential that the manifest puts into another namespace, which no cache need follow."""

@@ -12,7 +12,6 @@ from collections.abc import Container, Iterable, Iterator, Mapping
 from typing import Any
 
 from pgherd.desired.names import ServiceRole
-from pgherd.desired.network.disruption_budgets import desired_critical_budget, desired_primary_budget
 from pgherd.desired.network.endpoints import desired_adopted, desired_master_endpoints
 from pgherd.desired.network.services import desired_service
 from pgherd.errors import Fault, ManifestError
@@ -126,12 +125,6 @@ def plan_services(cluster: Cluster) -> Iterator[Step]:
     yield from plan_apply(cluster, desired_service(cluster.context, ServiceRole.MASTER))
     if not awaits_labels(cluster):
         yield from plan_apply(cluster, desired_service(cluster.context, ServiceRole.REPLICA))
-
-
-def plan_disruption(cluster: Cluster) -> Iterator[Step]:
-    """Reconcile both disruption budgets. They are relaxed instead of deleted (spec objects 7)."""
-    yield from plan_apply(cluster, desired_primary_budget(cluster.context))
-    yield from plan_apply(cluster, desired_critical_budget(cluster.context))
 
 
 def plan_adopted(cluster: Cluster) -> Iterator[Step]:

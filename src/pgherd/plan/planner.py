@@ -19,10 +19,11 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 
 from pgherd.errors import ManifestError
-from pgherd.plan.apply import plan_adopted, plan_disruption, plan_endpoints, plan_services
+from pgherd.plan.apply import plan_adopted, plan_endpoints, plan_services
 from pgherd.plan.children.additional_services import plan_additional_services
 from pgherd.plan.children.backup_jobs import plan_backup_proof, plan_logical_backup
 from pgherd.plan.children.client_certificates import plan_client_certificates
+from pgherd.plan.children.disruption_budgets import plan_disruption
 from pgherd.plan.children.event_streams import plan_event_streams
 from pgherd.plan.children.finished_jobs import plan_finished_jobs
 from pgherd.plan.children.network_policy import plan_network_policy

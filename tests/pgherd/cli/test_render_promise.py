@@ -154,6 +154,7 @@ DOCUMENTED: dict[str, tuple[dict[str, Any], set[str]]] = {
             *("zalando", "foo-user", "other.app", "pooler", "fes-user"),
             *("bar-owner-user", "bar-reader-user", "bar-writer-user"),
             more=(
+                "PodDisruptionBudget/acid-full-repl",
                 *pooler("acid-full-pooler"),
                 *pooler("acid-full-pooler-repl"),
                 "Service/acid-full-inside",

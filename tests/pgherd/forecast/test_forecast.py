@@ -64,6 +64,7 @@ def test_a_synchronous_cluster_switches_over_to_a_synchronous_standby() -> None:
 
 def test_the_leader_switches_over_before_it_is_removed() -> None:
     assert steps([REPLICA, REPLICA, LEADER], spec={"numberOfInstances": 1}, was={}) == [
+        "1 delete PodDisruptionBudget/acid-demo-repl",
         f"1 switch over from {TWO} to {ZERO}",
         "2 apply StatefulSet/acid-demo",
         "3 apply StatefulSet/acid-demo",

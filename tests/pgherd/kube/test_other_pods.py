@@ -8,8 +8,10 @@ import pytest
 
 from pgherd.act import objects
 from pgherd.errors import Conflict
+from pgherd.facts.workloads import BudgetSelector
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import resource_of
+from pgherd.observe.surroundings import Surroundings
 from pgherd.plan.steps import Apply
 from tests.pgherd.kube.conftest import new_namespace
 from tests.pgherd.kube.manifests import stateful_set
@@ -49,3 +51,11 @@ async def test_a_renamed_label_takes_no_service_from_its_pods(kube: Kube, kind: 
     assert (await kube.get(resource.of(old))) == before
     # An object that only lost its label gets it back.
     await objects.apply(kube, Apply(reason="it does not exist", manifest=old))
+
+
+async def test_a_budget_without_our_label_is_seen_when_a_drain_begins(kube: Kube) -> None:
+    namespace, surroundings = await new_namespace(kube), Surroundings(kube)
+    assert await surroundings.budgets(namespace, fresh=False) == {}
+    await kube.apply(resource_of("PodDisruptionBudget"), budget("mine", namespace))
+    assert await surroundings.budgets(namespace, fresh=False) == {}
+    assert await surroundings.budgets(namespace, fresh=True) == {"c": BudgetSelector(match_labels={"mine": "c"})}

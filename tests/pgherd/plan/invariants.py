@@ -113,7 +113,7 @@ def _assert_object_may_go(observed: Observed, step: Delete, *, deleting: bool) -
         assert step.propagation == "Orphan"
     elif step.name.startswith("pgwal-") and not deleting:
         assert observed.wal_stage_of(step.name.removeprefix("pgwal-")) == "absent", "its pod mounts it"
-    else:
+    elif step.subject != f"PodDisruptionBudget/{observed.key.name}-repl":
         assert deleting, step.describe()
         assert not observed.instances, "the pods still need it"
 

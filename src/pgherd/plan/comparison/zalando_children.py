@@ -11,6 +11,7 @@ import base64
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
+from pgherd.desired.annotations import NO_CONSOLIDATION
 from pgherd.facts.config_and_storage import SecretObject
 from pgherd.facts.event_streams import FabricEventStream
 from pgherd.facts.secret import Secret
@@ -139,7 +140,7 @@ def _cron_job(current: CronJob, manifest: Manifest) -> Iterator[str]:
     if _of_job(current_job).get("ttlSecondsAfterFinished") != _of_job(desired_job).get("ttlSecondsAfterFinished"):
         yield "spec.jobTemplate.spec.ttlSecondsAfterFinished"
     pods = [_of_job(job).get("template") or {} for job in (current_job, desired_job)]
-    annotations = (pods[0].get("metadata") or {}).get("annotations")
+    annotations = NO_CONSOLIDATION | ((pods[0].get("metadata") or {}).get("annotations") or {})
     yield from _annotations("annotations of the pod template", annotations, pods[1].get("metadata") or {})
     differences = container_differences(_first_container(pods[0]), _first_container(pods[1]), lazy=False)
     yield from (f"container logical-backup: {what}" for what in differences)

@@ -34,6 +34,7 @@ from pgherd.desired.names import (
     expand,
     primary_budget_name,
     proof_job_name,
+    replica_budget_name,
 )
 from pgherd.desired.template_check import NAME_SUFFIX
 from pgherd.facts import volume_kinds
@@ -228,7 +229,7 @@ def is_ours(kind: str, name: str, patroni: str, config: OperatorConfiguration) -
         case "CronJob":
             pattern = "|".join(map(re.escape, (*backup_job_names(patroni, config), proof_job_name(patroni))))
         case "PodDisruptionBudget":
-            ours = (primary_budget_name(patroni, config), critical_budget_name(patroni))
+            ours = (primary_budget_name(patroni, config), critical_budget_name(patroni), replica_budget_name(patroni))
             pattern = rf"{'|'.join(map(re.escape, ours))}|{mine}-pooler(-repl)?"
         case _:
             return False

@@ -42,9 +42,11 @@ def _scale(cluster: Cluster) -> None:
     """Scale 2 → 3 → 1 → 2. The remaining member has all rows, regardless of which one led before."""
     cluster.change(numberOfInstances=3)
     cluster.wait_settled(members=3)
+    assert f"{cluster.name}-repl" in cluster.children("poddisruptionbudgets", "policy/v1")
     cluster.change(numberOfInstances=1)
     cluster.wait_settled(members=1)
     assert list(cluster.pods()) == [f"{cluster.name}-0"]
+    assert f"{cluster.name}-repl" not in cluster.children("poddisruptionbudgets", "policy/v1")
     cluster.change(numberOfInstances=2)
     cluster.wait_settled(members=2)
 

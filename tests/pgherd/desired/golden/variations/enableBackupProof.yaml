@@ -28,6 +28,9 @@ CronJob/acid-demo-backup-proof:
               application: pgherd-backup-proof
               cluster-name: acid-demo
               team: acid
+            annotations:
+              karpenter.sh/do-not-disrupt: 'true'
+              cluster-autoscaler.kubernetes.io/safe-to-evict: 'false'
           spec:
             restartPolicy: Never
             serviceAccountName: postgres-pod

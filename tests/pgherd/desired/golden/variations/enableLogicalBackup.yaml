@@ -27,6 +27,9 @@ CronJob/logical-backup-acid-demo:
               application: spilo-logical-backup
               cluster-name: acid-demo
               team: acid
+            annotations:
+              karpenter.sh/do-not-disrupt: 'true'
+              cluster-autoscaler.kubernetes.io/safe-to-evict: 'false'
           spec:
             restartPolicy: Never
             serviceAccountName: postgres-pod

@@ -27,6 +27,9 @@ CronJob/dump-of-a-database-with-a-name-that-is-too-b13054fd:
               application: spilo-logical-backup
               cluster-name: acid-demo
               team: acid
+            annotations:
+              karpenter.sh/do-not-disrupt: 'true'
+              cluster-autoscaler.kubernetes.io/safe-to-evict: 'false'
           spec:
             restartPolicy: Never
             serviceAccountName: postgres-pod
