@@ -52,17 +52,37 @@ def expire(contents: Contents, policy: Policy, now: datetime, proved: Collection
 
     The window ends no later than the store's timestamp of the newest WAL, so a fast local clock expires nothing early.
     """
-    start = store_time(contents, now) - policy.window
-    # Otherwise, nothing would expire in a bucket that freezes backups before the end of the window.
-    flaws = {name: flaw for name, flaw in contents.flaws.items() if name not in contents.frozen}
-    counted = [backup for backup in restorable(replace(contents, flaws=flaws)) if not contents.doubt_of(backup)]
-    anchor = next((backup for backup in counted[policy.backups - 1 :] if backup.finished <= start), None)
+    counted = _counted(contents)
+    anchor = _anchor(counted, policy, store_time(contents, now))
     if anchor is None:
         return Deletion()
     since = anchor.finished
     if any(backup.name in contents.doubts and backup.finished >= since for backup in contents.backups):
         since = min(since, next((backup.finished for backup in counted if backup.name in proved), since))
     return keep(contents, [backup for backup in contents.backups if backup.finished >= since])
+
+
+def _counted(contents: Contents) -> Sequence[Backup]:
+    # Otherwise, nothing would expire in a bucket that freezes backups before the end of the window.
+    flaws = {name: flaw for name, flaw in contents.flaws.items() if name not in contents.frozen}
+    return [backup for backup in restorable(replace(contents, flaws=flaws)) if not contents.doubt_of(backup)]
+
+
+def _anchor(counted: Sequence[Backup], policy: Policy, now: datetime) -> Backup | None:
+    """Return the oldest backup that the policy needs, or None if the backups do not fulfill it yet."""
+    return next((backup for backup in counted[policy.backups - 1 :] if backup.finished <= now - policy.window), None)
+
+
+def expire_earlier(earlier: Contents, current: Contents, policy: Policy, now: datetime) -> Deletion:
+    """Select all of an earlier major version but its permanent backups, once ``current`` alone fulfills the policy.
+
+    Nothing expires while a current backup is in doubt, or if the earlier version has written within the window.
+    """
+    now = store_time(current, now)
+    written = [*earlier.segments.values(), *(backup.finished for backup in earlier.backups)]
+    if current.doubts or not _anchor(_counted(current), policy, now) or max(written, default=now) > now - policy.window:
+        return Deletion()
+    return _all_except(earlier, ())
 
 
 def store_time(contents: Contents, now: datetime) -> datetime:
@@ -117,8 +137,10 @@ def restorable(contents: Contents) -> Sequence[Backup]:
 
 def keep(contents: Contents, desired: Collection[Backup]) -> Deletion:
     """Select everything that neither these backups nor permanent ones need. If none is given, select nothing."""
-    if not desired:
-        return Deletion()
+    return _all_except(contents, desired) if desired else Deletion()
+
+
+def _all_except(contents: Contents, desired: Collection[Backup]) -> Deletion:
     kept = _with_chains(contents, desired)
     pinned = _with_chains(contents, [backup for backup in contents.backups if backup.permanent])
     gone = [backup for backup in contents.backups if backup.name not in kept | pinned]

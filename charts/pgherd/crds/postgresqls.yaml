@@ -328,6 +328,10 @@ spec:
                     minimum: 1
                     description: Keep this many base backups and this many days, with the WAL since the oldest backup. The
                       default is 5.
+                  expireEarlierVersions:
+                    type: boolean
+                    description: '`true`: delete the backups and WAL of earlier major versions once the running version alone
+                      fulfills `retain`. By default, they stay forever. Needs pgherd''s image.'
                   recover:
                     type: boolean
                     description: '`true`: a new cluster continues the latest archive of its name and namespace. It starts

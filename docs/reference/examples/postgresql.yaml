@@ -129,6 +129,9 @@ spec:
     # Keep this many base backups and this many days, with the WAL since the oldest backup. The
     # default is 5.
     retain: 14
+    # `true`: delete the backups and WAL of earlier major versions once the running version alone
+    # fulfills `retain`. By default, they stay forever. Needs pgherd's image.
+    expireEarlierVersions: true
     # `true`: a new cluster continues the latest archive of its name and namespace. It starts empty,
     # or from `clone`, only if the store has none. `false`: this cluster replaces those archives
     # without their data. If unset, it warns about them. Needs pgherd's image.

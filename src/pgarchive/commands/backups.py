@@ -43,6 +43,7 @@ def add(verbs: Verbs) -> None:
         "--keep", type=int, metavar="N", help="keep N backups and N days (default: BACKUP_NUM_TO_RETAIN)"
     )
     delete.add_argument("--days", type=int, help="keep this many days")
+    delete.add_argument("--earlier-versions", action="store_true", help="include those of earlier major versions")
     delete.add_argument("--confirm", action="store_true", help="delete instead of only listing")
     delete.set_defaults(run=expire)
 
@@ -280,7 +281,7 @@ def verify(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
 
 
 def expire(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
-    from pgarchive import numbers, proof, removal, retention, survey
+    from pgarchive import earlier_versions, numbers, proof, removal, retention, survey
     from pgarchive.archive import open_archive, read_contents
 
     archive = open_archive(variables)
@@ -293,6 +294,14 @@ def expire(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
     delete_unheld(archive, contents, deletion, confirm=options.confirm)
     if options.confirm:
         removal.remove_garbage(archive, contents)
+    for earlier, listed, expired in earlier_versions.expired(variables, contents, policy):
+        if options.earlier_versions:
+            sys.stdout.write(f"PostgreSQL {earlier.major}:\n")
+            delete_unheld(earlier, listed, expired, confirm=options.confirm)
+        else:
+            sys.stdout.write(
+                f"the backups of PostgreSQL {earlier.major} have expired; --earlier-versions includes them\n"
+            )
     return 0
 
 

@@ -48,6 +48,9 @@ async def show(invocation: Invocation, name: str, form: Format) -> None:
     for other in content.others:
         for window in other.windows or ():
             output.say(f"PostgreSQL {other.major}: {_range(window)} can be restored to a new cluster")
+        if other.major < content.major and not (resource["spec"].get("backup") or {}).get("expireEarlierVersions"):
+            size = readable(sum(backup["compressedSize"] for backup in other.backups))
+            output.say(f"  its backups ({size}) and WAL stay until you set spec.backup.expireEarlierVersions")
     output.say(f"uid of this archive, for spec.clone.uid: {content.uid}")
 
 

@@ -123,6 +123,7 @@ spec:
     secretName: keys
     schedule: 0 2 * * *
     retain: 7
+    expireEarlierVersions: true
     recover: true
   additionalServices:
   - name: inside

@@ -716,7 +716,9 @@ OWN_FIELDS = {
         ],
     ),
     "clone-latest": _spec(clone={"cluster": "old", "timestamp": "latest", "backup": "base_000000010000000000000002"}),
-    "backup": _spec(backup={**_OWN_STORE, "schedule": "30 2 * * *", "retain": 14, "recover": True}),
+    "backup": _spec(
+        backup={**_OWN_STORE, "schedule": "30 2 * * *", "retain": 14, "expireEarlierVersions": True, "recover": True}
+    ),
     "backup_endpoint": _spec(
         {"backup": {"destination": "s3://team"}}, backup={**_OWN_STORE, "destination": "s3://team"}
     ),

@@ -54,6 +54,10 @@ class Backup(ApiModel):
     """Cron schedule of base backups in UTC. The default is `0 1 * * *`."""
     retain: Annotated[Int32, Field(ge=1)] | None = None
     """Keep this many base backups and this many days, with the WAL since the oldest backup. The default is 5."""
+    expire_earlier_versions: bool | None = Field(default=None, alias="expireEarlierVersions")
+    """`true`: delete the backups and WAL of earlier major versions once the running version alone fulfills `retain`.
+    By default, they stay forever. Needs pgherd's image.
+    """
     recover: bool | None = None
     """`true`: a new cluster continues the latest archive of its name and namespace. It starts empty, or from `clone`,
     only if the store has none. `false`: this cluster replaces those archives without their data. If unset, it warns

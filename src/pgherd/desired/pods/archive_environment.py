@@ -34,6 +34,8 @@ def backup_environment(ctx: Context) -> Environment:
         return []
     values = {"BACKUP_SCHEDULE": backup.schedule, "BACKUP_NUM_TO_RETAIN": str(backup.retain or "")}
     environment = [variable(name, value) for name, value in values.items() if value]
+    if backup.expire_earlier_versions:
+        environment.append(variable("PGARCHIVE_EXPIRE_EARLIER_VERSIONS", "true"))
     if backup.recover is not None:
         environment.append(variable("PGHERD_RECOVER", str(backup.recover).lower()))
     if not backup.destination:

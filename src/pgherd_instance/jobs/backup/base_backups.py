@@ -34,7 +34,19 @@ from cronsim import CronSim, CronSimError
 from psycopg import pq
 from psycopg.conninfo import make_conninfo
 
-from pgarchive import backup, environment, numbers, proof, removal, renewal, retention, server, switches, writers
+from pgarchive import (
+    backup,
+    earlier_versions,
+    environment,
+    numbers,
+    proof,
+    removal,
+    renewal,
+    retention,
+    server,
+    switches,
+    writers,
+)
 from pgarchive.archive import Archive, backups, open_archive, read_contents
 from pgarchive.archiver.disk import request_backup
 from pgarchive.backup import NotArchived
@@ -193,6 +205,7 @@ def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> dateti
         soundness.note_backup(data, found)
         # Expire only after a successful backup. While backups fail, the old ones are the only ones.
         remaining, kept = expire(archive, found.contents, settings.retained)
+        kept = ". ".join(filter(None, (kept, expire_earlier_versions(variables, remaining, settings.retained))))
         found = replace(found, contents=remaining)
     archive_status.record_backups(data, found.for_status, request, settings=settings.problem, kept=kept)
     # A primary that was restarting may still have a gap, and no promotion follows that would check it again.
@@ -324,6 +337,23 @@ def expire(archive: Archive, contents: Contents, number: int | None) -> tuple[Co
         logger.error("cannot delete expired backups: %s", error)
         return survey(archive, read_contents(archive)), f"Some expired backups cannot be deleted: {error}"
     return retention.remaining(contents, deleted), "" if deleted == deletion else HELD
+
+
+def expire_earlier_versions(variables: Mapping[str, str], current: Contents, number: int | None) -> str:
+    """Apply the retention to earlier major versions if the user has agreed. Return why expired backups stay, or ''."""
+    if number is None:
+        return ""
+    policy, now = retention.Policy.of_number_to_retain(number), retention.store_time(current, datetime.now(UTC))
+    is_agreed, kept = is_on(variables.get(earlier_versions.CONSENT, "")), []
+    try:
+        for archive, contents, deletion in earlier_versions.expired(variables, current, policy):
+            if not is_agreed or removal.remove(archive, contents, deletion, now) != deletion:
+                kept.append(str(archive.major))
+    except ArchiveError as error:
+        logger.error("cannot apply the retention to earlier versions: %s", error)
+        return f"Expired backups of earlier versions cannot be deleted: {error}" if is_agreed else ""
+    until = "no restore holds them" if is_agreed else "you set spec.backup.expireEarlierVersions"
+    return f"The expired backups of PostgreSQL {', '.join(kept)} stay until {until}" if kept else ""
 
 
 def decide(contents: Contents, last_write: datetime | None, schedule: str, duty: Duty, now: datetime) -> Plan:

@@ -86,7 +86,9 @@ def _against_the_schema() -> Iterator[Mistake]:
     yield Mistake("tenant-limits", _below("tenants", namespaces=["team-*"], maxPerNamespace=-1, connectionLimit=0))
     yield Mistake("removal-words", _below("removal", roles="delete", databases="delete"))
     yield Mistake("dump-schedule", {"logicalBackupSchedule": "daily"})
-    yield Mistake("backup-bucket", _below("backup", destination="backups", retain=0), beside=STORE)
+    yield Mistake(
+        "backup-bucket", _below("backup", destination="backups", retain=0, expireEarlierVersions=True), beside=STORE
+    )
     yield Mistake("extension-name", {"extensions[0].name": "pg ivm"}, beside=EXTENSION)
     yield Mistake("extension-path", {"extensions[0].preload": ["$libdir/pg_ivm"]}, beside=EXTENSION)
     target = _below("clone", timestamp="2026-05-04 10:00", backup="latest", uid="acid-shop")

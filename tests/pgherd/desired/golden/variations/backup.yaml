@@ -36,6 +36,9 @@ StatefulSet/acid-demo:
               BACKUP_SCHEDULE:
                 name: BACKUP_SCHEDULE
                 value: 30 2 * * *
+              PGARCHIVE_EXPIRE_EARLIER_VERSIONS:
+                name: PGARCHIVE_EXPIRE_EARLIER_VERSIONS
+                value: 'true'
               PGHERD_RECOVER:
                 name: PGHERD_RECOVER
                 value: 'true'
