@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from msgspec import Struct
+from msgspec import UNSET, Struct, UnsetType
 
 
 class CutoverArguments(Struct, frozen=True, kw_only=True):
@@ -32,6 +32,12 @@ class RestoreArguments(CutoverArguments, frozen=True, kw_only=True):
     """The base backup to begin with. By default, the pod chooses it."""
     no_server: bool = False
     """True if no member has a running server."""
+    max_volume: int | UnsetType = UNSET
+    """The bytes up to which the operator grows the data volume on request. Omitted if it does not."""
+
+    @property
+    def growth_limit(self) -> int:
+        return 0 if self.max_volume is UNSET else self.max_volume
 
 
 class DeletionArguments(CutoverArguments, frozen=True, kw_only=True):

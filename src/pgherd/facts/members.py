@@ -122,9 +122,9 @@ class Member:
 
     @property
     def space_needed(self) -> int:
-        """MiB that the data volume will hold when the running copy is complete; 0 if that is unknown."""
+        """MiB that the data volume will hold after the running copy or restore in place; 0 if that is unknown."""
         needed = self.tags.get("space_needed")
-        return needed if self.copying and isinstance(needed, int) else 0
+        return needed if isinstance(needed, int) else 0
 
     @property
     def waits_to_recover(self) -> bool:

@@ -41,11 +41,11 @@ class Headroom:
     has_member: bool = True
     memory: Memory = CONTAINER
 
-    def require_disk(self, size: int = 0) -> None:
+    def require_disk(self, size: int = 0, cure: str = "") -> None:
         """Raise NoHeadroom unless ``size`` more bytes may be written."""
         free, kept = self._disk()
         if free - size < kept:
-            fix = "increase spec.volume.size" + (", or restore into a new cluster" if self.has_member else "")
+            fix = (cure or "increase spec.volume.size") + (", or restore into a new cluster" if self.has_member else "")
             beside = " next to the current data" if self.has_member else ""
             raise NoHeadroom(
                 f"{free >> 20} MiB are free on the volume, but {-(-(size + kept) // MEBIBYTE)} are needed{beside}. "

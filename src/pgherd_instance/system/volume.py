@@ -139,6 +139,11 @@ class VolumeLayout:
         return self.beside("space-needed")
 
     @property
+    def space_awaited(self) -> Path:
+        """The same for a restore in place, which rewrites the file while it waits."""
+        return self.beside("space-awaited")
+
+    @property
     def rewind_fingerprint(self) -> Path:
         """The file that describes the data before ``pg_rewind``."""
         return self.beside("before_rewind")

@@ -21,6 +21,8 @@ from dataclasses import replace
 from datetime import datetime, timedelta
 from functools import partial
 
+from msgspec import UNSET
+
 from pgherd.api.manifest.clone import LATEST
 from pgherd.facts.election import all_are_empty
 from pgherd.facts.instances import Instance
@@ -50,6 +52,7 @@ from pgherd.plan.operations.switch import (
     origin,
 )
 from pgherd.plan.stranded import describe_stranded
+from pgherd.plan.volumes.growth import growth_limit
 from pgjobs import RESTORE, Goal, Request
 from pgjobs import Phase as JobPhase
 from pgjobs.cutover import CutoverResult, RestoreArguments
@@ -129,6 +132,7 @@ def _start(cluster: Cluster, operation: PostgresOperation, member: Instance, goa
         members=len(cluster.observed.instances),
         backup=operation.spec.arguments.get("backup", ""),
         no_server=goal is not None,
+        max_volume=growth_limit(cluster) or UNSET,
     )
     goal = goal or (Goal.CHECK if only_checks(operation) else Goal.PREPARE)
     request = Request.of(RESTORE, arguments, id=job_id(operation), goal=goal)

@@ -64,6 +64,13 @@ def desired_size(cluster: Cluster, kind: VolumeKind, sizes: Mapping[str, int]) -
     return Size(kept, f"{kept}Gi", f"the {kind.noun}s of the other members have grown to this size")
 
 
+def growth_limit(cluster: Cluster) -> int:
+    """Return the bytes up to which the data volumes grow by themselves, or 0."""
+    limit = cluster.postgresql.spec.volume.max_size
+    is_resized = cluster.config.kubernetes.storage_resize_mode != "off"
+    return parse(limit) // GIBIBYTE * GIBIBYTE if limit and is_resized else 0
+
+
 def space_needed(instance: Instance, size: int) -> float:
     """Return the GiB that a member's copy needs of its claim of ``size`` GiB; 0 on a shared disk."""
     volume = data_volume(instance.member)

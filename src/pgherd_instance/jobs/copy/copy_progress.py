@@ -17,6 +17,8 @@ from pgherd_instance.system.volume import VolumeLayout
 TAG, SPACE_TAG = "copying", "space_needed"
 WAITS = "waits to recover: "
 """Begins a line that gives a reason instead of progress. The operator copies such a line into the status."""
+ABANDONED_AFTER = 60.0
+"""Seconds after which the request of a restore in place was left by a killed job."""
 _LOADED = time.time()
 """Start time of Patroni's process. An older file was left by a killed program."""
 
@@ -38,6 +40,8 @@ def read(data: Path) -> str:
 def space_needed(data: Path) -> int:
     """Return the MiB that the running copy has asked for (:mod:`pgherd_instance.jobs.copy.space`), or 0."""
     try:
-        return int(VolumeLayout(data).space_needed.read_text()) if read(data) else 0
+        if read(data):
+            return int(VolumeLayout(data).space_needed.read_text())
+        return int(progress_file.read(VolumeLayout(data).space_awaited, since=time.time() - ABANDONED_AFTER))
     except (OSError, ValueError):
         return 0

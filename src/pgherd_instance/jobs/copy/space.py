@@ -21,6 +21,9 @@ from pgherd_instance.system.volume import VolumeLayout
 PATIENCE = 600.0
 """Seconds after which the copy begins anyway. A file system that compresses can hold more than its free space."""
 PAUSE = 5.0
+USABLE = 0.93
+"""Share of a claim that is left after the overhead and the reserved blocks of a file system."""
+GIBIBYTE = 2**30
 
 
 def await_for_backups(data: Path, chain: Sequence[Backup]) -> None:
@@ -43,3 +46,26 @@ def await_for(data: Path, size: int) -> None:
         say(f"{copy_progress.WAITS}{problem}. If it does not grow, increase spec.volume.size")
         time.sleep(PAUSE)
     say(progress)
+
+
+def claim_for(layout: VolumeLayout, size: int) -> int:
+    """Return the GiB of the smallest larger claim on which the server keeps writing next to ``size`` more bytes."""
+    volume = disk_space.measure(layout.root)
+    used, claim = volume.size - volume.free, volume.size // GIBIBYTE + 1
+    while not disk_space.Volume(usable := int(USABLE * claim * GIBIBYTE), usable - used).has_space_for(size):
+        claim += 1
+    return claim
+
+
+def await_beside(layout: VolumeLayout, size: int) -> None:
+    """Wait until ``size`` bytes fit next to the member's data, or until :data:`PATIENCE` has passed."""
+    deadline = time.monotonic() + PATIENCE
+    try:
+        while not (volume := disk_space.measure(layout.root)).has_space_for(size) and time.monotonic() < deadline:
+            needed = volume.size - volume.free + size
+            with suppress(OSError):
+                whole_files.write(layout.space_awaited, str(needed // disk_space.MEBIBYTE))
+            say(f"waiting for the volume to grow: both copies need {readable(needed)}")
+            time.sleep(PAUSE)
+    finally:
+        layout.space_awaited.unlink(missing_ok=True)

@@ -27,7 +27,7 @@ def _restore(job: Job, entry: Journal) -> None:
         without_server.prepare(job, entry)
         return
     checks.require_leader(job.dcs)
-    found = restore_in_place.check(job.layout, entry.target_time, arguments.backup)
+    found = restore_in_place.check(job.layout, entry.target_time, arguments.backup, arguments.growth_limit)
     if problems := archive_trial.find(sessions.local(), entry.target):
         raise checks.Refused(problems[0])
     if job.only_checks:
@@ -36,7 +36,9 @@ def _restore(job: Job, entry: Journal) -> None:
     beside = "restoring next to the current data, which stays available"
     job.say(Phase.CHECK, beside)
     with listening(lambda line: job.say(Phase.CHECK, f"{beside}: {line}")):
-        timeline = restore_in_place.restore_data(job.layout, entry.target_time, arguments.backup)
+        timeline = restore_in_place.restore_data(
+            job.layout, entry.target_time, arguments.backup, arguments.growth_limit
+        )
     stop_the_server(job, replace(entry, timeline=timeline))
 
 

@@ -30,7 +30,7 @@ from pgherd_instance.config.archive_settings import FROM_ARCHIVE
 from pgherd_instance.generations import history, previous, timelines
 from pgherd_instance.generations.journal import Journal
 from pgherd_instance.generations.switch import Steps
-from pgherd_instance.jobs.copy import restored_data
+from pgherd_instance.jobs.copy import restored_data, space
 from pgherd_instance.postgres import archive_copy, connection, older_server, passwords, recovery_report
 from pgherd_instance.postgres.data_directory import CONTROL, control, delete_scratch
 from pgherd_instance.postgres.headroom import Headroom, NoHeadroom
@@ -51,29 +51,35 @@ SMALLEST, LARGEST = 200, 600
 NO_TABLESPACES = "an in-place restore does not support tablespaces. To fix: restore into a new cluster"
 
 
-def check(layout: InstanceLayout, target_time: str, backup: str = "") -> str:
+def check(layout: InstanceLayout, target_time: str, backup: str = "", max_volume: int = 0) -> str:
     """Describe what would be restored. Raises InstanceError if the restore is impossible."""
     found = _find(layout, target_time, backup)
+    volume = "grows first" if _must_grow(layout, found, max_volume) else "has enough space"
     try:
         step_back = archive_copy.check_server(connection.programs(), found)
     except ArchiveError as error:
         raise InstanceError(str(error)) from None
-    reaches = f"{found.choice.chain[-1].name} and the WAL after it reach that time, and the volume has enough space"
+    reaches = f"{found.choice.chain[-1].name} and the WAL after it reach that time, and the volume {volume}"
     takes = f"restoring the copy takes about {duration(found.choice.seconds + STARTS)}"
     return "; ".join(filter(None, (reaches, step_back, takes)))
 
 
-def restore_data(layout: InstanceLayout, target_time: str, backup: str = "") -> int:
+def restore_data(layout: InstanceLayout, target_time: str, backup: str = "", max_volume: int = 0) -> int:
     """Restore into ``layout.new``, shut it down cleanly, and return the timeline on which it can continue.
 
     Raises InstanceError, in which case the current data is unchanged. The copy stays after an outage of the store,
     and after a replay that has ended early.
     """
     found = _find(layout, target_time, backup)
+    must_grow = _must_grow(layout, found, max_volume)
     if not layout.has_unfinished_restore():
         delete_scratch(layout.new)
     try:
         with archive_copy.holding(found) as hold:
+            if must_grow:
+                size = _missing(layout, found)
+                space.await_beside(layout, size)
+                Headroom(layout.root).require_disk(size)
             _restore(layout, _target(target_time, backup), found, hold)
     except Unavailable as error:
         fix = "To fix: repeat the command within an hour, and it continues where it stopped"
@@ -159,12 +165,26 @@ def _find(layout: InstanceLayout, target_time: str, backup: str = "") -> Found:
     newest = found.choice.chain[-1]
     if newest.tablespaces or tablespaces.exist(layout.data):
         raise InstanceError(NO_TABLESPACES)
-    headroom, volume = Headroom(layout.root), disk_space.measure(layout.root)
+    Headroom(layout.root).server_settings()
+    return found
+
+
+def _missing(layout: InstanceLayout, found: Found) -> int:
+    """Return the bytes that the restore has yet to write."""
+    volume = disk_space.measure(layout.root)
     restored = disk_space.used_by(layout.new) if layout.has_unfinished_restore() else 0
     size = data_size.of_chain(found.choice.chain).likely(volume.size - volume.free - restored)
-    headroom.require_disk(max(0, int(size * SPACE_FACTOR) - restored))
-    headroom.server_settings()
-    return found
+    return max(0, int(size * SPACE_FACTOR) - restored)
+
+
+def _must_grow(layout: InstanceLayout, found: Found, max_volume: int) -> bool:
+    """True if the copy fits only on a larger volume. Raises NoHeadroom if that exceeds ``max_volume`` bytes."""
+    size = _missing(layout, found)
+    claim = space.claim_for(layout, size)
+    if claim * space.GIBIBYTE <= max_volume:
+        return not disk_space.measure(layout.root).has_space_for(size)
+    Headroom(layout.root).require_disk(size, f"set spec.volume.maxSize to at least {claim}Gi" if max_volume else "")
+    return False
 
 
 def _target(target_time: str, backup: str = "") -> Target:

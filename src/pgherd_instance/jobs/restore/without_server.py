@@ -44,8 +44,8 @@ def prepare(job: Job, request: Journal) -> None:
         # The pod stopped before it could report this.
         _report_ready(job, request.target_time)
         return
-    backup = job.request.arguments_as(RestoreArguments).backup
-    found = restore_in_place.check(layout, request.target_time, backup)
+    arguments = job.request.arguments_as(RestoreArguments)
+    found = restore_in_place.check(layout, request.target_time, arguments.backup, arguments.growth_limit)
     if job.only_checks:
         timeline, position = _end_of_wal(layout)
         job.say(Phase.DONE, f"all checks passed: {found}", CutoverResult(wal=f"{timeline:08X}{position:016X}"))
@@ -53,7 +53,7 @@ def prepare(job: Job, request: Journal) -> None:
     beside = "no server is running; restoring next to the current data"
     job.say(Phase.CHECK, beside)
     with listening(lambda line: job.say(Phase.CHECK, f"{beside}: {line}")):
-        timeline = restore_in_place.restore_data(layout, request.target_time, backup)
+        timeline = restore_in_place.restore_data(layout, request.target_time, arguments.backup, arguments.growth_limit)
     restore_in_place.complete(layout, replace(request, timeline=timeline))
     replace(Record.read(layout.data), replaces=current, target_time=request.target_time).write(layout.new)
     prepared = layout.previous(identifier(layout, layout.new))
