@@ -154,7 +154,7 @@ class Servers:
             "GOMEMLIMIT": "300MiB",
             "TMPDIR": str(folder),
         }
-        options += _own_ports(self._host)
+        options += ["-master.telemetry=false", *_own_ports(self._host)]
         address = f"{'https' if more else 'http'}://{url_host(self._host)}:{port}"
         self._run([str(program), "mini", *options, *more, f"-s3.port={port}"], environment, f"{address}/{self._bucket}")
         authority = {"WALG_S3_CA_CERT_FILE": str(self.authority)} if more else {}
@@ -218,6 +218,7 @@ class Servers:
             "--location",
             str(folder),
             "--skipApiVersionCheck",
+            "--disableTelemetry",
         ]
         address = f"http://{self._host}:{port}/{AZURE_ACCOUNT}"
         self._run([str(program), *options], dict(os.environ), address)
