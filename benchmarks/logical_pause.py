@@ -1,6 +1,6 @@
 """Write pause of a logical upgrade: idle, and under steady writes with a checkpoint of a minute.
 
-    .venv/bin/python -m benchmarks.logical_pause [RUNS]
+    .venv/bin/python benchmarks/logical_pause.py [RUNS]
 
 The cluster has one member. Its checkpointer is stopped for a minute when the switch begins, so later checkpoints have
 the disk's own speed. The client stops when a pooler would hold it. The pause ends with a commit on the new version.
@@ -14,8 +14,11 @@ import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import psycopg
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from tests.pgherd_instance import api_server
 from tests.pgherd_instance.jobs.logical_upgrade.slow_switches import prepared, reaches, slow_checkpoint

@@ -21,7 +21,7 @@ _SEEDS = (
     "783125BB 6CA8EAA2 E407EAC6 4B5CFC3E 9FBF8C76 15CA20BE F2CA9FD3 959BD756"
 )
 _FIRST_SUMS = np.array([int(seed, 16) for seed in _SEEDS.split()], np.uint32)
-_PRIME, _SHIFT, _ZERO = np.uint32(16777619), np.uint32(17), np.uint32(0)
+_PRIME, _SHIFT = np.uint32(16777619), np.uint32(17)
 _CHECKSUM = 4
 """The position of ``pd_checksum``, in words of 16 bits."""
 
@@ -37,7 +37,8 @@ def wrong_pages(content: memoryview, blocks: Sequence[int]) -> list[int]:
     header = header.copy()
     header.view(np.uint16)[:, _CHECKSUM] = 0
     sums = np.tile(_FIRST_SUMS, (len(blocks), 1))
-    for row in (header, *rows, _ZERO, _ZERO):
+    zeros = np.zeros_like(header)
+    for row in (header, *rows, zeros, zeros):
         sums ^= row
         shifted = sums >> _SHIFT
         sums *= _PRIME
