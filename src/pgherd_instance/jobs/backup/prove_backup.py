@@ -26,8 +26,11 @@ from pgarchive.catalog import Directory, Found
 from pgarchive.choose import Impossible, Target
 from pgarchive.contents import Contents
 from pgarchive.errors import ArchiveError, Damaged, Missing
+from pgarchive.history import Generation
+from pgarchive.locate import locate
 from pgarchive.ownership.guard import require_owner
 from pgarchive.proof import Proof
+from pgarchive.sentinel import Backup
 from pgherd_instance.config import machine, wal_environment
 from pgherd_instance.config.environment import Environment, parse, with_secret_files
 from pgherd_instance.config.patroni_environment import patroni_environment
@@ -57,12 +60,19 @@ class NotTested(InstanceError):
 
 @dataclass(frozen=True)
 class Source:
-    """An archive and its variables. Each major version of a cluster has its own."""
+    """A backup, with its archive and that archive's variables. Each major version of a cluster has its own archive."""
 
     major: str
     variables: Mapping[str, str]
     archive: Archive
     contents: Contents
+    backup: Backup
+
+    @property
+    def is_of_serving_data(self) -> bool:
+        """False if an upgrade or its rollback has replaced the backup's data."""
+        serving = locate(self.contents.history, None)
+        return isinstance(serving, Generation) and bool(self.contents.branches_of(serving))
 
 
 def main(_: Sequence[str]) -> int:
@@ -79,7 +89,7 @@ def main(_: Sequence[str]) -> int:
     try:
         source = _newest(environment)
         require_owner(source.archive.store)
-        backup = source.contents.backups[-1]
+        backup = source.backup
         earlier = proof.read(source.archive, backup.name)
         if earlier and not earlier.problem:
             logger.info("%s was verified at %s", backup.name, earlier.finished)
@@ -102,20 +112,25 @@ def main(_: Sequence[str]) -> int:
 
 
 def _newest(environment: Environment) -> Source:
-    """Return the archive with the newest backup among the installed versions. Raises InstanceError if there is none."""
-    sources = []
+    """Return the backup from which a recovery would start. Raises InstanceError if there is none.
+
+    After a rollback, that is not the last one taken, which belongs to the data that was given up.
+    """
+    sources, is_configured = [], False
     for major in machine.installations(environment.paths):
         variables = wal_environment.variables(environment, wal_environment.OWN, major)
         if variables and wal_environment.has_directory(variables):
+            is_configured = True
             archive = open_archive(variables)
-            sources.append(Source(major, variables, archive, read_contents(archive)))
-    with_backups = [source for source in sources if source.contents.backups]
-    if not with_backups:
-        raise InstanceError("there is no base backup yet" if sources else "no archive is configured")
-    newest = max(with_backups, key=lambda source: source.contents.backups[-1].finished)
+            contents = read_contents(archive)
+            if contents.current_branch:
+                sources.append(Source(major, variables, archive, contents, contents.current_branch.backups[-1]))
+    if not sources:
+        raise InstanceError("there is no base backup yet" if is_configured else "no archive is configured")
     # If all versions share one prefix, each of them finds the same backups.
-    major = str(newest.contents.backups[-1].major)
-    return next((source for source in with_backups if source.major == major), newest)
+    return max(
+        sources, key=lambda one: (one.is_of_serving_data, one.backup.finished, one.major == str(one.backup.major))
+    )
 
 
 def prove(environment: Environment, source: Source) -> Proof:
@@ -140,7 +155,7 @@ def prove(environment: Environment, source: Source) -> Proof:
 
 
 def _examine(environment: Environment, source: Source, data: Path) -> Count:
-    newest = source.contents.backups[-1]
+    newest = source.backup
     await_wal(source.archive, newest, source.contents.segment_size, WAL_TIMEOUT)
     contents = replace(read_contents(source.archive), backups=source.contents.backups)
     answer = target_search.find(source.archive, contents, Target(backup=newest.name))

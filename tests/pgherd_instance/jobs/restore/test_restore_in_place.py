@@ -9,7 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from pgarchive.archive import open_archive, read_contents
+from pgarchive import proof
+from pgarchive.archive import backups, open_archive, read_contents
 from pgarchive.choose import Target, all_windows, choose
 from pgarchive.history import Switch, SwitchKind
 from tests.pgherd_instance.jobs.restore.restores import MAJOR, archived, damage, name_data, restore_to, rows, spoiled
@@ -48,7 +49,8 @@ def test_restore_and_rollback(pods: Pods) -> None:
     wait("a new backup", lambda: len(all_windows(read_contents(open_archive(place)))) == 2, first)
     kept = report(pods, first, "former-data")
     assert kept["version"] == str(MAJOR)
-    served = []
+    archive, served = open_archive(place), []
+    checker = pods.make("past-proof-0", MAJOR, **place, SCOPE="past")
     for expected in ("0", "20001"):  # back and forth again: no data is discarded
         served.append((datetime.now(UTC), first.sql("SELECT system_identifier FROM pg_control_system()")))
         archives(first)
@@ -57,7 +59,10 @@ def test_restore_and_rollback(pods: Pods) -> None:
         pods.api.call("PATCH", "configmaps/past-config", body)
         wait(f"the other data serve: {expected}", lambda x=expected: first.is_primary() and rows(first) == x, *both)
         wait("the replica follows", lambda x=expected: second.is_streaming() and rows(second) == x, *both)
-    archives(first)
+        archives(first)
+        checker.run(checker.sandbox.python, "-m", "pgherd_instance", "prove-backup")
+        proved = {str(one.system_identifier) for one in backups(archive) if proof.read(archive, one.name)}
+        assert identifier in proved, "a proof takes a backup of the data that serves"
     wait("both rollbacks are recorded", lambda: len(rollbacks(place)) == 2, first)
     for time, identifier in served:
         choice = choose(read_contents(open_archive(place)), Target(time=time))
