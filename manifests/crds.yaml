@@ -4619,15 +4619,15 @@ spec:
                   A member is promoted when there is no leader. `Restart`: PostgreSQL restarts, replicas first. `Reload`:
                   The servers read their configuration again. `Rebuild`: One member''s data is discarded and copied again.
                   `Pause`: Automatic failover is disabled until you resume. `Resume`: Automatic failover is enabled again.
-                  `Upgrade`: The operator creates it when `spec.postgresql.version` is raised. `Revert`: The cluster rolls
-                  back to the previous data, from before an upgrade or restore. `Confirm`: The previous data is deleted. `Rotate`:
-                  Passwords change now. Applications must read the new password from the Secret. `Backup`: A member takes
-                  a full base backup, which only adds disk load. `Promote`: A standby cluster accepts writes, even if the
-                  check of its source fails or the source is unreachable. `Demote`: The cluster follows `spec.standby`, even
-                  if the check of that source fails or it is unreachable. `Move`: Each member gets a new volume with the class
-                  and size in the manifest. `Restore`: Point-in-time recovery in place. `Migrate`: `pgherd migrate` creates
-                  it. While the migration runs, the operator restarts nothing. `Import`: The operator creates it for `spec.import`.
-                  `Export`: The operator creates it for `spec.export`.'
+                  `Upgrade`: The operator creates it when `spec.postgresql.version` is raised. Create a logical one yourself,
+                  before that. `Revert`: The cluster rolls back to the previous data, from before an upgrade or restore. `Confirm`:
+                  The previous data is deleted. `Rotate`: Passwords change now. Applications must read the new password from
+                  the Secret. `Backup`: A member takes a full base backup, which only adds disk load. `Promote`: A standby
+                  cluster accepts writes, even if the check of its source fails or the source is unreachable. `Demote`: The
+                  cluster follows `spec.standby`, even if the check of that source fails or it is unreachable. `Move`: Each
+                  member gets a new volume with the class and size in the manifest. `Restore`: Point-in-time recovery in place.
+                  `Migrate`: `pgherd migrate` creates it. While the migration runs, the operator restarts nothing. `Import`:
+                  The operator creates it for `spec.import`. `Export`: The operator creates it for `spec.export`.'
               arguments:
                 type: object
                 additionalProperties:

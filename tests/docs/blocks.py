@@ -23,7 +23,7 @@ NOT_RUN = {
     ("drivers.md", "secretKeyRef"): PART_OF_A_POD,
     ("drivers.md", "volumeMounts"): PART_OF_A_POD,
     ("gitops.md", "will undo"): "needs Argo CD; tests/pgherd/cli/test_manifest_edit.py imitates it",
-    ("gitops.md", "kind: PostgresOperation"): "needs an archive of that time",
+    ("gitops.md", "name: undo-incident"): "needs an archive of that time",
     ("gitops.md", "has run before"): "tests/pgherd/plan/operations/test_run_once.py has the message",
     ("install.md", "python3 -m venv"): "hack/fresh installs the package",
     ("install.md", "pipx install"): "installs into the user's home",

@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from pgherd.api.operation import GROUP, KIND, VERSION
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.operations import OperationRequest, ask, follow, perform
@@ -79,7 +80,7 @@ async def upgrade(invocation: Invocation, name: str, target: Target) -> None:
         if not target.only_check:
             for each in names:
                 await _preview(session, each, target)
-                ManifestEdit(session, await find(session, each), target.patch()).announce(output.warn)
+                (await _edit(session, each, target)).announce(output.warn)
             question = f"Upgrade {', '.join(names)} on {session.server} to PostgreSQL {target.version}?"
             confirm(f"{question} Nothing stops before every check has passed. {PAUSE_IMPACT}", yes=target.yes)
         for each in names:
@@ -90,6 +91,16 @@ async def upgrade(invocation: Invocation, name: str, target: Target) -> None:
             has_it_already = not checked.status.steps
             if not target.only_check and not has_it_already:
                 await (upgrade_logically if target.logical else _upgrade_in_place)(session, each, target)
+
+
+async def _edit(session: Session, name: str, target: Target) -> ManifestEdit:
+    """Return the change of the version. In a file, it starts an upgrade in place unless an operation precedes it."""
+    operation = None
+    if target.logical:
+        metadata = {"name": f"{name}-to-{target.version}", "namespace": session.namespace}
+        spec = {"cluster": name, "action": "Upgrade", "arguments": target.arguments()}
+        operation = {"apiVersion": f"{GROUP}/{VERSION}", "kind": KIND, "metadata": metadata, "spec": spec}
+    return ManifestEdit(session, await find(session, name), target.patch(), operation)
 
 
 async def _preview(session: Session, name: str, target: Target) -> None:
@@ -119,7 +130,7 @@ def _is_below(cluster: Mapping[str, Any], version: int) -> bool:
 
 async def _upgrade_in_place(session: Session, name: str, target: Target) -> None:
     previous = {operation.metadata.name for operation in await requests.of_cluster(session, name)}
-    edit = ManifestEdit(session, await find(session, name), target.patch())
+    edit = await _edit(session, name, target)
     await edit.send()
 
     async def started() -> PostgresOperation | None:
@@ -137,7 +148,7 @@ async def _upgrade_in_place(session: Session, name: str, target: Target) -> None
 
 async def upgrade_logically(session: Session, name: str, target: Target) -> None:
     """Create the operation before the version is raised, so that the operator creates none for an upgrade in place."""
-    edit = ManifestEdit(session, await find(session, name), target.patch())
+    edit = await _edit(session, name, target)
     manifest = await requests.operation_manifest(session, name, "Upgrade", target.arguments(), after=target.patch())
     manifest["metadata"]["name"] = upgrade_name(name, target.version, await requests.of_cluster(session, name))
     operation = await requests.request(session, name, manifest)

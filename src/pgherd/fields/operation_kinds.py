@@ -129,7 +129,7 @@ KINDS: Mapping[str, OperationKind] = {
         intent=("resume automatic failover",),
     ),
     "Upgrade": OperationKind(
-        "The operator creates it when `spec.postgresql.version` is raised.",
+        "The operator creates it when `spec.postgresql.version` is raised. Create a logical one yourself, before that.",
         {
             "to": "the new major version",
             "from": "the previous major version, for information",

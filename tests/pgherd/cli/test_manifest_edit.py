@@ -38,7 +38,8 @@ OTHERS = {
     "scale acid-a 3 --yes": "numberOfInstances: 3",
     "hibernate acid-a --yes": "hibernated: true",
     "wake acid-asleep --yes": "hibernated: null",
-    "upgrade acid-a --to 18 --strategy logical": "version: '18'",
+    "upgrade acid-a --to 18": "version: '18'",
+    "upgrade acid-a --to 18 --strategy logical": "strategy: logical",
     "switchover acid-a --to-cluster acid-b": "standby: null",
 }
 """These end without a wait, or at their question."""
@@ -81,7 +82,7 @@ async def healing(server):
 
 
 def test_each_command_has_a_case_or_edits_nothing():
-    editing = [words.split()[0] for words in WAITING | OTHERS]
+    editing = {words.split()[0] for words in WAITING | OTHERS}
     assert sorted([*editing, *WITH_SERVERS.split(), *WITHOUT_EDIT.split()]) == sorted(GROUP_OF)
 
 

@@ -23,11 +23,15 @@ from pgherd.kube.resources import POSTGRESQLS
 
 @dataclass(frozen=True)
 class ManifestEdit:
-    """A merge ``patch`` of the resource that the command has ``seen``."""
+    """A merge ``patch`` of the resource that the command has ``seen``.
+
+    ``operation`` is an object without which the same change of a file would have another effect.
+    """
 
     session: Session
     seen: Object
     patch: Object
+    operation: Object | None = None
 
     @property
     def name(self) -> str:
@@ -84,4 +88,8 @@ class ManifestEdit:
 
     def _for_file(self) -> str:
         lines = textwrap.indent(dump(self._of_spec), "  ").splitlines()
-        return "\n".join(f"{line} # remove this field" if line.endswith(": null") else line for line in lines)
+        lines = [f"{line} # remove this field" if line.endswith(": null") else line for line in lines]
+        if self.operation:
+            lines.append("Before that, let the tool apply this operation:")
+            lines += textwrap.indent(dump(self.operation), "  ").splitlines()
+        return "\n".join(lines)
