@@ -175,6 +175,8 @@ async def roll_back(invocation: Invocation, name: str, *, yes: bool, dry_run: bo
         members = await read_members(session, name)
         previous = _previous_data(members)
         promised = {"identifier": previous.identifier} if previous is not None and not previous.spare else {}
+        if previous is not None and previous.version:
+            output.say(f"The previous data of {name} has PostgreSQL {previous.version}.")
         if members.leader is None or not members.leader.healthy:
             _tell_unknown_loss(name, previous)
         elif previous is None or not previous.follow:
@@ -215,9 +217,10 @@ async def _tell_loss(session: Session, leader: str, superuser: str, previous: Pr
     lost = "all writes since the switch"
     if previous is not None and previous.state:
         output.say(f"The previous version has every row up to this event: {previous.state}.")
-        lost = "all writes after that event. The counts also include earlier ones"
+        lost = "all writes after that event"
     output.say(f"The rollback loses {lost}. {leader} counted these, in each database's top 20:")
     for line in written or ["none"]:
         output.say(f"  {line}")
-    output.say(f"Counting began at {since} UTC. Uncounted writes, before then or on another primary, are lost too.")
+    output.say(f"Counting began at {since} UTC, so the counts can include earlier writes, which stay.")
+    output.say("Later writes that were not counted, such as those on another primary, are lost too.")
     output.say("So are TRUNCATE, new and dropped tables, and all other changes of definitions, which are not counted.")

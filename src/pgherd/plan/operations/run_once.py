@@ -46,7 +46,7 @@ def refuse_repetition(cluster: Cluster, operation: PostgresOperation) -> Progres
     if record is None:
         return failed(f"{annotation} is invalid, so {name} may have run before. To fix: remove it, and use a new name")
     if name in record.declared or name in record.generated:
-        return failed(f"{name} has run before, and is not repeated. To repeat it, give it another name")
+        return failed(f"{name} has run before or has failed, and is not repeated. To repeat it, give it another name")
     if len(_text(cluster)) > LONGEST_RECORD:
         return failed(f"{annotation} is full. To fix: remove the names that no file declares, and use a new name")
     return None

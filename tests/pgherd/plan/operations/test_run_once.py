@@ -19,7 +19,7 @@ from tests.support.kube.operation_objects import operation
 
 MEMBERS = [LEADER, REPLICA]
 LAST_YEAR = {"phase": "Succeeded", "completionTime": "2025-03-02T00:00:00Z"}
-REFUSAL = write("Failed", "wish has run before, and is not repeated. To repeat it, give it another name")
+REFUSAL = write("Failed", "wish has run before or has failed, and is not repeated. To repeat it, give it another name")
 
 
 def declared(action, name="wish", metadata=None, **fields):
