@@ -31,6 +31,7 @@ from pgherd import main as operator
 from pgherd.facts import decoding, fingerprint
 from pgherd.facts.key import Key
 from pgherd.kube import views
+from pgherd.kube.api_server import ApiServer
 from pgherd.kube.budget import Budget
 from pgherd.kube.caches import Caches
 from pgherd.kube.client import Kube, Selection
@@ -286,7 +287,7 @@ async def requests() -> None:
         typed = CoreV1Api(ApiClient(Configuration(host=url)))
         session = {"trust_env": False, "cookie_jar": DummyCookieJar()}
         spare = CoreV1Api(ApiClient(Configuration(host=url, client_session_kwargs=session)))
-        kube = Kube(Connection(Credentials(Configuration(host=url), None, NAMESPACE), Budget(1e9, 10**6)))
+        kube = Kube(Connection(Credentials(ApiServer(url), NAMESPACE), Budget(1e9, 10**6)))
         ref = CONFIG_MAPS.at(NAMESPACE, "a")
         ways: dict[str, Callable[[], Any]] = {
             "GET, official client as it comes": lambda: typed.read_namespaced_config_map("a", NAMESPACE),

@@ -90,15 +90,24 @@ class HttpConnection:
         self.reader, self.writer = reader, writer
 
     @classmethod
-    async def open(cls, url: str, tls: ssl.SSLContext | None = None) -> HttpConnection:
-        """Connect to the URL's server. Without ``tls``, https trusts the system's CAs. Raises OSError."""
+    async def open(cls, url: str, tls: ssl.SSLContext | None = None, name: str = "") -> HttpConnection:
+        """Connect to the URL's server. Raises OSError.
+
+        Without ``tls``, https trusts the system's CAs. ``name`` replaces the URL's host in the TLS handshake.
+        """
         try:
             origin = Origin.of(url)
         except ValueError as error:
             raise ConnectionError(str(error)) from None
         tls = (tls or _system_trust()) if origin.has_tls else None
+        verified_name = (name or origin.host) if tls else None
         async with asyncio.timeout(CONNECT_WITHIN):
-            return cls(*await asyncio.open_connection(origin.host, origin.port, ssl=tls))
+            return cls(*await asyncio.open_connection(origin.host, origin.port, ssl=tls, server_hostname=verified_name))
+
+    @property
+    def tls(self) -> ssl.SSLContext | None:
+        context: ssl.SSLContext | None = self.writer.get_extra_info("sslcontext")
+        return context
 
     @property
     def is_open(self) -> bool:

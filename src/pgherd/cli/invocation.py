@@ -113,7 +113,7 @@ class Invocation:
         """Connect for the duration of a command."""
         from pgherd.kube.client import connect
 
-        kube = await connect(self.chosen, self.context)
+        kube = await connect(self.chosen, self.context, is_patient=True)
         try:
             with self._with_fix():
                 yield Session(kube, self.namespace or kube.namespace, unread=Unread(not_seen))
@@ -122,7 +122,7 @@ class Invocation:
 
     @asynccontextmanager
     async def light_session(self) -> AsyncIterator[LightSession]:
-        """Connect without importing the full client, if the kubeconfig allows that."""
+        """Connect without importing the full client, unless a proxy needs it."""
         from pgherd.kube.plain_connection import connect_lightly
 
         async with connect_lightly(self.chosen, self.context) as (kube, namespace):

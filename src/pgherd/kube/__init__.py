@@ -4,10 +4,13 @@ Client:
 
 * ``client.py``: ``Kube``, with all API verbs; ``reader.py``: the read-only verbs
 * ``resources.py``: supported kinds; ``views.py``: response decoding; ``api_errors.py``: error responses
-* ``connection.py``: the HTTP pool; ``call.py``: one request; ``budget.py``: the rate limit
-* ``credentials.py``: authentication; ``official.py``: imports from the official client; ``identity.py``: requests on
-  behalf of a console user; ``impersonation.py``: a kubeconfig's ``as``
-* ``light_client.py``, ``plain_connection.py``, ``websocket.py``, ``kubeconfig.py``: for commands that start quickly
+* ``connection.py``: requests on the pool of ``pool.py``; ``call.py``: one request; ``official.py``: imports from the
+  official client; ``socks.py``: SOCKS5 proxies
+* ``budget.py``: the rate limit; ``throttling.py``: a command's wait after a 429
+* ``kubeconfig.py``: files and contexts; ``api_server.py``: a ``cluster``; ``logins.py``, ``exec_plugin.py``,
+  ``auth_provider.py``, ``impersonation.py``: a ``user``; ``credentials.py``: loads and renews all of these
+* ``identity.py``: requests on behalf of a console user
+* ``light_client.py``, ``plain_connection.py``, ``websocket.py``: for commands that start quickly
 * ``execute.py``: commands in a container; ``attended_command.py``: kills such a command if its caller disconnects;
   ``receipt.py``: keeps its connection until all output has arrived; ``exec_pipe.py``: a pipe between two pods
 * ``port_forward.py``: connections to a pod's port

@@ -248,10 +248,17 @@ class Kube(LightClient):
 
 
 async def connect(
-    kubeconfig: str | Path | None = None, context: str | None = None, *, budget: Budget | None = None
+    kubeconfig: str | Path | None = None,
+    context: str | None = None,
+    *,
+    budget: Budget | None = None,
+    is_patient: bool = False,
 ) -> Kube:
-    """Load credentials (:func:`pgherd.kube.credentials.load`) and prepare a connection; nothing is sent yet."""
-    return Kube(Connection(await credentials.load(kubeconfig, context), budget or Budget()))
+    """Load credentials (:func:`pgherd.kube.credentials.load`) and prepare a connection; nothing is sent yet.
+
+    A command ``is_patient``: it repeats a request that the server has throttled.
+    """
+    return Kube(Connection(await credentials.load(kubeconfig, context), budget or Budget(), is_patient=is_patient))
 
 
 def _only_if(body: Manifest | Operations, version: str) -> Manifest | Operations:

@@ -3,57 +3,56 @@
 :class:`Connection` wraps the official client's pool and adds credential renewal, rate limiting, error mapping and
 request counts. It returns raw responses; :mod:`pgherd.kube.client` decodes them.
 
-The official client provides only credentials, TLS and the pool. Its leader election keeps leading while a request
-hangs, uses wall-clock time and never releases the Lease. Its exec cannot close standard input. Credentials must be
-renewed on a 401 and before they expire. Caches must detect missed deletions, silent watches and a restored etcd, and a
-view takes 2.9 KiB per pod, against 48 KiB for a dict. Importing the client more than doubles the run time of a read-
-only command, and its generated API classes cost 100 MiB. aiohttp's ``trust_env`` costs 600 µs per request. Tests cover
-the internals of the client that pgherd relies on.
+The official client provides only the pool. Its leader election keeps leading while a request hangs, uses wall-clock
+time and never releases the Lease. Its exec cannot close standard input. It reads a kubeconfig differently from kubectl.
+Caches must detect missed deletions, silent watches and a restored etcd, and a view takes 2.9 KiB per pod, against
+48 KiB for a dict. Importing the client more than doubles the run time of a read-only command, and its generated API
+classes cost 100 MiB. aiohttp's ``trust_env`` costs 600 µs per request. Tests cover the internals of the client that
+pgherd relies on.
 """
 
 from __future__ import annotations
 
 import asyncio
 import copy
+import ssl
 from collections import Counter
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from functools import cache
+from functools import cache, partial
 
 import aiohttp
 from multidict import CIMultiDict
 from yarl import URL
 
 from pgherd import __version__
-from pgherd.errors import Overloaded, Unreachable
+from pgherd.errors import Forbidden, Overloaded, Unreachable
 from pgherd.kube.api_errors import refusal
 from pgherd.kube.budget import Budget
 from pgherd.kube.call import Call, TimeLimits
 from pgherd.kube.credentials import Credentials
 from pgherd.kube.identity import OURSELVES, Identity
-from pgherd.kube.official import ApiClient
-from pgherd.kube.websocket import PROTOCOLS, pinging
-from pgherd.plain_http import REDIRECTS
+from pgherd.kube.logins import Grant
+from pgherd.kube.pool import Pool
+from pgherd.kube.throttling import despite_throttling
+from pgherd.kube.websocket import pinging
 
 _LOST = (aiohttp.ClientError, asyncio.TimeoutError, OSError)
 
 
 class Connection:
-    """The pool. ``counts`` counts requests by (method, HTTP status); status 0 means no response."""
+    """The pool. ``counts`` counts requests by (method, HTTP status); status 0 means no response.
 
-    def __init__(self, credentials: Credentials, budget: Budget) -> None:
-        configuration = credentials.configuration
-        configuration.connection_pool_maxsize = 0  # unlimited: each watch holds a connection
-        configuration.client_session_kwargs = {
-            "trust_env": False,
-            "cookie_jar": aiohttp.DummyCookieJar(),
-            "middlewares": (_refuse_redirect,),
-        }
+    If it ``is_patient``, it repeats a request that the server has throttled.
+    """
+
+    def __init__(self, credentials: Credentials, budget: Budget, *, is_patient: bool = False) -> None:
         self.credentials = credentials
         self.budget = budget
         self.counts: Counter[tuple[str, int]] = Counter()
         self.identity = OURSELVES
-        self._api = ApiClient(configuration)
+        self._is_patient = is_patient
+        self._pools: dict[ssl.SSLContext | None, Pool] = {}
 
     def acting_as(self, identity: Identity) -> Connection:
         """Return a connection for ``identity`` that shares this pool. Close only the original."""
@@ -64,7 +63,7 @@ class Connection:
     @property
     def server(self) -> str:
         """Base URL."""
-        return self.credentials.server
+        return self.credentials.server.url
 
     async def fetch(self, call: Call) -> bytes:
         """Send a request and return the response body.
@@ -79,42 +78,47 @@ class Connection:
     async def stream(self, call: Call) -> AsyncIterator[aiohttp.ClientResponse]:
         """Send a request and yield the streaming response. Raises like :meth:`fetch`, also while reading."""
         try:
-            response = await self._send(call)
+            response = await (despite_throttling(partial(self._begin, call)) if self._is_patient else self._begin(call))
             try:
-                if response.status >= 300:
-                    raise refusal(call.action, response.status, await response.read(), response.headers)
                 yield response
             finally:
-                response.close() if not response.content.at_eof() else response.release()
+                _finish(response)
         except _LOST as error:
             self.counts[call.method, 0] += 1
-            reason = str(error) or type(error).__name__
-            raise Unreachable(f"{call.action}: no answer from {self.server}: {reason}") from error
+            raise Unreachable(f"{call.action}: no answer from {self.server}: {self._reason(error)}") from error
         except Overloaded as error:
             if error.code == 429 and error.retry_after:
                 self.budget.pause(error.retry_after)
             raise
 
+    async def _begin(self, call: Call) -> aiohttp.ClientResponse:
+        """Return a successful response, whose body is still unread."""
+        response = await self._send(call)
+        if response.status < 300:
+            return response
+        try:
+            raise refusal(call.action, response.status, await response.read(), response.headers)
+        finally:
+            _finish(response)
+
     async def _send(self, call: Call) -> aiohttp.ClientResponse:
         self.identity.check(call)
         if not call.urgent:
             await self.budget.take()
-        authorization = await self.credentials.authorization()
-        response = await self._request(call, authorization)
-        if await self._has_renewed(response.status, authorization):
+        grant = await self.credentials.current()
+        response = await self._request(call, grant)
+        if await self._has_renewed(response.status, grant):
             response.release()
-            response = await self._request(call, await self.credentials.authorization())
+            response = await self._request(call, await self.credentials.current())
         self.counts[call.method, response.status] += 1
         return response
 
-    async def _request(self, call: Call, authorization: str) -> aiohttp.ClientResponse:
-        headers = CIMultiDict(
-            {"Accept": "application/json", "Content-Type": call.content_type, "User-Agent": f"pgherd/{__version__}"}
-        )
-        headers.extend(self.identity.headers(authorization, self.credentials.impersonated))
+    async def _request(self, call: Call, grant: Grant) -> aiohttp.ClientResponse:
+        headers = self._headers(grant)
+        headers.update({"Accept": "application/json", "Content-Type": call.content_type})
         if call.fence is not None:
             call.fence.check()
-        answer = await self._api.rest_client.request(  # type: ignore[no-untyped-call]
+        answer = await self._pool.request(  # type: ignore[no-untyped-call]
             call.method,
             URL(self.server + call.path).with_query(call.parameters) if call.parameters else self.server + call.path,
             headers=headers,
@@ -128,62 +132,74 @@ class Connection:
     async def socket(
         self, path: str, parameters: list[tuple[str, str]], *, reads: bool = False
     ) -> AsyncIterator[aiohttp.ClientWebSocketResponse]:
-        """Open a WebSocket on this pool. Set ``reads`` if the command that it runs is read-only.
-
-        The official client's WebSocket supports only protocol v4 and no proxies.
-        """
-        self.identity.check(Call("GET" if reads else "CONNECT", path, f"connect {path}"))
+        """Open a WebSocket on this pool. Set ``reads`` if the command that it runs is read-only."""
+        action = f"connect {path}"
+        self.identity.check(Call("GET" if reads else "CONNECT", path, action))
         await self.budget.take()
+        connect = partial(self._open_socket, action, URL(self.server + path).with_query(parameters))
         try:
-            async with await self._open_socket(URL(self.server + path).with_query(parameters)) as socket:
+            async with await (despite_throttling(connect) if self._is_patient else connect()) as socket:
                 with pinging(socket):
                     yield socket
-        except aiohttp.WSServerHandshakeError as error:
-            raise refusal(f"connect {path}", error.status, error.message.encode(), {}) from None
         except _LOST as error:
-            raise Unreachable(f"connect {path}: no answer from {self.server}: {error}") from error
+            raise Unreachable(f"{action}: no answer from {self.server}: {self._reason(error)}") from error
 
-    async def _open_socket(self, url: URL) -> aiohttp.ClientWebSocketResponse:
-        authorization = await self.credentials.authorization()
+    async def _open_socket(self, action: str, url: URL) -> aiohttp.ClientWebSocketResponse:
+        grant = await self.credentials.current()
         try:
-            return await self._handshake(url, authorization)
-        except aiohttp.WSServerHandshakeError as error:
-            if not await self._has_renewed(error.status, authorization):
+            return await self._handshake(action, url, grant)
+        except Forbidden as error:
+            if not await self._has_renewed(error.code, grant):
                 raise
-        return await self._handshake(url, await self.credentials.authorization())
+        return await self._handshake(action, url, await self.credentials.current())
 
-    async def _handshake(self, url: URL, authorization: str) -> aiohttp.ClientWebSocketResponse:
-        rest_client = self._api.rest_client
-        if rest_client.pool_manager is None:
-            rest_client.pool_manager = rest_client._create_pool_manager()
-        return await rest_client.pool_manager.ws_connect(
-            url,
-            headers=CIMultiDict(self.identity.headers(authorization, self.credentials.impersonated)),
-            protocols=PROTOCOLS,
-            max_msg_size=0,
-            # The official client adds these to each request, not to its pool.
-            proxy=rest_client.proxy or None,
-            proxy_headers=rest_client.proxy_headers,
-            server_hostname=self.credentials.configuration.tls_server_name or None,
-        )
+    async def _handshake(self, action: str, url: URL, grant: Grant) -> aiohttp.ClientWebSocketResponse:
+        try:
+            return await self._pool.open_socket(url, self._headers(grant))
+        except aiohttp.WSServerHandshakeError as error:
+            raise refusal(action, error.status, error.message.encode(), error.headers or {}) from None
 
-    async def _has_renewed(self, status: int, authorization: str) -> bool:
+    def _headers(self, grant: Grant) -> CIMultiDict[str]:
+        headers = CIMultiDict(self.identity.headers(grant.authorization, self.credentials.impersonated))
+        headers["User-Agent"] = f"pgherd/{__version__}"
+        if not self.credentials.server.compresses:
+            headers["Accept-Encoding"] = "identity"
+        return headers
+
+    @property
+    def _pool(self) -> Pool:
+        """The pool of the current client certificate. Earlier pools stay open for the streams that use them."""
+        tls = self.credentials.tls
+        if tls not in self._pools:
+            self._pools[tls] = Pool(self.credentials.server, tls)
+        return self._pools[tls]
+
+    async def _has_renewed(self, status: int, grant: Grant) -> bool:
         """Renew our own credentials if the server has refused them. Return True if they have changed."""
         is_ours = self.identity.token is None
-        return status == 401 and is_ours and await self.credentials.renew(self._api, authorization)
+        return status == 401 and is_ours and await self.credentials.renew(grant)
+
+    def _reason(self, error: Exception) -> str:
+        """Describe a failed connection. aiohttp's text for a proxy's refusal can have the proxy's password."""
+        proxy = self.credentials.server.proxy
+        if isinstance(error, aiohttp.ClientHttpProxyError):
+            return f"{proxy} answers {error.status} {error.message}"
+        if isinstance(error, aiohttp.ClientProxyConnectionError):
+            return f"cannot connect to {proxy}: {error.os_error}"
+        return str(error) or type(error).__name__
 
     async def close(self) -> None:
         """Close the pool. Requests in flight fail with Unreachable."""
-        await self._api.close()  # type: ignore[no-untyped-call]
+        for pool in list(self._pools.values()):
+            await pool.close()
 
 
-async def _refuse_redirect(request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType) -> aiohttp.ClientResponse:
-    """Raise instead of sending a body, which may be a Secret, to another address. No option covers both paths."""
-    response = await send(request)
-    if response.status in REDIRECTS:
+def _finish(response: aiohttp.ClientResponse) -> None:
+    """Return the connection to the pool, or close it if a part of the response is unread."""
+    if response.content.at_eof():
+        response.release()
+    else:
         response.close()
-        raise refusal(f"{request.method} {request.url.path}", response.status, b"", response.headers)
-    return response
 
 
 @cache

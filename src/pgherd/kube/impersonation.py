@@ -1,16 +1,12 @@
-"""The user that a kubeconfig acts as: ``as``, ``as-uid``, ``as-groups`` and ``as-user-extra``.
-
-The official client ignores these fields, so its requests would have all rights of the login.
-"""
+"""The user that a kubeconfig acts as: ``as``, ``as-uid``, ``as-groups`` and ``as-user-extra``."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import Any
 from urllib.parse import quote
 
-FIELDS = frozenset({"as", "as-uid", "as-groups", "as-user-extra"})
+from pgherd.kube.kubeconfig import Entry
 
 
 @dataclass(frozen=True)
@@ -32,33 +28,24 @@ class Impersonated:
             yield f"Impersonate-Extra-{quote(key, safe='')}", value
 
 
-def impersonated_by(user: Mapping[str, Any]) -> Impersonated | None:
-    """Parse the ``user`` entry of a kubeconfig. Raises ValueError for one that kubectl refuses too."""
-    given = {name: value for name in FIELDS if (value := user.get(name)) not in (None, "", [], {})}
-    if not given:
+def impersonated_by(user: Entry) -> Impersonated | None:
+    """Parse the ``user`` entry of a kubeconfig. Raises PgherdError for one that kubectl refuses too."""
+    if not user.has("as"):
+        for key in filter(user.has, ("as-uid", "as-groups", "as-user-extra")):
+            raise user.error(key, "needs the name of a user", "set user.as")
         return None
-    if "as" not in given:
-        raise ValueError(f"user.{min(given)}: needs the name of a user. To fix: set user.as")
-    extra = given.get("as-user-extra", {})
-    if not isinstance(extra, Mapping):
-        raise ValueError("user.as-user-extra: is no mapping. To fix: write KEY: [VALUE]")
+    extra = user.entry("as-user-extra")
     return Impersonated(
-        user=_line("as", given["as"]),
-        uid=_line("as-uid", given.get("as-uid", "")),
-        groups=_lines("as-groups", given.get("as-groups")),
-        extra=tuple((str(key), value) for key in extra for value in _lines(f"as-user-extra.{key}", extra[key])),
+        user=_line(user, "as", user.text("as")),
+        uid=_line(user, "as-uid", user.text("as-uid")),
+        groups=tuple(_line(user, "as-groups", group) for group in user.texts("as-groups")),
+        extra=tuple((str(key), _line(extra, key, value)) for key in extra.values for value in extra.texts(key)),
     )
 
 
-def _lines(name: str, values: object) -> tuple[str, ...]:
-    if not isinstance(values, list | None):
-        raise ValueError(f"user.{name}: is no list. To fix: write [VALUE]")
-    return tuple(_line(name, value) for value in values or ())
-
-
-def _line(name: str, value: object) -> str:
-    if not isinstance(value, str) or any(character < " " for character in value):
-        raise ValueError(f"user.{name}: {value!r} is not one line of text. To fix: write the name in quotes")
+def _line(entry: Entry, key: str, value: str) -> str:
+    if any(character < " " for character in value):
+        raise entry.error(key, "is not one line of text", "remove its line breaks")
     if value.isspace():  # the server would strip it, and take the header for absent
-        raise ValueError(f"user.{name}: has only spaces. To fix: write a name")
+        raise entry.error(key, "has only spaces", "write a name")
     return value

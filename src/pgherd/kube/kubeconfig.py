@@ -1,20 +1,16 @@
-"""Kubeconfig lookup, and a fast parser for simple contexts.
+"""Finds and merges kubeconfig files as kubectl does, and selects a context.
 
-Importing the official client (:mod:`pgherd.kube.credentials`) takes longer than running a short command. A context
-with only a server, CA, client certificate, token or impersonation is therefore parsed here. Everything else is left to
-the official client: exec plugins, OIDC, proxies, merged files, service accounts and invalid files.
+Both clients use this reader. The official client's differs from kubectl: it lets the last file choose the context, and
+drops the keys that it does not know. Importing it also takes longer than running a short command.
 
-Like kubectl, neither client sends a token over a network without TLS. Unlike kubectl, both send it to a loopback
-address, where localkube listens.
+A key that kubectl does not know is ignored. An error names its file and key, but never a value, which may be a secret.
 """
 
 from __future__ import annotations
 
 import base64
 import os
-import ssl
-import tempfile
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -22,110 +18,155 @@ from typing import Any
 import yaml
 
 from pgherd.errors import PgherdError
-from pgherd.kube import impersonation
-from pgherd.kube.impersonation import Impersonated, impersonated_by
-from pgherd.plain_http import Origin
-
-_CLUSTER = {"server", "certificate-authority", "certificate-authority-data", "extensions"}
-_USER = {"token", "tokenFile", "client-certificate", "client-certificate-data", "client-key", "client-key-data"}
-_CONTEXT = {"cluster", "user", "namespace", "extensions"}
-_PROXIES = {"http_proxy", "https_proxy", "all_proxy"}
 
 
 @dataclass(frozen=True)
-class Access:
-    """Server address and credentials. ``token`` is the token itself, or its file."""
+class Entry:
+    """A mapping in a kubeconfig, such as a ``cluster``. ``place`` is its name in errors.
 
-    server: str
-    namespace: str
-    token: str | Path = field(default="", repr=False)
-    tls: ssl.SSLContext | None = field(default=None, repr=False)
-    impersonated: Impersonated | None = None
-
-    @property
-    def authorization(self) -> str:
-        """The header's value, or ''. A file is read each time, because its token is rotated. Raises OSError."""
-        token = self.token.read_text() if isinstance(self.token, Path) else self.token
-        return f"Bearer {token.strip()}" if token else ""
-
-
-def kubeconfig_path(given: str | Path | None) -> str | None:
-    """Return the given path, ``$KUBECONFIG`` (possibly a list) or ``~/.kube/config``; None if there is none.
-
-    Raises :class:`PgherdError` if an explicitly named file does not exist.
+    An empty value counts as absent. All methods raise :class:`PgherdError` for a value of the wrong type.
     """
-    if given is not None and not Path(given).expanduser().is_file():
-        raise PgherdError(f"kubeconfig {given}: no such file")
+
+    file: Path
+    place: str
+    values: Mapping[str, Any] = field(repr=False)
+
+    def has(self, key: str) -> bool:
+        return self.values.get(key) not in (None, "", [], {})
+
+    def error(self, key: str, problem: str, fix: str) -> PgherdError:
+        return PgherdError(f"{self.file}: cannot be used: {self._name(key)}: {problem}. To fix: {fix}")
+
+    def text(self, key: str) -> str:
+        return self._text(key, self.values.get(key))
+
+    def texts(self, key: str) -> list[str]:
+        return [self._text(key, value) for value in self._list(key)]
+
+    def flag(self, key: str) -> bool:
+        value = self.values.get(key)
+        if not isinstance(value, bool | None):
+            raise self.error(key, "is neither true nor false", "write one of these words without quotes")
+        return bool(value)
+
+    def entry(self, key: str) -> Entry:
+        return self._entry(key, self.values.get(key))
+
+    def entries(self, key: str) -> list[Entry]:
+        return [self._entry(key, value) for value in self._list(key)]
+
+    def path(self, key: str) -> Path:
+        """Return the named file. A relative path starts at this entry's kubeconfig."""
+        return self.file.parent / self.text(key)
+
+    def read(self, key: str) -> bytes:
+        """Return the content of the named file."""
+        try:
+            return self.path(key).read_bytes()
+        except OSError as error:
+            raise self.error(key, f"cannot read {self.path(key)}: {error.strerror}", "correct the path") from None
+
+    def content(self, key: str) -> bytes:
+        """Return the decoded value of ``KEY-data``, else the content of the file in ``KEY``, else nothing."""
+        if not self.has(f"{key}-data"):
+            return self.read(key) if self.has(key) else b""
+        try:
+            return base64.b64decode(self.text(f"{key}-data"))
+        except ValueError:
+            raise self.error(f"{key}-data", "is not base64", "copy the whole value again") from None
+
+    def _name(self, key: str) -> str:
+        return f"{self.place}.{key}" if self.place else key
+
+    def _text(self, key: str, value: object) -> str:
+        if type(value) is int:  # kubectl refuses a name such as 2024 without quotes, but pgherd has always accepted it
+            return str(value)
+        if not isinstance(value, str | None):
+            raise self.error(key, "is not text", "write the value in quotes")
+        return value or ""
+
+    def _list(self, key: str) -> list[Any]:
+        value = self.values.get(key)
+        if not isinstance(value, list | None):
+            raise self.error(key, "is no list", "write [VALUE]")
+        return value or []
+
+    def _entry(self, key: str, value: object) -> Entry:
+        if not isinstance(value, dict | None):
+            raise self.error(key, "is no mapping", "write KEY: VALUE")
+        return Entry(self.file, self._name(key), value or {})
+
+
+@dataclass(frozen=True)
+class Context:
+    """The selected context. Its entries can come from different files."""
+
+    cluster: Entry
+    user: Entry
+    namespace: str
+
+
+def kubeconfig_files(given: str | Path | None) -> list[Path]:
+    """Return the given file, else the existing files of ``$KUBECONFIG``, else ``~/.kube/config`` if it exists.
+
+    Raises :class:`PgherdError` if files are named, and none exists.
+    """
     if given is not None:
-        return str(Path(given).expanduser())
-    if os.environ.get("KUBECONFIG"):
-        paths = os.environ["KUBECONFIG"]
-        if not any(Path(path).expanduser().is_file() for path in paths.split(os.pathsep) if path):
-            raise PgherdError(f"kubeconfig {paths} (from KUBECONFIG): no such file")
-        return paths
-    usual = Path.home() / ".kube/config"
-    return str(usual) if usual.is_file() else None
+        files, named = [Path(given)], f"{given}"
+    elif paths := os.environ.get("KUBECONFIG"):
+        files, named = [Path(path) for path in paths.split(os.pathsep) if path], f"{paths} (from KUBECONFIG)"
+    else:
+        files, named = [Path.home() / ".kube/config"], ""
+    existing = [file.expanduser().absolute() for file in files if file.expanduser().is_file()]
+    if named and not existing:
+        raise PgherdError(f"kubeconfig {named}: no such file")
+    return existing
 
 
-def server_of(cluster: Mapping[str, Any]) -> tuple[str, Origin]:
-    """Return the base URL of a ``cluster`` entry, with its scheme in lower case, and its server. Raises ValueError."""
-    url = str(cluster.get("server") or "").strip()
+def select_context(files: Sequence[Path], name: str | None) -> Context:
+    """Return the named context, or the current one. The first file that defines something wins.
+
+    If the context's user does not exist, requests are anonymous. Raises :class:`PgherdError`.
+    """
+    documents = [_document(file) for file in files]
+    name = name or next((one.text("current-context") for one in documents if one.has("current-context")), "")
+    if not name:
+        raise documents[0].error("current-context", "is not set", "pass --context, or run: kubectl config use-context")
+    context = _find(documents, "context", name)
+    if context is None:
+        raise documents[0].error("contexts", f"has no {name!r}", "choose one from: kubectl config get-contexts")
+    cluster = _find(documents, "cluster", context.text("cluster"))
+    if cluster is None:
+        problem = f"there is no cluster {context.text('cluster')!r}"
+        raise context.error("cluster", problem, "choose one from: kubectl config get-clusters")
+    user = _find(documents, "user", context.text("user")) or Entry(context.file, "user", {})
+    return Context(cluster, user, context.text("namespace") or "default")
+
+
+def _find(documents: Sequence[Entry], kind: str, name: str) -> Entry | None:
+    for document in documents:
+        for item in document.entries(f"{kind}s"):
+            if item.text("name") == name:
+                return Entry(document.file, kind, item.entry(kind).values)
+    return None
+
+
+class _Loader(getattr(yaml, "CSafeLoader", yaml.SafeLoader)):  # type: ignore[misc]
+    """Reads a date as text, as kubectl does."""
+
+
+_Loader.add_constructor("tag:yaml.org,2002:timestamp", _Loader.construct_scalar)
+
+
+def _document(file: Path) -> Entry:
     try:
-        origin = Origin.of(url)
-    except ValueError as error:
-        raise ValueError(f"cluster.server: {error}. To fix: write https://HOST:PORT") from None
-    scheme, _, rest = url.partition(":")
-    return f"{scheme.lower()}:{rest.rstrip('/')}", origin
-
-
-def plain_access(given: str | Path | None, context: str | None) -> Access | None:
-    """Parse the selected context. Return None if it needs the official client."""
-    path = kubeconfig_path(given)
-    if path is None or os.pathsep in path or _PROXIES & {name.lower() for name, value in os.environ.items() if value}:
-        return None
-    try:
-        content = yaml.load(Path(path).read_bytes(), getattr(yaml, "CSafeLoader", yaml.SafeLoader))
-        chosen = _entry(content, "context", context or content["current-context"], _CONTEXT)
-        cluster = _entry(content, "cluster", chosen["cluster"], _CLUSTER)
-        user = _entry(content, "user", chosen["user"], _USER | impersonation.FIELDS)
-        return _access(Path(path).parent, cluster, user, chosen.get("namespace") or "default")
-    except (yaml.YAMLError, LookupError, TypeError, ValueError, AttributeError, OSError):
-        return None
-
-
-def _entry(content: Any, kind: str, name: str, known: set[str]) -> Mapping[str, Any]:
-    """Return the named entry. Raises LookupError if it is missing or has keys outside ``known``."""
-    entry: Mapping[str, Any] = [item[kind] for item in content[f"{kind}s"] if item["name"] == name][0]  # noqa: RUF015
-    if {key for key, value in entry.items() if value} - known:
-        raise LookupError(kind)
-    return entry
-
-
-def _access(directory: Path, cluster: Mapping[str, Any], user: Mapping[str, Any], namespace: str) -> Access:
-    server, origin = server_of(cluster)
-    token = (user.get("token") or "").strip()
-    if not token and "tokenFile" in user:
-        token = directory / user["tokenFile"]
-        token.read_text()  # the official client explains an unreadable file
-    tls = _tls(directory, cluster, user) if origin.has_tls else None
-    return Access(server, namespace, token if origin.is_private else "", tls, impersonated_by(user))
-
-
-def _tls(directory: Path, cluster: Mapping[str, Any], user: Mapping[str, Any]) -> ssl.SSLContext:
-    authority = _content(directory, cluster, "certificate-authority")
-    tls = ssl.create_default_context(cadata=authority.decode() if authority else None)
-    # Certificates of many distributions lack the key identifiers that Python 3.13 demands; client-go never did.
-    tls.verify_flags &= ~ssl.VERIFY_X509_STRICT
-    certificate, key = _content(directory, user, "client-certificate"), _content(directory, user, "client-key")
-    if certificate:
-        with tempfile.NamedTemporaryFile() as file:  # only its owner may read it
-            file.write(certificate + b"\n" + key)
-            file.flush()
-            tls.load_cert_chain(file.name)
-    return tls
-
-
-def _content(directory: Path, entry: Mapping[str, Any], name: str) -> bytes:
-    if data := entry.get(f"{name}-data"):
-        return base64.b64decode(data)
-    return (directory / entry[name]).read_bytes() if name in entry else b""
+        content = yaml.load(file.read_bytes(), _Loader)
+    except OSError as error:
+        raise PgherdError(f"{file}: cannot be used: {error.strerror}") from None
+    except (yaml.YAMLError, ValueError) as error:
+        mark = getattr(error, "problem_mark", None)  # the error's own text can quote a token
+        where = f" in line {mark.line + 1}" if mark else ""
+        raise PgherdError(f"{file}: cannot be used: invalid YAML{where}") from None
+    if not isinstance(content, dict | None):
+        raise PgherdError(f"{file}: cannot be used: it is no kubeconfig")
+    return Entry(file, "", content or {})

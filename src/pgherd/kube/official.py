@@ -13,7 +13,7 @@ from importlib.util import find_spec, module_from_spec
 from types import ModuleType
 from typing import Any
 
-__all__ = ["ApiClient", "ConfigException", "Configuration", "kube_config", "load_incluster_config", "load_kube_config"]
+__all__ = ["ConfigException", "Configuration", "RESTClientObject", "kube_config"]
 
 
 class _PackageNotRun(ModuleType):
@@ -44,5 +44,6 @@ def _enter(package: str) -> None:
 _enter("kubernetes")
 _enter("kubernetes.aio")
 
-from kubernetes.aio.client import ApiClient, Configuration  # noqa: E402
-from kubernetes.aio.config import ConfigException, kube_config, load_incluster_config, load_kube_config  # noqa: E402
+from kubernetes.aio.client import Configuration  # noqa: E402
+from kubernetes.aio.client.rest import RESTClientObject  # noqa: E402
+from kubernetes.aio.config import ConfigException, kube_config  # noqa: E402

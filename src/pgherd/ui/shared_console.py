@@ -127,7 +127,7 @@ async def _serve(
 
 def _require_token(kube: Kube) -> None:
     """Reject a client certificate: it is sent with every call and takes precedence over the user's token."""
-    if kube.connection.credentials.configuration.cert_file:
+    if kube.connection.credentials.has_certificate:
         raise PgherdError(
             "the console's kubeconfig has a client certificate, which would override every user's identity. To fix: "
             "use a kubeconfig with a ServiceAccount token"

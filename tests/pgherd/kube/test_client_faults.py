@@ -12,6 +12,7 @@ import pytest
 
 from pgherd.errors import Conflict, Gone, KubernetesError, Overloaded, Unreachable
 from pgherd.kube.api_errors import refusal
+from pgherd.kube.api_server import ApiServer
 from pgherd.kube.budget import Budget
 from pgherd.kube.client import Kube, Selection, connect
 from pgherd.kube.connection import Connection
@@ -103,7 +104,7 @@ async def test_a_server_that_is_not_kubernetes_is_reported(local: Server, local_
 
     server = await asyncio.start_server(answer, "127.0.0.1", 0)
     kube = await connect(local.kubeconfig)
-    kube.connection.credentials.configuration.host = f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"
+    kube.connection.credentials.server = ApiServer(f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}")
     for call in (kube.get(CONFIG_MAPS.at("default", "m")), kube.list(CONFIG_MAPS)):
         with pytest.raises(KubernetesError, match="is this a Kubernetes API server"):
             await call

@@ -1,4 +1,4 @@
-"""Typical kubeconfig files. The official client does the loading."""
+"""The search for a kubeconfig, and the renewal of credentials."""
 
 from __future__ import annotations
 
@@ -11,8 +11,9 @@ from typing import Any
 import pytest
 import yaml
 
-from pgherd.errors import Forbidden, NotFound, PgherdError
+from pgherd.errors import NotFound, PgherdError
 from pgherd.kube import credentials
+from pgherd.kube.api_server import Proxy
 from pgherd.kube.client import connect
 from pgherd.kube.resources import NAMESPACES
 from tests.pgherd.kube.conftest import Server
@@ -48,22 +49,6 @@ async def test_contexts_and_their_namespaces(local: Server, tmp_path: Path) -> N
     assert await works(path, "other")
     with pytest.raises(PgherdError, match="no-such-context"):
         await connect(path, "no-such-context")
-
-
-async def test_a_token_file_is_read_again_when_the_token_is_refused(local: Server, tmp_path: Path) -> None:
-    content = document(local)
-    token = content["users"][0]["user"].pop("token")
-    file = written(tmp_path / "token", token + "\n")
-    content["users"][0]["user"]["tokenFile"] = str(file)
-    kube = await connect(written(tmp_path / "config", content))
-    assert await kube.list(NAMESPACES)
-    file.write_text("expired")
-    kube.connection.credentials.configuration.api_key["BearerToken"] = "Bearer expired"
-    with pytest.raises(Forbidden):
-        await kube.list(NAMESPACES)
-    file.write_text(token)
-    assert await kube.list(NAMESPACES)
-    await kube.close()
 
 
 PLUGIN = """
@@ -172,10 +157,10 @@ async def test_proxy_variables_are_used_except_for_no_proxy(
     for name in ("HTTP_PROXY", "NO_PROXY", "no_proxy"):
         monkeypatch.delenv(name, raising=False)
     monkeypatch.setenv("http_proxy", "http://127.0.0.1:9")
-    assert (await credentials.load(far)).configuration.proxy == "http://127.0.0.1:9"
-    assert (await credentials.load(local.kubeconfig)).configuration.proxy is None, "this machine needs no proxy"
+    assert (await credentials.load(far)).server.proxy == Proxy.of("http://127.0.0.1:9")
+    assert (await credentials.load(local.kubeconfig)).server.proxy is None, "this machine needs no proxy"
     monkeypatch.setenv("no_proxy", "kubernetes.example")
-    assert (await credentials.load(far)).configuration.proxy is None
+    assert (await credentials.load(far)).server.proxy is None
 
 
 async def test_tokens_are_in_no_error_and_no_repr(local: Server) -> None:

@@ -11,7 +11,7 @@ UNWANTED = {"kubernetes.client", "kubernetes.dynamic", "kubernetes.aio.dynamic",
 AS_USUAL = """
 import pgherd.kube.official
 import kubernetes, kubernetes.aio, kubernetes.aio.config
-assert kubernetes.aio.config.load_kube_config is pgherd.kube.official.load_kube_config
+assert kubernetes.aio.config.load_kube_config is pgherd.kube.official.kube_config.load_kube_config
 assert kubernetes.aio.watch.Watch
 assert kubernetes.__version__
 assert kubernetes.client.Configuration

@@ -1,4 +1,4 @@
-"""Simple kubeconfigs are read without the official client, with the same result. It reads all others."""
+"""The light client gives the same results as the full one."""
 
 from __future__ import annotations
 
@@ -17,7 +17,6 @@ import yaml
 from pgherd.errors import Forbidden, NotFound, Unreachable
 from pgherd.kube import credentials
 from pgherd.kube.client import connect
-from pgherd.kube.kubeconfig import plain_access
 from pgherd.kube.plain_connection import connect_lightly
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import CONFIG_MAPS, NAMESPACES
@@ -41,16 +40,12 @@ def changed(server: Server, path: Path, change: Change) -> Path:
     return path
 
 
-async def test_the_result_matches_the_official_client(local: Server, tmp_path: Path) -> None:
+async def test_the_result_matches_the_full_client(local: Server, tmp_path: Path) -> None:
     def into_a_file(_cluster: dict[str, Any], user: dict[str, Any]) -> None:
         (tmp_path / "token").write_text(user.pop("token") + "\n")
         user["tokenFile"] = "token"
 
     for path in (local.kubeconfig, changed(local, tmp_path / "with-file", into_a_file)):
-        access, official = plain_access(path, None), await credentials.load(path)
-        assert access is not None
-        assert (access.server, access.namespace) == (official.server, official.namespace)
-        assert access.authorization == await official.authorization()
         kube = await connect(path)
         async with connect_lightly(path, None) as (light, _):
             assert await light.list(NAMESPACES) == await kube.list(NAMESPACES)
@@ -61,36 +56,9 @@ async def test_the_result_matches_the_official_client(local: Server, tmp_path: P
         await kube.close()
 
 
-@pytest.mark.parametrize(
-    "change",
-    [
-        lambda _, user: user.update({"exec": {"command": "aws"}}),
-        lambda _, user: user.update({"auth-provider": {"name": "oidc"}}),
-        lambda cluster, _: cluster.update({"proxy-url": "http://127.0.0.1:9"}),
-        lambda cluster, _: cluster.update({"tls-server-name": "kubernetes"}),
-        lambda cluster, _: cluster.update({"insecure-skip-tls-verify": True}),
-        lambda cluster, _: cluster.clear(),
-        lambda _, user: user.update({"token": "", "tokenFile": "no-such-file"}),
-    ],
-)
-def test_other_kubeconfigs_are_left_to_the_official_client(local: Server, tmp_path: Path, change: Change) -> None:
-    assert plain_access(local.kubeconfig, None) is not None
-    assert plain_access(changed(local, tmp_path / "changed", change), None) is None
-
-
-def test_proxies_several_files_and_wrong_contexts_are_left_to_the_official_client(
-    local: Server, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    assert plain_access(local.kubeconfig, "no-such-context") is None
-    monkeypatch.setenv("KUBECONFIG", f"{local.kubeconfig}:{tmp_path / 'second'}")
-    assert plain_access(None, None) is None
-    monkeypatch.setenv("HTTPS_PROXY", "http://127.0.0.1:9")
-    assert plain_access(local.kubeconfig, None) is None
-
-
 async def test_a_wrong_token_is_refused_and_not_shown(local: Server, tmp_path: Path) -> None:
     path = changed(local, tmp_path / "wrong", lambda _, user: user.update(token="unknown-token"))
-    assert "unknown-token" not in repr(plain_access(path, None))
+    assert "unknown-token" not in repr(vars(await credentials.load(path)))
     async with connect_lightly(path, None) as (light, _):
         with pytest.raises(Forbidden) as caught:
             await light.list(NAMESPACES)
@@ -138,7 +106,6 @@ async def test_certificates_are_verified_and_a_truncated_response_is_an_error(
             user.update({"client-certificate-data": encoded, "client-key": "key"})
 
         path = changed(local, tmp_path / "certificates", change)
-        assert plain_access(path, None) is not None
         async with connect_lightly(path, None) as (light, _):
             if whole:
                 assert await light.server_version() == "v1.37"

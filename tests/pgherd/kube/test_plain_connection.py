@@ -6,24 +6,26 @@ import asyncio
 import os
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, closing
-from pathlib import Path
 
 import pytest
 from aiohttp import WSMsgType, web
 from aiohttp.test_utils import RawTestServer
 
 from pgherd.errors import Unreachable
+from pgherd.kube.api_server import ApiServer
 from pgherd.kube.call import Call
-from pgherd.kube.kubeconfig import Access
+from pgherd.kube.credentials import Credentials
 from pgherd.kube.plain_connection import PlainConnection
 
 GET = Call("GET", "/", "get")
 
 
 @asynccontextmanager
-async def served(handler, token: str | Path = "") -> AsyncIterator[PlainConnection]:
+async def served(handler) -> AsyncIterator[PlainConnection]:
     async with RawTestServer(handler, host="127.0.0.1") as server:
-        with closing(PlainConnection(Access(f"http://127.0.0.1:{server.port}", "default", token))) as connection:
+        with closing(
+            PlainConnection(Credentials(ApiServer(f"http://127.0.0.1:{server.port}"), "default"))
+        ) as connection:
             yield connection
 
 
@@ -54,16 +56,6 @@ async def test_a_write_without_an_answer_is_not_repeated():
         with pytest.raises(Unreachable, match="create: no answer"):
             await connection.fetch(Call("POST", "/", "create", body={"name": "ä"}))
     assert bodies == [{"name": "ä"}]
-
-
-async def test_a_rotated_token_is_used(tmp_path):
-    async def tell_token(request):
-        return web.Response(text=request.headers["Authorization"])
-
-    async with served(tell_token, tmp_path / "token") as connection:
-        for token in (b"first", b"second"):
-            (tmp_path / "token").write_bytes(token)
-            assert await connection.fetch(GET) == b"Bearer " + token
 
 
 async def test_messages_of_each_length_format():

@@ -1,4 +1,5 @@
-"""Both clients act as the user that kubectl acts as, and send credentials only where kubectl would.
+"""Both clients act as the user that kubectl acts as on a real API server,
+and send credentials only where kubectl would.
 
 Addresses that no test listens on are only parsed.
 """
@@ -22,7 +23,6 @@ from pgherd.kube import credentials
 from pgherd.kube.call import Call
 from pgherd.kube.client import connect
 from pgherd.kube.identity import Identity
-from pgherd.kube.kubeconfig import plain_access
 from pgherd.kube.light_client import Transport
 from pgherd.kube.plain_connection import connect_lightly
 from tests.support.kube.kubectl import Kubectl, kubectl_path
@@ -83,7 +83,6 @@ def kubeconfig_of(server: KubeServer, folder: Path, user: dict[str, Any], scheme
 
 @asynccontextmanager
 async def both_clients(path: Path) -> AsyncIterator[tuple[Transport, Transport]]:
-    assert plain_access(path, None) is not None
     full = await connect(path)
     try:
         async with connect_lightly(path, None) as (light, _):
@@ -153,7 +152,6 @@ async def test_watches_and_the_consoles_users_get_no_rights_of_the_login(
 )
 async def test_a_server_needs_a_scheme_and_a_host(tmp_path: Path, server: str) -> None:
     path = kubeconfig(tmp_path, {"server": server}, {})
-    assert plain_access(path, None) is None
     with pytest.raises(PgherdError, match=r"cannot be used: cluster\.server: .* https://HOST:PORT"):
         await credentials.load(path)
 
@@ -173,10 +171,9 @@ async def test_a_server_needs_a_scheme_and_a_host(tmp_path: Path, server: str) -
 )
 async def test_a_token_leaves_the_machine_only_with_tls(tmp_path: Path, server: str, sent: bool) -> None:
     path = kubeconfig(tmp_path, {"server": server}, {})
-    light, full = plain_access(path, None), await credentials.load(path)
-    assert light is not None
-    assert light.server == full.server == server.lower().rstrip("/")
-    assert light.authorization == await full.authorization() == ("Bearer the-token" if sent else "")
+    loaded = await credentials.load(path)
+    assert loaded.server.url == server.lower().rstrip("/")
+    assert (await loaded.current()).authorization == ("Bearer the-token" if sent else "")
 
 
 @pytest.mark.parametrize("status", [301, 302, 307])
