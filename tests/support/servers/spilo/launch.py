@@ -85,6 +85,9 @@ def configuration():
             "role_label": VARIABLES["KUBERNETES_ROLE_LABEL"],
             "leader_label_value": "master",
             "standby_leader_label_value": "master",
+            "use_endpoints": "KUBERNETES_USE_CONFIGMAPS" not in VARIABLES,
+            "pod_ip": address,
+            "ports": [{"name": "postgresql", "port": 5432}],
         },
         "bootstrap": bootstrap(),
         "postgresql": {
