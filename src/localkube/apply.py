@@ -303,7 +303,7 @@ def encode(managers: Managers) -> list[Object]:
             "manager": m.name,
             "operation": m.operation,
             "apiVersion": m.api_version,
-            "time": owned.time,
+            **({"time": owned.time} if owned.time else {}),
             "fieldsType": "FieldsV1",
             "fieldsV1": _trie(owned.fields),
         }
@@ -329,7 +329,7 @@ def decode(entries: Iterable[Object]) -> Managers:
         )
         paths: set[Path] = set()
         _paths(entry.get("fieldsV1") or {}, (), paths)
-        out[manager] = Owned(frozenset(paths), entry.get("time", ""))
+        out[manager] = Owned(frozenset(paths), entry.get("time") or "")
     return out
 
 
