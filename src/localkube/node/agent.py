@@ -148,7 +148,7 @@ class Agent:
         )
 
     def release_ip(self, address: str) -> None:
-        self.addresses.release(address)
+        self.addresses.release(address, remember=True)
 
     async def _find(self, namespace: str, name: str) -> Pod:
         """Right after a start of localkube its pods may not have been taken over yet."""

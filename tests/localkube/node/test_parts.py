@@ -89,6 +89,18 @@ def test_an_invalid_images_file(config: dict[str, object], place: str) -> None:
         Images.from_config(config)
 
 
+def test_an_owner_gets_a_remembered_address_back_unless_it_was_taken(tmp_path: Path) -> None:
+    addresses = Addresses("127.9.9.0/28", tmp_path / "a.json")
+    first = addresses.take("service")
+    addresses.release(first, remember=True)
+    again = Addresses("127.9.9.0/28", tmp_path / "a.json")
+    assert again.take("other") != first
+    assert again.take("service") == first
+    again.release(first, remember=True)
+    again.take("third", first)
+    assert again.take("service") != first
+
+
 def test_addresses_are_remembered_and_not_reused_soon(tmp_path: Path) -> None:
     addresses = Addresses("127.9.9.0/28", tmp_path / "a.json")
     first = addresses.take("one")
