@@ -54,8 +54,7 @@ def advance(incident: Incident | None, frame: Frame) -> Incident | None:
     if incident is None or _is_another(incident, frame):
         incident = Incident(frame.start, frame.end, first.cause, first.title, sessions)
     # A brief aftermath must not rename the incident, or remove the culprit from its title.
-    says_less = incident.title.startswith(f"{first.title};")
-    if not incident.ongoing or (sessions >= incident.sessions / 2 and not says_less):
+    if not incident.ongoing or (sessions >= incident.sessions / 2 and not _says_less(incident, first)):
         incident = replace(incident, cause=first.cause, title=first.title, named=frame.end - frame.seconds / 2)
     ongoing = frame.end - incident.began >= BEGINS_AFTER or was_ongoing
     return replace(incident, until=frame.end, sessions=max(sessions, incident.sessions), ongoing=ongoing)
@@ -67,7 +66,14 @@ def _is_another(incident: Incident, frame: Frame) -> bool:
     is_gone = incident.ongoing and all(cause.title != incident.title for cause in frame.causes)
     has_paused = frame.start > incident.until + 1
     is_sure = len(kinds) > 1 and not kinds & _VAGUE and _held_up(frame.causes) >= incident.sessions / 2
-    return is_gone and (has_paused or is_sure)
+    # However slight the new cause is, the title must not outlast the time after which an incident would have ended.
+    is_outdated = frame.end - incident.middle > ENDS_AFTER and not _says_less(incident, frame.causes[0])
+    return is_gone and (has_paused or is_sure or is_outdated)
+
+
+def _says_less(incident: Incident, cause: Cause) -> bool:
+    """True if the cause is the incident's, but no longer names the culprit."""
+    return incident.title.startswith(f"{cause.title};")
 
 
 def _held_up(causes: tuple[Cause, ...]) -> float:

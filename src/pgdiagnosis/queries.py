@@ -20,6 +20,9 @@ KEPT_GROUPS = 12
 _POOLER = re.compile(r"pgherd pooler waiting=(\d{1,6}) ms=(\d{1,9}) servers=(\d{1,6})")
 """The application name by which a pooler reports its queue (:mod:`pgherd_pooler.queue`)."""
 
+CLIENT = "coalesce(nullif(application_name, ''), usename, '')"
+"""The name under which connections are counted: the application, or else the role."""
+
 # to_jsonb finds query_id where it exists, so that one text serves all versions.
 _SESSION = """pid, coalesce(extract(epoch FROM backend_start), 0)::bigint AS started, coalesce(datname, '') AS database,
     coalesce(usename, '') AS role, coalesce(nullif(application_name, ''), nullif(backend_type, 'client backend'), '')
@@ -54,7 +57,7 @@ SELECT json_build_object(
     'wal', coalesce(
         CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END - '0/0', 0),
     'clients', (
-        SELECT json_agg(json_build_array(pid, coalesce(nullif(application_name, ''), usename, ''), coalesce(state, '')))
+        SELECT json_agg(json_build_array(pid, {CLIENT}, coalesce(state, '')))
         FROM pg_stat_activity WHERE backend_type = 'client backend'),
     'oldest', (
         SELECT to_json(s) FROM (

@@ -147,6 +147,16 @@ def test_an_incident_needs_two_slow_frames_and_ends_after_three_quiet_ones() -> 
     assert states == "---IIIII--"
 
 
+def test_an_incident_does_not_keep_the_title_of_a_cause_that_has_long_gone() -> None:
+    sleeps = Cause(Kind.SLOW_STATEMENT, "a statement of wiki sleeps", "", 30)
+    full = Cause(Kind.NO_CONNECTIONS, "no connections are left; wiki has the most", "", 1)
+    incident, titles = None, []
+    for number, cause in enumerate([sleeps] * 2 + [full] * 4):
+        incident = incidents.advance(incident, quiet(10 * number, causes=(cause,)))
+        titles.append(incident.ongoing and incident.title)
+    assert titles == [False, *[sleeps.title] * 3, *[full.title] * 2]
+
+
 def test_a_bulk_write_is_not_a_victim_of_its_own_dead_rows() -> None:
     plan = replace(scan(dead_rows=10**6), outline=("ModifyTable on orders", "Seq Scan on orders"))
     backfill = lookup(busy=40, calls=100, seconds=40, plan=plan)

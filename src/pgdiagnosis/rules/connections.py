@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 
 from pgdiagnosis.causes import CLUSTER, Cause, Fix, Kind, set_field
+from pgdiagnosis.queries import CLIENT
 from pgdiagnosis.rules.comparison import MATTERS, MUCH, Comparison
 from pgdiagnosis.units import counted, duration, number
 
@@ -64,7 +65,7 @@ def _free(application: str) -> list[Fix]:
     if not application.isprintable() or "\\" in application:
         return []
     name = application.replace("'", "''")
-    idle = f"application_name = '{name}' AND state = 'idle' AND state_change < now() - interval '5 s' AND usesysid > 10"
+    idle = f"{CLIENT} = '{name}' AND state = 'idle' AND state_change < now() - interval '5 s' AND usesysid > 10"
     statement = f"SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity WHERE {idle}"  # noqa: S608 - quoted
     return [Fix(statement, "disconnects its idle sessions; the application must reconnect", "postgres")]
 

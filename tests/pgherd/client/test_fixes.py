@@ -27,3 +27,9 @@ SWITCHOVER, TERMINATE = Fix("pgherd switchover NAME"), Fix("pgherd terminate NAM
 def test_a_fix_is_kept_dropped_or_turned_into_advice(fix, cluster, printed):
     cause = applicable(Cause("Kind", "title", "sentence", 3, fixes=(fix,)), cluster)
     assert [one.code for one in cause.fixes] == printed
+
+
+def test_clients_of_a_full_server_may_already_use_the_pooler():
+    full = Cause("NoConnections", "title", "sentence", 1, fixes=(set_field("enableConnectionPooler=true", ""),))
+    (fix,) = applicable(full, Circumstances({"enableConnectionPooler": True}, 1, [])).fixes
+    assert "if clients already do, lower connectionPooler.maxDBConnections" in fix.note

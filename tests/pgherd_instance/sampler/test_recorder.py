@@ -64,6 +64,17 @@ def test_texts_can_be_withheld(shop: Shop, monkeypatch: pytest.MonkeyPatch) -> N
     assert b"orders" not in shop.output.getvalue() + (shop.store.recent / "recent.jsonl").read_bytes()
 
 
+def test_the_fix_for_a_full_server_ends_idle_sessions_without_an_application_name(shop: Shop) -> None:
+    """A pooler's connections have none, so they are counted under their role."""
+    shop.connect_sampler()
+    with pytest.raises(psycopg.OperationalError, match="remaining connection slots"):
+        [shop.connect("") for _ in range(100)]
+    (cause,) = shop.frame_with(lambda frame: frame.causes).causes
+    administrator = shop.connect(user="postgres")
+    eventually(lambda: administrator.execute(cause.fixes[0].code.encode()).fetchone()[0], "the fix ends sessions")
+    eventually(shop.connect, "a client can log in", ignored=(psycopg.OperationalError,))
+
+
 def test_a_full_server_is_still_sampled_and_keeps_its_last_connection(shop: Shop) -> None:
     shop.connect_sampler()
     exhaust_connections(shop)

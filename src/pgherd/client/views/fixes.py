@@ -17,6 +17,8 @@ from pgherd.client.session import Session
 from pgherd.errors import PgherdError
 
 _SET = f"pgherd set {CLUSTER} "
+_USE_POOLER = "connect to the Service whose name ends in -pooler"
+_SMALLER_POOLS = "if clients already do, lower connectionPooler.maxDBConnections, which applies to each database"
 
 
 @dataclass(frozen=True)
@@ -46,10 +48,10 @@ async def still_holding(session: Session, pod: str, superuser: str, report: Repo
 
 def applicable(cause: Cause, cluster: Circumstances) -> Cause:
     """Return the cause without the fixes that cannot help."""
-    return replace(cause, fixes=tuple(filter(None, (_adapted(fix, cluster) for fix in cause.fixes))))
+    return replace(cause, fixes=tuple(filter(None, (_adapted(fix, cause, cluster) for fix in cause.fixes))))
 
 
-def _adapted(fix: Fix, cluster: Circumstances) -> Fix | None:
+def _adapted(fix: Fix, cause: Cause, cluster: Circumstances) -> Fix | None:
     if fix.signals:
         return fix if fix.signals in cluster.holding else None
     if fix.code == f"pgherd switchover {CLUSTER}":
@@ -57,7 +59,9 @@ def _adapted(fix: Fix, cluster: Circumstances) -> Fix | None:
     field, _, value = fix.code.removeprefix(_SET).partition("=")
     pooler = cluster.spec.get("connectionPooler")
     if field == "enableConnectionPooler" and cluster.spec.get(field, pooler is not None):
-        return Fix("", "connect to the Service whose name ends in -pooler")
+        # The server cannot tell the pooler's sessions from those of direct clients.
+        is_full = cause.cause == Kind.NO_CONNECTIONS
+        return Fix("", f"{_USE_POOLER}; {_SMALLER_POOLS}" if is_full else _USE_POOLER)
     if field == "connectionPooler.maxDBConnections" and pooler:
         if "default_pool_size" in (pooler.get("parameters") or {}):
             return Fix("", "raise default_pool_size in connectionPooler.parameters")
