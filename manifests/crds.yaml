@@ -400,7 +400,7 @@ spec:
                   maxDBConnections:
                     type: integer
                     format: int32
-                    description: Total connections to the database, divided by the number of pods (integer division). pgherd's
+                    description: Most connections to each database, divided by the number of pods (integer division). pgherd's
                       pooler image applies a new value without new pods.
                   mode:
                     type: string
@@ -4335,7 +4335,7 @@ spec:
                   connection_pooler_max_db_connections:
                     type: integer
                     format: int32
-                    description: Connections to the database, shared evenly by the pooler pods (integer division).
+                    description: Connections to each database, shared evenly by the pooler pods (integer division).
                   connection_pooler_mount_token:
                     type: boolean
                     description: Mount the service account's token in pooler pods. PgBouncer needs none, but an injected container

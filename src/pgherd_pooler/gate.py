@@ -19,6 +19,9 @@ With ``&until=``, a pause also ends by itself, when the right server is usable:
 The answer names the condition that applies, as in "paused until other-server". That is ``resume`` if the gate cannot
 tell the servers apart. Images up to 0.2.0 ignore the parameter, and name no condition.
 
+Each answer has the header ``Server-Unreachable-Seconds``, which is 0 while the server accepts connections. Images up to
+0.3.0 lack it.
+
 Invariant: the gate reopens on its own after the requested time. If the caller dies, clients only wait a little longer.
 
 POST requests are signed with the pooler role's password: ``Authorization: HMAC-SHA256 <nonce> <digest>``. The digest
@@ -31,6 +34,7 @@ import contextlib
 import hashlib
 import hmac
 import json
+import math
 import secrets
 import signal
 import threading
@@ -52,6 +56,7 @@ DRAIN_TIMEOUT = 5.0
 """Seconds that running transactions get to finish. The switchover aborts the remaining ones."""
 POLL_INTERVAL = 0.05
 RESUME, OTHER_SERVER = "resume", "other-server"
+UNREACHABLE = "Server-Unreachable-Seconds"
 
 
 @dataclass
@@ -233,6 +238,7 @@ class _Handler(BaseHTTPRequestHandler):
         body = f"{text}\n".encode()
         self.send_response(code)
         self.send_header("Content-Length", str(len(body)))
+        self.send_header(UNREACHABLE, str(math.ceil(self.gate.pgbouncer.server.unreachable_for)))
         self.end_headers()
         self.wfile.write(body)
 

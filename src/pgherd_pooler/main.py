@@ -23,6 +23,7 @@ from pathlib import Path
 
 from pgherd_pooler import gate, metrics
 from pgherd_pooler.configuration import Files, SettingError, number, real, required, text
+from pgherd_pooler.headroom import Headroom
 from pgherd_pooler.pgbouncer import DRAIN, PgBouncer
 from pgherd_pooler.queue import QueueReporter
 from pgherd_pooler.server import State
@@ -51,7 +52,9 @@ def main(environment: Mapping[str, str]) -> int:
     # PgBouncer starts last. It makes the pod ready, and then the operator and Prometheus expect the other ports.
     open_gate(clients)
     start_reporting(pgbouncer)
-    pgbouncer.start()
+    headroom = Headroom(pgbouncer)
+    threading.Thread(target=headroom.run, name="headroom", daemon=True).start()
+    pgbouncer.start(headroom.before_connection)
     status = supervise(pgbouncer, watchdog)
     pgbouncer.finish()
     return status
@@ -106,9 +109,10 @@ def open_gate(clients: gate.Gate) -> None:
 
 
 def start_reporting(pgbouncer: PgBouncer) -> None:
-    """Serve metrics, and report waiting clients to the server."""
+    """Serve metrics, report waiting clients to the server, and keep track of whether it is reachable."""
+    threading.Thread(target=pgbouncer.server.watch, name="reachability", daemon=True).start()
     environment, sockets, port = pgbouncer.environment, pgbouncer.sockets, pgbouncer.port
-    threading.Thread(target=QueueReporter(sockets, port, environment).run, name="queue", daemon=True).start()
+    threading.Thread(target=QueueReporter(sockets, port, pgbouncer.server).run, name="queue", daemon=True).start()
     gate_port = number(environment, "CONNECTION_POOLER_GATE_PORT", 0)
     address = (listen_host(environment), gate_port + metrics.AFTER_GATE if gate_port else metrics.PORT)
     try:

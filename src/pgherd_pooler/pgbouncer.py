@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import math
 import signal
 import subprocess
 import sys
 import threading
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 
 from pgherd_pooler import console, resolver
@@ -41,6 +42,8 @@ CHANGEABLE = (
     DRAIN,
 )
 """Variables that the operator can change while PgBouncer runs."""
+IDLE_TIMEOUT = 600
+"""PgBouncer's default for ``server_idle_timeout``."""
 
 
 class PgBouncer:
@@ -58,11 +61,13 @@ class PgBouncer:
         self.children: list[subprocess.Popen[bytes]] = []
         self._filters: list[LogFilter] = []
         self._configuring = threading.Lock()
+        self._idle_limits: dict[str, float] = {}
         self._write(environment)
 
-    def start(self) -> None:
+    def start(self, before_connection: Callable[[], None]) -> None:
+        """Start the processes. With a resolver, each new server connection waits for ``before_connection``."""
         if self.resolver is not None:
-            threading.Thread(target=self.resolver.run, name="resolver", daemon=True).start()
+            threading.Thread(target=self.resolver.run, args=(before_connection,), name="resolver", daemon=True).start()
         unblocked = lambda: signal.pthread_sigmask(signal.SIG_SETMASK, ())  # noqa: E731
         is_filtered = self._drops_silently()
         program = (real(self.environment, PROGRAM), *(["--verbose"] if is_filtered else []))
@@ -123,14 +128,27 @@ class PgBouncer:
         for socket in self.sockets:
             console.run(socket, self.port, f"SET server_lifetime = '{lifetime}'")
 
+    def limit_idle_time(self, purpose: str, seconds: float) -> None:
+        """Close server connections that are idle for longer, until an infinite limit with the same purpose or a reload.
+
+        The shortest of all limits and the user's ``server_idle_timeout`` applies.
+        """
+        with self._configuring:
+            self._idle_limits[purpose] = seconds
+            configured = float(str(extra(self.environment).get("server_idle_timeout", IDLE_TIMEOUT)) or 0) or math.inf
+            timeout = min(configured, *self._idle_limits.values())
+            for socket in self.sockets:
+                console.run(socket, self.port, f"SET server_idle_timeout = '{0 if math.isinf(timeout) else timeout}'")
+
     def has_server_connections(self) -> bool:
         """Return True if any exists. An attempt that waits for the resolver has no port yet."""
-        return any(row["port"] != "0" for row in self._rows("SERVERS"))
+        return any(row["port"] != "0" for row in self.rows("SERVERS"))
 
     def has_clients(self) -> bool:
-        return any(row["database"] != "pgbouncer" for row in self._rows("CLIENTS"))
+        return any(row["database"] != "pgbouncer" for row in self.rows("CLIENTS"))
 
-    def _rows(self, subject: str) -> Iterator[console.Row]:
+    def rows(self, subject: str) -> Iterator[console.Row]:
+        """Yield the rows of ``SHOW subject`` from all processes."""
         for socket in self.sockets:
             yield from console.show(socket, self.port, subject)[0]
 

@@ -6,15 +6,15 @@ database pod reads them there. This direction is always open, whereas a network 
 
 from __future__ import annotations
 
-import contextlib
-import subprocess
 import time
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import NoReturn
 
 from pgherd_pooler.console import show
 from pgherd_pooler.metrics import longest_wait
+from pgherd_pooler.server import Server
+from pgherd_pooler.session import APPLICATION, Session
 
 INTERVAL = 3.0
 NOTABLE_WAIT = 0.1
@@ -23,20 +23,20 @@ NOTABLE_WAIT = 0.1
 
 @dataclass
 class QueueReporter:
-    """Watches the PgBouncers at ``sockets`` and ``port``. ``environment`` has the libpq variables for the server."""
+    """Watches the PgBouncers at ``sockets`` and ``port``."""
 
     sockets: Sequence[str]
     port: str
-    environment: Mapping[str, str] = field(repr=False)
-    _psql: subprocess.Popen[bytes] | None = None
+    server: Server
 
     def run(self) -> NoReturn:
+        session = Session(self.server)
         while True:
             time.sleep(INTERVAL)
             try:
-                self._report(self._queue())
+                self._report(session, self._queue())
             except OSError:
-                self._disconnect()
+                session.close()
 
     def _queue(self) -> str:
         """Describe the queue. Clients that are paused for a switchover do not count."""
@@ -49,30 +49,10 @@ class QueueReporter:
         # Without a busy server connection, clients wait because the server is down or full.
         if longest < NOTABLE_WAIT or not servers:
             return ""
-        return f"pgherd pooler waiting={waiting} ms={longest * 1000:.0f} servers={servers}"
+        return f"{APPLICATION} waiting={waiting} ms={longest * 1000:.0f} servers={servers}"
 
-    def _report(self, queue: str) -> None:
-        if not queue or (self._psql is not None and self._psql.poll() is not None):
-            self._disconnect()
-        if not queue:
-            return
-        if self._psql is None:
-            self._psql = subprocess.Popen(
-                ("psql", "-X", "-q", "-w", "-d", "postgres"),
-                env={**self.environment, "PGCONNECT_TIMEOUT": "2", "PGSSLMODE": "prefer"},
-                bufsize=0,
-                stdin=subprocess.PIPE,
-                stdout=subprocess.DEVNULL,
-                stderr=subprocess.DEVNULL,
-            )
-        assert self._psql.stdin is not None
-        self._psql.stdin.write(f"SET application_name = '{queue}';\n".encode())
-
-    def _disconnect(self) -> None:
-        psql, self._psql = self._psql, None
-        if psql is not None:
-            # The end of its input makes psql disconnect cleanly.
-            with contextlib.suppress(subprocess.TimeoutExpired):
-                psql.communicate(timeout=INTERVAL)
-            psql.kill()
-            psql.wait()
+    def _report(self, session: Session, queue: str) -> None:
+        if queue:
+            session.value(f"SELECT pg_catalog.set_config('application_name', '{queue}', false)")
+        else:
+            session.close()

@@ -26,6 +26,7 @@ import sys
 import threading
 import time
 from collections import deque
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import NoReturn
 
@@ -105,15 +106,16 @@ class Resolver:
     def release(self) -> None:
         self._held = False
 
-    def run(self) -> NoReturn:
+    def run(self, before_connection: Callable[[], None]) -> NoReturn:
         while True:
-            self._answer_when_usable()
+            self._answer_when_usable(before_connection)
 
-    def _answer_when_usable(self) -> None:
+    def _answer_when_usable(self, before_connection: Callable[[], None]) -> None:
         # Repeated questions pile up during an outage. The latest ones are those that PgBouncer still waits for.
         questions: deque[Question] = deque(maxlen=256)
         while not questions:
             self._receive(questions, 0)
+        before_connection()
         began, reported = time.monotonic(), False
         while True:
             with contextlib.suppress(BlockingIOError):

@@ -7,9 +7,11 @@ already dead or shutting down.
 from __future__ import annotations
 
 import contextlib
+import itertools
 import select
 import socket
 import subprocess
+import time
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import Enum
@@ -20,6 +22,8 @@ HANDSHAKES = 10
 """Handshakes that begin within that time, until one is answered."""
 TIMEOUTS = "connect_timeout=10 tcp_user_timeout=2000 keepalives_idle=1 keepalives_interval=1"
 """A slow server gets ten seconds. A machine that vanishes during the login is given up after two."""
+OUTAGE_INTERVAL, USUAL_TURNS = 3.0, 10
+"""Seconds between the checks of an unreachable server. A reachable one is checked in every tenth of these turns."""
 START_TIME = "extract(epoch FROM pg_catalog.pg_postmaster_start_time())"
 SYSTEM_IDENTIFIER = f"((pg_catalog.pg_control_system()).system_identifier + {2**64}) % {2**64}"
 """Unsigned, as Patroni has it. The function returns a negative number for data that is created after 2038."""
@@ -54,6 +58,25 @@ class Server:
 
     environment: Mapping[str, str] = field(repr=False)
     address: str = ""
+    _absent_since: float | None = None
+
+    @property
+    def unreachable_for(self) -> float:
+        """Seconds since the first of the checks that have all found no server; 0 if the last one found it."""
+        since = self._absent_since
+        return 0.0 if since is None else time.monotonic() - since
+
+    @property
+    def connection_string(self) -> str:
+        """Completes the environment. It has the last address that worked, so that a login needs no DNS."""
+        return f"hostaddr='{self.address}' dbname=postgres sslmode=prefer {TIMEOUTS}"
+
+    def watch(self) -> None:
+        """Keep :attr:`unreachable_for` current without clients. A server that listens is spared the login."""
+        for turn in itertools.count(1):
+            time.sleep(OUTAGE_INTERVAL)
+            if self._absent_since is not None or (turn % USUAL_TURNS == 0 and not self._listens()):
+                self.state()
 
     def state(self) -> State:
         """Log in as the pooler's role."""
@@ -61,6 +84,14 @@ class Server:
 
     def ask(self, expression: str) -> Answer:
         """Check the state, and evaluate an SQL expression in the same session."""
+        answer = self._ask(expression)
+        if answer.state is not State.ABSENT:
+            self._absent_since = None
+        elif self._absent_since is None:
+            self._absent_since = time.monotonic()
+        return answer
+
+    def _ask(self, expression: str) -> Answer:
         if not self._listens():
             return Answer(State.ABSENT)
         try:
@@ -97,7 +128,7 @@ class Server:
         return self._run("pg_isready", "--timeout=10").returncode == 0
 
     def _run(self, *command: str) -> subprocess.CompletedProcess[bytes]:
-        command = (*command, "-d", f"hostaddr={self.address} dbname=postgres sslmode=prefer {TIMEOUTS}")
+        command = (*command, "-d", self.connection_string)
         return subprocess.run(command, env=self.environment, stdin=subprocess.DEVNULL, capture_output=True, check=False)
 
 

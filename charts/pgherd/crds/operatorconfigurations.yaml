@@ -1162,7 +1162,7 @@ spec:
                   connection_pooler_max_db_connections:
                     type: integer
                     format: int32
-                    description: Connections to the database, shared evenly by the pooler pods (integer division).
+                    description: Connections to each database, shared evenly by the pooler pods (integer division).
                   connection_pooler_mount_token:
                     type: boolean
                     description: Mount the service account's token in pooler pods. PgBouncer needs none, but an injected container

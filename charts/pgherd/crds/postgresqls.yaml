@@ -400,7 +400,7 @@ spec:
                   maxDBConnections:
                     type: integer
                     format: int32
-                    description: Total connections to the database, divided by the number of pods (integer division). pgherd's
+                    description: Most connections to each database, divided by the number of pods (integer division). pgherd's
                       pooler image applies a new value without new pods.
                   mode:
                     type: string

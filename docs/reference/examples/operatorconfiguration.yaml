@@ -571,7 +571,7 @@ configuration:
     connection_pooler_image: "ghcr.io/zalando/postgres-operator/pgbouncer:v2.0.1"
     # Pool mode.
     connection_pooler_mode: "transaction"
-    # Connections to the database, shared evenly by the pooler pods (integer division).
+    # Connections to each database, shared evenly by the pooler pods (integer division).
     connection_pooler_max_db_connections: 60
     # Mount the service account's token in pooler pods. PgBouncer needs none, but an injected
     # container may.

@@ -167,7 +167,7 @@ spec:
   connectionPooler:
     # Pooler image.
     dockerImage: "example"
-    # Total connections to the database, divided by the number of pods (integer division). pgherd's
+    # Most connections to each database, divided by the number of pods (integer division). pgherd's
     # pooler image applies a new value without new pods.
     maxDBConnections: 1
     # Pool mode.

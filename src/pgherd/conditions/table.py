@@ -164,7 +164,7 @@ CONDITIONS: Mapping[str, Description] = {
                 WARNING, "members are missing or do not follow the primary", names_edits=True
             ),
             Reason.POOLERS_UNHEALTHY: Meaning(
-                WARNING, "pods of a connection pooler do not run", "pooling.md", names_edits=True
+                WARNING, "pooler pods do not run, or cannot reach the primary", "pooling.md", names_edits=True
             ),
             Reason.STORE_UNREACHABLE: Meaning(WARNING, "members cannot use etcd; the message says why", "etcd.md"),
             Reason.UNKNOWN: Meaning(PASSING, "the members are unreachable", _NO_EVIDENCE),

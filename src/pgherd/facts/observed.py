@@ -246,6 +246,11 @@ class Observed:
         return gates_of(self.key.name, (*self.pods, *(pod for pod in pods if LABEL in pod.metadata.labels)))
 
     @property
+    def primary_gates(self) -> tuple[Gate, ...]:
+        """The gates of the primary's pooler that have answered, and whose pods stay."""
+        return tuple(gate for gate in self.gates if gate.pooler.endswith("-pooler") and not gate.terminating)
+
+    @property
     def secrets(self) -> Mapping[str, SecretObject]:
         """Name → Secret."""
         children = self.children.get("Secret", {})

@@ -18,6 +18,9 @@ SIDECAR = "connection-pooler"
 GATE, GATE_BESIDE_PATRONI = 8008, 8009
 """Ports of the gate of PgBouncer: in a pooler pod, and for the primary's pooler in a database pod."""
 
+UNREACHABLE = "Server-Unreachable-Seconds"
+"""Header in the answers of a gate."""
+
 _SIDECARS = {SIDECAR: ("-pooler", GATE_BESIDE_PATRONI), f"{SIDECAR}-repl": ("-pooler-repl", GATE_BESIDE_PATRONI + 1)}
 """Container → end of the pooler's name, and port of its gate."""
 
@@ -60,7 +63,9 @@ class RunningPooler:
 class Gate:
     """The HTTP endpoint of one PgBouncer container (:mod:`pgherd_pooler.gate`), which other images lack.
 
-    ``settings`` are the variables that it can change, if it was asked for them.
+    ``settings`` are the variables that it can change, if it was asked for them. ``unreachable_for`` is the number of
+    seconds for which the pod has not reached its server. Images up to 0.3.0 neither report that nor close idle
+    connections near a limit.
     """
 
     pooler: str
@@ -70,6 +75,8 @@ class Gate:
     ready: bool = True
     terminating: bool = False
     settings: Mapping[str, str] = field(default_factory=dict)
+    unreachable_for: int = 0
+    closes_idle_connections: bool = True
 
     @property
     def url(self) -> str:

@@ -1,4 +1,4 @@
-"""Asks PgBouncer's gates for the settings that can change without a new pod.
+"""Asks PgBouncer's gates for the settings that can change without a new pod, and whether they reach the server.
 
 Only pgherd's pooler image has a gate. Pods that do not answer are left out.
 """
@@ -12,7 +12,7 @@ from dataclasses import replace
 import aiohttp
 import msgspec
 
-from pgherd.facts.poolers import Gate
+from pgherd.facts.poolers import UNREACHABLE, Gate
 
 TIMEOUT = aiohttp.ClientTimeout(total=2.0, sock_connect=0.5)
 
@@ -23,9 +23,12 @@ async def answering_gates(http: aiohttp.ClientSession, gates: Iterable[Gate]) ->
     async def ask(gate: Gate) -> Gate | None:
         try:
             async with http.get(f"{gate.url}/settings", timeout=TIMEOUT) as answer:
-                return replace(gate, settings=msgspec.json.decode(await answer.read(), type=dict[str, str]))
+                settings = msgspec.json.decode(await answer.read(), type=dict[str, str])
         except (aiohttp.ClientError, TimeoutError, msgspec.DecodeError):
             return None
+        seconds = answer.headers.get(UNREACHABLE, "")
+        unreachable_for = int(seconds) if seconds.isdecimal() else 0
+        return replace(gate, settings=settings, unreachable_for=unreachable_for, closes_idle_connections=bool(seconds))
 
     answers = await asyncio.gather(*(ask(gate) for gate in gates if gate.ready))
     return tuple(gate for gate in answers if gate is not None)

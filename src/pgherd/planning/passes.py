@@ -58,6 +58,7 @@ from pgherd.plan.members.template_check import asks_for_needs
 from pgherd.plan.permissions import without_rights
 from pgherd.plan.plan import Plan, Section
 from pgherd.plan.planner import plan_cluster
+from pgherd.plan.pooler_notices import pooler_notices
 from pgherd.plan.previous_secrets import previous_secrets
 from pgherd.plan.secret_logins import without_foreign_logins
 from pgherd.plan.status.derive import StatusFacts
@@ -110,18 +111,20 @@ class PlannedPass:
         complaints += tenant_notices(self.observed, self.context)
         complaints += creation_notices(self.observed, self.context)
         complaints += ignored_settings(self.observed, self.context)
+        complaints += pooler_notices(self.observed, self.context)
         return (*advice(self.context), *complaints)
 
     @property
     def unsettled(self) -> bool:
-        """True if a member is unhealthy or silent, or the catalogs were unreadable. The next pass may differ."""
+        """True if a member is unhealthy or silent, a pooler is cut off, or the catalogs were unreadable."""
         observed = self.observed
         if is_deleting(observed):
             return False
         catalogs = observed.catalogs
         unread = not catalogs.is_whole if isinstance(catalogs, Catalogs) else catalogs is not NOT_ASKED
         is_silent = any(one.silent_for is not None for one in observed.instances)
-        return unread or is_silent or any(not one.is_healthy or one.is_rejoining for one in observed.instances)
+        is_unhealthy = any(not one.is_healthy or one.is_rejoining for one in observed.instances)
+        return unread or is_silent or is_unhealthy or any(gate.unreachable_for for gate in observed.primary_gates)
 
     @property
     def database(self) -> Address | None:

@@ -81,7 +81,7 @@ class ConnectionPoolerDefaults(OptionSection):
     )
     """Pool mode."""
     connection_pooler_max_db_connections: Int32 = option(60)
-    """Connections to the database, shared evenly by the pooler pods (integer division)."""
+    """Connections to each database, shared evenly by the pooler pods (integer division)."""
     connection_pooler_mount_token: bool = option(False)
     """Mount the service account's token in pooler pods. PgBouncer needs none, but an injected container may."""
     connection_pooler_default_cpu_request: CpuOrEmpty = option("")

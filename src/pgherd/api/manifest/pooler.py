@@ -28,7 +28,7 @@ class ConnectionPooler(ApiModel):
     docker_image: str | None = Field(default=None, alias="dockerImage")
     """Pooler image."""
     max_db_connections: Int32 | None = Field(default=None, alias="maxDBConnections")
-    """Total connections to the database, divided by the number of pods (integer division). pgherd's pooler image
+    """Most connections to each database, divided by the number of pods (integer division). pgherd's pooler image
     applies a new value without new pods.
     """
     mode: Literal["session", "transaction"] | None = None

@@ -22,7 +22,8 @@ from pgherd.desired.pods.environment import Environment, overriding, secret_vari
 from pgherd.desired.pods.resources import ResourceDefaults, container_resources, requested_by
 from pgherd.desired.pods.security import image_user, pooler_container_security
 from pgherd.desired.pods.tls import certificates
-from pgherd.desired.poolers.settings import pooler_instances, pooler_section, pooler_user, sidecar_poolers
+from pgherd.desired.poolers.settings import pooler_section, pooler_user, sidecar_poolers
+from pgherd.desired.poolers.sizes import pod_sizes
 from pgherd.desired.server_certificate import makes_certificate
 from pgherd.facts.poolers import GATE_BESIDE_PATRONI, SIDECAR
 from pgjobs.keys import SIDECAR_POOLER
@@ -33,7 +34,6 @@ USER, GROUP = 100, 101
 EXTRA = "CONNECTION_POOLER_EXTRA_"
 """Prefix of the variables that become settings of PgBouncer."""
 _MAX_CLIENTS = "10000"
-_DEFAULT_CONNECTIONS = 60
 
 
 @dataclass(frozen=True)
@@ -89,7 +89,7 @@ def pooler_container(ctx: Context, role: ServiceRole, place: PoolerPlacement) ->
 def _environment(ctx: Context, role: ServiceRole, place: PoolerPlacement) -> Environment:
     section, config = pooler_section(ctx), ctx.config.connection_pooler
     secret = secret_name(ctx, pooler_user(ctx))
-    connections = _connections(ctx)
+    sizes = pod_sizes(ctx)
     environment = [
         variable("PGHOST", service_name(ctx, role)),
         variable("PGPORT", "5432"),
@@ -98,11 +98,11 @@ def _environment(ctx: Context, role: ServiceRole, place: PoolerPlacement) -> Env
         secret_variable("PGPASSWORD", secret, "password"),
         variable("CONNECTION_POOLER_PORT", str(place.port)),
         variable("CONNECTION_POOLER_MODE", section.mode or config.connection_pooler_mode),
-        variable("CONNECTION_POOLER_DEFAULT_SIZE", str(connections // 2)),
-        variable("CONNECTION_POOLER_MIN_SIZE", str(connections // 2 // 2)),
-        variable("CONNECTION_POOLER_RESERVE_SIZE", str(connections // 2 // 2)),
+        variable("CONNECTION_POOLER_DEFAULT_SIZE", str(sizes.pool)),
+        variable("CONNECTION_POOLER_MIN_SIZE", str(sizes.pool // 2)),
+        variable("CONNECTION_POOLER_RESERVE_SIZE", str(sizes.reserve)),
         variable("CONNECTION_POOLER_MAX_CLIENT_CONN", _MAX_CLIENTS),
-        variable("CONNECTION_POOLER_MAX_DB_CONN", str(connections)),
+        variable("CONNECTION_POOLER_MAX_DB_CONN", str(sizes.database)),
     ]
     if role is ServiceRole.REPLICA and ctx.postgresql.spec.max_replica_lag is not None:
         # Kubernetes keeps the connections to a pod that left the Service, so PgBouncer has to renew them.
@@ -145,17 +145,6 @@ def _sidecar_environment(ctx: Context, place: PoolerPlacement) -> Environment:
     rotated = credential.rotated if credential is not None else ""
     ports = [variable("CONNECTION_POOLER_GATE_PORT", str(place.gate)), variable("CONNECTION_POOLER_PATIENCE", "0")]
     return [*ports, *([variable("PGHERD_LOGIN_ROTATED", rotated)] if rotated else [])]
-
-
-def _connections(ctx: Context) -> int:
-    """Connections to the database that one pod may hold: all pods of a pooler share the number that is asked for.
-
-    Sidecars also divide by the pooler's instance count. Using the member count would recreate all pods on scaling.
-    """
-    connections = pooler_section(ctx).max_db_connections
-    if connections is None:
-        connections = ctx.config.connection_pooler.connection_pooler_max_db_connections
-    return max(0, _DEFAULT_CONNECTIONS if connections is None else connections) // pooler_instances(ctx)
 
 
 def _defaults(ctx: Context) -> ResourceDefaults:

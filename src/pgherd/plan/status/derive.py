@@ -48,6 +48,7 @@ from pgherd.plan.status.in_sync import in_sync_conditions
 from pgherd.plan.status.isolation import isolation_conditions
 from pgherd.plan.status.last_change import LAST_CHANGE, last_change, with_edited_fields
 from pgherd.plan.status.logs import log_conditions
+from pgherd.plan.status.poolers import pooler_problems
 from pgherd.plan.status.recovery_reports import recovery_conditions, recovery_wait
 from pgherd.plan.status.replica_service import replica_service_conditions
 from pgherd.plan.status.replication import replication_conditions
@@ -100,7 +101,7 @@ def derive_status(facts: StatusFacts, now: str) -> Status:
     verdicts = (
         _ready(facts, datetime.fromisoformat(now)),
         progressing,
-        _degraded(facts),
+        _degraded(facts, datetime.fromisoformat(now)),
         validity,
         _paused(facts),
         *disk_space_conditions(facts.observed),
@@ -371,9 +372,9 @@ def _blocked(facts: StatusFacts) -> DerivedCondition:
     return DerivedCondition(ConditionType.PROGRESSING, True, reason, describe_blocked(blocked), details=details)
 
 
-def _degraded(facts: StatusFacts) -> DerivedCondition:
+def _degraded(facts: StatusFacts, now: datetime) -> DerivedCondition:
     """Report lost or endangered data before all other problems. A failed step keeps its reason."""
-    others, loss = _malfunctions(facts), describe_loss(facts)
+    others, loss = _malfunctions(facts, now), describe_loss(facts)
     message = loss or describe_risk(facts)
     if not message:
         return others
@@ -385,7 +386,7 @@ def _degraded(facts: StatusFacts) -> DerivedCondition:
     )
 
 
-def _malfunctions(facts: StatusFacts) -> DerivedCondition:
+def _malfunctions(facts: StatusFacts, now: datetime) -> DerivedCondition:
     kind = ConditionType.DEGRADED
     if facts.failures:
         return DerivedCondition(kind, True, Reason.STEP_FAILED, "; ".join(dict.fromkeys(facts.failures)))
@@ -407,7 +408,7 @@ def _malfunctions(facts: StatusFacts) -> DerivedCondition:
     if facts.missing:
         unhealthy.append(f"{facts.missing} of {facts.desired} members do not exist")
         unhealthy += filter(None, (why_missing(facts.observed),))
-    poolers = [pooler.problem for pooler in facts.observed.poolers if pooler.problem]
+    poolers = list(pooler_problems(facts, now))
     if unhealthy and (facts.created or troubled):
         return DerivedCondition(
             kind,
