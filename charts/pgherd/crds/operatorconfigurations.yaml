@@ -103,11 +103,9 @@ spec:
                 description: 'Where Patroni keeps its state: true in ConfigMaps, with services that select pods by label;
                   false in Endpoints, with a master service without selector. Scale clusters to one pod before a change: clusters
                   with several pods are left as they are, because their members would lose contact with each other.'
-                default: true
               docker_image:
                 type: string
                 description: Spilo image for all database pods; the manifest field `dockerImage` wins.
-                default: ghcr.io/zalando/spilo-18:4.1-p2
               workers:
                 type: integer
                 format: int32
@@ -249,7 +247,6 @@ spec:
                     minimum: 0
                     description: Days after which roles left over from rotation are dropped; checked only when a rotation
                       happens or rotation is switched off for a user. Raised to twice the interval (with a warning) if smaller.
-                    default: 120
                 description: System roles and password rotation.
               major_version_upgrade:
                 type: object
@@ -264,7 +261,6 @@ spec:
                       a higher version in the manifest triggers it; `full`: in addition clusters below `minimal_major_version`
                       are upgraded to `target_major_version` without touching the manifest. ConfigMap values are not checked;
                       an unknown value behaves like `manual`.'
-                    default: manual
                   major_version_upgrade_team_allow_list:
                     type: array
                     items:
@@ -274,11 +270,9 @@ spec:
                     type: string
                     description: Lowest acceptable major version in mode `full`. Compared as integers; unparsable counts as
                       0.
-                    default: '14'
                   target_major_version:
                     type: string
                     description: Version used for clusters below the minimum in mode `full`.
-                    default: '18'
                 description: Policy for major version upgrades.
               kubernetes:
                 type: object
@@ -524,7 +518,6 @@ spec:
                     type: string
                     description: 'Secret with the token for the Teams API, keys `read-only-token-type` and `read-only-token-secret`.
                       Without namespace: the one of the operator.'
-                    default: postgres-operator
                   infrastructure_roles_secret_name:
                     type: string
                     description: 'Deprecated, use `infrastructure_roles_secrets`. Secret with the keys `user1`, `password1`,
@@ -884,6 +877,12 @@ spec:
                   additional_secret_mount_path:
                     type: string
                     description: Mount path of that secret.
+                  enable_ebs_gp3_migration:
+                    type: boolean
+                    description: Without effect. Accepted because configurations of the Zalando operator 1.x have it.
+                  enable_ebs_gp3_migration_max_size:
+                    type: integer
+                    description: Without effect. Accepted because configurations of the Zalando operator 1.x have it.
                 description: Cloud storage and credentials.
               logical_backup:
                 type: object
@@ -897,7 +896,6 @@ spec:
                   logical_backup_docker_image:
                     type: string
                     description: Image of the backup job. `pgherd/postgres` also works.
-                    default: ghcr.io/zalando/postgres-operator/logical-backup:v2.0.1
                   logical_backup_format:
                     type: string
                     enum:
@@ -1151,7 +1149,6 @@ spec:
                   connection_pooler_image:
                     type: string
                     description: Image of the pooler.
-                    default: ghcr.io/zalando/postgres-operator/pgbouncer:v2.0.1
                   connection_pooler_mode:
                     type: string
                     enum:
@@ -1192,6 +1189,9 @@ spec:
                     description: Default for Patroni `failsafe_mode`; manifest `patroni.failsafe_mode` wins. With etcd, unset
                       means on.
                 description: Defaults of Patroni.
+              enable_crd_validation:
+                type: boolean
+                description: Without effect. Accepted because configurations of the Zalando operator 1.x have it.
             description: Settings of the operator.
           status:
             type: object

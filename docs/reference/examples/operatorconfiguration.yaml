@@ -433,6 +433,10 @@ configuration:
     additional_secret_mount: "example"
     # Mount path of that secret.
     additional_secret_mount_path: "example"
+    # Without effect. Accepted because configurations of the Zalando operator 1.x have it.
+    enable_ebs_gp3_migration: true
+    # Without effect. Accepted because configurations of the Zalando operator 1.x have it.
+    enable_ebs_gp3_migration_max_size: 1
   # The logical backup job.
   logical_backup:
     # Cron schedule of dumps; `logicalBackupSchedule` of a manifest wins. The CRD accepts numbers, `*`
@@ -589,3 +593,5 @@ configuration:
     # Default for Patroni `failsafe_mode`; manifest `patroni.failsafe_mode` wins. With etcd, unset
     # means on.
     enable_patroni_failsafe_mode: false
+  # Without effect. Accepted because configurations of the Zalando operator 1.x have it.
+  enable_crd_validation: true

@@ -15,6 +15,7 @@ from typing import Any
 
 from pgherd.api import operation
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
+from pgherd.api.configuration.removed import with_removed_options
 from pgherd.api.manifest import postgres_database
 from pgherd.api.manifest.postgres_team import PostgresTeamSpec
 from pgherd.api.manifest.spec import PostgresqlSpec
@@ -215,7 +216,8 @@ def operator_configuration_crd(categories: Sequence[str] = CATEGORIES) -> dict[s
         ("State", "string", '.status.conditions[?(@.type=="ConfigurationValid")].reason'),
     )
     status = _status() | {"default": {"conditions": [_NOT_READ]}}
-    schema = _object("configuration", structural(OperatorConfiguration), "Settings of the operator.", status)
+    options = with_removed_options(structural(OperatorConfiguration))
+    schema = _object("configuration", options, "Settings of the operator.", status)
     names = _names("OperatorConfiguration", "operatorconfigurations", "opconfig", categories)
     return _definition(names, schema, columns)
 

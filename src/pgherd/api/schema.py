@@ -103,7 +103,7 @@ def _structural(model: type[BaseModel], described: bool) -> dict[str, Any]:
         child = node(field.annotation, field.metadata, described)
         if texts.get(name):
             child["description"] = texts[name]
-        if defaults is not None and defaults.schema_default is not None:
+        if defaults is not None and defaults.in_schema:
             child["default"] = defaults.schema_default
         out["properties"][field.alias or name] = child
     required = [field.alias or name for name, field in model.model_fields.items() if field.is_required()]

@@ -10,6 +10,7 @@ from pgherd.api.crd import crds, operator_configuration_crd, postgresql_crd
 from pgherd.api.manifest.removed import REMOVED
 from pgherd.api.reference.differences import DEFAULT_DIFFERENCES, SCHEMA_DIFFERENCES, Difference
 from tests.pgherd.api.nodes import Node, flatten, reference_fields, reference_options
+from tests.support.platform.zalando_chart import TABLE, schema_defaults
 
 
 def schema_of(crd: dict[str, Any]) -> dict[str, Any]:
@@ -50,7 +51,9 @@ def test_additional_fields_are_listed() -> None:
 
 
 def test_every_listed_difference_is_real() -> None:
-    nodes = {path: Node(one["type"], one["constraints"]) for path, one in reference_fields().items()}
+    nodes = {
+        path: Node(one["type"], one["constraints"], one["schema_default"]) for path, one in reference_fields().items()
+    }
     for path, one in reference_options().items():
         nodes[f"configuration.{path}"] = reference_option_node(one)
     ours = FIELDS | OPTIONS
@@ -59,10 +62,7 @@ def test_every_listed_difference_is_real() -> None:
         assert hits, entry
         for path in hits:
             reference = nodes.get(path)
-            assert reference is None or (reference.type, reference.constraints) != (
-                ours[path].type,
-                ours[path].constraints,
-            )
+            assert reference is None or reference != without_description(ours[path])
 
 
 def reference_option_node(record: dict[str, Any]) -> Node:
@@ -85,6 +85,13 @@ def test_every_zalando_option_exists(path: str) -> None:
         assert OPTIONS[f"{full}[]"].constraints == {"pattern": pattern}
     for item in record.get("item_fields", ()):
         assert OPTIONS[f"{full}[].{item['name']}"].type == {"bool": "boolean"}.get(item["type"], "string")
+
+
+@pytest.mark.parametrize("version", TABLE)
+def test_no_default_instructs_a_release_that_returns(version: str) -> None:
+    """Each of its options has a place in our schema, with its own default or none."""
+    ours = {path: OPTIONS[f"configuration.{path}"].default for path in schema_defaults(version)}
+    assert {path for path, default in schema_defaults(version).items() if ours[path] not in (None, default)} == set()
 
 
 def test_additional_options_are_listed() -> None:

@@ -49,7 +49,7 @@ class PatroniDefaults(OptionSection):
 class MajorVersionUpgrade(OptionSection):
     """Section ``major_version_upgrade``."""
 
-    major_version_upgrade_mode: Literal["off", "manual", "full"] = option("manual", schema_default=SAME, fallback=True)
+    major_version_upgrade_mode: Literal["off", "manual", "full"] = option("manual", fallback=True)
     """`off`: operator never runs the upgrade script except for teams on the allow list; `manual`: a higher version in
     the manifest triggers it; `full`: in addition clusters below `minimal_major_version` are upgraded to
     `target_major_version` without touching the manifest. ConfigMap values are not checked; an unknown value behaves
@@ -57,9 +57,9 @@ class MajorVersionUpgrade(OptionSection):
     """
     major_version_upgrade_team_allow_list: list[str] = option([])
     """Teams whose clusters are upgraded even in mode `off`. Exact, case-sensitive match with `teamId`."""
-    minimal_major_version: str = option("14", schema_default=SAME, fallback=True)
+    minimal_major_version: str = option("14", fallback=True)
     """Lowest acceptable major version in mode `full`. Compared as integers; unparsable counts as 0."""
-    target_major_version: str = option("18", schema_default=SAME, fallback=True)
+    target_major_version: str = option("18", fallback=True)
     """Version used for clusters below the minimum in mode `full`."""
 
 
@@ -72,9 +72,7 @@ class ConnectionPoolerDefaults(OptionSection):
     """Schema that receives the lookup function in every database."""
     connection_pooler_user: str = option("pooler", schema_default=SAME, fallback=True)
     """Role that the pooler connects with. Must differ from `super_username`."""
-    connection_pooler_image: str = option(
-        "ghcr.io/zalando/postgres-operator/pgbouncer:v2.0.1", schema_default=SAME, fallback=True
-    )
+    connection_pooler_image: str = option("ghcr.io/zalando/postgres-operator/pgbouncer:v2.0.1", fallback=True)
     """Image of the pooler."""
     connection_pooler_mode: Literal["session", "transaction"] = option(
         "transaction", schema_default=SAME, fallback=True

@@ -20,6 +20,7 @@ from pgherd.api.configuration.etcd import etcd_warnings
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration, Origin
 from pgherd.api.configuration.option import State
 from pgherd.api.configuration.options import Option, all_options, value_of
+from pgherd.api.configuration.removed import chosen_removed_options
 from pgherd.api.duration import format_duration
 from pgherd.api.manifest.embedded import check
 from pgherd.api.reference.support import WITHOUT_EFFECT
@@ -28,19 +29,6 @@ from pgherd.api.types import API_VERSION
 from pgherd.api.windows import parse_window
 from pgherd.errors import Fault, ManifestError
 from pgherd.fields.paths import shown
-
-REMOVED_OPTIONS = frozenset(
-    {
-        "enable_crd_validation",
-        "enable_ebs_gp3_migration",
-        "enable_ebs_gp3_migration_max_size",
-        "node_eol_label",
-        "resync_period_pod",
-    }
-)
-"""Options of earlier releases of the Zalando operator that version 2 no longer has."""
-RENAMED_OPTIONS = {"dns_name_format": "master_dns_name_format", "service_account_name": "pod_service_account_name"}
-"""Options of its early releases, and their successors."""
 
 
 def plain(value: Any) -> Any:
@@ -224,7 +212,7 @@ def notices(config: OperatorConfiguration, content: Mapping[str, Any] | None = N
             out.append(Fault(path, f"has no effect here: {WITHOUT_EFFECT[path]}", fix))
         out += _significant_spaces(path, value_of(config, path))
     out += [*unusable_options(config), *etcd_warnings(config)]
-    out += [Fault(key, "was removed and has no effect", "remove it") for key in content or () if key in REMOVED_OPTIONS]
+    out += [Fault(key, "was removed and has no effect", "remove it") for key in chosen_removed_options(content or {})]
     for index, text in enumerate(config.maintenance_windows):
         try:
             parse_window(text)

@@ -66,12 +66,12 @@ class General(OptionSection):
     """Secret in each cluster's namespace with `tls.crt` and `tls.key`, which Patroni shows to etcd. Turns on TLS."""
     etcd_credentials_secret: str = option("")
     """Secret in each cluster's namespace with the `username` and `password` for etcd."""
-    kubernetes_use_configmaps: bool = option(True, schema_default=SAME)
+    kubernetes_use_configmaps: bool = option(True)
     """Where Patroni keeps its state: true in ConfigMaps, with services that select pods by label; false in Endpoints,
     with a master service without selector. Scale clusters to one pod before a change: clusters with several pods are
     left as they are, because their members would lose contact with each other.
     """
-    docker_image: str = option("ghcr.io/zalando/spilo-18:4.1-p2", schema_default=SAME, fallback=True)
+    docker_image: str = option("ghcr.io/zalando/spilo-18:4.1-p2", fallback=True)
     """Spilo image for all database pods; the manifest field `dockerImage` wins."""
     workers: Annotated[UInt32, Field(ge=1)] = option(8, schema_default=SAME, fallback=True)
     """Number of clusters that are reconciled concurrently."""

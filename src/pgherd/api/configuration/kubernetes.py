@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Literal
 
-from pgherd.api.configuration.option import SAME, OptionSection, ReadinessMerge, State, duration, option
+from pgherd.api.configuration.option import SAME, InCode, OptionSection, ReadinessMerge, State, duration, option
 from pgherd.api.configuration.roles import RoleDefinition
 from pgherd.api.duration import Duration
 from pgherd.api.manifest.embedded import Probe
@@ -105,7 +105,7 @@ class Kubernetes(OptionSection):
     to the address of the leader's pod.
     """
     oauth_token_secret_name: NamespacedName = option(
-        "postgresql-operator", schema_default="postgres-operator", missing=""
+        "postgresql-operator", schema_default=InCode("postgres-operator"), missing=""
     )
     """Secret with the token for the Teams API, keys `read-only-token-type` and `read-only-token-secret`. Without
     namespace: the one of the operator.

@@ -17,9 +17,7 @@ class LogicalBackup(OptionSection):
     """Cron schedule of dumps; `logicalBackupSchedule` of a manifest wins. The CRD accepts numbers, `*` and `/step`
     only; a ConfigMap accepts whatever CronJobs accept.
     """
-    logical_backup_docker_image: str = option(
-        "ghcr.io/zalando/postgres-operator/logical-backup:v2.0.1", schema_default=SAME, fallback=True
-    )
+    logical_backup_docker_image: str = option("ghcr.io/zalando/postgres-operator/logical-backup:v2.0.1", fallback=True)
     """Image of the backup job. `pgherd/postgres` also works."""
     logical_backup_format: Literal["sql", "databases"] = option("sql", schema_default=SAME)
     """`sql`: one file by `pg_dumpall`. `databases`: one file for each database, dumped in parallel, in the form that

@@ -32,7 +32,7 @@ class Origin(Enum):
     GIVEN = "given"
     """Written in the configuration object."""
     SCHEMA_DEFAULT = "default of the CRD"
-    """The section is present without this key, so the API server filled it in."""
+    """The section is present without this key, so the default of a present section applies."""
     BUILT_IN = "built-in default"
     """Nothing was given."""
     EMPTY_REPLACED = "built-in default, in place of an empty value"

@@ -9,6 +9,9 @@ There are three layers in the CRD form (spec api 3.3), and one built-in value in
 ``fallback``        CRD form: an explicit empty value ('', 0, [], {}) means ``missing``, too
 ==================  ==========================================================================================
 
+The CRD outlives pgherd, and its defaults would instruct a Zalando operator that returns. So an option whose default
+differs between that operator's releases has none in the schema: it has only ``missing``, or an :class:`InCode`.
+
 Values are in the notation of the CRD (durations as text); the model's fields hold the typed value.
 
 Every section derives from :class:`OptionSection`.
@@ -36,6 +39,13 @@ class _SameAsDefault:
 SAME = _SameAsDefault()
 
 
+@dataclass(frozen=True)
+class InCode:
+    """A ``schema_default`` that pgherd applies when it reads the object. The API server does not know it."""
+
+    value: Any
+
+
 class State(Enum):
     """Support status of an option (spec api 3.6)."""
 
@@ -50,6 +60,7 @@ class Defaults:
 
     default: Any
     schema_default: Any
+    in_schema: bool
     missing: Any
     fallback: bool
     configmap: bool
@@ -67,9 +78,11 @@ def _layers(
     state: State = State.ACTIVE,
 ) -> dict[str, Any]:
     """The layers of one option, in the shape that a field carries. ``forms`` is ``both``, ``configmap`` or ``crd``."""
+    with_section = schema_default.value if isinstance(schema_default, InCode) else schema_default
     defaults = Defaults(
         default=default,
-        schema_default=default if schema_default is SAME else schema_default,
+        schema_default=default if with_section is SAME else with_section,
+        in_schema=schema_default is not None and not isinstance(schema_default, InCode),
         missing=default if missing is SAME else missing,
         fallback=fallback,
         configmap=forms in ("both", "configmap"),

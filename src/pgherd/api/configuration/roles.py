@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pgherd.api.base import ApiModel
-from pgherd.api.configuration.option import SAME, OptionSection, option
+from pgherd.api.configuration.option import SAME, InCode, OptionSection, option
 from pgherd.api.types import StringMap, UInt32
 
 
@@ -27,7 +27,7 @@ class Users(OptionSection):
     """
     password_rotation_interval: UInt32 = option(90, schema_default=SAME, fallback=True)
     """Days between rotations (1 is the shortest useful value)."""
-    password_rotation_user_retention: UInt32 = option(180, schema_default=120, fallback=True)
+    password_rotation_user_retention: UInt32 = option(180, schema_default=InCode(120), fallback=True)
     """Days after which roles left over from rotation are dropped; checked only when a rotation happens or rotation is
     switched off for a user. Raised to twice the interval (with a warning) if smaller.
     """

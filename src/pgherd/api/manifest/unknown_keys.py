@@ -12,6 +12,7 @@ from typing import Any
 from pydantic import BaseModel
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
+from pgherd.api.configuration.removed import with_removed_options
 from pgherd.api.manifest.postgres_database import PostgresDatabaseSpec
 from pgherd.api.manifest.postgres_team import PostgresTeamSpec
 from pgherd.api.manifest.spec import PostgresqlSpec
@@ -60,7 +61,8 @@ def unknown_keys(obj: Mapping[str, Any], kind: str = "postgresql") -> list[Fault
     if kind not in _CONTENT:
         return []
     key, model = _CONTENT[kind]
-    schema = {"properties": {key: structural(model, described=False)}}
+    known = structural(model, described=False)
+    schema = {"properties": {key: with_removed_options(known) if model is OperatorConfiguration else known}}
     content = {name: value for name, value in obj.items() if name not in _EVERYWHERE}
     return list(_unknown(schema, content, ()))
 

@@ -318,6 +318,23 @@ SCHEMA_DIFFERENCES: tuple[Difference, ...] = (
         "as for CPU, and as for amounts of memory in manifests",
         {"pattern": P_MEMORY_OR_EMPTY},
     ),
+    Difference(
+        r"configuration\.(kubernetes_use_configmaps|docker_image|users\.password_rotation_user_retention"
+        r"|major_version_upgrade\.(major_version_upgrade_mode|minimal_major_version|target_major_version)"
+        r"|kubernetes\.oauth_token_secret_name|logical_backup\.logical_backup_docker_image"
+        r"|connection_pooler\.connection_pooler_image)",
+        "the API server writes the default into the object",
+        "the operator applies the same default",
+        "1.x has other defaults, and would follow these after a return to it",
+        {"default": None},
+    ),
+    Difference(
+        r"configuration\.(enable_crd_validation|aws_or_gcp\.enable_ebs_gp3_migration(_max_size)?)",
+        "removed in version 2",
+        "accepted, without effect",
+        "a configuration of 1.x can be applied again, as in `helm rollback`",
+        {},
+    ),
 )
 """Differences of the CRDs."""
 

@@ -5,16 +5,18 @@ If all fields are valid, the child objects are also built, and any failure to bu
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from pgherd.api.configuration.checks import unusable_options
-from pgherd.api.configuration.compat import REMOVED_OPTIONS, RENAMED_OPTIONS, notices
+from pgherd.api.configuration.compat import notices
 from pgherd.api.configuration.configmap import keys
 from pgherd.api.configuration.crd_form import default_configuration
 from pgherd.api.configuration.etcd import etcd_notes
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
+from pgherd.api.configuration.removed import REMOVED_OPTIONS, RENAMED_OPTIONS
 from pgherd.api.manifest.checks import check_postgresql, name_faults
 from pgherd.api.manifest.postgres_database import parse_postgres_database
 from pgherd.api.manifest.postgres_team import parse_postgres_team
@@ -60,6 +62,9 @@ def findings(document: Document, config: OperatorConfiguration | None = None, *,
     obj = document.content
     if not isinstance(obj, Mapping):
         return Findings((Fault("", "is not an object", "write a mapping: apiVersion, kind, metadata, spec"),))
+    if _is_values_file(obj):
+        fix = "convert it with pgherd helm-values"
+        return Findings((Fault("", "is a values file of the Zalando chart, not an object", fix),))
     if missing := tuple(_missing(obj)):
         return Findings((*document.repeated, *missing))
     if fault := type_fault(obj):
@@ -92,6 +97,11 @@ def _without_templates(faults: tuple[Fault, ...]) -> Iterator[Fault]:
     if templates:
         yield Fault(templates[0].path, TEMPLATE, TEMPLATE_FIX, templates[0].value)
     yield from (fault for fault in faults if fault not in templates)
+
+
+def _is_values_file(obj: Mapping[str, Any]) -> bool:
+    """True for values of the Zalando chart, whose options are in groups such as ``configGeneral``."""
+    return "kind" not in obj and any(re.fullmatch(r"config(?!Map)[A-Z]\w+", str(key)) for key in obj)
 
 
 def _missing(obj: Mapping[str, Any]) -> Iterator[Fault]:
