@@ -17,9 +17,11 @@ from pgherd.api.configuration.operator_configuration import OperatorConfiguratio
 from pgherd.api.configuration.options import all_options, value_of
 from pgherd.cli.application import app
 from pgherd.zalando.chart.conversion import CHART_SETS, convert
-from pgherd.zalando.chart.values import DEFAULTS, SECTIONS
+from pgherd.zalando.chart.values import SECTIONS
+from tests.support.platform.zalando_chart import chart_defaults
 from tests.system.chart.conftest import CHART, Helm
 
+DEFAULTS = chart_defaults("2.0.1")
 COMMENTED = {
     "configGeneral": [
         "ignore_instance_limits_annotation_key",
@@ -129,7 +131,9 @@ def test_every_option_keeps_its_name_and_place(group: str, key: str) -> None:
     assert path in all_options()
     values, _ = convert({group: {key: sample(path)}})
     config = values["configuration"]
-    assert (config[section] if section else config)[key] == sample(path)
+    default = DEFAULTS[group].get(key)
+    expected = default | sample(path) if isinstance(default, dict) else sample(path)
+    assert (config[section] if section else config)[key] == expected
 
 
 @pytest.mark.parametrize("key", OWN_TOP_LEVEL)

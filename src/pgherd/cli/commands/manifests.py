@@ -61,14 +61,25 @@ def schema(kind: Annotated[str, typer.Argument(help="A kind, such as postgresql 
 
 
 def helm_values(
+    context: typer.Context,
     file: Annotated[
         str, typer.Option("--filename", "-f", help="Values file of the Zalando chart; - reads standard input.")
     ],
+    named: Named = "",
+    version: Annotated[
+        str, typer.Option("--zalando-version", help="Version of the Zalando chart, such as 1.15.1. Default: detected.")
+    ] = "",
 ) -> None:
-    """Convert the Zalando operator's Helm values to pgherd's, and list unsupported ones."""
-    from pgherd.zalando.chart import conversion as helm_values_
+    """Convert the Zalando operator's Helm values to pgherd's, and list unsupported ones.
 
-    helm_values_.show(file)
+    With --configuration, the release and all options that the file omits come from the installation.
+    """
+    from pgherd.cli import config as config_
+    from pgherd.zalando.chart import conversion
+    from pgherd.zalando.chart.installation import installation_of
+
+    installation = installation_of(run(config_.of_invocation(context.obj, "", named))) if named else None
+    conversion.show(file, version, installation)
 
 
 @config.command()

@@ -1,8 +1,11 @@
 """``pgherd helm-values``: converts values of the Zalando operator's Helm chart to equivalent pgherd values.
 
 Invariant: with the result, the desired state of every cluster stays the same. So every option that the Zalando chart
-sets is written out, including its defaults. Defaults of pgherd's chart are reset to ``null`` where the Zalando chart
-sets nothing. Values without a counterpart are always reported.
+sets is written out, including the defaults of its release. Defaults of pgherd's chart are reset to ``null`` where the
+Zalando chart sets nothing. Values without a counterpart are always reported.
+
+An option comes from the first of these that has it: the file, the installation or else the chart's defaults, and the
+defaults of the operator's release. Notes never show the value of an option, which can be a credential.
 """
 
 from __future__ import annotations
@@ -16,11 +19,15 @@ from pydantic import SecretStr
 
 from pgherd.api.configuration.configmap import base_type, decode
 from pgherd.api.configuration.options import Option, all_options
+from pgherd.api.configuration.removed import REMOVED_OPTIONS, is_former_default
 from pgherd.cli import output
 from pgherd.client.manifests.line_numbers import is_template
 from pgherd.client.manifests.yaml_text import dump
 from pgherd.errors import PgherdError
 from pgherd.fields.suggestions import nearest
+from pgherd.zalando.chart.installation import Installation
+from pgherd.zalando.chart.release_choice import choose_release
+from pgherd.zalando.chart.releases import ASSUMED, Release
 from pgherd.zalando.chart.values import DEFAULTS, SECTIONS
 from pgherd.zalando.chart.values_file import Values, read_values
 
@@ -59,22 +66,33 @@ AS_THEY_ARE = (
 )
 TEXT_MAPS = ("podAnnotations", "podLabels", "nodeSelector")
 FLAGS = {"-kubeqps": "--kubeqps", "-kubeburst": "--kubeburst"}
+NEVER_COUNTED = (
+    "the Zalando chart never wrote it into a ConfigMap, so the operator's defaults applied;"
+    " left out, because it would change the pods"
+)
 FULLNAME = '{{ include "pgherd.fullname" . }}'
 
 
-def show(file: str) -> None:
-    """Print the new values, and notes on standard error. Raises PgherdError if the file is not a values file."""
-    old, notes = read_values(file, _names())
-    values, remarks = convert(old)
-    for remark in (*notes, *remarks):
+def show(file: str, version: str = "", installation: Installation | None = None) -> None:
+    """Print the new values, and notes on standard error. ``version`` is the user's choice of the Zalando release.
+
+    Raises PgherdError if the file is not a values file.
+    """
+    old = read_values(file, _names())
+    release, choice = choose_release(version, installation, old.versions)
+    values, remarks = convert(old.values, release, installation)
+    for remark in (*choice, *old.notes, *remarks):
         output.note(f"note: {remark}", style="yellow")
     sys.stdout.write("# Made by pgherd helm-values.\n")
     sys.stdout.write(dump(values, width=10**6))
 
 
-def convert(old: Mapping[str, Any]) -> tuple[Values, list[str]]:
+def convert(
+    old: Mapping[str, Any], release: Release = ASSUMED, installation: Installation | None = None
+) -> tuple[Values, list[str]]:
     """Return the converted values and notes for the user. Raises PgherdError for a value of the wrong type."""
     remarks: list[str] = []
+    old = _with_priority_mapping(old, release)
     _require_shapes(old)
     values: Values = {"nameOverride": old.get("nameOverride") or "postgres-operator"}
     values |= {key: old[key] for key in AS_THEY_ARE if old.get(key) is not None}
@@ -85,7 +103,7 @@ def convert(old: Mapping[str, Any]) -> tuple[Values, list[str]]:
         elif key not in _names():
             hint = f". Did you mean {near}?" if (near := nearest(str(key), _names())) else ""
             remarks.append(f"{key}: not a value of the Zalando chart; left out{hint}")
-    values["configuration"] = _configuration(old, values, remarks)
+    values["configuration"] = _configuration(old, release, installation, remarks)
     _environment(values, remarks)
     # The Zalando chart has no NetworkPolicy, and a Teams API or API server may listen on any port.
     values["networkPolicy"] = {"enabled": False}
@@ -97,6 +115,14 @@ def convert(old: Mapping[str, Any]) -> tuple[Values, list[str]]:
 def _names() -> tuple[str, ...]:
     """The top-level keys of the Zalando chart's values."""
     return (*AS_THEY_ARE, *SECTIONS, *_CONVERTED, "nameOverride", "podServiceAccount")
+
+
+def _with_priority_mapping(old: Mapping[str, Any], release: Release) -> Mapping[str, Any]:
+    """The chart 1.10 takes only the name of the pods' PriorityClass. Without a name, they have none."""
+    priority = old.get("podPriorityClassName")
+    if isinstance(priority, str) or (priority is None and release.version < (1, 11)):
+        return {**old, "podPriorityClassName": {"name": priority} if priority else {"create": False}}
+    return old
 
 
 def _require_shapes(old: Mapping[str, Any]) -> None:
@@ -114,31 +140,82 @@ def _with_empty_texts(texts: Any, name: str, remarks: list[str]) -> Values:
     return {key: "" if text is None else text for key, text in (texts or {}).items()}
 
 
-def _configuration(old: Mapping[str, Any], values: Mapping[str, Any], remarks: list[str]) -> Values:
+def _configuration(
+    old: Mapping[str, Any], release: Release, installation: Installation | None, remarks: list[str]
+) -> Values:
+    given = dict(_given(old, remarks))
+    options = _of_chart(old, given)
+    if installation is not None:
+        options = _of_installation(installation, given, {**release.defaults, **options}, remarks)
+    for path, default in release.defaults.items():
+        value = options.get(path)
+        if value is None or (value == "" and all_options()[path].defaults.fallback):
+            options[path] = default
     config: Values = {}
+    for path in all_options():
+        if options.get(path) is not None or path in CHART_SETS:
+            _set(config, path, options.get(path))
+    return config
+
+
+def _given(old: Mapping[str, Any], remarks: list[str]) -> Iterator[tuple[str, Any]]:
+    """The options of the file, by path. None removes a default of the chart."""
     options = all_options()
     for group, section in SECTIONS.items():
-        old_section = old.get(group) or {}
-        if _never_counted(group, values) and old_section:
-            remarks.append(
-                f"{group}: the Zalando chart never wrote it into a ConfigMap, so the operator's defaults applied;"
-                " left out, because it would change the pods"
-            )
-        if _never_counted(group, values):
+        if _never_counted(group, old):
+            remarks += [f"{group}: {NEVER_COUNTED}"] if old.get(group) else []
             continue
-        for key, value in {**DEFAULTS[group], **old_section}.items():
-            path = f"{section}.{key}" if section else key
-            if path not in options:
+        for key, value in (old.get(group) or {}).items():
+            path = _path(section, key)
+            if path in options:
+                merged = _with_default_keys(value, DEFAULTS[group].get(key))
+                yield path, _typed(options[path], merged, f"{group}.{key}", remarks)
+            elif key not in REMOVED_OPTIONS:
                 remarks.append(f"{group}.{key}: not an option of this group; left out")
-            elif value is not None:
-                _set(config, path, _typed(options[path], value, f"{group}.{key}", remarks))
-    for path, value in _written_by_its_template(old, values, config):
-        _set(config, path, value)
-    for path in CHART_SETS:
-        section, _, key = path.rpartition(".")
-        if key not in (config.get(section, {}) if section else config):
-            _set(config, path, None)
-    return config
+            elif not is_former_default(path, value):
+                remarks.append(f"{group}.{key}: was removed and has no effect; left out")
+
+
+def _with_default_keys(value: Any, default: Any) -> Any:
+    """Helm merges a mapping, such as ``cluster_labels``, into the chart's default."""
+    return {**default, **value} if isinstance(value, dict) and isinstance(default, dict) else value
+
+
+def _of_chart(old: Mapping[str, Any], given: Values) -> Values:
+    """The options that the Zalando chart writes for these values, by path."""
+    options = {
+        _path(section, key): value
+        for group, section in SECTIONS.items()
+        for key, value in DEFAULTS[group].items()
+        if not _never_counted(group, old)
+    }
+    options |= given
+    return options | dict(_written_by_its_template(old, options))
+
+
+def _of_installation(installation: Installation, given: Values, expected: Values, remarks: list[str]) -> Values:
+    """The stored options, below those of the file. ``expected`` is the result without the installation."""
+    options = all_options()
+    stored = {path: _typed(options[path], value, path, remarks) for path, value in installation.options.items()}
+    # pgherd's chart would otherwise give the pods its PriorityClass.
+    stored.setdefault("kubernetes.pod_priority_class_name", "")
+    chosen = {path: expected[path] for path, value in given.items() if value is not None}
+    differing = [path for path, value in stored.items() if _differs(options[path], expected.get(path), value)]
+    if taken := [path for path in differing if path not in chosen]:
+        remarks.append(f"taken from {installation.source}: {', '.join(taken)}")
+    if kept := [path for path in differing if path in chosen]:
+        remarks.append(f"{installation.source} has other values, which the file's will replace: {', '.join(kept)}")
+    return stored | chosen
+
+
+def _differs(option: Option, expected: Any, stored: Any) -> bool:
+    if expected is None:
+        return stored not in (option.defaults.default, option.defaults.schema_default)
+    return bool(stored != expected) and not (isinstance(expected, str) and is_template(expected))
+
+
+def _path(section: str, key: object) -> str:
+    return f"{section}.{key}" if section else str(key)
 
 
 def _typed(option: Option, value: Any, name: str, remarks: list[str]) -> Any:
@@ -161,23 +238,20 @@ def _typed(option: Option, value: Any, name: str, remarks: list[str]) -> Any:
         return value
 
 
-def _never_counted(group: str, values: Mapping[str, Any]) -> bool:
-    return group == "configPostgresPodResources" and values.get("configTarget") == "ConfigMap"
+def _never_counted(group: str, old: Mapping[str, Any]) -> bool:
+    return group == "configPostgresPodResources" and old.get("configTarget") == "ConfigMap"
 
 
-def _written_by_its_template(
-    old: Mapping[str, Any], values: Mapping[str, Any], config: Mapping[str, Any]
-) -> Iterator[tuple[str, Any]]:
+def _written_by_its_template(old: Mapping[str, Any], options: Mapping[str, Any]) -> Iterator[tuple[str, Any]]:
     """Options that the Zalando chart derives from its other values."""
-    kubernetes = config.get("kubernetes", {})
     account = (old.get("podServiceAccount") or {}).get("name", "postgres-pod")
     yield "kubernetes.pod_service_account_name", account or f"{FULLNAME}-pod"
-    into_configmap = values.get("configTarget") == "ConfigMap"
-    if not into_configmap and "oauth_token_secret_name" not in kubernetes:
+    into_configmap = old.get("configTarget") == "ConfigMap"
+    if not into_configmap and options.get("kubernetes.oauth_token_secret_name") is None:
         yield "kubernetes.oauth_token_secret_name", FULLNAME
     priority = old.get("podPriorityClassName") or {}
     name = priority.get("name")
-    if "pod_priority_class_name" not in kubernetes:
+    if options.get("kubernetes.pod_priority_class_name") is None:
         if name:
             yield "kubernetes.pod_priority_class_name", name
         elif not into_configmap:

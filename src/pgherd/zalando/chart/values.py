@@ -33,8 +33,6 @@ DEFAULTS: Mapping[str, Mapping[str, Any]] = {
         "enable_shm_volume": True,
         "enable_team_id_clustername_prefix": False,
         "etcd_host": "",
-        "docker_image": "ghcr.io/zalando/spilo-18:4.1-p2",
-        "kubernetes_use_configmaps": True,
         "min_instances": -1,
         "max_instances": -1,
         "repair_period": "5m",
@@ -48,11 +46,7 @@ DEFAULTS: Mapping[str, Mapping[str, Any]] = {
         "replication_username": "standby",
         "super_username": "postgres",
     },
-    "configMajorVersionUpgrade": {
-        "major_version_upgrade_mode": "manual",
-        "minimal_major_version": "14",
-        "target_major_version": "18",
-    },
+    "configMajorVersionUpgrade": {},
     "configKubernetes": {
         "cluster_domain": "cluster.local",
         "cluster_labels": {"application": "spilo"},
@@ -116,7 +110,6 @@ DEFAULTS: Mapping[str, Mapping[str, Any]] = {
     "configLoggingRestApi": {"api_port": 8080, "cluster_history_entries": 1000, "ring_log_lines": 100},
     "configAwsOrGcp": {"aws_region": "eu-central-1"},
     "configLogicalBackup": {
-        "logical_backup_docker_image": "ghcr.io/zalando/postgres-operator/logical-backup:v2.0.1",
         "logical_backup_job_prefix": "logical-backup-",
         "logical_backup_provider": "s3",
         "logical_backup_s3_access_key_id": "",
@@ -150,7 +143,6 @@ DEFAULTS: Mapping[str, Mapping[str, Any]] = {
     "configConnectionPooler": {
         "connection_pooler_schema": "pooler",
         "connection_pooler_user": "pooler",
-        "connection_pooler_image": "ghcr.io/zalando/postgres-operator/pgbouncer:v2.0.1",
         "connection_pooler_max_db_connections": 60,
         "connection_pooler_mode": "transaction",
         "connection_pooler_number_of_instances": 2,
@@ -161,4 +153,4 @@ DEFAULTS: Mapping[str, Mapping[str, Any]] = {
     },
     "configPatroni": {"enable_patroni_failsafe_mode": False},
 }
-"""The Zalando chart's defaults."""
+"""The defaults that all releases of the chart share, if they have the option. ``releases`` has the others."""

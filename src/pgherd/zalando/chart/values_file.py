@@ -7,6 +7,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass, field
+from pathlib import PurePosixPath
 from typing import Any
 
 from pgherd.client.manifests.files import read_text
@@ -22,18 +24,45 @@ GET_VALUES = "helm get values RELEASE -o yaml"
 _HEADING = re.compile(r"^(USER-SUPPLIED|COMPUTED) VALUES:[ \t\r]*$", re.MULTILINE)
 """The first line of ``helm get values`` without ``-o yaml``."""
 _NO_VALUES = re.compile(r"^(null|~)\s*$", re.MULTILINE)
+
+
+@dataclass(frozen=True)
+class _ReleaseKind:
+    """Paths in a resource of Flux or Argo CD. ``more_values`` add values that are not at ``values``."""
+
+    values: str
+    more_values: tuple[str, ...]
+    charts: tuple[str, ...]
+    version: str
+
+
 _RELEASES = {
-    "HelmRelease": (".spec.values", (".spec.valuesFrom", ".spec.chart.spec.valuesFiles")),
-    "Application": (
+    "HelmRelease": _ReleaseKind(
+        ".spec.values",
+        (".spec.valuesFrom", ".spec.chart.spec.valuesFiles"),
+        (".spec.chart.spec.chart", ".spec.chartRef.name"),
+        ".spec.chart.spec.version",
+    ),
+    "Application": _ReleaseKind(
         ".spec.source.helm.valuesObject",
         (".spec.sources", *(f".spec.source.helm.{key}" for key in ("values", "valueFiles", "parameters"))),
+        (".spec.source.chart", ".spec.source.path"),
+        ".spec.source.targetRevision",
     ),
 }
-"""Kinds of Flux and Argo CD: where their values are, and the fields that add others."""
 
 
-def read_values(file: str, names: Collection[str]) -> tuple[Values, list[str]]:
-    """Return the values, and notes about them. ``names`` are the chart's top-level keys.
+@dataclass(frozen=True)
+class ValuesFile:
+    """``versions`` maps the fields that may name the chart's version to their text, the most reliable one first."""
+
+    values: Values
+    notes: list[str]
+    versions: Mapping[str, str] = field(default_factory=dict)
+
+
+def read_values(file: str, names: Collection[str]) -> ValuesFile:
+    """Read the values. ``names`` are the chart's top-level keys.
 
     Raises PgherdError if the file has no such values, only some of them, or several sets.
     """
@@ -42,30 +71,60 @@ def read_values(file: str, names: Collection[str]) -> tuple[Values, list[str]]:
     found = documents(text, source)
     contents = [document.content for document in found if document.content is not None]
     notes = [str(fault) for document in found for fault in (*document.repeated, *document.misread)]
+    only_defaults = [f"{source} sets no values, so the result has the defaults of the Zalando chart"]
     if contents == [{}] or (not contents and _NO_VALUES.search(text)):
-        return {}, [f"{source} sets no values, so the result has the defaults of the Zalando chart"]
+        return ValuesFile({}, only_defaults)
     try:
         if not contents:
             raise PgherdError(f"is empty. To fix: use the output of {GET_VALUES}, or {{}} for the chart's defaults")
-        values, place = _below_a_key(*_of_documents(contents), names)
+        release = _release(contents)
+        written, place = _of_release(release) if release else (_of_plain_file(contents), "")
+        if _installs_the_chart(release) and not written:
+            return ValuesFile({}, only_defaults, _versions(release, {}))
+        values, path = _below_a_key(written, place, names)
     except PgherdError as error:
         raise PgherdError(f"{source}: {error}") from None
-    return values, notes + ([f"converted the values below {place}; put the result in their place"] if place else [])
+    notes += [f"converted the values below {path}; put the result in their place"] if path else []
+    # The version of an umbrella chart says nothing about its subchart.
+    return ValuesFile(values, notes, _versions(release if path == place else {}, values))
 
 
-def _of_documents(contents: list[Any]) -> tuple[Any, str]:
-    """The values and their path. A release may share its file with other objects."""
+def _release(contents: list[Any]) -> Values:
+    """The resource that installs the operator, or an empty mapping. It may share its file with other objects."""
     releases = [one for one in contents if isinstance(one, dict) and str(one.get("kind")) in _RELEASES]
-    if len(releases) == 1:
-        path, others = _RELEASES[releases[0]["kind"]]
-        if more := [other[1:] for other in others if at_path(releases[0], other)]:
-            raise PgherdError(f"{more[0]} adds values that cannot be read here. To fix: pass all values in one file")
-        return at_path(releases[0], path), path[1:]
+    chosen = [one for one in releases if _installs_the_chart(one)] or releases
+    if len(chosen) > 1:
+        listed = ", ".join(str(at_path(one, ".metadata.name")) for one in chosen)
+        raise PgherdError(f"has several releases: {listed}. To fix: pass a file with only that of the chart {CHART}")
+    return chosen[0] if chosen else {}
+
+
+def _installs_the_chart(release: Values) -> bool:
+    paths = _RELEASES[release["kind"]].charts if release else ()
+    return any(PurePosixPath(str(at_path(release, path))).name == CHART for path in paths)
+
+
+def _of_release(release: Values) -> tuple[Any, str]:
+    """The values and their path."""
+    kind = _RELEASES[release["kind"]]
+    if more := [other[1:] for other in kind.more_values if at_path(release, other)]:
+        raise PgherdError(f"{more[0]} adds values that cannot be read here. To fix: pass all values in one file")
+    return at_path(release, kind.values), kind.values[1:]
+
+
+def _of_plain_file(contents: list[Any]) -> Values:
     if len(contents) > 1 or not isinstance(contents[0], dict):
         raise PgherdError(f"not a Helm values file. To fix: use the output of {GET_VALUES}")
     if contents[0].get("kind") in ("OperatorConfiguration", "ConfigMap") or "configuration" in contents[0]:
         raise PgherdError(f"is a configuration, not values of the Zalando chart. To fix: use {GET_VALUES}")
-    return contents[0], ""
+    return contents[0]
+
+
+def _versions(release: Values, values: Values) -> dict[str, str]:
+    """The chart decides the defaults, so its version comes before the tag of the operator's image."""
+    paths = [_RELEASES[release["kind"]].version] if _installs_the_chart(release) else []
+    named = {path[1:]: at_path(release, path) for path in paths} | {"image.tag": at_path(values, ".image.tag")}
+    return {path: text for path, text in named.items() if isinstance(text, str)}
 
 
 def _below_a_key(values: Any, place: str, names: Collection[str]) -> tuple[Values, str]:
