@@ -41,6 +41,8 @@ FILES = {
     },
     "hack/installers/programs.json": {
         "helm": "kubernetes-helm=4.1",
+        # It patches on the client, while version 4 uses server-side apply.
+        "helm@3": "kubernetes-helm=3",
         "kubectl": "kubernetes-client=1.34",
         "shellcheck": "shellcheck",
         "actionlint": "actionlint",

@@ -31,7 +31,7 @@ def present(name: str) -> Path | None:
 def find(name: str) -> Path:
     """Return the pinned version, downloading it if needed. Without a network, use the one on the PATH.
 
-    Needs the packages of ``.venv``.
+    ``helm@3`` names another major version. Needs the packages of ``.venv``.
 
     :raises Missing: neither is available.
     """
@@ -42,7 +42,7 @@ def find(name: str) -> Path:
     try:
         if not program:
             raise PackageError(f"conda-forge had none for {platform.machine()}. To fix: install {name}")
-        return conda.install(program, place_of(name)) / "bin" / name
+        return conda.install(program, place_of(name)) / "bin" / name.partition("@")[0]
     except PackageError as error:
         own = shutil.which(name)
         if own:

@@ -1,15 +1,14 @@
 """The migration in docs/zalando/migrate.md and its rollback, on a real API server.
 
-The previous release is a test chart with the objects of the Zalando chart (spec deployment 2.1, 2.4). The cluster is a
-worked example of the specification, written as the Zalando operator writes it.
+The previous release is a stand-in for the Zalando chart. The cluster is a worked example of the specification, written
+as the Zalando operator writes it.
 """
 
 from __future__ import annotations
 
+import contextlib
 import copy
 import json
-import os
-import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
@@ -19,12 +18,17 @@ import pytest
 import yaml
 from typer.testing import CliRunner
 
+from pgherd.api.configuration.compat import plain
+from pgherd.api.configuration.crd_form import parse_operator_configuration
+from pgherd.api.configuration.options import all_options, value_of
 from pgherd.cli.application import app
 from pgherd.kube.resources import resource_of
-from pgherd.zalando.chart.values import DEFAULTS, SECTIONS
+from tests.pgherd.api.scripts import program
 from tests.pgherd.desired.golden.files import load, objects
 from tests.support.host.polling import eventually
-from tests.support.kube.kubectl import Kubectl
+from tests.support.host.releases import VERSION_0_3, installed
+from tests.support.platform.migration_guide import Guide, block
+from tests.support.platform.zalando_chart import OPERATOR_IMAGE, write_chart
 from tests.system.chart.conftest import CHART, Helm
 from tests.system.chart.servers import Audited, audited, operator
 
@@ -36,61 +40,13 @@ OLD_VALUES: dict[str, Any] = {
     "configGeneral": {"workers": 4},
     "configKubernetes": {"watched_namespace": CLUSTERS},
     "configLoggingRestApi": {"api_port": 18080},
+    "configTeamsApi": {"team_api_role_configuration": {"work_mem": "8MB"}},
 }
 RBAC = "rbac.authorization.k8s.io"
 DEPLOYMENT = f"/apis/apps/v1/namespaces/{OPERATORS}/deployments/{RELEASE}"
 CONFIGURATION = f"/apis/acid.zalan.do/v1/namespaces/{OPERATORS}/operatorconfigurations/{RELEASE}"
+CLUSTER = f"/apis/acid.zalan.do/v1/namespaces/{CLUSTERS}/postgresqls/{NAME}"
 STATEFULSET = f"/apis/apps/v1/namespaces/{CLUSTERS}/statefulsets/{NAME}"
-
-
-def zalando_configuration() -> dict[str, Any]:
-    merged = {group: {**DEFAULTS[group], **OLD_VALUES.get(group, {})} for group in DEFAULTS}
-    sections = {SECTIONS[group]: values for group, values in merged.items() if SECTIONS[group]}
-    return {**merged["configGeneral"], **sections}
-
-
-def zalando_chart(folder: Path) -> Path:
-    """Create the operator and its configuration with the names and labels of the Zalando chart."""
-    labels = {"app.kubernetes.io/name": RELEASE, "app.kubernetes.io/instance": RELEASE}
-    pod = {
-        "serviceAccountName": RELEASE,
-        "containers": [{"name": RELEASE, "image": "ghcr.io/zalando/postgres-operator"}],
-    }
-    account = {"kind": "ServiceAccount", "name": RELEASE, "namespace": OPERATORS}
-    parts: list[tuple[str, str, str, dict[str, Any]]] = [
-        ("v1", "ServiceAccount", RELEASE, {}),
-        (f"{RBAC}/v1", "ClusterRole", RELEASE, {"rules": []}),
-        (f"{RBAC}/v1", "ClusterRole", "postgres-pod", {"rules": []}),
-        (
-            f"{RBAC}/v1",
-            "ClusterRoleBinding",
-            RELEASE,
-            {"roleRef": {"apiGroup": RBAC, "kind": "ClusterRole", "name": RELEASE}, "subjects": [account]},
-        ),
-        ("scheduling.k8s.io/v1", "PriorityClass", f"{RELEASE}-pod", {"value": 1000000}),
-        ("acid.zalan.do/v1", "OperatorConfiguration", RELEASE, {"configuration": zalando_configuration()}),
-        ("v1", "Service", RELEASE, {"spec": {"ports": [{"port": 8080}], "selector": labels}}),
-        (
-            "apps/v1",
-            "Deployment",
-            RELEASE,
-            {
-                "spec": {
-                    "replicas": 1,
-                    "selector": {"matchLabels": labels},
-                    "template": {"metadata": {"labels": labels}, "spec": pod},
-                }
-            },
-        ),
-    ]
-    chart = folder / RELEASE
-    (chart / "templates").mkdir(parents=True)
-    (chart / "Chart.yaml").write_text(f"apiVersion: v2\nname: {RELEASE}\nversion: 2.0.1\n")
-    (chart / "crds").symlink_to(CHART / "crds")
-    for number, (version, kind, name, content) in enumerate(parts):
-        manifest = {"apiVersion": version, "kind": kind, "metadata": {"name": name, "labels": labels}, **content}
-        (chart / "templates" / f"{number}.yaml").write_text(yaml.safe_dump(manifest))
-    return chart
 
 
 def in_place_of(thing: Any, old: str, new: str) -> Any:
@@ -134,63 +90,147 @@ def pods(at: Audited) -> dict[str, Any]:
     return {one["metadata"]["name"]: (one["metadata"]["uid"], one["spec"]) for one in found}
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def at(tmp_path_factory: pytest.TempPathFactory, helm_path: Path) -> Iterator[Audited]:
     with audited(tmp_path_factory.mktemp("kubernetes")) as server:
         yield server
 
 
-def test_migration_and_rollback(at: Audited, helm_path: Path, kubectl_path: Path, tmp_path: Path) -> None:
-    helm = Helm(helm_path, tmp_path, at.server.kubeconfig)
-    kubectl = Kubectl(kubectl_path, at.server.kubeconfig, tmp_path, OPERATORS)
+def install_zalando(at: Audited, folder: Path, helm: str, version: str) -> Guide:
+    chart = write_chart(folder, version)
+    words = {"NAMESPACE": OPERATORS, "TEAM": CLUSTERS, "acid-main": NAME, "OLD_CHART": str(chart), "REVISION": "1"}
+    guide = Guide(folder, at.server.kubeconfig, program(helm), words)
+    (folder / "values.yaml").write_text(yaml.safe_dump(OLD_VALUES))
+    guide.run(f"helm install {RELEASE} OLD_CHART -n NAMESPACE --create-namespace -f values.yaml")
+    return guide
 
-    def pgherd(*words: str) -> str:
-        environment = {"KUBECONFIG": str(at.server.kubeconfig), "PATH": os.environ["PATH"], "HOME": str(tmp_path)}
-        command = [sys.executable, "-m", "pgherd.cli", *words]
-        done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
-        assert done.returncode == 0, done.stdout + done.stderr
-        return done.stdout
 
-    old = tmp_path / "old-values.yaml"
-    old.write_text(yaml.safe_dump(OLD_VALUES))
-    chart = zalando_chart(tmp_path / "former")
-    helm("install", RELEASE, str(chart), "-n", OPERATORS, "--create-namespace", "-f", str(old))
+def stored(at: Audited) -> dict[str, Any]:
+    found: dict[str, Any] = at.server.call("GET", CONFIGURATION).body
+    return found
+
+
+def effective(configuration: dict[str, Any]) -> dict[str, Any]:
+    config = parse_operator_configuration(configuration)
+    return {path: plain(value_of(config, path)) for path in all_options()}
+
+
+def migrate(at: Audited, guide: Guide) -> None:
+    """Follow steps 1 to 3, and check that each option keeps its value."""
+    before = effective(stored(at))
+    guide.follow("--replicas=0")
+    preview = guide.follow("pgherd helm-values")
+    assert "no option differs" in preview
+    assert "assumed" not in preview
+    guide.follow("pgherd crd")
+    guide.follow("upgrade postgres-operator")
+    assert effective(stored(at)) == before
+    assert at.server.call("GET", DEPLOYMENT).body["spec"]["replicas"] == 2
+
+
+def run_operator(at: Audited, folder: Path) -> contextlib.AbstractContextManager[None]:
+    (container,) = at.server.call("GET", DEPLOYMENT).body["spec"]["template"]["spec"]["containers"]
+    return operator(container, OPERATORS, at.account_kubeconfig(folder, OPERATORS, RELEASE), folder / "operator.log")
+
+
+def roll_back(at: Audited, guide: Guide, previous: dict[str, Any]) -> None:
+    """Follow "Return to the Zalando operator", and check that the configuration is the ``previous`` one."""
+    for text in ("--replicas=0", "--subresource=status", "ignored_annotations", "rollback postgres-operator"):
+        guide.follow(text)
+    deployment = at.server.call("GET", DEPLOYMENT).body["spec"]
+    assert deployment["replicas"] == 1
+    assert [one["image"].partition(":")[0] for one in deployment["template"]["spec"]["containers"]] == [OPERATOR_IMAGE]
+    returned = stored(at)
+    assert "pgherd.io/applied" in returned["configuration"]["kubernetes"].pop("ignored_annotations")
+    assert (returned["configuration"], returned["status"]) == (previous, {})
+    assert at.server.call("GET", f"/apis/{RBAC}/v1/clusterroles/postgres-pod").code == 200
+    assert at.server.call("GET", "/apis/policy/v1/poddisruptionbudgets?labelSelector=!cluster-name").body["items"] == []
+
+
+def test_migration_and_rollback(at: Audited, tmp_path: Path) -> None:
+    guide = install_zalando(at, tmp_path, "helm", "2.0.1")
     cluster_of_the_reference(at)
-    before = pods(at)
-    previous = at.server.call("GET", CONFIGURATION).body["configuration"]
-
-    # Migrate to pgherd.
-    values = tmp_path / "new-values.yaml"
-    values.write_text(pgherd("helm-values", "-f", str(old)))
-    kubectl("scale", "deployment", RELEASE, "--replicas=0")
-    words = ("plan", NAME, "-n", CLUSTERS, "--configuration", f"{OPERATORS}/{RELEASE}", "-o", "json")
-    steps = steps_of(pgherd(*words))
+    before, previous = pods(at), stored(at)["configuration"]
+    plan = f"pgherd plan {NAME} -n TEAM --configuration NAMESPACE/{RELEASE} -o json 2>plan.log"
+    steps = steps_of(guide.run(plan))
     others = [one["step"] for one in steps if not one["step"].startswith("update the connection keys")]
     assert [step.split()[0] for step in others] == ["adopt"], steps
-    kubectl("apply", "--server-side", "--force-conflicts", "-f", str(CHART / "crds"))
-    helm("upgrade", RELEASE, str(CHART), "-n", OPERATORS, "-f", str(values))
-    deployment = at.server.call("GET", DEPLOYMENT).body
-    assert deployment["spec"]["replicas"] == 2
-    (container,) = deployment["spec"]["template"]["spec"]["containers"]
-    config = at.account_kubeconfig(tmp_path, OPERATORS, RELEASE)
-    with operator(container, OPERATORS, config, tmp_path / "operator.log"):
-        eventually(lambda: "pgherd.io/applied" in annotations(at), "the cluster is adopted")
-        eventually(lambda: not steps_of(pgherd(*words)), "there is nothing left to do")
-    assert pods(at) == before
-    refused = at.used(f"{OPERATORS}:{RELEASE}").refusals
-    assert not refused
 
-    # Migrate back.
-    kubectl("scale", "deployment", RELEASE, "--replicas=0")
-    helm("rollback", RELEASE, "1", "-n", OPERATORS)
-    deployment = at.server.call("GET", DEPLOYMENT).body
-    assert deployment["spec"]["replicas"] == 1
-    (container,) = deployment["spec"]["template"]["spec"]["containers"]
-    assert container["image"].startswith("ghcr.io/zalando/")
-    assert at.server.call("GET", CONFIGURATION).body["configuration"] == previous
-    assert at.server.call("GET", f"/apis/{RBAC}/v1/clusterroles/postgres-pod").code == 200
-    assert at.server.call("GET", f"/apis/policy/v1/namespaces/{OPERATORS}/poddisruptionbudgets").body["items"] == []
+    migrate(at, guide)
+    with run_operator(at, tmp_path):
+        eventually(lambda: "pgherd.io/applied" in annotations(at), "the cluster is adopted")
+        eventually(lambda: not steps_of(guide.run(plan)), "there is nothing left to do")
     assert pods(at) == before
+    assert not at.used(f"{OPERATORS}:{RELEASE}").refusals
+
+    roll_back(at, guide, previous)
+    assert pods(at) == before
+
+
+@pytest.mark.parametrize("helm", [pytest.param("helm@3", marks=pytest.mark.long), "helm"])
+def test_version_1_gets_its_configuration_back(at: Audited, tmp_path: Path, helm: str) -> None:
+    guide = install_zalando(at, tmp_path, helm, "1.15.1")
+    previous = stored(at)["configuration"]
+    assert previous["kubernetes_use_configmaps"] is False
+    manifest = {**load("a", "input.yaml"), "metadata": {"name": NAME, "namespace": CLUSTERS}}
+    (tmp_path / "cluster.yaml").write_text(yaml.safe_dump(manifest))
+    apply = "kubectl apply --server-side -f cluster.yaml"
+    guide.run(f"kubectl create namespace TEAM; {apply}")
+
+    migrate(at, guide)
+    with run_operator(at, tmp_path):
+        eventually(lambda: "members" in at.server.call("GET", CLUSTER).body["status"], "the cluster has a status")
+        verdict = eventually(lambda: "observedGeneration" in (status := stored(at)["status"]) and status, "a verdict")
+    assert "removed" not in str(verdict), "the user has not set the options that the CRD of 1.x wrote"
+
+    roll_back(at, guide, previous)
+    assert at.server.call("GET", CLUSTER).body["status"] == {"PostgresClusterStatus": "Running"}
+    guide.run(apply)
+    guide.run(f"helm upgrade {RELEASE} OLD_CHART -n NAMESPACE -f values.yaml")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("helm", ["helm@3", "helm"])
+def test_our_definition_gives_version_1_no_other_value(at: Audited, tmp_path: Path, helm: str) -> None:
+    """The user rolls back without restoring the CRDs. 1.15.1 applies its own default to an absent option."""
+    guide = install_zalando(at, tmp_path, helm, "1.15.1")
+    previous = flat(stored(at)["configuration"])
+    migrate(at, guide)
+    guide.follow("--replicas=0")
+    guide.run(block("rollback postgres-operator").splitlines()[-1])
+    returned = flat(stored(at)["configuration"])
+    assert {path: value for path, value in returned.items() if previous.get(path, value) != value} == {}
+    assert previous.keys() - returned.keys() <= {"kubernetes_use_configmaps"}
+
+
+@pytest.mark.long
+def test_0_3_reads_the_same_options(at: Audited, tmp_path: Path) -> None:
+    """After a rollback to 0.3.0, the API server fills in fewer defaults than that release expects."""
+    guide = install_zalando(at, tmp_path, "helm", "1.15.1")
+    migrate(at, guide)
+    sections = {option.section: {} for option in all_options().values() if option.section}
+    for name, content in (("empty", {}), ("sections", sections)):
+        body = {"apiVersion": "acid.zalan.do/v1", "kind": "OperatorConfiguration", "metadata": {"name": name}}
+        assert at.server.call("POST", CONFIGURATION.rpartition("/")[0], {**body, "configuration": content}).code == 201
+
+    def shown(prefix: str) -> dict[tuple[str, str], Any]:
+        command = f"{prefix} {sys.executable} -m pgherd.cli config show -o json --configuration NAMESPACE/"
+        answers = {name: json.loads(guide.run(command + name)) for name in (RELEASE, "empty", "sections")}
+        return {(name, path): one["value"] for name in answers for path, one in answers[name]["options"].items()}
+
+    released = f"PYTHONPATH={installed(VERSION_0_3)}"
+    ours, theirs = shown(""), shown(released)
+    assert theirs.items() <= ours.items()
+    guide.run(f"{released} {sys.executable} -m pgherd.cli crd | kubectl apply --server-side --force-conflicts -f -")
+    empty = CONFIGURATION.replace(RELEASE, "empty")
+    eventually(lambda: "docker_image" in at.server.call("GET", empty).body["configuration"], "0.3.0's CRD is served")
+    assert shown(released) == theirs
+
+
+def flat(configuration: dict[str, Any]) -> dict[str, Any]:
+    sections = {option.section for option in all_options().values()} & configuration.keys()
+    inner = {f"{name}.{key}": value for name in sections for key, value in configuration[name].items()}
+    return inner | {key: value for key, value in configuration.items() if key not in sections}
 
 
 ZALANDO_CONFIG_MAP = {
@@ -210,7 +250,6 @@ def test_beside_plain_manifests(at: Audited, helm_path: Path, tmp_path: Path) ->
     settings = {"metadata": {"name": RELEASE}, "data": ZALANDO_CONFIG_MAP}
     at.server.call("POST", "/api/v1/namespaces/plain/configmaps", settings)
     role = f"/apis/{RBAC}/v1/clusterroles"
-    at.server.call("DELETE", f"{role}/postgres-pod")
     answer = at.server.call("POST", role, {"metadata": {"name": "postgres-pod"}, "rules": []})
     assert answer.code == 201, answer
     bound = {"apiGroup": RBAC, "kind": "ClusterRole", "name": "postgres-pod"}
