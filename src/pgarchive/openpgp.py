@@ -16,6 +16,7 @@ from functools import cached_property
 from pathlib import Path
 
 from pgarchive.errors import ConfigurationError, Damaged
+from pgarchive.openpgp_packets import literal_content
 from pgarchive.store import CHUNK
 
 _QUIET = ("--batch", "--quiet", "--no-tty", "--pinentry-mode", "loopback")
@@ -84,7 +85,7 @@ class OpenPgp:
         )
 
     def decrypt(self, content: Iterable[bytes]) -> Iterator[bytes]:
-        return self._stream("DECRYPTION_OKAY", ["--decrypt"], content)
+        return literal_content(self._stream("DECRYPTION_OKAY", ["--output", "-", "--unwrap", "--decrypt"], content))
 
     def _stream(self, success: str, arguments: Sequence[str], content: Iterable[bytes]) -> Iterator[bytes]:
         """Pipe content through gpg and require the status ``success``. gpg also exits with 0 for an empty message."""

@@ -5,7 +5,6 @@ from __future__ import annotations
 import base64
 import random
 import shutil
-import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -22,6 +21,7 @@ from pgarchive.errors import ConfigurationError, Damaged, ForeignContent
 from pgarchive.store import open_store
 from pgarchive.survey import first_failing
 from tests.pgarchive.databases import source
+from tests.pgarchive.keyrings import encrypt_like_walg, gpg, keyring, secret_key
 from tests.pgarchive.timelines import full_backup
 from tests.support.host.tools import require
 
@@ -30,29 +30,17 @@ OTHER = {"WALG_LIBSODIUM_KEY": "another password of many letters"}
 CONTENT = [b"The quick brown fox. " * 999, b"", b"jumps", bytes(100_000)]
 
 
-def gpg(home: Path, *arguments: str, content: bytes = b"") -> bytes:
-    command = ["gpg", "--homedir", str(home), "--batch", "--pinentry-mode", "loopback", "--passphrase", "pass phrase"]
-    return subprocess.run([*command, *arguments], input=content, check=True, capture_output=True).stdout
-
-
 @pytest.fixture(scope="module")
 def home(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
-    """A keyring with one key, which has a pass phrase."""
-    require("gpg")
-    home = tmp_path_factory.mktemp("gpg")
-    # Without this, the agent spends seconds calibrating its passphrase hashing.
-    (home / "gpg-agent.conf").write_text("s2k-count 65536\n")
-    gpg(home, "--quick-generate-key", "backup@example.org", "future-default", "default", "never")
-    yield home
-    subprocess.run(["gpgconf", "--homedir", home, "--kill", "all"], check=True)
+    with keyring(tmp_path_factory.mktemp("gpg")) as home:
+        yield home
 
 
 @pytest.fixture(params=["libsodium", "pgp"])
 def keys(request: pytest.FixtureRequest) -> dict[str, str]:
     if request.param == "libsodium":
         return SODIUM
-    key = gpg(request.getfixturevalue("home"), "--armor", "--export-secret-keys").decode()
-    return {"WALG_PGP_KEY": key, "WALG_PGP_KEY_PASSPHRASE": "pass phrase"}
+    return secret_key(request.getfixturevalue("home"))
 
 
 def test_encrypted_data_can_be_read_only_with_the_key(keys: dict[str, str]) -> None:
@@ -86,6 +74,27 @@ def test_gpg_and_pgarchive_read_each_others_output(home: Path) -> None:
     assert gpg(home, "--decrypt", content=b"".join(codec.encode(CONTENT))) == b"".join(CONTENT)
     written = gpg(home, "--trust-model", "always", "-r", "backup@example.org", "--encrypt", content=b"by gpg")
     assert b"".join(codec.decode("part", [written])) == b"by gpg"
+
+
+@pytest.mark.parametrize("method", ["lz4", "brotli"])
+@pytest.mark.parametrize("size", [100, 3000, 300_000])
+def test_content_that_walg_marks_as_text_keeps_its_carriage_returns(home: Path, method: str, size: int) -> None:
+    content = random.Random(0).randbytes(size) + b"\r\n\r"
+    plain = codec_of({"WALG_COMPRESSION_METHOD": method})
+    name, compressed = f"part{plain.suffix}", b"".join(plain.encode([content]))
+    stored = encrypt_like_walg(home, compressed)
+    assert gpg(home, "--decrypt", content=stored) == compressed.replace(b"\r", b"") != compressed
+    assert b"".join(codec_of(secret_key(home)).decode(name, [stored])) == content
+
+
+@pytest.mark.parametrize("options", ["zip", "zlib", "bzip2", "none --sign", "zlib --sign"])
+def test_a_message_that_gpg_has_compressed_or_signed_is_read(home: Path, options: str) -> None:
+    content = b"".join(CONTENT) * 30
+    written = gpg(home, "-r", "backup@example.org", "--compress-algo", *options.split(), "--encrypt", content=content)
+    codec = codec_of(secret_key(home))
+    assert b"".join(codec.decode("part", [written])) == content
+    with pytest.raises(Damaged):
+        list(codec.decode("part", [written[:-1] + bytes([written[-1] ^ 1])]))
 
 
 @pytest.mark.parametrize("length", [0, 1, MESSAGE - 1, MESSAGE, MESSAGE + 1, 3 * MESSAGE])
