@@ -42,6 +42,16 @@ def is_closed(data: Path) -> bool:
     return (data / GATE_FILE).exists()
 
 
+def without_own_lines(text: str) -> str:
+    """Return the content of a configuration file as it is while the gate is open."""
+    return _OWN_LINES.sub("", text)
+
+
+def own_line_numbers(text: str) -> set[int]:
+    """Return the lines of a configuration file that close the gate, counted from 1."""
+    return {text.count("\n", 0, found.start()) + 1 for found in _OWN_LINES.finditer(text)}
+
+
 def mark(data: Path, *, closed: bool) -> None:
     """Set the state for the next server that Patroni starts. Raises OSError."""
     if closed:
@@ -112,7 +122,7 @@ def _closed_settings(data: Path, settings: str, *, read_only: bool) -> str:
 def _edit(file: Path, close: Callable[[str], str]) -> None:
     with contextlib.suppress(FileNotFoundError):
         present = os.fsdecode(file.read_bytes())
-        opened = _OWN_LINES.sub("", present)
+        opened = without_own_lines(present)
         desired = close(opened) if is_closed(file.parent) else opened
         if desired != present:
             whole_files.replace(file, desired)

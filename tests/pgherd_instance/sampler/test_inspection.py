@@ -7,9 +7,10 @@ from collections.abc import Iterator
 
 import pytest
 
+from pgherd_instance.postgres import gate
 from pgherd_instance.sampler.inspection import exchange
 from pgherd_instance.sampler.inspection.catalogs import CatalogDigest
-from pgherd_instance.sampler.inspection.inspector import Inspector
+from pgherd_instance.sampler.inspection.inspector import CLOSED, Inspector
 from pgjobs.inspection import NO_REPORT, Inspection
 from tests.pgherd_instance.sampler.shops import SETTINGS, Shop, running_shop
 from tests.support.host.polling import eventually
@@ -54,6 +55,14 @@ class Member:
         (self.shop.data / "postgresql.conf").write_text("\n".join([*lines, ""]))
         (self.shop.data / "postgresql.auto.conf").write_text("")
         (self.shop.data / "pg_hba.conf").write_text("\n".join(["# a comment", *RULES, ""]))
+        self.shop.control("reload")
+
+    def set_gate(self, *, closed: bool) -> None:
+        data = self.shop.data
+        with gate.editing(data):
+            gate.mark(data, closed=closed)
+        for name in ("pg_hba.conf", "postgresql.conf"):
+            os.chown(data / name, data.stat().st_uid, data.stat().st_gid)  # the test may run as root
         self.shop.control("reload")
 
     def report(self, **parameters: str) -> Inspection:
@@ -102,6 +111,17 @@ def member(running: Member) -> Member:
 def test_alter_system_is_named_without_secrets(member: Member, name: str, value: str, said: str) -> None:
     member.shop.configure(name, value)
     assert "s3cret" not in member.names(said)
+
+
+def test_the_lines_that_close_the_gate_are_no_edits(member: Member) -> None:
+    member.set_gate(closed=True)
+    try:
+        eventually(lambda: member.report().differences == [CLOSED], details=lambda: str(member.report()))
+        with (member.shop.data / "pg_hba.conf").open("a") as file:
+            file.write("local all clerk trust\n")
+        member.names("pg_hba.conf was edited")
+    finally:
+        member.set_gate(closed=False)
 
 
 def test_a_limit_that_patroni_has_raised_is_explained(member: Member) -> None:

@@ -10,6 +10,7 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 
+from pgherd_instance.postgres import gate
 from pgherd_instance.sampler.inspection import exchange, parameters, server_files
 from pgherd_instance.sampler.inspection.catalogs import CatalogDigest
 from pgherd_instance.sampler.server import Connection, Unavailable
@@ -17,6 +18,10 @@ from pgjobs.inspection import Inspection, StartObstacle
 
 LISTED, LONGEST = 8, 500
 """The most sentences of each kind in the tag, and their characters."""
+CLOSED = (
+    "clients are rejected and sessions are read-only while the unique indexes are checked. "
+    "To fix: wait, and leave the configuration files as they are"
+)
 
 
 class Inspector:
@@ -44,13 +49,16 @@ class Inspector:
                 exchange.write_report(self._directory, found._replace(catalogs=digest, read_only=settings.is_read_only))
 
     def _differences(self, desired: exchange.Desired, found: parameters.Parameters) -> list[str | StartObstacle]:
+        is_closed = gate.is_closed(self._data)
         values = {name: running.value for name, running in found.running.items()}
+        configuration = (self._data / parameters.OF_PATRONI).read_text(errors="replace") if is_closed else ""
         return [
+            *([CLOSED] if is_closed else ()),
             *server_files.data_directory(self._data),
             *self._catalogs.damaged,
             *server_files.certificate(self._data, values),
             *server_files.access_rules(self._server, Path(values["hba_file"]), desired.rules),
-            *parameters.differences(desired.parameters, found),
+            *parameters.differences(desired.parameters, found, gate.own_line_numbers(configuration)),
         ]
 
 

@@ -6,7 +6,7 @@ compared only with the files, because PostgreSQL respells them: ``iso`` becomes 
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from pathlib import PurePath
 from typing import NamedTuple
 
@@ -91,8 +91,13 @@ class Parameters(NamedTuple):
         return default.is_visible and default.value == "on"
 
 
-def differences(desired: Mapping[str, str], found: Parameters) -> Iterator[str | StartObstacle]:
-    """Describe each parameter that is not as desired, or that something else than Patroni has set."""
+def differences(
+    desired: Mapping[str, str], found: Parameters, own_lines: Collection[int] = ()
+) -> Iterator[str | StartObstacle]:
+    """Describe each parameter that is not as desired, or that something else than Patroni has set.
+
+    ``own_lines`` are the numbers of the lines that the pod itself has added to Patroni's file.
+    """
     if errors := [line for line in found.lines if _is_fatal(line, found.running.get(line.name))]:
         for line in errors:
             if line.file_name == OF_PATRONI and desired.get(line.name) == line.value and line.name:
@@ -105,8 +110,9 @@ def differences(desired: Mapping[str, str], found: Parameters) -> Iterator[str |
         return
     last = {line.name: line for line in found.lines}
     loaded = (name for name, running in found.running.items() if running.file.endswith(ALTERED))
+    own = (name for name, line in last.items() if line.file_name == OF_PATRONI and line.number in own_lines)
     # The record changes several times in a switch, and each reload follows a moment later.
-    for name in sorted({*desired, *last, *loaded} - {writer.PARAMETER}):
+    for name in sorted({*desired, *last, *loaded} - {writer.PARAMETER, *own}):
         if difference := _difference(name, desired.get(name), last.get(name), found.running.get(name)):
             yield difference
 

@@ -8,6 +8,7 @@ import stat
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
+from pgherd_instance.postgres import gate
 from pgherd_instance.sampler.server import Connection
 from pgjobs.inspection import StartObstacle
 
@@ -28,7 +29,7 @@ _TOO_OPEN = stat.S_IWGRP | stat.S_IRWXO
 def access_rules(server: Connection, file: Path, desired: Sequence[str]) -> Iterator[str]:
     """Describe how the file differs from the desired lines. Lines are not quoted: they can hold an LDAP password."""
     try:
-        present = _rules(file.read_text(errors="replace"))
+        present = _rules(gate.without_own_lines(file.read_text(errors="replace")))
     except OSError as error:
         yield f"{file.name} cannot be read: {error.strerror}. To fix: {_REWRITE}"
         return
