@@ -27,6 +27,7 @@ from pgherd.client.recovery.expiry import describe_clone, require_temporary
 from pgherd.client.recovery.inherited import inherit
 from pgherd.client.recovery.newest_wal import resolve_time
 from pgherd.client.recovery.restore import archive_to_restore, with_archived_version, with_backup
+from pgherd.client.recovery.spilo_copy import for_its_image
 from pgherd.client.recovery.temporary_clone import (
     DEFAULT_TTL,
     READ_ONLY,
@@ -130,6 +131,7 @@ async def plan_clone(session: Session, name: str, new: NewClone) -> Object:
         manifest = with_backup(manifest, new.backup, content)
         cost = restore_cost(content, timestamp) if isinstance(timestamp, datetime) and not new.backup else None
     manifest = await inherit(session, manifest, source)
+    manifest = await for_its_image(session, manifest, name)
     manifest = writable(manifest) if new.is_writable else manifest
     manifest = with_logins(manifest, source) if new.has_logins else manifest
     _preview(manifest, cost)

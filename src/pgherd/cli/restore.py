@@ -27,11 +27,13 @@ from pgherd.client.recovery.restore import (
     with_backup,
     without_blamed,
 )
+from pgherd.client.recovery.spilo_copy import for_its_image, has_switches
 from pgherd.client.recovery.timestamps import read_recovery_time
 from pgherd.client.session import Session
 from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
+from pgherd.facts.replication import COPY_SWITCHES
 from pgherd.kube.resources import POSTGRESQLS
 
 
@@ -58,8 +60,15 @@ async def startable(session: Session, source: Object) -> tuple[Object, Sequence[
     return usable, left_out
 
 
-def what_is_off(name: str) -> str:
-    """Describe what every new copy starts without."""
+def what_is_off(copy: Object) -> str:
+    """Describe what a new copy starts without."""
+    name = copy["metadata"]["name"]
+    if has_switches(copy):
+        return (
+            f"{name} runs Spilo, so these parameters keep its subscriptions and the jobs of TimescaleDB and of pg_cron "
+            f"1.6 or later off: {', '.join(COPY_SWITCHES)}. Other schedulers run. Before you remove the parameters, "
+            "disable the subscriptions, which name their source's slots"
+        )
     return (
         f"{name} has none of its source's slots, and starts with subscriptions and scheduled jobs off; "
         f"pgherd status {name} lists them, and how to turn them on"
@@ -68,11 +77,13 @@ def what_is_off(name: str) -> str:
 
 async def report_copy(session: Session, name: str) -> None:
     """Print the last commit of the copy, and what the operator found turned off, or else what a copy starts without."""
-    conditions = conditions_of(await find(session, name))
+    copy = await find(session, name)
+    conditions = conditions_of(copy)
     if recovered := conditions.get(ConditionType.RECOVERED):
         output.note(recovered["message"])
     condition = conditions.get(ConditionType.ISOLATED, {})
-    output.note(condition.get("message") or what_is_off(name))
+    is_complete = "message" in condition and not has_switches(copy)
+    output.note(condition["message"] if is_complete else what_is_off(copy))
 
 
 async def restore(invocation: Invocation, name: str, options: Restore) -> None:
@@ -91,6 +102,7 @@ async def restore(invocation: Invocation, name: str, options: Restore) -> None:
             content.location,
         )
         manifest = await inherit(session, with_backup(manifest, options.backup, content), source)
+        manifest = await for_its_image(session, manifest, name)
         if options.dry_run:
             output.data(manifest, Format.YAML)
             return

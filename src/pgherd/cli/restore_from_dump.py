@@ -29,6 +29,7 @@ from pgherd.client.manifests.apply import as_new, send
 from pgherd.client.recovery.archive import archive_location
 from pgherd.client.recovery.inherited import inherit
 from pgherd.client.recovery.restore import beside
+from pgherd.client.recovery.spilo_copy import for_its_image
 from pgherd.client.session import Session
 from pgherd.client.views.overview import find
 from pgherd.desired.labels import LOGICAL_BACKUP
@@ -65,6 +66,7 @@ async def restore(invocation: Invocation, name: str, options: DumpRestore) -> No
         manifest = await inherit(session, manifest, source)
         # The cluster is no clone, so it would run the restored jobs.
         manifest["spec"]["enableScheduledJobs"] = False
+        manifest = await for_its_image(session, manifest, name)
         if options.dry_run:
             output.data(manifest, Format.YAML)
             return
@@ -82,7 +84,7 @@ async def restore(invocation: Invocation, name: str, options: DumpRestore) -> No
         output.say(f"{title} restores the dump")
         with on_interrupt(f"{title} continues without this command"):
             await _follow(session, restoring, new)
-    output.note(what_is_off(new))
+    output.note(what_is_off(manifest))
     output.say(f"the dump is restored; to connect: pgherd psql {new}")
 
 

@@ -8,6 +8,14 @@ from dataclasses import dataclass, field
 from pgherd.facts.unknown import Unknown
 
 NO_ACCESS = Unknown("the option enable_database_access is off")
+JOB_SWITCHES = {
+    "cron.launch_active_jobs": "off",
+    "timescaledb.max_background_workers": "0",
+    "pgherd.scheduled_jobs": "off",
+}
+"""Parameters that turn scheduled jobs off in any image. The last one only informs the status."""
+COPY_SWITCHES = {"max_logical_replication_workers": "0", **JOB_SWITCHES}
+"""The parameters in the manifest of a copy that runs Spilo."""
 
 
 @dataclass(frozen=True)

@@ -10,7 +10,7 @@ import pytest
 
 from pgherd.controllers.events import event_of
 from pgherd.facts.observed import Observed
-from pgherd.facts.replication import Replication, Slot
+from pgherd.facts.replication import COPY_SWITCHES, Replication, Slot
 from pgherd.facts.unknown import Unknown
 from pgherd.forecast.forecast import forecast
 from pgherd.history.recording import recorded
@@ -70,6 +70,13 @@ def test_jobs_that_are_off_are_named_with_the_field() -> None:
     assert off.message == "the jobs of pg_cron are off. To run them: pgherd set acid-demo enableScheduledJobs=true"
     (temporary,) = isolation_conditions(with_pg_cron(runs=False, metadata={"annotations": {CLONE_UNTIL: ""}}), {})
     assert temporary.message == "the jobs of pg_cron are off in a temporary clone"
+
+
+def test_the_parameters_of_a_copy_on_spilo_are_accepted_and_named() -> None:
+    spec = {"postgresql": {"version": "17", "parameters": COPY_SWITCHES}}
+    assert not make_cluster([LEADER], spec=spec).context.verdicts.refused_settings
+    (off,) = isolation_conditions(with_pg_cron(runs=False, spec=spec), {})
+    assert "enableScheduledJobs=true, and remove cron.launch_active_jobs, " in off.message
 
 
 def test_jobs_are_reported_as_they_are_not_as_desired() -> None:

@@ -8,7 +8,7 @@ from typing import Any
 from pgherd.api.conditions import ConditionType, Reason
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.facts.observed import NOT_ASKED, Observed
-from pgherd.facts.replication import DisabledSubscription, Replication
+from pgherd.facts.replication import JOB_SWITCHES, DisabledSubscription, Replication
 from pgherd.plan.plan import DerivedCondition
 from pgjobs.keys import CLONE_UNTIL
 
@@ -36,6 +36,8 @@ def isolation_conditions(observed: Observed, previous: Mapping[str, Any]) -> Seq
     if schedulers and not found.runs_jobs:
         is_temporary = observed.resource is not None and CLONE_UNTIL in observed.resource.metadata.annotations
         fix = f". To run them: pgherd set {observed.key.name} enableScheduledJobs=true"
+        if switches := [name for name in JOB_SWITCHES if name in (manifest.spec.postgresql.parameters or {})]:
+            fix += f", and remove {', '.join(switches)} from spec.postgresql.parameters"
         sentences.append(f"the jobs of {schedulers} are off{' in a temporary clone' if is_temporary else fix}")
     return (DerivedCondition(kind, True, Reason.TURNED_OFF, "; ".join(sentences)),) if sentences else ()
 

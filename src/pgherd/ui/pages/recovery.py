@@ -19,6 +19,7 @@ from pgherd.client.recovery.restore import (
     with_newest,
     with_other_versions,
 )
+from pgherd.client.recovery.spilo_copy import for_its_image
 from pgherd.client.recovery.temporary_clone import DEFAULT_TTL, clone_manifest, default_clone_name
 from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
@@ -131,6 +132,7 @@ async def restore(request: PageRequest) -> Page:
     else:
         manifest = restore_manifest(resource, target_time, name or usual, content.location)
     manifest = await inherit(request.session, manifest, resource)
+    manifest = await for_its_image(request.session, manifest, request.key.name)
     draft = Draft(dump(manifest), manifest)
     return await creation(request, Key(request.key.namespace, manifest["metadata"]["name"]), manifest, draft)
 

@@ -28,7 +28,9 @@ sed -i 's|"$1"/\\*|"$PGHERD_POD_ROOT${1#$PGHERD_POD_ROOT}"/*|' envdir
 def test_a_cluster_is_previewed_and_restored(kubectl_path: Path, tmp_path: Path) -> None:
     with platform({"aws_or_gcp": {"wal_s3_bucket": "on-this-machine"}}) as place:
         place.operator.start()
-        source, copy = Cluster(place.api, "acid-source").create(numberOfInstances=1), Cluster(place.api, "acid-copy")
+        key = {"name": "WALG_LIBSODIUM_KEY", "value": "a key that is long enough for libsodium"}
+        source = Cluster(place.api, "acid-source").create(numberOfInstances=1, env=[key])
+        copy = Cluster(place.api, "acid-copy")
         source.wait_settled(members=1)
         eventually(lambda: source.condition("BackedUp").get("status") == "True", "a backup exists")
         kubectl = Kubectl(kubectl_path, place.kubeconfig, tmp_path, place.api.namespace)
@@ -44,3 +46,5 @@ def test_a_cluster_is_previewed_and_restored(kubectl_path: Path, tmp_path: Path)
         done(place, "restore", source.name, "--as", copy.name, "--at", "latest", "--yes")
         copy.wait_settled(members=1)
         assert copy.ask("TABLE orders") == "42"
+        assert copy.ask("SHOW max_logical_replication_workers") == "0"
+        assert {"name": "CLONE_WALG_LIBSODIUM_KEY", "value": "$(WALG_LIBSODIUM_KEY)"} in copy.resource["spec"]["env"]
