@@ -78,9 +78,11 @@ def ignored_settings(observed: Observed, ctx: Context) -> Iterator[Notice]:
     yield from _rules_without_pam(observed, ctx)
     image = pooler_section(ctx).docker_image or ctx.config.connection_pooler.connection_pooler_image
     is_running = any(pooler.ready and not pooler.rolling for pooler in observed.poolers)
-    if pooler_section(ctx).parameters and is_running and not observed.gates:
-        problem = f"has no effect, because {image} does not answer as pgherd's pooler image does"
-        yield Notice("NotInImage", Fault("spec.connectionPooler.parameters", problem, "use pgherd's pooler image"))
+    section = pooler_section(ctx)
+    for name, value in (("parameters", section.parameters), ("startupOptions", section.startup_options)):
+        if value and is_running and not observed.gates:
+            problem = f"has no effect, because {image} does not answer as pgherd's pooler image does"
+            yield Notice("NotInImage", Fault(f"spec.connectionPooler.{name}", problem, "use pgherd's pooler image"))
 
 
 def _rules_without_pam(observed: Observed, ctx: Context) -> Iterator[Notice]:

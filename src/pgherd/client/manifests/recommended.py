@@ -80,7 +80,7 @@ RECOMMENDATIONS = (
     Recommendation(
         {"connectionPooler.startupOptions": "refuse"},
         "The pooler drops startup options, such as search_path.",
-        "restarts the poolers; clients that send such options can no longer log in",
+        "needs pgherd's pooler image, and restarts the poolers; clients that send such options can no longer log in",
         _has_pooler,
     ),
     Recommendation(
