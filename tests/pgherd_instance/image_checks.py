@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import subprocess
 import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -19,13 +21,17 @@ CURRENT, WITHOUT_PROGRAM = "current image", "Spilo or an early release"
 
 def check(installation: Path, major: int, needs: Needs, kind: str = CURRENT, **options: Any) -> tuple[int, str]:
     """Run the pod's command in an image with one installation. Return its exit status and termination message."""
-    resource = manifest(postgresql={"version": str(options.pop("version", major))})
-    store = options.pop("store", {})
-    (container,) = desired_check(context(resource, options), needs)["spec"]["containers"]
+    with image(installation, major, kind) as root:
+        return run_check(root, major, needs, **options)
+
+
+@contextmanager
+def image(installation: Path, major: int, kind: str = CURRENT) -> Iterator[Path]:
+    """Yield the root of an image with one installation."""
     sandbox = probe(binaries(18), namespaces=False)
     with tempfile.TemporaryDirectory(prefix="check-") as name:
         root = Path(name)
-        for directory in ("usr/lib/postgresql", "usr/bin", "dev", "tmp"):
+        for directory in ("usr/lib/postgresql", "usr/bin", "dev", "run", "tmp"):
             (root / directory).mkdir(parents=True)
         (root / "dev/termination-log").touch()
         if kind == CURRENT:
@@ -34,15 +40,24 @@ def check(installation: Path, major: int, needs: Needs, kind: str = CURRENT, **o
         for path in (root, *root.rglob("*")):
             sandbox.own(path)
         (root / f"usr/lib/postgresql/{major}").symlink_to(installation)
-        variables = {one["name"]: expand(one.get("value", ""), {}) for one in container["env"]}
-        variables |= {
-            **store,
-            "HOSTNAME": "check",
-            "POD_IP": "127.0.0.1",
-            "PGHERD_POD_ROOT": name,
-            "PATH": f"{name}/usr/bin:/usr/bin:/bin",
-        }
-        command = [expand(word, variables) for word in (*container["command"], *container["args"])]
-        variables["PYTHONPATH"] = sandbox.pythonpath
-        done = subprocess.run([*sandbox.become, *command], env=variables, cwd=root, capture_output=True, text=True)
-        return done.returncode, (root / "dev/termination-log").read_text() or done.stderr * bool(done.returncode)
+        yield root
+
+
+def run_check(root: Path, major: int, needs: Needs, **options: Any) -> tuple[int, str]:
+    """Run the pod's command in this image. ``store`` has further variables of the pod."""
+    resource = manifest(postgresql={"version": str(options.pop("version", major))})
+    store = options.pop("store", {})
+    (container,) = desired_check(context(resource, options), needs)["spec"]["containers"]
+    sandbox = probe(binaries(18), namespaces=False)
+    variables = {one["name"]: expand(one.get("value", ""), {}) for one in container["env"]}
+    variables |= {
+        **store,
+        "HOSTNAME": "check",
+        "POD_IP": "127.0.0.1",
+        "PGHERD_POD_ROOT": str(root),
+        "PATH": f"{root}/usr/bin:/usr/bin:/bin",
+    }
+    command = [expand(word, variables) for word in (*container["command"], *container["args"])]
+    variables["PYTHONPATH"] = sandbox.pythonpath
+    done = subprocess.run([*sandbox.become, *command], env=variables, cwd=root, capture_output=True, text=True)
+    return done.returncode, (root / "dev/termination-log").read_text() or done.stderr * bool(done.returncode)

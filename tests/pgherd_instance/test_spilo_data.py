@@ -17,7 +17,7 @@ from pgherd_instance.postgres import obstacles, sessions
 from pgherd_instance.postgres.sessions import Session
 from pgjobs.image_needs import Needs
 from pgjobs.keys import CLOSED_GATE, MISORDERED_INDEXES, OUTDATED_EXTENSIONS
-from tests.pgherd_instance.image_checks import CURRENT, WITHOUT_PROGRAM, check
+from tests.pgherd_instance.image_checks import CURRENT, WITHOUT_PROGRAM, check, image, run_check
 from tests.pgherd_instance.pods import Pod, Pods, wait
 from tests.pgherd_instance.queries import conninfo, rows
 from tests.support.servers.postgresql_server import Server, binaries, running_server
@@ -55,9 +55,26 @@ def orders(server: Server) -> Needs:
     return Needs(orders=needs(server).orders)
 
 
-def test_the_check_passes_and_names_the_extensions_that_will_be_gone(spilo: Server) -> None:
-    status, message = check(binaries(18), 18, needs(spilo), store={"LOCPATH": str(locales(old=False))})
-    assert (status, "plpython3u" in message, "pg_auth_mon" in message, "sort" in message) == (0, True, True, False)
+def test_the_check_passes_without_a_warning_about_spilos_own_extensions(spilo: Server) -> None:
+    assert check(binaries(18), 18, needs(spilo), store={"LOCPATH": str(locales(old=False))}) == (0, "")
+
+
+def test_an_extension_of_spilo_is_a_need_once_the_user_builds_on_it(spilo: Server) -> None:
+    rows(spilo, "CREATE VIEW logins AS TABLE pg_auth_mon")
+    names = {need.name for need in needs(spilo).entries}
+    rows(spilo, "DROP VIEW logins")
+    assert "pg_auth_mon" in names
+
+
+@pytest.mark.parametrize(("old", "archive"), [("false", "locale-archive.22"), ("true", "locale-archive.18")])
+def test_the_check_sets_the_link_through_which_spilo_reaches_its_locales(old: str, archive: str) -> None:
+    with image(binaries(15), 15, WITHOUT_PROGRAM) as root:
+        (root / "usr/lib/locale").mkdir()
+        (root / "usr/lib/locale/locale-archive").symlink_to("/run/locale-archive")
+        for release in ("18", "22"):
+            (root / f"usr/lib/locale/locale-archive.{release}").touch()
+        assert run_check(root, 15, Needs(), store={"USE_OLD_LOCALES": old})[0] == 0
+        assert (root / "run/locale-archive").readlink() == root / "usr/lib/locale" / archive
 
 
 @pytest.mark.parametrize("kind", [pytest.param(CURRENT, marks=pytest.mark.long), WITHOUT_PROGRAM])

@@ -1,8 +1,8 @@
 """The pod that tries a new image, new extensions or new options before any member gets them.
 
-It has a member's image, variables, placement and security settings, but no data, no Secrets, no API token and no labels
-by which Services find members. Its name depends on everything that it tries, so a result is never used for another
-change.
+It has a member's image, variables, placement and security settings, but no data, no API token and no labels by which
+Services find members. It gets Secrets only to read the archive with a new image. Its name depends on everything that it
+tries, so a result is never used for another change.
 """
 
 from __future__ import annotations
@@ -11,13 +11,14 @@ from collections.abc import Sequence
 from dataclasses import asdict
 from hashlib import blake2b
 
-from pgherd.desired.annotations import shared_pod_annotations
+from pgherd.desired.annotations import pod_annotations, shared_pod_annotations
 from pgherd.desired.context import Context
 from pgherd.desired.labels import full_labels
 from pgherd.desired.manifest import Manifest, present
 from pgherd.desired.owners import child_metadata, controller_reference
 from pgherd.desired.patroni.spilo_configuration import compact_json
 from pgherd.desired.pods.affinity import node_affinity, tolerations
+from pgherd.desired.pods.archive_access import ArchiveAccess, archive_access
 from pgherd.desired.pods.bootstrap_environment import jobs_environment
 from pgherd.desired.pods.environment import Environment, appended, escaped, user_variable, variable
 from pgherd.desired.pods.extensions import extension_containers, extension_volumes, extensions_value
@@ -27,7 +28,7 @@ from pgherd.desired.pods.store import FILE_VARIABLES
 from pgherd.desired.version import desired_version, may_upgrade, upgrade_target
 from pgherd.facts.extensions import VARIABLE
 from pgherd.facts.volume_layout import VolumeLayout
-from pgjobs.image_needs import NEEDS_VARIABLE, Needs
+from pgjobs.image_needs import ARCHIVE_VARIABLE, NEEDS_VARIABLE, Needs
 from pgjobs.keys import CHECK_OMISSIONS, GUARDS_SORT_ORDER
 from pgjobs.older_servers import OVERRIDE, refusal, step_back
 from pgjobs.server_versions import COLUMN_VERSIONS, ServerVersion
@@ -46,6 +47,15 @@ root=$PGHERD_POD_ROOT installed=$PGHERD_POD_ROOT/usr/lib/postgresql note=
 programs=$installed/$1/bin
 end() { printf %s "$note${note:+${2:+; }}$2" >"$root/dev/termination-log"; exit "$1"; }
 """
+_LINK_LOCALES = f"""
+locales=$root/usr/lib/locale/locale-archive linked=
+if [ "$(readlink "$locales" 2>/dev/null)" = /run/locale-archive ]; then
+  for file in "$locales".[0-9]*; do [ ! -f "$file" ] || linked=$file; done
+  if [ "${OLD_LOCALES}" = true ] && [ -f "$locales.18" ]; then linked=$locales.18; fi
+  [ -z "$linked" ] || ln -sf "$linked" "$root/run/locale-archive"
+fi
+"""
+"""Spilo reaches its locales through a link in ``/run``, which its launch script sets. Here, that directory is empty."""
 _COMPARE_VERSIONS = f"""
 if [ -n "$PGHERD_WRITER" ]; then
   server=$("$installed/${{PGHERD_WRITER%.*}}/bin/postgres" --version 2>/dev/null)
@@ -62,7 +72,8 @@ fi
 _COMPARE_ORDERS = f"""
 pass() {{
   [ -n "$PGHERD_SORTING" ] || end 0 "$1"
-  if [ "${OLD_LOCALES}" = true ] && [ ! -d "$root/opt/pgherd" ] && ! command -v check-image >/dev/null; then
+  if [ "${OLD_LOCALES}" = true ] && [ -z "$linked" ] && [ ! -d "$root/opt/pgherd" ] &&
+    ! command -v check-image >/dev/null; then
     [ -z "$PGHERD_NEW_LOCALES" ] || end 1 "{DIFFERS} with $PGHERD_NEW_LOCALES, because of {OLD_LOCALES}"
     end 0 "$1${{1:+; }}the sort order was not compared, because Spilo applies {OLD_LOCALES} only in a member"
   fi
@@ -109,7 +120,7 @@ done)
 [ -z "$missing" ] || end 1 "$missing"'the image lacks these files'
 pass "the image has no check program, so only the names of its files were compared with the data"
 """
-PROGRAM = _PRELUDE + _COMPARE_VERSIONS + _COMPARE_ORDERS + _TRY_IMAGE
+PROGRAM = _PRELUDE + _LINK_LOCALES + _COMPARE_VERSIONS + _COMPARE_ORDERS + _TRY_IMAGE
 """Runs the image's check (``pgherd_instance.supervisor.image_check``). Spilo and earlier releases lack it, so there the
 script looks for the files instead. Exit status 1 is a refusal. The termination message has the reason or a warning."""
 
@@ -167,16 +178,17 @@ def _majors(ctx: Context) -> list[str]:
     return list(dict.fromkeys(majors))
 
 
-def _member_variables(ctx: Context) -> Environment:
+def _member_variables(ctx: Context, secrets: Sequence[Manifest] = ()) -> Environment:
+    """Of the variables from other objects, only ``secrets`` are kept. The order stays, because of ``$(NAME)``."""
     return [
         entry
         for entry in postgres_environment(ctx)
         if not entry["name"].startswith((*_NOT_PASSED, *FILE_VARIABLES))
-        and entry.get("valueFrom", {}).keys() <= {"fieldRef"}
+        and (entry.get("valueFrom", {}).keys() <= {"fieldRef"} or entry in secrets)
     ]
 
 
-def _variables(ctx: Context, needs: Needs) -> Environment:
+def _variables(ctx: Context, needs: Needs, access: ArchiveAccess) -> Environment:
     files = (
         f"{_FILES[need.kind].format(need.name)} {need}"
         for need in needs.entries
@@ -189,8 +201,9 @@ def _variables(ctx: Context, needs: Needs) -> Environment:
         variable("PGVERSION", max(_majors(ctx), key=int, default="")),
         *_version_variables(needs.writer),
         *_order_variables(needs.orders),
+        *([variable(ARCHIVE_VARIABLE, needs.archive.value)] if needs.archive else ()),
     ]
-    return appended(own, _member_variables(ctx))
+    return appended(own, _member_variables(ctx, access.variables))
 
 
 def _version_variables(writer: ServerVersion | None) -> Environment:
@@ -213,14 +226,17 @@ def _order_variables(orders: Sequence[SortOrder]) -> Environment:
 def desired_check(ctx: Context, needs: Needs, *, is_needed: bool = False) -> Manifest:
     """Return the pod for the delivery that ``ctx.image_volumes`` selects. Raises ManifestError."""
     scratch = [({"name": name, "emptyDir": {}}, {"name": name, "mountPath": path}) for name, path in _SCRATCH.items()]
-    volumes, mounts = zip(*scratch, *extension_volumes(ctx), strict=True)
+    access = archive_access(ctx) if needs.archive else ArchiveAccess()
+    shared = [(one.volume, one.mount) for one in access.placements if one.mount["mountPath"] not in _SCRATCH.values()]
+    volumes, mounts = zip(*scratch, *extension_volumes(ctx), *shared, strict=True)
     container = {
         "name": CONTAINER,
         "image": postgres_image(ctx),
         "imagePullPolicy": "IfNotPresent",
         "command": ["sh", "-c", escaped(PROGRAM), CONTAINER],
         "args": _majors(ctx),
-        "env": _variables(ctx, needs),
+        "env": _variables(ctx, needs, access),
+        **present({"envFrom": access.sources}),
         "resources": _RESOURCES,
         "terminationMessagePolicy": "FallbackToLogsOnError",
         "volumeMounts": list(mounts),
@@ -236,7 +252,7 @@ def desired_check(ctx: Context, needs: Needs, *, is_needed: bool = False) -> Man
         "affinity": present({"nodeAffinity": node_affinity(ctx)}),
         "initContainers": extension_containers(ctx),
         "containers": [container],
-        "volumes": list(volumes),
+        "volumes": list({volume["name"]: volume for volume in volumes}.values()),
         "securityContext": pod_security(ctx),
     }
     notes = {CHECK_OMISSIONS: "; ".join(needs.unchecked[:5]), GUARDS_SORT_ORDER: "true" if is_needed else ""}
@@ -244,7 +260,7 @@ def desired_check(ctx: Context, needs: Needs, *, is_needed: bool = False) -> Man
         ctx,
         check_name(ctx, image_volumes=ctx.image_volumes),
         labels={**full_labels(ctx), "application": "pgherd-check"},
-        annotations={**shared_pod_annotations(ctx), **present(notes)},
+        annotations={**(pod_annotations if needs.archive else shared_pod_annotations)(ctx), **present(notes)},
     )
     # Whatever enable_owner_references says: kubectl drain refuses a node with a pod that has no controller.
     metadata["ownerReferences"] = [controller_reference(ctx)]

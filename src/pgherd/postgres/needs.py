@@ -18,7 +18,7 @@ from pgjobs.image_needs import Need, Needs
 from pgjobs.older_servers import VERSIONED_COLUMN, first_with_column_versions
 from pgjobs.server_versions import ServerVersion
 from pgjobs.sort_order import IN_USE, RECORD, Collation, SortOrder
-from pgjobs.spilo_objects import ONLY_SPILO_USES_PYTHON, PYTHON
+from pgjobs.spilo_objects import LOGINS, ONLY_SPILO_USES_LOGINS, ONLY_SPILO_USES_PYTHON, PYTHON
 
 OF_THE_IMAGE = frozenset(
     {"file_fdw", "pg_auth_mon", "pg_cron", "pg_mon", "pg_stat_kcache", "pg_stat_statements", "set_user"}
@@ -71,16 +71,23 @@ async def _inside(connection: Connection, user: str, installed: Collection[str])
     unused = set(OF_THE_IMAGE)
     if any(name == "pg_cron" for name, _, _ in extensions) and await fetch(connection, "SELECT FROM cron.job LIMIT 1"):
         unused.remove("pg_cron")
-    if await fetch(connection, ONLY_SPILO_USES_PYTHON):
-        unused.add(PYTHON)
+    disposable = await _disposable(connection, {name for name, _, _ in extensions})
+    unused |= disposable
     with_code = {extension for _, extension in libraries} - unused
     return [
         *(
             Need("extension", name, user, version, optional=not is_available or name not in with_code)
             for name, version, is_available in extensions
+            if name not in disposable
         ),
         *(_library(name, user, installed) for name, extension in libraries if extension not in unused),
     ]
+
+
+async def _disposable(connection: Connection, extensions: Collection[str]) -> set[str]:
+    """Return the extensions that only Spilo uses. An image that lacks them drops them, so they are no need."""
+    queries = {PYTHON: ONLY_SPILO_USES_PYTHON, LOGINS: ONLY_SPILO_USES_LOGINS}
+    return {name for name, query in queries.items() if name in extensions and await fetch(connection, query)}
 
 
 async def _sort_orders(connection: Connection, known: Collection[Collation]) -> dict[Collation, SortOrder]:

@@ -2,7 +2,8 @@
 
 It runs in a pod of its own. The startup code of a member builds Patroni's configuration. An empty server of each major
 version then starts with the libraries of that configuration, and tries ``spec.extensions``. The first major version is
-that of the data, and also tries what the data needs (:mod:`pgherd_instance.postgres.image_trials`).
+that of the data, and also tries what the data needs (:mod:`pgherd_instance.postgres.image_trials`) and reads its
+archive (:mod:`.archive_check`).
 
 The termination message has the reason for a failure, or warnings after a success. The operator shows it in the
 cluster's status.
@@ -30,6 +31,7 @@ from pgherd_instance.postgres import image_trials, sessions
 from pgherd_instance.postgres.extended_installation import add_extensions
 from pgherd_instance.postgres.sessions import Session
 from pgherd_instance.supervisor import contract_files, entry
+from pgherd_instance.supervisor.archive_check import check_archive
 from pgherd_instance.system import patroni_version, termination_log, user
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.paths import Paths
@@ -61,7 +63,7 @@ def main(majors: Sequence[str]) -> int:
 
 
 def check(environment: Environment, majors: Sequence[str]) -> list[str]:
-    """Return the optional needs that the image does not meet. Raises InstanceError if a member would not work.
+    """Return the warnings, such as optional needs that are not met. Raises InstanceError if a member would not work.
 
     Without ``majors``, the newest installed version is tried.
     """
@@ -89,7 +91,7 @@ def check(environment: Environment, majors: Sequence[str]) -> list[str]:
                 raise InstanceError(f"PostgreSQL {major} crashed with a library of the data: {error}") from None
     if problems := [problem for problem, optional in unmet.items() if problem and not optional]:
         raise InstanceError("; ".join(problems))
-    return list(filter(None, unmet))
+    return [*filter(None, unmet), *(check_archive(environment, majors[0]) if majors else ())]
 
 
 def _try(connect: Callable[..., Session], extension: Extension, major: str) -> None:

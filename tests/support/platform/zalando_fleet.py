@@ -33,7 +33,16 @@ FILES = [Path(spilo.__file__).with_name(name) for name in ("launch.py", "postgre
 ONLY_SPILOS_PROGRAMS = """
 rm -r scripts/* opt/pgherd/lib/python3*/site-packages/pgherd_instance
 echo 'raise SystemExit("the fixture cannot upgrade")' >scripts/inplace_upgrade.py
-echo 'exec /opt/pgherd/bin/python /spilo/launch.py "$@"' >launch.sh
+mv usr/lib/locale/locale-archive usr/lib/locale/locale-archive.22
+localedef --prefix . --add-to-archive spilo/old-locales/en_US.utf8
+mv usr/lib/locale/locale-archive usr/lib/locale/locale-archive.18
+ln -s /run/locale-archive usr/lib/locale/locale-archive
+ln -s /usr/lib/locale/locale-archive.22 run/locale-archive
+cat >launch.sh <<'END'
+[ "$USE_OLD_LOCALES" = true ] && release=18 || release=22
+ln -sf "/usr/lib/locale/locale-archive.$release" /run/locale-archive
+exec /opt/pgherd/bin/python /spilo/launch.py "$@"
+END
 cd usr/local/bin
 rm check-extensions check-image patronictl pgarchive pgherd-slow postgres-log prove-backup read-archive request-backup
 """
@@ -67,8 +76,8 @@ def _build(base: str, target: str) -> None:
     container = _buildah("from", "--pull-never", base)
     try:
         root = Path(_buildah("mount", container))
-        subprocess.run(["sh", "-ec", ONLY_SPILOS_PROGRAMS], cwd=root, check=True)
         shutil.copytree(spilo.locales(old=True), root / "spilo/old-locales")
+        subprocess.run(["sh", "-ec", ONLY_SPILOS_PROGRAMS], cwd=root, check=True)
         for file in FILES:
             shutil.copy(file, root / "spilo")
         _buildah("commit", "--quiet", container, target)

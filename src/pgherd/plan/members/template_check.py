@@ -13,8 +13,12 @@ from collections.abc import Iterator
 from dataclasses import replace
 from datetime import datetime, timedelta
 
+from pgherd.api.conditions import ConditionType
 from pgherd.desired.context import Context
+from pgherd.desired.names import secret_name
+from pgherd.desired.pods.archive_access import may_archive
 from pgherd.desired.template_check import NAME_SUFFIX, desired_check, postgres_image
+from pgherd.facts.member_settings import knows_settings
 from pgherd.facts.minor_versions import data_writer
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.pods import Pod
@@ -30,7 +34,7 @@ from pgherd.plan.members.discovery import refused_moves
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import PatchObject, Step, Wait
 from pgjobs import older_servers, sort_order
-from pgjobs.image_needs import Needs
+from pgjobs.image_needs import ArchiveTrial, Needs
 from pgjobs.keys import CHECK_OVERRIDE, CHECK_RESULT, GUARDS_SORT_ORDER
 
 RECHECK = 30.0
@@ -90,7 +94,8 @@ def _advance(cluster: Cluster, pods: CheckPods) -> Iterator[Step]:
     if _cannot_compare(cluster, needs):
         return
     is_needed = _is_needed(cluster, needs)
-    needs = replace(needs, writer=max(filter(None, (needs.writer, data_writer(observed))), default=None))
+    writer = max(filter(None, (needs.writer, data_writer(observed))), default=None)
+    needs = replace(needs, writer=writer, archive=_archive_trial(cluster))
     may_mount = pods.mounting is None and observed.image_volumes and bool(check.extensions)
     ways = (True, False) if may_mount else (False,)
     yield CheckTemplate(
@@ -116,12 +121,31 @@ def _needs(cluster: Cluster) -> Needs | None:
         )
     if observed.needs is NOT_ASKED and observed.leader is not None and observed.leader.is_healthy:
         return Needs()  # a forecast, in which every check passes
-    is_required = (
-        observed.resource is not None and observed.resource.metadata.annotations.get(CHECK_OVERRIDE) == REQUIRE
-    )
-    if is_required or not _is_older(check.record.since, PATIENCE, cluster.now):
+    if _is_required(observed) or not _is_older(check.record.since, PATIENCE, cluster.now):
         return None
     return Needs(unchecked=(f"the databases were not read: {observed.needs.reason}",), is_complete=False)
+
+
+def _is_required(observed: Observed) -> bool:
+    return observed.resource is not None and observed.resource.metadata.annotations.get(CHECK_OVERRIDE) == REQUIRE
+
+
+def _archive_trial(cluster: Cluster) -> ArchiveTrial | None:
+    """Decide what a new image must do with the archive. If the members already fail with it, it may be their repair."""
+    observed, ctx = cluster.observed, cluster.context
+    if ctx.template_check.image == postgres_image(ctx) or not may_archive(ctx):
+        return None
+    if _is_required(observed):
+        return ArchiveTrial.REQUIRE
+    return ArchiveTrial.REPORT if _has_archive_trouble(observed) else ArchiveTrial.JUDGE
+
+
+def _has_archive_trouble(observed: Observed) -> bool:
+    """Spilo's members do not count, because their conditions come from no attempt to read."""
+    if observed.resource is None or observed.leader is None or not knows_settings(observed.leader):
+        return False
+    conditions = map(observed.resource.condition, (ConditionType.ARCHIVING, ConditionType.BACKED_UP))
+    return any(one is not None and one.get("status") == "False" for one in conditions)
 
 
 def _is_needed(cluster: Cluster, needs: Needs) -> bool:
@@ -174,12 +198,22 @@ def _held(cluster: Cluster, pods: CheckPods) -> Blocked:
     skip = f"{CHECK_OVERRIDE}={SKIP}-{check.record.digest}"
     anyway = f"kubectl annotate --overwrite postgresql -n {ctx.namespace} {ctx.name} {skip}"
     if check.record.is_untried:
-        fix = f"To fix: remove that obstacle{repeat}. If both images have the same glibc, ICU and locales: {anyway}"
+        cure = _obstacle_cure(ctx, failed)
+        fix = f"To fix: {cure}{repeat}. If both images have the same glibc, ICU and locales: {anyway}"
         return Blocked(NEW_TEMPLATE, f"{failed}. {fix}", seconds=PATIENCE.total_seconds(), alarm=True, needs_user=True)
     if sort_order.DIFFERS in failed:
         return Blocked(NEW_TEMPLATE, f"{failed}. {OTHER_ORDER.format(skip=anyway)}", alarm=True, needs_user=True)
     fix = f"To fix: correct {source}{repeat}. To apply it anyway: {anyway}"
     return Blocked(NEW_TEMPLATE, f"{failed}.{kept if ctx.rollback_version else ''} {fix}", alarm=True, needs_user=True)
+
+
+def _obstacle_cure(ctx: Context, failed: str) -> str:
+    """A standby cluster has its source's roles, so the passwords that were generated for it never work."""
+    if not ctx.is_standby or "password authentication failed" not in failed:
+        return "remove that obstacle"
+    users = ctx.config.users
+    names = " and ".join(secret_name(ctx, user) for user in (users.super_username, users.replication_username))
+    return f"copy the passwords of this standby cluster's source into the Secrets {names}; the check then runs again"
 
 
 def _write(observed: Observed, record: Record) -> Iterator[PatchObject]:

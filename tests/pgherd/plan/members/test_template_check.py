@@ -20,8 +20,9 @@ from pgherd.plan.comparison.template import images
 from pgherd.plan.image_notices import image_notices
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import PatchObject
-from pgjobs.image_needs import Need, Needs
+from pgjobs.image_needs import ARCHIVE_VARIABLE, Need, Needs
 from pgjobs.keys import CHECK_OVERRIDE, CHECK_RESULT, MISSING_FILES
+from pgjobs.member_settings import KNOWS_TAG
 from pgjobs.older_servers import TAG
 from pgjobs.sort_order import Collation, SortOrder
 from tests.pgherd.desired.contexts import manifest
@@ -244,6 +245,58 @@ def test_the_pod_gets_the_needs_and_the_variables_but_no_credentials() -> None:
     assert container["args"] == ["18", "17"]
     assert (variables["ALLOW_NOSSL"], json.loads(variables["PGHERD_NEEDS"])[0]["name"]) == ("true", "$$(a)")
     assert not any(word in json.dumps(pod) for word in ("hidden", "secretKeyRef", "persistentVolumeClaim"))
+
+
+ARCHIVED: dict[str, Any] = {
+    "backup": {"destination": "s3://backups", "secretName": "bucket"},
+    "additionalVolumes": [
+        {"name": "key", "mountPath": "/key", "volumeSource": {"secret": {"secretName": "key"}}},
+        {"name": "own", "mountPath": "/own", "volumeSource": {"persistentVolumeClaim": {"claimName": "own"}}},
+    ],
+    "envFrom": [{"secretRef": {"name": "more"}}],
+    "enableServerCertificate": True,
+}
+
+
+def archive_trial(made: World) -> str | None:
+    (container,) = check_pod(made)["spec"]["containers"]
+    return next((one["value"] for one in container["env"] if one["name"] == ARCHIVE_VARIABLE), None)
+
+
+def test_a_new_image_gets_the_secrets_of_the_archive_and_no_others() -> None:
+    made = world(NEW | ARCHIVED, was=OLD | ARCHIVED)
+    pod = check_pod(made)["spec"]
+    (container,) = pod["containers"]
+    secrets = {one.get("valueFrom", {}).get("secretKeyRef", {}).get("name") for one in container["env"]}
+    assert (archive_trial(made), secrets, container["envFrom"]) == ("judge", {None, "bucket"}, ARCHIVED["envFrom"])
+    assert [one["name"] for one in pod["volumes"] if "emptyDir" not in one] == ["key"]
+    annotate(made, "require")
+    assert archive_trial(made) == "require"
+
+
+def test_a_check_without_a_new_image_reads_no_archive() -> None:
+    made = world(ARCHIVED, options={"pam_configuration": "new"}, had={})
+    assert (archive_trial(made), "secret" in json.dumps(check_pod(made))) == (None, False)
+
+
+@pytest.mark.parametrize(("tags", "trial"), [({KNOWS_TAG: True}, "report"), ({}, "judge")], ids=["ours", "Spilo"])
+def test_an_archive_that_the_members_cannot_read_either_holds_no_image_back(tags: dict[str, Any], trial: str) -> None:
+    made = world(NEW | ARCHIVED, LEADER.but(tags=tags), was=OLD | ARCHIVED)
+    status = msgspec.Raw(json.dumps({"conditions": [{"type": "BackedUp", "status": "False"}]}))
+    assert made.observed.resource is not None
+    made.observed = replace(made.observed, resource=msgspec.structs.replace(made.observed.resource, status=status))
+    assert archive_trial(made) == trial
+
+
+def test_a_standby_cluster_with_its_own_passwords_is_told_to_copy_those_of_its_source() -> None:
+    standby = {"standby": {"s3_wal_path": "s3://backups/source"}}
+    made = world(NEW | standby, was=OLD | standby)
+    made.observed = replace(made.observed, needs=Unknown('password authentication failed for user "postgres"'))
+    note(made)
+    made.now += timedelta(minutes=4)
+    note(made)
+    cure = "To fix: copy the passwords of this standby cluster's source into the Secrets postgres.acid-demo.credentials"
+    assert cure in told(made)[-1]
 
 
 @pytest.mark.parametrize("options", [{"etcd_host": "etcd:2379"}, {"pam_configuration": "wrong"}])
