@@ -63,6 +63,7 @@ class Reason(StrEnum):
     PRIMARY_UP = "PrimaryUp"
     NO_PRIMARY = "NoPrimary"
     NO_ADDRESS = "NoAddress"
+    CHECKING_INDEXES = "CheckingIndexes"
     OBJECT_MISSING = "ObjectMissing"
     NO_INSTANCES = "NoInstances"
     HIBERNATED = "Hibernated"

@@ -87,6 +87,9 @@ CONDITIONS: Mapping[str, Description] = {
                 NOTE, "a member is the primary or the standby leader; the message names read-only mode"
             ),
             Reason.NO_PRIMARY: Meaning(ACTION, "no member accepts writes or is the standby leader"),
+            Reason.CHECKING_INDEXES: Meaning(
+                PASSING, "the primary rejects clients until it has checked its unique indexes", "minor-updates.md"
+            ),
             Reason.NO_ADDRESS: Meaning(
                 ACTION, "a member accepts writes, but the primary Service does not lead to it", "etcd.md"
             ),

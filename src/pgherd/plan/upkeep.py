@@ -18,8 +18,12 @@ CLOSED = "clients are rejected until the unique indexes are known to have this i
 WAIT = "remove any cause, and wait. To admit clients now, at the risk of duplicate keys,"
 
 
+def closed_gate(observed: Observed) -> Fault | None:
+    return failed_work(observed, CLOSED_GATE, CLOSED, f"{REPAIR} --open", WAIT)
+
+
 def misordered_indexes(observed: Observed) -> Fault | None:
-    if closed := failed_work(observed, CLOSED_GATE, CLOSED, f"{REPAIR} --open", WAIT):
+    if closed := closed_gate(observed):
         return closed
     return failed_work(observed, MISORDERED_INDEXES, "indexes are out of order, so queries miss rows", REPAIR)
 

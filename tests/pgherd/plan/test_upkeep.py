@@ -7,7 +7,7 @@ import pytest
 from pgherd.plan.image_notices import image_notices
 from pgjobs.keys import CLOSED_GATE, MISORDERED_INDEXES, MISSING_STATISTICS, OUTDATED_EXTENSIONS, UNCHECKED_INDEXES
 from tests.pgherd.plan.statuses import conditions
-from tests.pgherd.plan.worlds import LEADER, REPLICA, make_cluster
+from tests.pgherd.plan.worlds import LEADER, REPLICA, STARTING, make_cluster
 
 
 def test_an_index_that_stays_out_of_order_degrades_the_cluster() -> None:
@@ -24,6 +24,11 @@ def test_a_primary_that_rejects_clients_says_why() -> None:
     ]
     assert degraded.startswith("True IndexesOutOfOrder: clients are rejected until")
     assert degraded.endswith("/scripts/repair_indexes.sh --open")
+
+
+def test_it_is_not_ready_meanwhile_also_if_another_member_is_being_replaced() -> None:
+    ready = conditions(LEADER.but(annotations={CLOSED_GATE: '{"shop": ["the check is running"]}'}), STARTING)["Ready"]
+    assert ready.startswith("False CheckingIndexes: clients are rejected until the unique indexes are known")
 
 
 @pytest.mark.parametrize("annotation", [UNCHECKED_INDEXES, MISSING_STATISTICS, OUTDATED_EXTENSIONS])

@@ -58,7 +58,7 @@ from pgherd.plan.status.tuning import TUNING, tuning_status
 from pgherd.plan.status.zones import zone_conditions
 from pgherd.plan.steps import Impact
 from pgherd.plan.stranded import describe_emptiness, describe_stranded, describe_switch
-from pgherd.plan.upkeep import misordered_indexes
+from pgherd.plan.upkeep import closed_gate, misordered_indexes
 from pgherd.plan.volumes.disk_space import disk_space_conditions, why_read_only
 from pgherd.plan.volumes.loss import GONE
 from pgjobs.writer import record_in
@@ -243,6 +243,8 @@ def _ready(facts: StatusFacts, now: datetime) -> DerivedCondition:
         is_bare = lacking == _NO_WRITES
         details = Details(without_cause=True) if is_bare else member_failures(observed)
         return DerivedCondition(kind, False, Reason.NO_PRIMARY, lacking, symptom=symptom, details=details)
+    if closed := closed_gate(observed):
+        return DerivedCondition(kind, False, Reason.CHECKING_INDEXES, str(closed))
     if no_address := why_no_address(observed, primary):
         return DerivedCondition(kind, False, Reason.NO_ADDRESS, no_address)
     pending = isinstance(observed.catalogs, Unknown) and observed.catalogs is not NOT_ASKED
