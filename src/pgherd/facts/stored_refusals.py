@@ -19,16 +19,28 @@ class StoredRefusal(msgspec.Struct, frozen=True):
     delays_rollout: bool
 
 
+class FailingTrial(msgspec.Struct, frozen=True):
+    """``since`` is the Unix time since which the trial of the value with this ``digest`` cannot run."""
+
+    digest: str
+    since: int
+
+
 class StoredRefusals(msgspec.Struct, frozen=True, omit_defaults=True):
-    """``refused`` is keyed by field. ``failing_since`` is the Unix time since which a trial cannot run, or 0."""
+    """Both mappings are keyed by field."""
 
     refused: dict[str, StoredRefusal] = msgspec.field(default_factory=dict)
-    failing_since: int = 0
+    failing: dict[str, FailingTrial] = msgspec.field(default_factory=dict)
+
+    def failing_since(self, field: str, digest: str, now: int) -> int:
+        """Return the Unix time since which this value waits for its trial. A new value waits from ``now``."""
+        earlier = self.failing.get(field)
+        return earlier.since if earlier is not None and earlier.digest == digest else now
 
     @property
     def text(self) -> str:
         """The value of the annotation; empty if there is nothing to store."""
-        return msgspec.json.encode(self, order="sorted").decode() if self.refused or self.failing_since else ""
+        return msgspec.json.encode(self, order="sorted").decode() if self.refused or self.failing else ""
 
 
 def stored_refusals(resource: View | None) -> StoredRefusals:

@@ -15,11 +15,11 @@ PATIENCE = timedelta(minutes=3)
 
 class ObstacleKind(Enum):
     TRANSIENT = auto()
-    """A timeout, or another error that a retry may not meet."""
+    """A timeout, a refused login, a member that does not answer, or any other error."""
     LASTING = auto()
-    """A permission is missing, or the trial fails without the change too."""
+    """A permission is missing, or all replicas are known to be down."""
     NOT_ASKED = auto()
-    """There is no server to ask, or a preview leaves the trial to the operator."""
+    """All members are known to be down, or a preview leaves the trial to the operator."""
 
 
 @dataclass(frozen=True)

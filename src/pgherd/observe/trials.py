@@ -15,6 +15,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import partial
+from http import HTTPStatus
 
 from pgherd.api.manifest.checks import DATABASE_CONTAINER
 from pgherd.desired.context import Context
@@ -27,11 +28,12 @@ from pgherd.desired.patroni.tuned_parameters import tuned_for_trial
 from pgherd.desired.patroni.unusable_parameters import PARAMETERS
 from pgherd.desired.poolers.settings import pooler_user
 from pgherd.desired.replicas import replica_count
-from pgherd.errors import DatabaseError, Fenced, Forbidden, Invalid, PgherdError, Unreachable
+from pgherd.errors import DatabaseError, Fenced, Forbidden, PgherdError, Unreachable
 from pgherd.facts.instances import Instance
 from pgherd.facts.key import Key
 from pgherd.facts.member_settings import lacks_pam
-from pgherd.facts.members import MemberRole
+from pgherd.facts.members import DOWN_STATES, MemberRole
+from pgherd.facts.no_data import never_started
 from pgherd.facts.observed import Observed
 from pgherd.facts.trials import NO_RESULTS, Obstacle, ObstacleKind, TrialResults
 from pgherd.kube.client import Kube
@@ -47,6 +49,7 @@ logger = logging.getLogger(__name__)
 TIMEOUT = 30.0
 FIRST_RETRY, LONGEST_RETRY = 5, 300
 """Seconds. The pause doubles, because each trial that hangs delays the cluster's pass."""
+INSUFFICIENT_PRIVILEGE = "42501"
 _CLIENTS = """
 SELECT usename::text, array_agg(DISTINCT host(client_addr)) FROM pg_stat_activity
  WHERE client_addr IS NOT NULL
@@ -137,8 +140,12 @@ class Trials:
             self.evict(observed.key)
             return NO_RESULTS
         if member is None:
-            obstacle = Obstacle(ObstacleKind.NOT_ASKED, "no running server can be asked")
-            return TrialResults(untried=dict.fromkeys(change.fields, obstacle))
+            awaited = _awaiting_member(observed, change) if self.is_operator else ()
+            kinds = dict.fromkeys(change.fields, ObstacleKind.NOT_ASKED) | dict.fromkeys(
+                awaited, ObstacleKind.TRANSIENT
+            )
+            reason = "no running server can be asked"
+            return TrialResults(untried={path: Obstacle(kind, reason) for path, kind in kinds.items()})
         answer, pause = self._answers.get(observed.key), FIRST_RETRY
         if answer is not None and answer.holds_for(member, change):
             if not answer.is_due(now):
@@ -151,6 +158,10 @@ class Trials:
     def evict(self, key: Key) -> None:
         """The cluster is gone, or nothing is to be tried."""
         self._answers.pop(key, None)
+
+
+class _ReplicasDown(NotTried):
+    """The trial needs a replica, and all are known to be down."""
 
 
 @dataclass
@@ -211,9 +222,10 @@ class _Attempt:
         )
         self._note(await try_sessions(partial(self._log_in, member), defaults, on_primary=is_primary))
         if is_primary and replica_count(self.ctx) > 1:
-            replica = next((one for one in self.observed.instances if one.is_healthy and not one.is_leader), None)
+            replicas = [one for one in self.observed.instances if not one.is_leader]
+            replica = next((one for one in replicas if one.is_healthy), None)
             if replica is None:
-                raise NotTried("no replica is healthy")
+                raise (_ReplicasDown if all(map(_is_known_down, replicas)) else NotTried)("no replica is healthy")
             self._note(await try_sessions(partial(self._log_in, replica), defaults, on_primary=False))
 
     def _note(self, found: Findings) -> None:
@@ -242,13 +254,32 @@ class _Attempt:
             raise
         except (PgherdError, NotTried) as error:
             logger.info("%s: cannot try %s: %s", self.observed.key, ", ".join(paths), error)
-            obstacle = Obstacle(_kind_of(error) if self.is_operator else ObstacleKind.NOT_ASKED, str(error))
+            obstacle = Obstacle(kind_of_error(error) if self.is_operator else ObstacleKind.NOT_ASKED, str(error))
             self.results = replace(self.results, untried={**dict.fromkeys(paths, obstacle), **self.results.untried})
 
 
-def _kind_of(error: Exception) -> ObstacleKind:
-    is_refusal = isinstance(error, Forbidden | Invalid | DatabaseError | NotTried)
-    return ObstacleKind.LASTING if is_refusal else ObstacleKind.TRANSIENT
+def kind_of_error(error: Exception) -> ObstacleKind:
+    """An error is transient unless it is known to last."""
+    is_forbidden = isinstance(error, Forbidden) and error.code != HTTPStatus.UNAUTHORIZED
+    lacks_privilege = isinstance(error, DatabaseError) and error.sqlstate == INSUFFICIENT_PRIVILEGE
+    is_lasting = is_forbidden or lacks_privilege or isinstance(error, _ReplicasDown)
+    return ObstacleKind.LASTING if is_lasting else ObstacleKind.TRANSIENT
+
+
+def _awaiting_member(observed: Observed, change: Change) -> list[str]:
+    """Return the fields that wait until a member can be asked. None waits if it may be the repair of all members."""
+    present = current_parameters(observed)
+    if present is None or never_started(observed) or all(map(_is_known_down, observed.instances)):
+        return []
+    known = {name: value for name, value in change.parameters.items() if present.is_known(name)}
+    return replace(change, parameters=known).fields
+
+
+def _is_known_down(member: Instance) -> bool:
+    """True if Kubernetes or Patroni reports that the server cannot serve. A member that does not answer may be up."""
+    is_stopped = any(one is not None and one.state in DOWN_STATES for one in (member.member, member.status))
+    has_no_container = not member.running and not member.lost
+    return has_no_container or is_stopped or bool(member.start_failure) or member.refuses_writes
 
 
 def _paths(parameters: Iterable[str]) -> list[str]:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from pgherd.facts.observed import Observed
-from pgherd.facts.stored_refusals import StoredRefusal, StoredRefusals, stored_refusals
+from pgherd.facts.stored_refusals import FailingTrial, StoredRefusal, StoredRefusals, stored_refusals
 from pgherd.facts.trials import ObstacleKind
 from pgherd.facts.verdicts import Outcome, Verdicts
 from pgherd.plan.cluster import Cluster
@@ -51,5 +51,14 @@ def _to_store(observed: Observed, verdicts: Verdicts) -> StoredRefusals:
     for one in verdicts:
         if one.outcome is Outcome.REFUSED and one.digest and len(refused) < MOST_STORED:
             refused[one.fault.path] = StoredRefusal(one.digest, one.fault.problem, one.fault.fix, one.delays_rollout)
-    failures = [one.obstacle for one in verdicts if one.obstacle and one.obstacle.kind is ObstacleKind.TRANSIENT]
-    return StoredRefusals(refused, (stored.failing_since or failures[0].seen_at) if failures else 0)
+    return StoredRefusals(refused, _failing_trials(observed, verdicts, stored))
+
+
+def _failing_trials(observed: Observed, verdicts: Verdicts, stored: StoredRefusals) -> dict[str, FailingTrial]:
+    """Keep the time of each value until its trial runs, so that alternating errors cannot prolong its wait."""
+    failing = {path: one for path, one in stored.failing.items() if path in observed.trials.untried}
+    for one in verdicts:
+        if one.obstacle and one.obstacle.kind is ObstacleKind.TRANSIENT:
+            since = stored.failing_since(one.fault.path, one.digest, one.obstacle.seen_at)
+            failing[one.fault.path] = FailingTrial(one.digest, since)
+    return failing

@@ -4,9 +4,9 @@
 Situation                                        Verdict
 ===============================================  =========================================================
 An earlier trial has refused the same value      refused; only a trial that passes ends a refusal
-The error is transient, and younger than 3 min   pending; the trial is repeated
+The members are known to be down                 untried, because the change may be the repair
 A permission is missing, or the error has lasted untried: the value applies with a warning
-No member is healthy, or the trial fails anyway  untried, because the change may be the repair
+The value has waited for less than 3 minutes     pending; the trial is repeated
 ===============================================  =========================================================
 
 A lower limit and the removal of an extension never go ahead unread, because the data may need them.
@@ -31,7 +31,7 @@ def without_trial(
     stored = stored_refusals(observed.resource)
     refusals = {path: one for path, one in stored.refused.items() if one.digest == digest}
     untried = FieldVerdict(Outcome.UNTRIED, Fault(field, obstacle.reason), running, digest=digest, obstacle=obstacle)
-    waited = obstacle.seen_at - (stored.failing_since or obstacle.seen_at)
+    waited = obstacle.seen_at - stored.failing_since(field, digest, obstacle.seen_at)
     if refusals:
         for path, one in refusals.items():
             fault = Fault(path, one.problem, one.fix)

@@ -12,15 +12,17 @@ from typing import Any
 
 import pytest
 
+from pgherd.errors import DatabaseError, Forbidden
 from pgherd.facts.trials import PATIENCE, Obstacle, ObstacleKind, TrialResults
 from pgherd.facts.verdicts import Outcome
 from pgherd.kube.client import Kube, connect
-from pgherd.observe.trials import Trials
+from pgherd.observe.trials import Trials, kind_of_error
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.effective.follow_up import StoreRefusals, plan_verdicts
 from pgherd.plan.planner import plan_cluster
 from pgherd.planning.passes import PlannedPass
 from pgjobs.keys import REFUSALS
+from pgjobs.trials import NotTried
 from tests.pgherd.plan.worlds import CRASHING, LEADER, NOW, REPLICA, One, make_cluster, seeing, written_manifest
 
 ANY = "host all all all md5"
@@ -126,6 +128,49 @@ async def test_a_transient_error_delays_a_change_for_a_limited_time(kube: Kube, 
     assert "CheckIncomplete" in warnings(applied)
 
 
+@pytest.mark.parametrize("kind", ["library", "rule"])
+async def test_a_change_waits_while_patroni_does_not_answer(kube: Kube, kind: str) -> None:
+    edit = Edit(REFUSED[kind][0], patroni="no route to host")
+    waiting = await edit.pass_after_restart(kube)
+    assert outcomes(waiting) == {Outcome.PENDING}
+    applied = await edit.pass_after_restart(kube, PATIENCE)
+    assert waiting.statefulset != applied.statefulset == edit.cluster().statefulset
+
+
+@pytest.mark.parametrize("spec", [{}, REFUSED["tuning"][0], server(work_mem="8MB")])
+async def test_nothing_waits_for_a_trial_if_patroni_has_the_value(kube: Kube, spec: dict[str, Any]) -> None:
+    edit = Edit(spec, patroni="no route to host")
+    assert Outcome.PENDING not in outcomes(await edit.pass_after_restart(kube))
+    assert edit.annotations == {}
+
+
+async def test_each_value_has_its_own_time_to_wait(kube: Kube) -> None:
+    edit = Edit(server(timezone="Europe/Berlin", work_mem="8MB"))
+    await edit.pass_after_restart(kube)
+    edit.patroni = "no route to host"
+    await edit.pass_after_restart(kube, PATIENCE / 2)
+    edit.patroni, edit.spec = "", server(timezone="Europe/Berlin", work_mem="9MB", shared_preload_libraries="x")
+    verdicts = (await edit.pass_after_restart(kube, PATIENCE)).context.verdicts
+    assert {one.fault.path.rpartition(".")[2]: one.outcome for one in verdicts} == {
+        "timezone": Outcome.UNTRIED,
+        "work_mem": Outcome.PENDING,
+        "shared_preload_libraries": Outcome.PENDING,
+    }
+
+
+@pytest.mark.parametrize(
+    ("error", "kind"),
+    [
+        (DatabaseError("sorry, too many clients already", sqlstate="53300"), ObstacleKind.TRANSIENT),
+        (NotTried("FATAL: sorry, too many clients already"), ObstacleKind.TRANSIENT),
+        (Forbidden("Unauthorized", code=401), ObstacleKind.TRANSIENT),
+        (Forbidden("pods/exec is forbidden", code=403), ObstacleKind.LASTING),
+    ],
+)
+def test_only_a_missing_permission_is_a_lasting_error(error: Exception, kind: ObstacleKind) -> None:
+    assert kind_of_error(error) is kind
+
+
 async def test_a_correction_may_repair_a_broken_cluster_at_once(kube: Kube) -> None:
     spec, results = REFUSED["library"]
     edit = Edit(spec)
@@ -143,7 +188,7 @@ def test_a_missing_permission_delays_nothing() -> None:
     assert "CheckIncomplete" in warnings(cluster)
 
 
-@pytest.mark.parametrize("text", ["", "[]", '{"refused": {"a": 1}}', '{"failing_since": "today"}'])
+@pytest.mark.parametrize("text", ["", "[]", '{"refused": {"a": 1}}', '{"failing": "today"}', '{"failing_since": 1}'])
 async def test_an_invalid_annotation_counts_as_empty(kube: Kube, text: str) -> None:
     edit = Edit(server(timezone="UTC"), annotations={REFUSALS: text})
     assert outcomes(await edit.pass_after_restart(kube)) == {Outcome.PENDING}
