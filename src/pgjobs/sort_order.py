@@ -73,6 +73,11 @@ FROM (VALUES {ranges}) AS ranges (low, high), generate_series(low, high) AS code
 _TRIED = "pg_temp.tried"
 
 
+def skipped_key(oid: int) -> str:
+    """Return the key under which the record lists a database that was closed, and whose indexes it does not cover."""
+    return f"skipped {oid}"
+
+
 @dataclass(frozen=True)
 class Collation:
     """``name`` is quoted for SQL. ``provider`` is the letter in the catalog. Other encodings sort only ASCII."""

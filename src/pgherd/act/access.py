@@ -18,6 +18,7 @@ from pgherd.plan.databases.access_steps import (
 from pgherd.plan.databases.sql_steps import SqlStep
 from pgherd.postgres import grants
 from pgherd.postgres.connection import Connection, execute_together, fetch
+from pgherd.postgres.skipped_databases import require_checked_indexes
 
 # Revoking privileges only updates these catalogs. A deleted row means that an object was dropped.
 _DROPPED = """
@@ -35,10 +36,15 @@ async def run_access_step(conn: Connection, step: SqlStep) -> None:
             await execute_together(conn, grants.revoke(_place(step), step.privileges, step.creators, step.keeps))
         case DropPrivileges():
             await _drop_privileges(conn, step)
-        case CloseDatabase() | OpenDatabase():
-            is_open = sql.SQL("true" if isinstance(step, OpenDatabase) else "false")
-            text = sql.SQL("ALTER DATABASE {} ALLOW_CONNECTIONS {}")
-            await conn.execute(text.format(sql.Identifier(step.database), is_open))
+        case CloseDatabase():
+            await conn.execute(
+                sql.SQL("ALTER DATABASE {} ALLOW_CONNECTIONS false").format(sql.Identifier(step.database))
+            )
+        case OpenDatabase():
+            await require_checked_indexes(conn, step.database)
+            await conn.execute(
+                sql.SQL("ALTER DATABASE {} ALLOW_CONNECTIONS true").format(sql.Identifier(step.database))
+            )
         case DropDatabase():
             await conn.execute(sql.SQL("DROP DATABASE IF EXISTS {}").format(sql.Identifier(step.database)))
         case _:

@@ -32,6 +32,7 @@ class Record:
     """``digests`` tell how the writer has sorted the sample, with the ``libraries`` of its image.
 
     ``is_complete`` is false while other indexes than the unique ones may still have another order.
+    ``digests`` also has the :func:`~pgjobs.sort_order.skipped_key` of each database that the record does not cover.
     """
 
     libraries: str = ""
@@ -76,7 +77,8 @@ def begin(server: Session) -> None:
 class Comparison:
     """Compares this server's order with the recorded one, and collects the record that it would write.
 
-    If the data ``is_foreign``, no check of the image has compared the orders, so only the record can vouch for one.
+    With other libraries than the record's, a collation needs its digest: the check of the image may have relied on this
+    comparison. Without a record, that check is trusted, unless the data ``is_foreign`` and has not passed one.
     """
 
     def __init__(self, server: Session, *, is_foreign: bool) -> None:
@@ -84,7 +86,7 @@ class Comparison:
         self.recorded = read(server.execute)
         self.own = Record(libraries(server.execute), self._digests)
         self.has_same_libraries = self.recorded is not None and self.recorded.libraries == self.own.libraries
-        self._needs_digest = (is_foreign or self.recorded == MIXED) and not self.has_same_libraries
+        self._needs_digest = (is_foreign or self.recorded is not None) and not self.has_same_libraries
 
     def unproven(self, database: Session) -> list[str]:
         """Return the names of the collations in use that may have had another order. This also works on a replica."""

@@ -4,6 +4,7 @@ B-trees are checked first. One that is out of order is rebuilt under a lock, bec
 duplicate and make the repair impossible. If a unique one cannot be rebuilt, its table is fenced: it refuses new rows
 until a later repair succeeds. Other indexes cannot be checked, so they are rebuilt concurrently.
 A table with rows in the wrong partitions is fenced too. Moving them would fire its triggers, so the user does that.
+Closed databases come last. The record lists them until then, and the operator opens none that it lists.
 """
 
 from __future__ import annotations
@@ -13,14 +14,16 @@ import logging
 import time
 from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
 
 import psycopg
 from psycopg import errors
 
-from pgherd_instance.postgres import collations, order_record, sessions, statistics, text_partitions
+from pgherd_instance.postgres import closed_databases, collations, order_record, sessions, statistics, text_partitions
 from pgherd_instance.postgres.collations import Index
 from pgherd_instance.postgres.sessions import Session
 from pgherd_instance.replication.event_triggers import QuietSession, login_options
+from pgjobs.sort_order import skipped_key
 
 logger = logging.getLogger(__name__)
 
@@ -59,12 +62,18 @@ class Repair:
         self._fenced: set[tuple[str, str]] = set()
         self._searched: set[tuple[str, str]] = set()
         self._found_disorder = False
+        self._is_complete = False
         with self._connect() as server:
             self._comparison = order_record.Comparison(server, is_foreign=is_foreign)
+            databases, closed = closed_databases.names(server), closed_databases.closed(server)
         recorded = self._comparison.recorded
         self._was_complete = recorded is None or recorded.is_complete
         self._checks_all = checks_all or not self._was_complete
         self._is_check_due = recorded is not None and order_record.UNCHECKED in recorded.digests
+        listed = [oid for oid in databases if recorded is not None and skipped_key(oid) in recorded.digests]
+        self._left_behind = {databases[oid] for oid in listed}
+        is_covered = self._comparison.has_same_libraries and self._was_complete
+        self._skipped = {*listed, *(() if is_covered else closed)}
         self._in_each_database(self._compare)
         if not self._comparison.has_same_libraries:
             self.at_risk |= {name: why for name, why in self.unchecked.items() if _NO_LOCALE not in why[0]}
@@ -92,6 +101,8 @@ class Repair:
     def finish(self) -> None:
         """Rebuild the other indexes, and record the new versions in each database that has no problem."""
         self._in_each_database(self._rebuild_others)
+        for oid in () if self.at_risk else sorted(self._skipped):
+            self._repair_skipped(oid)
         if self.succeeded:
             self._record(is_complete=True)
 
@@ -111,13 +122,36 @@ class Repair:
         is_other_order = self._comparison.recorded is not None and any(self._unproven.values())
         self._record(is_complete=self._was_complete and self.succeeded and not (self._found_disorder or is_other_order))
 
-    def _compare(self, server: Session) -> None:
+    def _repair_skipped(self, oid: int) -> None:
+        """Repair a database that was closed, and take it off the record's list if clients may write to it."""
+        with self._connect() as server:
+            name = closed_databases.names(server).get(oid)
+            if name is not None and (name not in self._unproven or oid in closed_databases.closed(server)):
+                try:
+                    with closed_databases.enter(server, oid, partial(self._log_in, name, _options(server))) as session:
+                        self._find_unproven(session)
+                        self._repair_b_trees(session)
+                        self._rebuild_others(session)
+                except psycopg.Error as error:
+                    if oid in closed_databases.names(server):
+                        self.unchecked.setdefault(name, [sessions.message(error)])
+        if name not in self.unchecked and name not in self.at_risk:
+            self._skipped.remove(oid)
+            self._record(is_complete=self._is_complete)
+
+    def _find_unproven(self, server: Session) -> None:
+        """The record's digests say nothing about a database that an earlier run has skipped."""
         database = server.info.dbname
         try:
-            self._unproven[database] = self._comparison.unproven(server)
+            unproven = self._comparison.unproven(server)
         except psycopg.Error as error:
             logger.warning("database %s: cannot compare the sort order: %s", database, sessions.message(error))
-            self._unproven[database] = collations.names(server)
+            unproven = collations.names(server)
+        self._unproven[database] = collations.names(server) if database in self._left_behind else unproven
+
+    def _compare(self, server: Session) -> None:
+        database = server.info.dbname
+        self._find_unproven(server)
         if unique := collations.unique_indexes(server, self._unproven[database]):
             self.at_risk[database] = [f"index {index.name}: not checked" for index in unique]
         for table in collations.partitioned_tables(server, self._unproven[database]):
@@ -229,32 +263,42 @@ class Repair:
         self.rebuilt += 1
 
     def _record(self, *, is_complete: bool) -> None:
-        own = self._comparison.own
-        digests = {**own.digests, order_record.UNCHECKED: "yes"} if self._is_check_due else own.digests
+        own, self._is_complete = self._comparison.own, is_complete
+        digests = {**own.digests, **dict.fromkeys(map(skipped_key, self._skipped), "")}
+        if self._is_check_due:
+            digests[order_record.UNCHECKED] = "yes"
         self._write(order_record.MIXED if self.at_risk else replace(own, digests=digests, is_complete=is_complete))
 
     def _write(self, record: order_record.Record) -> None:
         with self._connect() as server:
+            closed_databases.close_visited(server)
             order_record.write(server, record)
 
     def _connect(self) -> Session:
         return sessions.connect(self.conninfo, options=_OPTIONS)
 
+    def _log_in(self, database: str, options: str) -> Session:
+        return QuietSession.connect(
+            self.conninfo, dbname=database, options=options, client_encoding="UTF8", autocommit=True
+        )
+
     def _in_each_database(self, *steps: Callable[[Session], object]) -> None:
         with self._connect() as server:
             databases = sessions.databases(server)
-            options = f"{_OPTIONS} {login_options(server, always=True)}"
+            options = _options(server)
         for name in databases:
             try:
-                with QuietSession.connect(
-                    self.conninfo, dbname=name, options=options, client_encoding="UTF8", autocommit=True
-                ) as session:
+                with self._log_in(name, options) as session:
                     for step in steps:
                         step(session)
             except psycopg.Error as error:
                 with self._connect() as server:
                     if name in sessions.databases(server):
                         self.unchecked.setdefault(name, [sessions.message(error)])
+
+
+def _options(server: Session) -> str:
+    return f"{_OPTIONS} {login_options(server, always=True)}"
 
 
 def _attempt(step: Callable[[Session, Index], None], server: Session, index: Index) -> psycopg.Error | None:

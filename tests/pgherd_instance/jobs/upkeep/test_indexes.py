@@ -10,10 +10,14 @@ from pathlib import Path
 import psycopg
 import pytest
 
+from pgherd.act.access import run_access_step
+from pgherd.errors import DatabaseError
+from pgherd.plan.databases.access_steps import OpenDatabase
+from pgherd.postgres.connection import connect
 from pgherd.postgres.needs import read_needs
 from pgherd_instance.jobs.copy import restored_data
 from pgherd_instance.jobs.upkeep.repair import Repair
-from pgherd_instance.postgres import gate, order_record, sessions, statistics
+from pgherd_instance.postgres import closed_databases, gate, order_record, sessions, statistics
 from tests.pgherd_instance.queries import conninfo, rows
 from tests.support.host.polling import eventually
 from tests.support.servers.postgresql_server import Server
@@ -92,6 +96,69 @@ def test_a_recovery_with_a_matching_record_leaves_the_check_to_the_primary(moved
         restored_data.prepare(conninfo(moved), tmp_path / "data", own_slots=True)
         assert repaired(moved).rebuilt == 0
         assert order_record.UNCHECKED not in str(order_record.read(server.execute))
+
+
+OTHER_LIBRARIES = order_record.Record("glibc 2.27, ICU 153.80", {}, is_complete=True)
+CLOSE = "ALTER DATABASE shop ALLOW_CONNECTIONS false CONNECTION LIMIT 7"
+ADMISSION = "SELECT datallowconn, datconnlimit FROM pg_database WHERE datname = 'shop'"
+
+
+def with_other_libraries(server: Server) -> None:
+    with sessions.connect(conninfo(server)) as session:
+        order_record.write(session, OTHER_LIBRARIES)
+
+
+def open_shop(server: Server) -> None:
+    async def run() -> None:
+        async with connect(server.address()) as connection:
+            await run_access_step(connection, OpenDatabase(reason="the manifest names it again", database="shop"))
+
+    asyncio.run(run())
+
+
+def test_other_libraries_prove_no_collation_that_the_record_lacks(moved: Server) -> None:
+    with_other_libraries(moved)
+    assert Repair(conninfo(moved), is_foreign=False).at_risk == {"shop": ["index public.codes_pkey: not checked"]}
+
+
+@pytest.mark.parametrize(
+    "interruption",
+    ["during the login", *(pytest.param(one, marks=pytest.mark.long) for one in ("none", "before the visit"))],
+)
+def test_a_closed_database_is_checked_before_it_opens(moved: Server, interruption: str) -> None:
+    with_other_libraries(moved)
+    rows(moved, CLOSE)
+    repair = Repair(conninfo(moved), is_foreign=False)
+    assert not repair.at_risk
+    repair.b_trees()
+    if interruption == "during the login":
+        with sessions.connect(conninfo(moved)) as server, pytest.raises(psycopg.OperationalError):
+            closed_databases.enter(server, closed_databases.closed(server)[0], lambda: server.close() or server)
+        assert rows(moved, ADMISSION) == [(True, 0)]
+    with pytest.raises(DatabaseError, match="shop stays closed until the primary has checked"):
+        open_shop(moved)
+    if interruption == "none":
+        repair.finish()
+    else:
+        assert repaired(moved).succeeded
+    assert rows(moved, ADMISSION) == [(False, 7)]
+    open_shop(moved)
+    assert rows(moved, MISSED_CODES, "shop") == [(0,)]
+    assert repaired(moved).rebuilt == 0
+
+
+@pytest.mark.long
+def test_a_closed_database_that_cannot_be_checked_opens_after_the_printed_fix(moved: Server) -> None:
+    with_other_libraries(moved)
+    rows(moved, f"ALTER DATABASE shop SET session_preload_libraries = 'absent'; {CLOSE}")
+    assert "absent" in repaired(moved).unchecked["shop"][0]
+    assert rows(moved, ADMISSION) == [(False, 7)]
+    with pytest.raises(DatabaseError, match=r"remove it and run /scripts/repair_indexes\.sh"):
+        open_shop(moved)
+    rows(moved, "ALTER DATABASE shop RESET session_preload_libraries")
+    assert repaired(moved).succeeded
+    open_shop(moved)
+    assert rows(moved, MISSED_CODES, "shop") == [(0,)]
 
 
 def test_duplicates_stop_no_restore_but_fence_their_table(moved: Server, tmp_path: Path) -> None:
