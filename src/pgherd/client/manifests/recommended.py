@@ -35,10 +35,18 @@ def _has_replicas(spec: Spec) -> bool:
     return bool(spec.get("numberOfInstances", 0) > 1)
 
 
-def _may_fail_over_early(spec: Spec) -> bool:
-    """A short lock loses commits without synchronous mode, and stops the primary too often without failsafe mode."""
+def _keeps_commits(spec: Spec) -> bool:
+    """True unless the cluster has no replica, or declines a setting that a safe failover needs."""
     is_declined = False in (at_path(spec, "patroni.synchronous_mode"), at_path(spec, "patroni.failsafe_mode"))
-    return _has_replicas(spec) and not is_declined and not spec.get("standby")
+    return _has_replicas(spec) and not is_declined
+
+
+def _may_fail_over_early(spec: Spec) -> bool:
+    """A short lock loses commits without synchronous mode, and stops the primary too often without failsafe mode.
+
+    Patroni ignores synchronous mode in a standby cluster.
+    """
+    return _keeps_commits(spec) and not spec.get("standby")
 
 
 def _has_pooler(spec: Spec) -> bool:
@@ -59,6 +67,12 @@ RECOMMENDATIONS = (
         "Failover is not set up to take only seconds and keep every commit.",
         "each commit waits for a replica, and a stalled member loses its role sooner; see docs/availability.md",
         _may_fail_over_early,
+    ),
+    Recommendation(
+        {"patroni.synchronous_mode": True, "patroni.failsafe_mode": True},
+        "After its promotion, this standby cluster could lose commits in a failover.",
+        "after the promotion, each commit waits for a replica; see docs/availability.md",
+        lambda spec: _keeps_commits(spec) and bool(spec.get("standby")),
     ),
     Recommendation(
         {"postgresql.tuning": "auto"},
