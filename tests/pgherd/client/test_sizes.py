@@ -37,6 +37,11 @@ def test_an_oversized_object_is_refused_before_parsing() -> None:
     assert time.process_time() - parsed < 4 * (parsed - start), "parsing takes ten times as long as for a tenth"
 
 
+def test_a_dump_is_called_no_manifest() -> None:
+    with pytest.raises(ManifestError, match=r"is too large: .* it has no apiVersion"):
+        documents("COPY orders FROM stdin;\n" + "1\tone kind of row\n" * OBJECT, "file")
+
+
 def test_comments_and_lists_do_not_count() -> None:
     (document,) = documents("a: 1\n" + "# a comment of a hundred characters\n" * (OBJECT // 30), "file")
     assert document.content == {"a": 1}

@@ -19,6 +19,7 @@ import yaml
 
 from pgherd.client.manifests.kinds import is_ours, type_fault
 from pgherd.client.manifests.line_numbers import Document, documents
+from pgherd.client.manifests.sizes import text_fault
 from pgherd.client.manifests.yaml_text import values
 from pgherd.errors import Fault, ManifestError, PgherdError
 
@@ -80,6 +81,8 @@ def _content(stream: TextIO) -> bytes:
 
 def _with_readable_values(content: bytes) -> str | None:
     """The text, if all bytes that are not UTF-8 are in comments; there they become question marks."""
+    if b"\0" in content or text_fault(content.decode("latin-1")):  # such as a dump, whose parsing takes long
+        return None
     text = content.decode("utf-8", "surrogateescape")
     marked = _ESCAPED.sub(UNREADABLE, text)
     if UNREADABLE in text:

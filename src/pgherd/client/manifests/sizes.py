@@ -7,6 +7,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping
+from dataclasses import replace
+from itertools import accumulate
 from typing import Any
 
 import msgspec
@@ -22,9 +24,11 @@ ANNOTATIONS = 262_144
 VARIABLE = 131_072
 """Bytes of an environment variable with its name on Linux: 128 KiB. The Patroni configuration is one."""
 
-_SEPARATOR = re.compile(r"^---(?=\s)", re.MULTILINE)
+# Both patterns begin with a literal, which makes the search of a large file many times faster.
+_SEPARATOR = re.compile(r"---(?<![^\n]---)(?=\s)")
+_LIST = re.compile(r"kind(?<!\wkind)[\"']?\s*:\s*[\"']?\w*List\b")
 _COMMENT = re.compile(r"(?:^|\s)#.*")
-_LIST = re.compile(r"\bkind[\"']?\s*:\s*[\"']?\w*List\b")
+_LINE = re.compile(r".+")
 
 
 def text_fault(text: str) -> Fault | None:
@@ -36,12 +40,17 @@ def text_fault(text: str) -> Fault | None:
         return None
     line = 1
     for document in _SEPARATOR.split(text):
-        if len(document) > OBJECT and not _LIST.search(document):
-            size = sum(len("".join(_COMMENT.sub("", part).split())) for part in document.splitlines())
-            if size > OBJECT:
-                return _too_large(f"line {line}", size, "an object", OBJECT)
+        if len(document) > OBJECT and _exceeds_object(document) and not _LIST.search(document):
+            fault = _too_large(f"line {line}", len(document), "an object", OBJECT)
+            return fault if "apiVersion" in document else replace(fault, fix="it has no apiVersion; pass a manifest")
         line += document.count("\n")
     return None
+
+
+def _exceeds_object(document: str) -> bool:
+    """Read only as many lines as the answer needs."""
+    sizes = (len("".join(_COMMENT.sub("", line[0]).split())) for line in _LINE.finditer(document))
+    return any(total > OBJECT for total in accumulate(sizes))
 
 
 def object_faults(obj: Mapping[str, Any]) -> Iterator[Fault]:
