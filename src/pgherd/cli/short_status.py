@@ -9,7 +9,7 @@ import re
 from collections.abc import Collection, Iterable, Mapping
 from typing import Any
 
-from pgherd.conditions.names import Reason
+from pgherd.conditions.names import ConditionType, Reason
 from pgherd.conditions.problems import Condition, is_problem, meaning_of, topic_of
 from pgherd.conditions.table import CONDITIONS, Severity, Topic
 
@@ -49,7 +49,7 @@ def by_topic(conditions: Collection[Condition], *, has_replicas: bool = True) ->
     for topic in Topic:
         own = [one for one in conditions if topic_of(one) is topic]
         shown = [one for one in own if meaning_of(one).severity > Severity.ROUTINE]
-        if not all(map(_is_good, shown)):
+        if not all(_is_good(one) or _lacks_zones(one) for one in shown):
             rows += _problem_rows(topic, shown, said)
         elif topic is Topic.REPLICATION and not has_replicas and not shown:
             rows.append((topic, "none", "the cluster has no replica"))
@@ -101,6 +101,11 @@ def without_repeats(events: Iterable[dict[str, str]], rows: Iterable[tuple[str, 
 def _is_good(condition: Condition) -> bool:
     description = CONDITIONS.get(condition["type"])
     return description is not None and condition.get("status") == str(description.good) and not is_problem(condition)
+
+
+def _lacks_zones(condition: Condition) -> bool:
+    """True if the zones are unknown, as on a laptop. That says nothing against the replication."""
+    return (condition["type"], condition.get("reason")) == (ConditionType.SURVIVES_ZONE_LOSS, Reason.UNKNOWN)
 
 
 def _is_routine(condition: Mapping[str, Any]) -> bool:

@@ -71,7 +71,11 @@ async def test_up_waits_after_a_power_failure_and_not_for_a_hibernated_cluster(m
     assert await machine.sql("select count(*) from pg_stat_replication") == "1"
 
     await machine.must("hibernate", NAME, "--yes")
+    told = await machine.must("up")
+    assert "MEMBER" not in told
+    await machine.must(*told.partition("is hibernated. To start it: ")[2].splitlines()[0].split()[1:], "--yes")
     await machine.must("up")
+    assert await machine.sql("select 1") == "1"
 
 
 @pytest.mark.long  # tests/system/e2e/etcd/test_etcd.py has the clusters' behaviour

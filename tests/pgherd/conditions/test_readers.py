@@ -79,6 +79,13 @@ def test_a_refusal_is_shown_once():
     assert shown[-1] == events[-1]
 
 
+def test_nodes_without_zones_are_only_a_note():
+    zones = {"type": "SurvivesZoneLoss", "status": "Unknown", "reason": "Unknown", "message": "no zone"}
+    assert ("replication", "note", "no zone") in short_status.by_topic([zones])
+    same_zone = zones | {"status": "False", "reason": "SameZone"}
+    assert ("replication", "SameZone", "SurvivesZoneLoss=False: no zone") in short_status.by_topic([same_zone])
+
+
 def test_neither_a_warning_nor_a_single_member_is_called_ok():
     warned = {"type": "ConfigurationValid", "status": "True", "reason": "Warnings", "message": "a typo"}
     rows = short_status.by_topic([warned], has_replicas=False)

@@ -52,8 +52,11 @@ class LocalCluster:
 
     @property
     def desired(self) -> int:
-        spec = self.resource["spec"]
-        return 0 if spec.get("hibernated") else int(spec.get("numberOfInstances") or 0)
+        return 0 if self.is_hibernated else int(self.resource["spec"].get("numberOfInstances") or 0)
+
+    @property
+    def is_hibernated(self) -> bool:
+        return bool(self.resource["spec"].get("hibernated"))
 
     @property
     def summary(self) -> str:
@@ -115,6 +118,8 @@ class LocalCluster:
         """Summarize the state in one line."""
         if self.refused:
             return f"{self.name} cannot be created: {self.refused}"
+        if self.is_hibernated:
+            return f"{self.name} is hibernated"
         if self.missing:
             return f"{self.name} cannot start: {self.missing}"
         if self.settled and self.ready:

@@ -29,7 +29,28 @@ def show(home: Home, clusters: list[LocalCluster], manifest: Path, seconds: floa
         say(f"or in a browser: {console_link(home) or f'{program} console'}")
         say(f"kubeconfig: {home.kubeconfig}")
         return
-    say(f"Ready after {seconds:.0f} s.", style="bold")
+    awake = [cluster for cluster in clusters if not cluster.is_hibernated]
+    say(f"Ready after {seconds:.0f} s{'' if awake else ', without a running cluster'}.", style="bold")
+    if awake:
+        _show_pods(awake)
+    for cluster in clusters:
+        if cluster.refused:
+            say(cluster.describe(), style="red")
+        elif cluster.is_hibernated:
+            say(f"{cluster.describe()}. To start it: {program} wake {cluster.name} -n {cluster.namespace}")
+    first = next((cluster for cluster in awake if cluster.ready), None)
+    if first is not None:
+        _reach(home, first, program, _from_here(manifest))
+    say()
+    link = console_link(home)
+    say(f"console      {link or f'{program} console'}")
+    if link:
+        say(f"             the link works once; {program} console opens a new one")
+    say(f"kubeconfig   export KUBECONFIG={home.kubeconfig}")
+    say(f"stop         {program} down      (the data stays; {program} local reset removes it)")
+
+
+def _show_pods(clusters: list[LocalCluster]) -> None:
     rows = [
         [cluster.name, row.name, row.role or None, row.trouble or row.state or None, readable(row.lag), row.address]
         for cluster in clusters
@@ -42,19 +63,6 @@ def show(home: Home, clusters: list[LocalCluster], manifest: Path, seconds: floa
     if poolers:
         say()
         table(["CLUSTER", "POOLER", "PODS READY", "ADDRESS", "NOTE"], poolers[:MAX_ROWS])
-    for cluster in clusters:
-        if cluster.refused:
-            say(cluster.describe(), style="red")
-    first = next((cluster for cluster in clusters if cluster.ready), None)
-    if first is not None:
-        _reach(home, first, program, _from_here(manifest))
-    say()
-    link = console_link(home)
-    say(f"console      {link or f'{program} console'}")
-    if link:
-        say(f"             the link works once; {program} console opens a new one")
-    say(f"kubeconfig   export KUBECONFIG={home.kubeconfig}")
-    say(f"stop         {program} down      (the data stays; {program} local reset removes it)")
 
 
 def _reach(home: Home, cluster: LocalCluster, program: str, manifest: str) -> None:
