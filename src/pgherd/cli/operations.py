@@ -13,7 +13,7 @@ from typing import Any
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.polling import on_interrupt
-from pgherd.client.objects import conditions_of
+from pgherd.client.objects import at_path, conditions_of
 from pgherd.client.operations import requests
 from pgherd.client.operations.long_transactions import long_transactions
 from pgherd.client.session import LightSession
@@ -90,10 +90,13 @@ async def ask(invocation: Invocation, name: str, request: OperationRequest) -> N
 
 
 async def _preview(invocation: Invocation, name: str, manifest: Mapping[str, Any]) -> bool:
-    """Print the operation's steps without requesting it. Returns False if it would do nothing."""
+    """Print the operation's steps without requesting it. Returns False if it would do nothing.
+
+    Raises PgherdError if it would fail.
+    """
     from pgherd.client.views.preview import Scenario, preview_cluster
     from pgherd.plan.operations.steps import ForOperation
-    from pgherd.plan.steps import Impact
+    from pgherd.plan.steps import Impact, PatchObject
 
     operation = requests.as_operation(manifest)
     async with invocation.session() as session:
@@ -109,8 +112,10 @@ async def _preview(invocation: Invocation, name: str, manifest: Mapping[str, Any
         if own or (operation.spec.action == "Rotate" and step.subject != written):
             does_something = True
             output.say(f"{step.describe()}{'' if step.impact is Impact.NONE else f'   [{step.impact}]'}")
-    outcomes = [item.step.reason for item in ahead.steps if item.step.subject == written]
-    output.say(f"outcome: {outcomes[-1] if outcomes else 'not known'}")
+    writes = [item.step for item in ahead.steps if item.step.subject == written]
+    output.say(f"outcome: {writes[-1].reason if writes else 'not known'}")
+    if any(isinstance(step, PatchObject) and at_path(step.patch, "status.phase") == "Failed" for step in writes):
+        raise PgherdError(f"{operation.spec.action} would fail")
     return does_something
 
 

@@ -6,6 +6,7 @@ import sys
 
 from pgherd.cli.invocation import Invocation
 from pgherd.client.credentials import credentials
+from pgherd.client.tenant_secrets import tenant_hint
 from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
@@ -21,6 +22,8 @@ async def show(invocation: Invocation, name: str, user: str) -> None:
         role = user or members.superuser
         secrets = await credentials(session, members)
         if role not in secrets:
+            if hint := await tenant_hint(session, name, role, "password"):
+                raise PgherdError(hint)
             there = ", ".join(sorted(secrets)) or "none"
             raise PgherdError(f"{session.namespace}/{name} has no Secret for role {role}; roles with a Secret: {there}")
         value = secrets[role].data["password"]

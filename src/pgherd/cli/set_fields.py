@@ -6,23 +6,27 @@ need the same edit: GitOps would revert the field, and ``pgherd apply`` would re
 
 from __future__ import annotations
 
+import asyncio
 import sys
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.plan import PlanOptions, show_one
+from pgherd.cli.polling import LONG_PAUSE, on_interrupt
 from pgherd.client.manifests.edit import ManifestEdit
 from pgherd.client.manifests.findings import findings
 from pgherd.client.manifests.line_numbers import Document
 from pgherd.client.objects import controller_id
+from pgherd.client.operations.requests import of_cluster
 from pgherd.client.session import Session
 from pgherd.client.settings import UnknownSettings, readable
 from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
-from pgherd.errors import PgherdError
+from pgherd.errors import Overloaded, PgherdError, Unreachable
 from pgherd.facts.merge_patch import merged
 from pgherd.facts.upgrades import read_previous_data
 from pgherd.plan.steps import leaves
@@ -93,14 +97,33 @@ async def _warn_of_lost_rollback(session: Session, name: str, members: int) -> N
             output.note(f"{pod.metadata.name} keeps the previous data; --back is impossible without it", style="yellow")
 
 
+async def _await_operations(session: Session, name: str) -> None:
+    """Wait while an operation keeps the members running. Raises PgherdError if the hibernation is withdrawn."""
+    said = ""
+    with on_interrupt(f"{name} is hibernated after the operation; pgherd wake {name} withdraws that"):
+        while True:
+            with suppress(Unreachable, Overloaded):
+                ahead = [one for one in await of_cluster(session, name) if one.is_running and one.kind.disturbs]
+                if said and not (await find(session, name))["spec"].get("hibernated"):
+                    raise PgherdError(f"{name} was not hibernated, because spec.hibernated was removed meanwhile")
+                if not ahead:
+                    return
+                line = f"  waits for PostgresOperation {ahead[0].metadata.name}: {ahead[0].status.message}"
+                if line != said:
+                    output.note(said := line)
+            await asyncio.sleep(LONG_PAUSE)
+
+
 async def sleep(invocation: Invocation, name: str, options: ChangeOptions, *, asleep: bool) -> None:
-    """Hibernate the cluster if ``asleep`` is true, otherwise wake it."""
+    """Hibernate the cluster if ``asleep`` is true, otherwise wake it. Return once that can begin."""
     async with invocation.session() as session:
         resource = await find(session, name)
         if bool(resource["spec"].get("hibernated")) == asleep:
             output.say(f"postgresql {session.namespace}/{name} is {'already' if asleep else 'not'} hibernated")
             return
         await change_one(session, name, {"spec": {"hibernated": True if asleep else None}}, options)
+        if asleep and not options.dry_run:
+            await _await_operations(session, name)
     if not options.dry_run:
         output.say(
             f"pgherd {'wake' if asleep else 'status'} {name} {'starts it again' if asleep else 'shows progress'}"

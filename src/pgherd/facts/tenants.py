@@ -110,6 +110,21 @@ class ListedTenant(Part, frozen=True, kw_only=True, omit_defaults=True):
     message: str = ""
     definition: str = ""
 
+    @property
+    def ownership(self) -> str:
+        return f"{self.database} belongs to PostgresDatabase {self.namespace}/{self.name}"
+
+    @property
+    def lookup(self) -> str:
+        """The command that shows the name of its Secret."""
+        return f"kubectl get postgresdatabase {self.name} -n {self.namespace}"
+
+
+def tenant_with(resource: PostgresqlResource | None, name: str) -> ListedTenant | None:
+    """Return the tenant that has the database ``name``. Its login has that name too, unless it was handed over."""
+    has_object = (TenantState.SERVED, TenantState.HELD)
+    return next((one for one in listed_tenants(resource) if one.database == name and one.state in has_object), None)
+
 
 def listed_tenants(resource: PostgresqlResource | None) -> tuple[ListedTenant, ...]:
     """Return ``status.tenants`` of a cluster; empty if it is absent or malformed."""

@@ -16,6 +16,7 @@ from pgherd.client.failover_strings import PORT
 from pgherd.client.first_connection import DRIVERS, Login, current_name, doubt_about, owner_of
 from pgherd.client.objects import at_path
 from pgherd.client.session import Session
+from pgherd.client.tenant_secrets import tenant_hint
 from pgherd.client.views.members import Members, read_members
 from pgherd.client.views.overview import find
 from pgherd.desired.databases.connection_keys import POOLER
@@ -120,10 +121,13 @@ class Answer:
 
 async def _answer(session: Session, name: str, options: ConnectOptions, choice: Choice) -> Answer:
     spec = (await find(session, name))["spec"]
-    if doubt := doubt_about(spec, options.user, options.database):
-        if choice.value not in ("", "host", "port"):
-            raise PgherdError(doubt)
-        output.note(f"warning: {doubt}", style="yellow")
+    doubt = doubt_about(spec, options.user, options.database)
+    named = options.user or options.database
+    tenant = named and await tenant_hint(session, name, named, DRIVERS[choice.driver].encrypted)
+    if doubt and choice.value not in ("", "host", "port"):
+        raise PgherdError(tenant or doubt)
+    if tenant or doubt:
+        output.note(f"warning: {tenant or doubt}", style="yellow")
     await _await_creation(session, name)
     members = await read_members(session, name)
     await target_pod(session, name, members, options.replica)  # raises if no member would answer

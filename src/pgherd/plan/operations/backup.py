@@ -35,6 +35,8 @@ take a second backup.
 def back_up(cluster: Cluster, operation: PostgresOperation) -> Progress:
     """Take the backup on a streaming replica, or else on the leader."""
     patroni = cluster.observed.patroni
+    if cluster.postgresql.spec.hibernated and operation.is_running and not cluster.observed.instances:
+        return failed("the cluster was hibernated before the backup ended")
     if not isinstance(patroni, PatroniCluster):
         return pending("Patroni is unreachable")
     archive = archive_of(patroni.members)

@@ -164,7 +164,7 @@ def _next(cluster: Cluster, operation: PostgresOperation, objection: Objection) 
     if planner is None:
         return failed(f"this release of pgherd knows no action {spec.action}; it knows {', '.join(PLANNERS)}")
     obstacle = None if operation.is_running else _not_startable(cluster, operation)
-    progress = obstacle or planner(cluster, operation)
+    progress = obstacle or _naming_hibernation(cluster, planner(cluster, operation))
     if reason := next(filter(None, map(objection, progress.act)), ""):
         progress = running(reason) if operation.is_running else pending(reason)
     progress = apply_stage(cluster, operation, progress)
@@ -175,6 +175,13 @@ def _next(cluster: Cluster, operation: PostgresOperation, objection: Objection) 
     could_begin = operation.status.message or "no operator processed it"
     cause = progress.message if progress.phase is Phase.PENDING else could_begin
     return failed(f"it could not begin within {spec.starting_deadline_seconds} s: {cause}")
+
+
+def _naming_hibernation(cluster: Cluster, progress: Progress) -> Progress:
+    """Give the cause if an operation waits for members that no pod will bring back."""
+    if progress.phase is Phase.PENDING and cluster.postgresql.spec.hibernated and not cluster.observed.instances:
+        return replace(progress, message=f"the cluster is hibernated. To fix: pgherd wake {cluster.observed.key.name}")
+    return progress
 
 
 def _not_startable(cluster: Cluster, operation: PostgresOperation) -> Progress | None:

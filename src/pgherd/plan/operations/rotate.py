@@ -10,6 +10,7 @@ from pgherd.api.operation import Phase
 from pgherd.desired.databases.rotation import rotation
 from pgherd.desired.databases.secrets import RoleOrigin, RoleSecret
 from pgherd.facts.operations import OperationStep, PostgresOperation
+from pgherd.facts.tenants import tenant_with
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.databases.rotation import can_rotate, controller_objection, draw_login
 from pgherd.plan.operations.progress import Progress, failed, pending, succeeded
@@ -63,6 +64,9 @@ def _meant(cluster: Cluster, name: str) -> list[RoleSecret] | str:
         secrets = [secret for secret in secrets if not _objection(cluster, secret)]
         return secrets or "no role of this cluster has rotation enabled; specify a role"
     secret = next((secret for secret in cluster.role_secrets if secret.role == name), None)
+    if secret is None and (tenant := tenant_with(cluster.observed.resource, name)):
+        fix = f"edit the key password of its Secret, or of the one in its passwordFrom. To find it: {tenant.lookup}"
+        return f"{tenant.ownership}. To fix: {fix}"
     if secret is None:
         return f"there is no role {name} with a Secret"
     return _objection(cluster, secret) or [secret]

@@ -281,6 +281,15 @@ def test_a_backup_without_an_archive_is_refused() -> None:
     assert told([LEADER, REPLICA], operation("Backup")) == [write("Failed", NO_ARCHIVE)]
 
 
+def test_operations_of_a_hibernated_cluster_ask_to_wake_it() -> None:
+    asleep: dict[str, Any] = {"spec": {"hibernated": True}, "patroni": "no pod runs"}
+    for action in ("Backup", "Switchover", "Pause"):
+        (line,) = told([], operation(action), **asleep)
+        assert line == write("Pending", "the cluster is hibernated. To fix: pgherd wake acid-demo")
+    begun = operation("Backup", status=running("base backup", "11:59:00", member=ONE))
+    assert told([], begun, **asleep) == [write("Failed", "the cluster was hibernated before the backup ended")]
+
+
 def test_a_backup_on_spilo_is_polled_until_the_pod_names_this_request() -> None:
     begun = operation("Backup", status=running("base backup", "11:59:00", walg=ZERO))
     earlier, this = (LEADER.but(annotations={WALG_BACKUP: uid}) for uid in ("other", begun["metadata"]["uid"]))

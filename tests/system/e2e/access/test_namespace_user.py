@@ -149,7 +149,7 @@ def test_operations(team: Team) -> None:
     user, replica = team.people.user, team.member("replica")
     for words in (("restart", NAME), ("rebuild", NAME, replica), ("move", NAME)):
         assert "forbidden" not in team.people.same(*words, "--dry-run").text
-    assert "forbidden" not in team.people.same("failover", NAME, "--to", replica, "--dry-run").text
+    assert "forbidden" not in team.people.same("failover", NAME, "--to", replica, "--dry-run", code=1).text
     password = user.run("password", NAME, "-U", "foo_user").out
     for words in (("reload", NAME), ("restart", NAME, replica), ("pause", NAME), ("resume", NAME)):
         assert "not seen" not in user.run(*words, "--yes").err
