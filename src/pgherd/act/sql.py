@@ -42,7 +42,10 @@ from pgherd.plan.databases.sql_steps import (
     RestoreLogin,
     RetireLogin,
     RevokeMembership,
+    RoleStep,
+    SetInheritance,
     SetRoleSetting,
+    SetSearchPath,
     SqlStep,
 )
 from pgherd.postgres import statements
@@ -69,6 +72,9 @@ SILENCE = sql.SQL(
 _GRANTORS = """
 SELECT pg_get_userbyid(grantor) FROM pg_auth_members WHERE pg_get_userbyid(roleid) = %s AND pg_get_userbyid(member) = %s
 """
+
+_BRIEF_WAIT = sql.SQL("SELECT set_config('lock_timeout', '500ms', true)")
+"""A hand-over locks tables that are in use. Clients queue behind it, and after a second would lose a deadlock."""
 
 NEXT_PASS = "the next pass"
 
@@ -130,7 +136,7 @@ async def run_sql_step(conn: Connection, step: SqlStep) -> None:
         raise as_pgherd_error(caught, step.describe()) from None
 
 
-async def _run(conn: Connection, step: SqlStep) -> None:
+async def _run_role_step(conn: Connection, step: RoleStep) -> None:
     match step:
         case CreateRole():
             await _create_role(conn, step)
@@ -141,12 +147,16 @@ async def _run(conn: Connection, step: SqlStep) -> None:
             await _execute(conn, statements.grant_membership(step.group, step.role, admin=step.admin))
         case RevokeMembership():
             await _revoke_membership(conn, step)
+        case SetInheritance():
+            await _set_inheritance(conn, step)
         case SetRoleSetting():
-            await _execute(conn, statements.set_role_setting(step.role, step.setting, step.value))
+            await _execute(conn, statements.set_role_setting(step.role, step.setting, step.value, step.database))
+        case SetSearchPath():
+            await execute_together(conn, statements.set_search_path(step.role, step.database, step.path))
         case ResetRoleSetting():
             await _execute(conn, statements.reset_role_setting(step.role, step.setting))
         case HandOver():
-            await _execute(conn, statements.reassign_owned(step.role, step.heir))
+            await _hand_over(conn, step)
         case DropRole():
             await _execute(conn, statements.drop_role(step.role))
         case GiveLogin():
@@ -155,6 +165,14 @@ async def _run(conn: Connection, step: SqlStep) -> None:
             await _retire_login(conn, step)
         case RestoreLogin():
             await execute_together(conn, statements.restore_login(step.present, step.role))
+        case _:
+            await run_access_step(conn, step)
+
+
+async def _run(conn: Connection, step: SqlStep) -> None:
+    match step:
+        case RoleStep():
+            await _run_role_step(conn, step)
         case CreateDatabase(is_closed=True):
             await _create_closed_database(conn, step)
         case CreateDatabase():
@@ -200,6 +218,20 @@ async def _revoke_membership(conn: Connection, step: RevokeMembership) -> None:
     async with conn.transaction():
         for (grantor,) in await fetch(conn, _GRANTORS, step.group, step.role):
             await conn.execute(statements.revoke_grant(step.group, step.role, grantor, admin=step.admin))
+
+
+async def _set_inheritance(conn: Connection, step: SetInheritance) -> None:
+    async with conn.transaction():
+        for (grantor,) in await fetch(conn, _GRANTORS, step.group, step.role):
+            await conn.execute(statements.set_inheritance(step.group, step.role, grantor, inherits=step.inherits))
+
+
+async def _hand_over(conn: Connection, step: HandOver) -> None:
+    try:
+        await execute_together(conn, [_BRIEF_WAIT, statements.reassign_owned(step.role, step.heir)])
+    except errors.LockNotAvailable as locked:
+        problem = "a transaction uses one of its tables. It is tried again; if this lasts, end that transaction"
+        raise DatabaseError(f"{step.describe()}: {problem}", sqlstate=locked.sqlstate or "") from None
 
 
 async def _give_login(conn: Connection, step: GiveLogin) -> None:

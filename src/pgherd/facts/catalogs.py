@@ -7,7 +7,7 @@ identifiers, so the requested ``"$user", "data"`` equals the stored ``"$user", d
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import astuple, dataclass, field
 from functools import cached_property
 
@@ -23,10 +23,14 @@ ROLE_FLAGS = ("SUPERUSER", "INHERIT", "CREATEROLE", "CREATEDB", "LOGIN", "REPLIC
 
 @dataclass(frozen=True)
 class Membership:
-    """Membership in ``group``; ``admin`` is the ADMIN option."""
+    """Membership in ``group``; ``admin`` is the ADMIN option.
+
+    ``inherits`` is the INHERIT option. It is None before PostgreSQL 16, where the member's flag decides.
+    """
 
     group: str
     admin: bool = False
+    inherits: bool | None = None
 
 
 @dataclass(frozen=True)
@@ -46,7 +50,7 @@ class RoleFacts:
     settings: Mapping[str, str] = field(default_factory=dict)
     """Settings for all databases, text as stored."""
     owns_in: frozenset[str] = frozenset()
-    """Databases in which the role owns objects. Read only for roles that will be dropped."""
+    """Databases in which the role owns objects. Read only for rotated logins and roles that will be dropped."""
     needed_in: frozenset[str] = frozenset()
     """Databases in which such a role has privileges or default privileges, which cannot be reassigned."""
     has_expired: bool = False
@@ -56,6 +60,10 @@ class RoleFacts:
     def setting(self, name: str) -> str | None:
         """Return a stored setting. PostgreSQL respells names: it stores ``timezone`` as ``TimeZone``."""
         return next((value for stored, value in self.settings.items() if stored.lower() == name.lower()), None)
+
+    def has(self, flag: str) -> bool:
+        """True if the flag is set, or with the prefix ``NO`` if it is not."""
+        return flag.removeprefix("NO") not in self.flags if flag.startswith("NO") else flag in self.flags
 
     def is_member_of(self, group: str) -> bool:
         """Direct membership."""
@@ -67,12 +75,16 @@ class RoleFacts:
 
     def is_admin_of(self, group: str) -> bool:
         """Direct membership with the ADMIN option."""
-        return self._groups.get(group, False)
+        return group in self._groups and self._groups[group].admin
+
+    def inherits_from(self, group: str) -> bool | None:
+        """Return the INHERIT option of a direct membership; None without that membership or option."""
+        return self._groups[group].inherits if group in self._groups else None
 
     @cached_property
-    def _groups(self) -> Mapping[str, bool]:
-        """The ADMIN option by group. The role ``admin`` is a member of every other role."""
-        return {membership.group: membership.admin for membership in self.member_of}
+    def _groups(self) -> Mapping[str, Membership]:
+        """The memberships by group. The role ``admin`` is a member of every other role."""
+        return {membership.group: membership for membership in self.member_of}
 
 
 @dataclass(frozen=True)
@@ -168,6 +180,17 @@ class Catalogs:
             if record.database not in self.databases or self.databases[record.database].owner == record.role
         }
 
+    def settings_in(self, role: str) -> Mapping[str, Mapping[str, str]]:
+        """Return the :attr:`overrides` of a role by database and name."""
+        return self._settings.get(role, {})
+
+    @cached_property
+    def _settings(self) -> Mapping[str, Mapping[str, Mapping[str, str]]]:
+        settings: dict[str, dict[str, dict[str, str]]] = {}
+        for one in self.overrides:
+            settings.setdefault(one.role, {}).setdefault(one.database, {})[one.name] = one.value
+        return settings
+
     def awaits_initialization(self, database: str) -> bool:
         """True while a new database is closed, and belongs to the superuser."""
         return database in self.creations and self.creations[database].initialization == PENDING
@@ -187,6 +210,7 @@ class Catalogs:
         return self.server_version // 10000
 
 
+SEARCH_PATH = "search_path"
 LIST_SETTINGS = frozenset(
     {
         "local_preload_libraries",
@@ -221,3 +245,8 @@ def setting_values(name: str, text: str) -> tuple[str, ...]:
         position = item.end()
         values.append(item[1].replace('""', '"') if item[1] is not None else item[2].lower())
     return tuple(values) or ("",)
+
+
+def path_text(schemas: Iterable[str]) -> str:
+    """Return the search path with these schemas. :func:`setting_values` is the inverse."""
+    return ", ".join('"{}"'.format(schema.replace('"', '""')) for schema in schemas)

@@ -67,3 +67,5 @@ class Schemas:
     schemas: Mapping[str, SchemaFacts] = field(default_factory=dict)
     defaults: Mapping[Creator, frozenset[DefaultPrivilege]] = field(default_factory=dict)
     extensions: Mapping[str, ExtensionFacts] = field(default_factory=dict)
+    owners_in_public: frozenset[str] = frozenset()
+    """The roles that own a relation in the schema ``public``."""

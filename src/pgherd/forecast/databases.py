@@ -13,10 +13,21 @@ import msgspec
 from pgherd.desired.databases import pooler_lookup
 from pgherd.desired.databases.contents import DesiredContents, desired_contents
 from pgherd.desired.databases.rotation import NEXT_PASSWORD, NEXT_USERNAME
+from pgherd.desired.databases.search_paths import OWN_PATH
 from pgherd.desired.databases.secrets import encoded, encoded_secret
 from pgherd.desired.databases.teams import LEFT
 from pgherd.desired.streams.replication import PUBLISHED
-from pgherd.facts.catalogs import DONE, PENDING, Catalogs, Creation, DatabaseFacts, Membership, RoleFacts
+from pgherd.facts.catalogs import (
+    DONE,
+    PENDING,
+    SEARCH_PATH,
+    Catalogs,
+    Creation,
+    DatabaseFacts,
+    Membership,
+    Override,
+    RoleFacts,
+)
 from pgherd.facts.config_and_storage import SecretObject
 from pgherd.facts.contents import Contents, FunctionFacts, LookupFacts, PublicationFacts
 from pgherd.facts.declared import GrantFacts
@@ -51,7 +62,9 @@ from pgherd.plan.databases.sql_steps import (
     RetireLogin,
     RevokeMembership,
     RoleStep,
+    SetInheritance,
     SetRoleSetting,
+    SetSearchPath,
     SqlStep,
 )
 from pgherd.plan.steps import Manifest, PatchObject
@@ -66,6 +79,8 @@ def run(world: World, step: SqlStep) -> None:
         return
     if isinstance(step, PrivilegeStep | DropPrivileges | WholeDatabaseStep):
         changed = access.run(draft, catalogs, step)
+    elif isinstance(step, SetSearchPath | SetRoleSetting) and step.database:
+        changed = replace(catalogs, overrides=_overrides(catalogs.overrides, step))
     elif isinstance(step, RoleStep):
         changed = replace(catalogs, roles=_roles(draft, catalogs.roles, step))
     elif isinstance(step, CreateDatabase | AlterDatabaseOwner):
@@ -117,6 +132,16 @@ def change_memberships(world: World, steps: Iterable[MembershipStep]) -> None:
         changed = replace(role, member_of=tuple(groups.values()))
         catalogs = replace(catalogs, roles=world.draft.with_item(catalogs.roles, name, changed))
         world.observed = replace(world.observed, catalogs=catalogs)
+
+
+def _overrides(present: Iterable[Override], step: SetSearchPath | SetRoleSetting) -> tuple[Override, ...]:
+    if isinstance(step, SetRoleSetting):
+        values = {step.setting: step.value}
+    else:
+        values = dict.fromkeys((SEARCH_PATH, OWN_PATH), step.path) if step.path else {}
+    names = values or (SEARCH_PATH, OWN_PATH)
+    kept = (one for one in present if one.role != step.role or one.database != step.database or one.name not in names)
+    return (*kept, *(Override(step.role, step.database, name, value) for name, value in values.items()))
 
 
 def _roles(draft: Draft, roles: Mapping[str, RoleFacts], step: RoleStep) -> Mapping[str, RoleFacts]:
@@ -221,6 +246,11 @@ def _role(role: RoleFacts, step: RoleStep) -> RoleFacts:
             if step.password is None:
                 return replace(role, flags=flags)
             return replace(role, flags=flags, verifier=verifier(step.method), password_fits=True)
+        case SetInheritance():
+            groups = (
+                replace(one, inherits=step.inherits) if one.group == step.group else one for one in role.member_of
+            )
+            return replace(role, member_of=tuple(groups))
         case SetRoleSetting():
             return replace(role, settings={**_other_settings(role, step.setting), step.setting: step.value})
         case ResetRoleSetting():

@@ -38,9 +38,10 @@ SELECT current_setting('server_version_num')::int,
   FROM pg_database
 """
 
-# Flags are in the order of ROLE_FLAGS. Logins from earlier rotations are found by name. For these and other roles to be
-# dropped, the last two columns list the databases with owned objects, which can be reassigned, and those with other
-# dependencies, including default privileges. A setting marks team members (pgherd.desired.databases.teams).
+# Flags are in the order of ROLE_FLAGS. Logins from earlier rotations are found by name. For these, for logins that a
+# Secret has chosen and for roles to be dropped, the last two columns list the databases with owned objects, which can
+# be reassigned, and those with other dependencies, including default privileges. Settings mark chosen logins and team
+# members (pgherd.desired.databases).
 _ROLES = """
 SELECT r.rolname,
        ARRAY[r.rolsuper, r.rolinherit, r.rolcreaterole, r.rolcreatedb, r.rolcanlogin, r.rolreplication, r.rolbypassrls],
@@ -54,7 +55,8 @@ SELECT r.rolname,
          FROM (SELECT dbid, deptype = 'o' AND classid <> 'pg_default_acl'::regclass AS is_owned
                  FROM pg_shdepend WHERE refclassid = 'pg_authid'::regclass AND refobjid = r.oid) d
          LEFT JOIN pg_database b ON b.oid = d.dbid
-       ) u ON r.rolname <> ALL (%s::text[])
+       ) u ON r.rolname <> ALL (%s::text[]) OR r.rolname ~ '[0-9]{6}$'
+           OR EXISTS (SELECT FROM unnest(s.setconfig) c (setting) WHERE starts_with(c.setting, 'pgherd.login_of='))
  WHERE r.rolname = ANY (%s::text[])
     OR r.rolname ~ '[0-9]{6}$' AND left(r.rolname, -6) = ANY (%s::text[])
     OR EXISTS (SELECT FROM unnest(s.setconfig) c (setting) WHERE starts_with(c.setting, 'pgherd.team='))
@@ -62,7 +64,7 @@ SELECT r.rolname,
 """
 
 # All groups, also those through other groups; the third column tells the direct ones by a value that is not null. From
-# version 16 on one membership may have been granted by several roles, so there may be several rows.
+# version 16 on one membership may have been granted by several roles, and each has an INHERIT option.
 _MEMBERSHIPS = """
 WITH RECURSIVE inside (member, granted) AS (
     SELECT m.member, m.roleid FROM pg_auth_members m JOIN pg_roles r ON r.oid = m.member
@@ -70,7 +72,8 @@ WITH RECURSIVE inside (member, granted) AS (
     UNION
     SELECT i.member, m.roleid FROM inside i JOIN pg_auth_members m ON m.member = i.granted
 )
-SELECT member.rolname, granted.rolname, bool_or(direct.admin_option)
+SELECT member.rolname, granted.rolname, bool_or(direct.admin_option),
+       bool_or((to_jsonb(direct)->>'inherit_option')::boolean)
   FROM inside i
   JOIN pg_roles member ON member.oid = i.member
   JOIN pg_roles granted ON granted.oid = i.granted
@@ -173,11 +176,11 @@ async def read_installable(conn: Connection) -> dict[str, Installable] | None:
 def _read_roles(memberships: Iterable[TupleRow], rows: Iterable[TupleRow]) -> dict[str, RoleFacts]:
     direct: dict[str, list[Membership]] = {}
     indirect: dict[str, set[str]] = {}
-    for member, group, admin in memberships:
+    for member, group, admin, inherits in memberships:
         if admin is None:
             indirect.setdefault(member, set()).add(group)
         else:
-            direct.setdefault(member, []).append(Membership(group, admin))
+            direct.setdefault(member, []).append(Membership(group, admin, inherits))
     roles = {}
     for name, flags, has_expired, connection_limit, verifier, settings, owns_in, needed_in in rows:
         roles[name] = RoleFacts(

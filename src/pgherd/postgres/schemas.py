@@ -29,6 +29,10 @@ SELECT c.rolname::text, coalesce(n.nspname::text, ''), d.defaclobjtype::text, r.
  WHERE c.rolname = ANY (%s::text[])
 """
 
+_OWNERS_IN_PUBLIC = """
+SELECT pg_get_userbyid(relowner)::text FROM pg_class WHERE relnamespace = to_regnamespace('public') GROUP BY relowner
+"""
+
 # Available versions come from the server's files, so they are read only for the named extensions. A version without an
 # update path is ignored.
 _EXTENSIONS = """
@@ -51,11 +55,17 @@ _KINDS = {"n": Kind.SCHEMAS, "r": Kind.TABLES, "S": Kind.SEQUENCES, "f": Kind.FU
 def schema_queries(desired: DesiredSchemas) -> tuple[Query, ...]:
     """Build the queries whose results :func:`read_schemas` takes, in the same order."""
     extensions = list(desired.extension_names)
-    queries: tuple[Query, ...] = ((_SCHEMAS, (list(desired.names),)), (_DEFAULTS, (list(desired.creators),)))
+    queries: tuple[Query, ...] = (
+        (_SCHEMAS, (list(desired.names),)),
+        (_DEFAULTS, (list(desired.creators),)),
+        (_OWNERS_IN_PUBLIC, ()),
+    )
     return (*queries, (_EXTENSIONS, (extensions,))) if extensions else queries
 
 
-def read_schemas(schemas: list[Any], defaults: list[Any], extensions: list[Any] | None = None) -> Schemas:
+def read_schemas(
+    schemas: list[Any], defaults: list[Any], owners: list[Any], extensions: list[Any] | None = None
+) -> Schemas:
     """The rows of :func:`schema_queries` as facts."""
     privileges: dict[Creator, set[DefaultPrivilege]] = {}
     for creator, schema, kind, role, privilege in defaults:
@@ -68,4 +78,5 @@ def read_schemas(schemas: list[Any], defaults: list[Any], extensions: list[Any] 
         },
         defaults={creator: frozenset(granted) for creator, granted in privileges.items()},
         extensions={name: ExtensionFacts(*facts) for name, *facts in extensions or ()},
+        owners_in_public=frozenset(name for (name,) in owners),
     )

@@ -11,9 +11,10 @@ from collections.abc import Iterable, Iterator
 from psycopg import sql
 
 from pgherd.desired.databases import pooler_lookup
+from pgherd.desired.databases.search_paths import OWN_PATH
 from pgherd.desired.databases.teams import LEFT
 from pgherd.desired.streams.replication import PUBLISHED
-from pgherd.facts.catalogs import DONE, INITIALIZATION, PENDING, ROLE_FLAGS, DatabaseLocale, setting_values
+from pgherd.facts.catalogs import DONE, INITIALIZATION, PENDING, ROLE_FLAGS, SEARCH_PATH, DatabaseLocale, setting_values
 from pgherd.facts.secret import Secret
 from pgherd.plan.databases.sql_steps import GiveLogin
 
@@ -55,15 +56,33 @@ def revoke_grant(group: str, member: str, grantor: str, *, admin: bool) -> sql.C
     return sql.SQL("REVOKE {}{} FROM {} GRANTED BY {}").format(part, *map(sql.Identifier, (group, member, grantor)))
 
 
-def reset_role_setting(role: str, setting: str) -> sql.Composed:
-    """``ALTER ROLE … RESET`` for all databases."""
-    return sql.SQL("ALTER ROLE {} RESET {}").format(sql.Identifier(role), sql.Identifier(setting))
+def set_inheritance(group: str, member: str, grantor: str, *, inherits: bool) -> sql.Composed:
+    """Set the INHERIT option of the membership that one role has granted. Needs PostgreSQL 16."""
+    grant, revoke = sql.SQL("GRANT {} TO {} WITH INHERIT TRUE"), sql.SQL("REVOKE INHERIT OPTION FOR {} FROM {}")
+    change = (grant if inherits else revoke).format(sql.Identifier(group), sql.Identifier(member))
+    return change + sql.SQL(" GRANTED BY {}").format(sql.Identifier(grantor))
 
 
-def set_role_setting(role: str, setting: str, value: str) -> sql.Composed:
-    """``ALTER ROLE … SET`` for all databases; a list setting gets its items one by one."""
+def reset_role_setting(role: str, setting: str, database: str = "") -> sql.Composed:
+    """``ALTER ROLE … RESET`` for one database, or for all."""
+    return _alter_role_in(role, database) + sql.SQL(" RESET {}").format(sql.Identifier(setting))
+
+
+def set_role_setting(role: str, setting: str, value: str, database: str = "") -> sql.Composed:
+    """``ALTER ROLE … SET`` for one database, or for all; a list setting gets its items one by one."""
     values = sql.SQL(", ").join(sql.Literal(item) for item in setting_values(setting, value))
-    return sql.SQL("ALTER ROLE {} SET {} TO {}").format(sql.Identifier(role), sql.Identifier(setting), values)
+    return _alter_role_in(role, database) + sql.SQL(" SET {} TO {}").format(sql.Identifier(setting), values)
+
+
+def set_search_path(role: str, database: str, path: str) -> Iterator[sql.Composed]:
+    """Set a role's search path in one database with its record, or reset both. Run in one transaction."""
+    for setting in (SEARCH_PATH, OWN_PATH):
+        yield set_role_setting(role, setting, path, database) if path else reset_role_setting(role, setting, database)
+
+
+def _alter_role_in(role: str, database: str) -> sql.Composed:
+    start = sql.SQL("ALTER ROLE {}").format(sql.Identifier(role))
+    return start + sql.SQL(" IN DATABASE {}").format(sql.Identifier(database)) if database else start
 
 
 def give_login(step: GiveLogin, *, exists: bool) -> Iterator[sql.Composed]:

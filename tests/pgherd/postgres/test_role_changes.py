@@ -15,7 +15,7 @@ from pgherd.desired.databases.databases import DesiredDatabase, DesiredDatabases
 from pgherd.desired.databases.roles import DesiredRole, DesiredRoles
 from pgherd.desired.databases.secrets import RoleOrigin
 from pgherd.errors import DatabaseError
-from pgherd.facts.catalogs import ROLE_FLAGS, Catalogs, Membership
+from pgherd.facts.catalogs import ROLE_FLAGS, Catalogs, RoleFacts
 from pgherd.facts.key import Key
 from pgherd.facts.secret import Secret
 from pgherd.facts.verifiers import MD5, SCRAM
@@ -49,6 +49,11 @@ HOSTILE = [
     "naïve ☃ name",
     "x" * 63,
 ]
+
+
+def groups(role: RoleFacts) -> dict[str, bool]:
+    """Return the ADMIN option by group."""
+    return {membership.group: membership.admin for membership in role.member_of}
 
 
 @pytest.fixture
@@ -149,7 +154,7 @@ async def test_manual_grants_stay(clean: Connection) -> None:
     assert foo.flags == {"CREATEDB", "LOGIN", "INHERIT"}
     limits = await clean.execute("SELECT rolconnlimit, rolvaliduntil::date::text FROM pg_roles WHERE rolname = 'foo'")
     assert await limits.fetchone() == (7, "2099-01-01")
-    assert foo.member_of == (Membership("boss"),)
+    assert groups(foo) == {"boss": False}
     assert foo.settings == {"work_mem": "1GB", "custom.text": "a=b, 'c'", "log_statement": "all"}
 
 
@@ -180,8 +185,8 @@ async def test_memberships_and_administrators(clean: Connection) -> None:
     desired = [role("a_member", "LOGIN", member_of=("z_group",), admin="admin"), role("z_group", admin="admin")]
     steps, after = await settle(clean, desired)
     assert [type(step) for step in steps] == [CreateRole, CreateRole, *[GrantMembership] * 3]
-    assert after.roles["a_member"].member_of == (Membership("z_group"),)
-    assert after.roles["admin"].member_of == (Membership("a_member", admin=True), Membership("z_group", admin=True))
+    assert groups(after.roles["a_member"]) == {"z_group": False}
+    assert groups(after.roles["admin"]) == {"a_member": True, "z_group": True}
     await clean.execute("REVOKE ADMIN OPTION FOR z_group FROM admin")
     steps, _ = await settle(clean, desired)
     assert [step.describe() for step in steps] == ["make role/admin administrator of role/z_group"]
@@ -191,7 +196,7 @@ async def test_a_circular_membership_is_resolved(clean: Connection) -> None:
     await clean.execute("CREATE ROLE admin")
     await settle(clean, [role("owner", "LOGIN", admin="admin")])
     _, after = await settle(clean, [role("owner", "LOGIN", admin="admin", member_of=("admin",))])
-    assert after.roles["owner"].member_of == (Membership("admin"),)
+    assert groups(after.roles["owner"]) == {"admin": False}
     assert after.roles["admin"].member_of == ()
 
 
@@ -201,7 +206,7 @@ async def test_membership_through_other_roles_is_seen(clean: Connection) -> None
     await clean.execute("CREATE ROLE team IN ROLE admin")
     await clean.execute("CREATE ROLE foo LOGIN IN ROLE team")
     _, after = await settle(clean, [role("foo", "LOGIN", admin="admin")])
-    assert after.roles["foo"].member_of == (Membership("team"),)
+    assert groups(after.roles["foo"]) == {"team": False}
     assert after.roles["foo"].inside == {"admin"}
     assert after.roles["admin"].member_of == ()
 

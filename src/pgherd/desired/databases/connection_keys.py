@@ -120,12 +120,16 @@ def default_database(ctx: Context, secret: RoleSecret) -> str:
 
 @per_context
 def _own_databases(ctx: Context) -> Mapping[str, str]:
-    """Return the first database of each role: one that it owns, then a prepared one, then one of its privileges."""
+    """Return the first database of each role: one that it owns, a prepared one, one of its privileges or groups."""
     spec, prepared = ctx.postgresql.spec, prepared_databases(ctx).databases
     own = [(owner, name) for name, owner in sorted((spec.databases or {}).items())]
     own += [(role.name, database.name) for database in prepared for role in roles_of(database)]
     own += [(grant.role, grant.database) for grant in spec.grants or ()]
-    return dict(reversed(own))
+    first = dict(reversed(own))
+    for role, options in (spec.user_options or {}).items():
+        if shared := next((first[group] for group in options.groups if group in first), ""):
+            first.setdefault(role, shared)
+    return first
 
 
 def connection_values(host: str, database: str, username: str, password: str) -> dict[str, str]:

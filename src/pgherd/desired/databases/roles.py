@@ -24,7 +24,7 @@ from pgherd.desired.databases.user_options import user_options
 from pgherd.desired.names import secret_name
 from pgherd.desired.poolers.settings import STREAM_ROLE, pooler_user, poolers, reserved
 from pgherd.errors import Fault
-from pgherd.facts.catalogs import ROLE_FLAGS
+from pgherd.facts.catalogs import ROLE_FLAGS, SEARCH_PATH, path_text
 from pgherd.facts.secret import Secret
 from pgherd.facts.verifiers import MD5, SCRAM
 
@@ -32,6 +32,8 @@ ROLE_NAME = re.compile(r"[a-z0-9]([-_a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-_a-z0-9]*[a
 """Names that a manifest may give to a role (spec api 2.4)."""
 LOGIN_OF = "pgherd.login_of"
 """Role setting of a login whose name a Secret has chosen: the Secret's role. Only a superuser can set it."""
+ACTS_AS = "role"
+"""Setting with which each session of a login starts as another role, which then owns its new objects."""
 
 _NAME_FIX = "use lower-case letters, digits, '-' and '_', in segments that start and end with a letter or digit"
 # PostgreSQL truncates longer names (NAMEDATALEN), so the role would never be found under its full name.
@@ -205,7 +207,7 @@ def _prepared_roles(ctx: Context) -> Iterator[DesiredRole]:
                 flags=frozenset({"LOGIN"}) if role.login else frozenset(),
                 member_of=(*role.member_of, *owner_roles),
                 admin=role.admin,
-                settings={"search_path": ", ".join(f'"{name}"' for name in ("$user", *role.path))},
+                settings={SEARCH_PATH: path_text(("$user", *role.path))},
             )
 
 
@@ -289,14 +291,19 @@ def _with_password(
             yield DesiredRole(
                 name=name,
                 origin=role.origin,
-                flags=role.flags,
+                flags=login_flags(role),
                 password=password,
                 member_of=(role.name,),
-                settings={**(role.options.settings or {}), **mark},
+                settings={**role.settings, **mark},
                 options=UserOptions(settings=role.options.settings),
                 like=role.name,
                 unused=name != credential.username,
             )
+
+
+def login_flags(role: DesiredRole) -> frozenset[str]:
+    """Return the flags of the role's other logins. With NOINHERIT, they would lack even the role's own privileges."""
+    return role.flags - {"NOINHERIT"} | {"INHERIT"} if "NOINHERIT" in role.flags else role.flags
 
 
 def _password_method(ctx: Context) -> str:

@@ -1,8 +1,8 @@
 """Password rotation policy (spec lifecycle 4.5, spec api 2.6.9).
 
-With a *new login*, each rotation creates a member role ``<role><YYMMDD>``. The previous login works until it is
-dropped, so clients need not reread the Secret immediately. *In place*, the role's own password changes, and clients
-with the old one are refused.
+With a *new login*, each rotation creates a member role ``<role><YYMMDD>``, which acts as the role. The previous login
+works until it is dropped, so clients need not reread the Secret immediately. *In place*, the role's own password
+changes, and clients with the old one are refused.
 
 Roles that pods or the stream operator know by name always rotate in place. The Zalando operator renames them and locks
 out its own pods (spec lifecycle W-22).

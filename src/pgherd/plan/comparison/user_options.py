@@ -11,7 +11,7 @@ from dataclasses import replace
 
 from pgherd.api.manifest.user_options import UserOptions
 from pgherd.desired.context import Context
-from pgherd.desired.databases.roles import DesiredRoles, desired_roles
+from pgherd.desired.databases.roles import ACTS_AS, LOGIN_OF, DesiredRoles, desired_roles
 from pgherd.desired.databases.rotation import rotated_logins
 from pgherd.desired.databases.user_options import user_options
 from pgherd.facts.catalogs import Catalogs
@@ -27,17 +27,26 @@ def options_to_record(ctx: Context, catalogs: Catalogs | None) -> frozenset[Role
 
 
 def options_to_undo(ctx: Context, catalogs: Catalogs) -> Iterator[RoleOption]:
-    """Yield the removed options that are still in effect. Rotated logins have copies of their role's settings."""
+    """Yield the removed options that are still in effect. A role's other logins have copies of its settings."""
     if not (removed := _removed(ctx)):
         return
-    roles, logins = desired_roles(ctx), rotated_logins(catalogs.roles)
+    roles = desired_roles(ctx)
+    logins: dict[str, list[str]] = {}
+    for name in catalogs.roles:
+        logins.setdefault(role_of_login(catalogs, name), []).append(name)
     for option in sorted(removed):
         if _is_desired(option, roles):
             continue
         copies = logins.get(option.role, ()) if option.kind is OptionKind.SETTING else ()
-        holders = (option.role, *(name for name in copies if catalogs.roles[name].is_member_of(option.role)))
-        held = (replace(option, role=name) for name in holders)
+        held = (replace(option, role=name) for name in (option.role, *copies))
         yield from (one for one in held if _is_in_effect(one, catalogs))
+
+
+def role_of_login(catalogs: Catalogs, name: str) -> str:
+    """Return the role that a rotated or chosen login stands in for; empty for any other role."""
+    login = catalogs.roles[name]
+    candidates = (*rotated_logins((name,)), login.settings.get(LOGIN_OF, ""))
+    return next((role for role in candidates if login.is_member_of(role)), "")
 
 
 def _removed(ctx: Context) -> frozenset[RoleOption]:
@@ -70,5 +79,7 @@ def _is_in_effect(option: RoleOption, catalogs: Catalogs) -> bool:
             return role.is_admin_of(option.name)
         case OptionKind.MEMBER:
             return role.is_member_of(option.name)
+        case OptionKind.SETTING if option.name == ACTS_AS:
+            return role.setting(ACTS_AS) not in (None, role_of_login(catalogs, role.name))
         case OptionKind.SETTING:
             return role.setting(option.name) is not None

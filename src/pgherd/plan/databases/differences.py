@@ -14,8 +14,19 @@ from pgherd.desired.context import Context
 from pgherd.desired.databases.connection_keys import default_database
 from pgherd.desired.databases.databases import desired_databases
 from pgherd.desired.databases.roles import DesiredRole, DesiredRoles, desired_roles
+from pgherd.desired.databases.search_paths import OWN_PATH
 from pgherd.desired.databases.secrets import RoleOrigin, role_secrets
-from pgherd.facts.catalogs import INVALID_DATABASE, Catalogs, DatabaseFacts, Override, RoleFacts, setting_values
+from pgherd.facts.catalogs import (
+    INVALID_DATABASE,
+    SEARCH_PATH,
+    Catalogs,
+    DatabaseFacts,
+    Override,
+    RoleFacts,
+    setting_values,
+)
+from pgherd.plan.databases.earlier_logins import logins_of_roles
+from pgherd.plan.databases.search_paths import path_differences
 
 READ_ONLY = "default_transaction_read_only"
 
@@ -29,6 +40,11 @@ def catalog_differences(ctx: Context, catalogs: Catalogs) -> Iterator[str]:
             yield from _flags(role, existing)
             yield from _groups(role, existing, roles, catalogs)
             yield from _login(role, existing)
+    for role, login in logins_of_roles(ctx, roles, catalogs):
+        if "LOGIN" in login.flags - role.flags:
+            fix = f"ALTER ROLE {identifier(login.name)} NOLOGIN"
+            yield f"role {role.name} has NOLOGIN in the manifest, but {login.name} logs in for it. To fix: {fix}"
+    yield from path_differences(ctx, roles, catalogs)
     for name in owners:
         if name in catalogs.databases and not catalogs.awaits_initialization(name):
             yield from _closed(catalogs.databases[name])
@@ -103,7 +119,7 @@ def _overrides(ctx: Context, roles: DesiredRoles, owners: dict[str, str], catalo
     patroni = ctx.postgresql.spec.patroni
     is_synchronous = patroni is not None and patroni.synchronous_mode
     for one in catalogs.overrides:
-        if one.database in catalogs.tenant_databases or (one.role and not _is_compared(one, roles)):
+        if one.database in catalogs.tenant_databases or (one.role and not _is_compared(one, roles, catalogs)):
             continue
         scope, reset = _scope(one)
         if one.name in declared:
@@ -115,9 +131,11 @@ def _overrides(ctx: Context, roles: DesiredRoles, owners: dict[str, str], catalo
             yield f"{scope} is read-only by default. To fix, unless an import or export has set this: {reset}"
 
 
-def _is_compared(override: Override, roles: DesiredRoles) -> bool:
+def _is_compared(override: Override, roles: DesiredRoles, catalogs: Catalogs) -> bool:
     """False for the roles of others, and for the settings that pgherd gives to a role."""
     role = roles.roles.get(override.role)
+    if override.name == SEARCH_PATH and OWN_PATH in catalogs.settings_in(override.role).get(override.database, ()):
+        return False
     return role is not None and override.name not in map(str.lower, roles.roles.get(role.like, role).settings)
 
 

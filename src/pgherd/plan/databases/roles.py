@@ -12,15 +12,15 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pgherd.desired.context import Context
-from pgherd.desired.databases.roles import DesiredRole, DesiredRoles
+from pgherd.desired.databases.roles import ACTS_AS, DesiredRole, DesiredRoles
 from pgherd.desired.databases.secrets import RoleOrigin
-from pgherd.facts.catalogs import Catalogs, RoleFacts, setting_values
+from pgherd.facts.catalogs import SEARCH_PATH, Catalogs, RoleFacts, path_text, setting_values
 from pgherd.facts.declared import OptionKind
 from pgherd.facts.observed import NOT_ASKED
 from pgherd.facts.unknown import LoginRefused, Unknown
 from pgherd.facts.verifiers import method_of
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.comparison.user_options import options_to_undo
+from pgherd.plan.comparison.user_options import options_to_undo, role_of_login
 from pgherd.plan.databases.passwords import outdated_pods, plan_login
 from pgherd.plan.databases.sql_steps import (
     AlterRole,
@@ -29,6 +29,7 @@ from pgherd.plan.databases.sql_steps import (
     ResetRoleSetting,
     RestoreLogin,
     RevokeMembership,
+    SetInheritance,
     SetRoleSetting,
 )
 from pgherd.plan.plan import Blocked
@@ -75,7 +76,10 @@ def option_removal(ctx: Context, catalogs: Catalogs) -> Iterator[Step]:
     """Undo the memberships and settings that have left the manifest."""
     reason = "it was removed from spec.userOptions"
     for option in options_to_undo(ctx, catalogs):
-        if option.kind is OptionKind.SETTING:
+        own = role_of_login(catalogs, option.role) if option.name == ACTS_AS else ""
+        if option.kind is OptionKind.SETTING and own:
+            yield SetRoleSetting(reason=reason, role=option.role, setting=ACTS_AS, value=own)
+        elif option.kind is OptionKind.SETTING:
             yield ResetRoleSetting(reason=reason, role=option.role, setting=option.name)
         else:
             admin = option.kind is OptionKind.ADMIN
@@ -138,8 +142,10 @@ def role_changes(roles: DesiredRoles, catalogs: Catalogs) -> Iterator[Step | Blo
     available = available_roles(roles, catalogs)
     for role in present:
         yield from _memberships(role, catalogs, available)
+        yield from _inheritance(role, catalogs)
         yield from _administrator(role, catalogs, available)
         yield from _settings(role, catalogs)
+        yield from _settings_in_databases(role, catalogs)
 
 
 def _foreign_superuser(role: DesiredRole, catalogs: Catalogs) -> str:
@@ -153,7 +159,7 @@ def _foreign_superuser(role: DesiredRole, catalogs: Catalogs) -> str:
 
 
 def _alter(role: DesiredRole, existing: RoleFacts, method: str) -> Iterator[Step]:
-    missing = sorted(flag for flag in role.flags if not _has(existing, flag))
+    missing = sorted(flag for flag in role.flags if not existing.has(flag))
     outdated = _password_problem(role, existing, method)
     if missing or outdated:
         flags = f"the role needs {', '.join(missing)}" if missing else ""
@@ -164,10 +170,6 @@ def _alter(role: DesiredRole, existing: RoleFacts, method: str) -> Iterator[Step
             password=role.password if outdated else None,
             method=method,
         )
-
-
-def _has(existing: RoleFacts, flag: str) -> bool:
-    return flag in existing.flags if not flag.startswith("NO") else flag.removeprefix("NO") not in existing.flags
 
 
 def _password_problem(role: DesiredRole, existing: RoleFacts, method: str) -> str:
@@ -213,6 +215,17 @@ def _memberships(role: DesiredRole, catalogs: Catalogs, available: frozenset[str
         yield GrantMembership(reason=reason, role=role.name, group=group, admin=admin)
 
 
+def _inheritance(role: DesiredRole, catalogs: Catalogs) -> Iterator[Step]:
+    """Apply a listed INHERIT or NOINHERIT to the role's existing memberships."""
+    existing, inherits = catalogs.roles.get(role.name), "INHERIT" in role.flags
+    if existing is None or not (inherits or "NOINHERIT" in role.flags):
+        return
+    for group in role.member_of:
+        if existing.inherits_from(group) not in (None, inherits):
+            reason = f"the role has {'INHERIT' if inherits else 'NOINHERIT'}, and this membership is older"
+            yield SetInheritance(reason=reason, role=role.name, group=group, inherits=inherits)
+
+
 def _membership_reason(role: DesiredRole, group: str) -> str:
     if role.like:
         return f"it is the rotated login of {group}"
@@ -246,18 +259,51 @@ def _administrator(role: DesiredRole, catalogs: Catalogs, available: frozenset[s
 
 
 def _settings(role: DesiredRole, catalogs: Catalogs) -> Iterator[Step]:
-    existing, model = catalogs.roles.get(role.name), catalogs.roles.get(role.like)
+    existing, first = catalogs.roles.get(role.name), _first_settings(role, catalogs)
     listed = {name.lower() for name in role.options.settings or ()}
-    # A rotated login starts with a copy of its role's settings. Later changes are not copied.
-    copied = model.settings if model is not None and (existing is None or role.unused) else {}
-    for name, desired in {**copied, **role.settings}.items():
+    for name, desired in {**first, **role.settings}.items():
         current = existing.setting(name) if existing is not None else None
-        keeps_order = role.origin is RoleOrigin.PREPARED and name == "search_path" and name not in listed
-        value = _with_new_schemas(current or "", desired) if keeps_order else desired
+        is_extended = name == SEARCH_PATH and extends_path(role)
+        value = _with_new_schemas(current or first.get(name, ""), desired) if is_extended else desired
         if current is None or setting_values(name, current) != setting_values(name, value):
             origin = _IN_OPTIONS if name in listed else _SOURCES[role.origin]
-            source = f"role {role.like} has it" if name in copied else origin
+            source = f"it stands in for role {role.like}" if name in first else origin
             yield SetRoleSetting(reason=f"it differs, and {source}", role=role.name, setting=name, value=value)
+
+
+def _is_new_login(role: DesiredRole, catalogs: Catalogs) -> bool:
+    return bool(role.like) and (role.unused or role.name not in catalogs.roles)
+
+
+def _first_settings(role: DesiredRole, catalogs: Catalogs) -> dict[str, str]:
+    """Return the settings that only a new login gets: it acts as its role, and copies the role's settings.
+
+    A login that is in use may own tables, which it could no longer use as its role. The pooler creates none.
+    """
+    if not _is_new_login(role, catalogs):
+        return {}
+    copied = catalogs.roles[role.like].settings if role.like in catalogs.roles else {}
+    acts_as = {} if role.origin is RoleOrigin.POOLER else {ACTS_AS: role.like}
+    return acts_as | {name.lower(): value for name, value in copied.items()}
+
+
+def _settings_in_databases(role: DesiredRole, catalogs: Catalogs) -> Iterator[Step]:
+    """Copy the settings that a role has in single databases to its new login."""
+    if not _is_new_login(role, catalogs):
+        return
+    reason = f"it differs, and it stands in for role {role.like}"
+    for database, settings in catalogs.settings_in(role.like).items():
+        if not database or database in catalogs.tenant_databases:
+            continue
+        present = catalogs.settings_in(role.name).get(database, {})
+        for name, value in settings.items():
+            if name not in present or setting_values(name, present[name]) != setting_values(name, value):
+                yield SetRoleSetting(reason=reason, role=role.name, setting=name, value=value, database=database)
+
+
+def extends_path(role: DesiredRole) -> bool:
+    """True if the role's desired search path is added to its present one, instead of replacing it."""
+    return role.origin is RoleOrigin.PREPARED and SEARCH_PATH not in map(str.lower, role.options.settings or ())
 
 
 def _with_new_schemas(current: str, desired: str) -> str:
@@ -266,6 +312,6 @@ def _with_new_schemas(current: str, desired: str) -> str:
     The order determines which table an application finds and where it creates new ones. It must not change when a
     schema is added, or after a takeover from the Zalando operator, whose order is random (spec lifecycle W-23).
     """
-    path = setting_values("search_path", current) if current else ()
-    missing = [schema for schema in setting_values("search_path", desired) if schema not in path]
-    return ", ".join('"{}"'.format(schema.replace('"', '""')) for schema in (*path, *missing))
+    path = setting_values(SEARCH_PATH, current) if current else ()
+    missing = [schema for schema in setting_values(SEARCH_PATH, desired) if schema not in path]
+    return path_text((*path, *missing))

@@ -5,7 +5,8 @@ is added to the Secret. Second, it is set in the database like any desired role 
 Third, once the catalogs show it, it becomes the Secret's current login. After a crash the Secret always has a working
 login. For an in-place rotation it has both passwords, and one of them works.
 
-Previous logins are dropped after the retention period, and their objects are reassigned to their role. A login with its
+No login is published before the objects of the earlier ones belong to their role
+(:mod:`pgherd.plan.databases.earlier_logins`). Previous logins are dropped after the retention period. A login with its
 own privileges is kept and reported, because privileges cannot be reassigned.
 """
 
@@ -35,6 +36,7 @@ from pgherd.desired.databases.user_options import password_sources
 from pgherd.facts.catalogs import Catalogs, RoleFacts
 from pgherd.facts.config_and_storage import SecretObject
 from pgherd.plan.cluster import Cluster
+from pgherd.plan.databases.earlier_logins import earlier_login_changes
 from pgherd.plan.databases.roles import role_changes
 from pgherd.plan.databases.rotation_steps import DrawLogin, PublishLogin
 from pgherd.plan.databases.sql_steps import AlterRole, DropRole, HandOver, RoleStep
@@ -134,14 +136,17 @@ def _set_date(cluster: Cluster, secret: RoleSecret, credential: Credential) -> I
 
 
 def _ready(cluster: Cluster) -> frozenset[str]:
-    """Return the next logins that are completely set up in the database."""
+    """Return the next logins that are completely set up, and can use the objects of the earlier ones."""
     catalogs = cluster.observed.catalogs
-    credentials = cluster.context.credentials.values()
-    following = {credential.next_login.username for credential in credentials if credential.next_login is not None}
+    credentials = cluster.context.credentials.items()
+    following = {role: one.next_login.username for role, one in credentials if one.next_login is not None}
     if not following or not isinstance(catalogs, Catalogs):
         return frozenset()
     unfinished = {step.role for step in role_changes(cluster.roles, catalogs) if isinstance(step, RoleStep)}
-    return frozenset(following & catalogs.roles.keys() - unfinished)
+    changes = earlier_login_changes(cluster.context, cluster.roles, catalogs)
+    heirs = {step.heir for step in changes if isinstance(step, HandOver)}
+    logins = {login for role, login in following.items() if role not in heirs}
+    return frozenset(logins & catalogs.roles.keys() - unfinished)
 
 
 def _publish(cluster: Cluster, secret: RoleSecret, login: NextLogin) -> Step:
@@ -170,13 +175,14 @@ def _publish(cluster: Cluster, secret: RoleSecret, login: NextLogin) -> Step:
 
 
 def plan_expired_logins(cluster: Cluster) -> Iterator[Step | Blocked]:
-    """Drop the logins of earlier rotations that are older than the retention.
+    """Update the logins of earlier rotations, and drop those that are older than the retention.
 
     If their role needs a certificate, younger ones are disabled, because their passwords would bypass it.
     """
     catalogs = cluster.observed.catalogs
     if not isinstance(catalogs, Catalogs):
         return
+    yield from earlier_login_changes(cluster.context, cluster.roles, catalogs)
     oldest, logins = (cluster.now - retention(cluster.context)).date(), rotated_logins(catalogs.roles)
     needs_certificate = frozenset(certificate_roles(cluster.context))
     for secret in cluster.role_secrets:
@@ -191,7 +197,7 @@ def plan_expired_logins(cluster: Cluster) -> Iterator[Step | Blocked]:
                 reason = f"it is a previous login of role {secret.role}, which needs a certificate"
                 yield AlterRole(reason=reason, role=name, flags=("NOLOGIN",), method=cluster.roles.method)
             elif made and made < oldest and not _was_just_replaced(cluster, secret, name, logins[secret.role]):
-                yield from _drop(login, secret.role)
+                yield from _drop(login, secret.role, catalogs)
 
 
 def _was_just_replaced(cluster: Cluster, secret: RoleSecret, login: str, logins: Iterable[str]) -> bool:
@@ -206,8 +212,10 @@ def _was_just_replaced(cluster: Cluster, secret: RoleSecret, login: str, logins:
     return drawn is not None and drawn >= recent.date()
 
 
-def _drop(login: RoleFacts, role: str) -> Iterator[Step | Blocked]:
+def _drop(login: RoleFacts, role: str, catalogs: Catalogs) -> Iterator[Step | Blocked]:
     reason = f"role {role} has a newer login, and the retention period is over"
+    databases = sorted(login.owns_in & catalogs.databases.keys())
+    closed = [name for name in databases if not catalogs.databases[name].allows_connections]
     if login.needed_in:
         database = min(login.needed_in)
         why = f"it has its own privileges or default privileges in database {database}; revoke them with DROP OWNED"
@@ -215,10 +223,10 @@ def _drop(login: RoleFacts, role: str) -> Iterator[Step | Blocked]:
             # An application may still depend on it, so it is not disabled.
             why += ". Until then it can log in, unless you run ALTER ROLE … NOLOGIN"
         yield Blocked(f"drop role/{login.name}", why)
-    elif login.owns_in:
-        for database in sorted(login.owns_in):
-            yield HandOver(reason=reason, role=login.name, heir=role, database=database)
-    else:
+    elif closed:
+        why = f"it owns objects in database {closed[0]}, which accepts no connections; open or drop that database"
+        yield Blocked(f"drop role/{login.name}", why)
+    elif not login.owns_in:
         yield DropRole(reason=reason, role=login.name)
 
 

@@ -33,6 +33,7 @@ from pgherd.plan.databases.schema_steps import (
     CreateSchema,
     GrantOnSchema,
 )
+from pgherd.plan.databases.search_paths import search_path_changes
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step
 
@@ -51,6 +52,7 @@ def plan_schemas(cluster: Cluster) -> Iterator[Step | Blocked]:
                 yield not_in_image(item, desired[item.database], available)
             else:
                 yield item
+        yield from search_path_changes(cluster.context, cluster.roles, catalogs)
 
 
 def schema_changes(

@@ -131,14 +131,43 @@ class RevokeMembership(RoleStep):
 
 
 @dataclass(frozen=True, kw_only=True)
+class SetInheritance(RoleStep):
+    """Set the INHERIT option of a membership. Since PostgreSQL 16, the role's flag is only the default for new ones."""
+
+    group: str
+    inherits: bool
+
+    def describe(self) -> str:
+        return f"let {self.subject} {'' if self.inherits else 'no longer '}inherit from role/{self.group}"
+
+
+@dataclass(frozen=True, kw_only=True)
 class SetRoleSetting(RoleStep):
-    """``ALTER ROLE … SET`` for all databases."""
+    """``ALTER ROLE … SET`` for one database, or for all."""
 
     setting: str
     value: str
+    database: str = ""
 
     def describe(self) -> str:
-        return f"set {self.setting} of {self.subject} to {self.value}"
+        place = f" in {database_subject(self.database)}" if self.database else ""
+        return f"set {self.setting} of {self.subject}{place} to {self.value}"
+
+
+@dataclass(frozen=True, kw_only=True)
+class SetSearchPath(RoleStep):
+    """Set the search path of a role in one database, and record that it is pgherd's. An empty one resets it."""
+
+    database: str
+    path: str
+
+    @property
+    def needs(self) -> frozenset[str]:
+        return frozenset({self.subject, database_subject(self.database)})
+
+    def describe(self) -> str:
+        setting = f"search_path of {self.subject} in {database_subject(self.database)}"
+        return f"set {setting} to {self.path}" if self.path else f"reset {setting}"
 
 
 @dataclass(frozen=True, kw_only=True)

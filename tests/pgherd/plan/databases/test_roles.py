@@ -310,10 +310,11 @@ def test_rotated_login_gets_the_settings_of_its_model() -> None:
     model = replace(FOO_THERE, settings={"work_mem": "1GB"})
     rotated = replace(FOO, name="foo261124", member_of=("foo",), like="foo")
     desired = DesiredRoles(roles={"foo": replace(FOO, password=None), "foo261124": rotated})
-    steps = list(role_changes(desired, catalogs(model)))
+    steps, reason = list(role_changes(desired, catalogs(model))), "it differs, and it stands in for role foo"
     assert steps[1:] == [
         GrantMembership(reason="it is the rotated login of foo", role="foo261124", group="foo"),
-        SetRoleSetting(reason="it differs, and role foo has it", role="foo261124", setting="work_mem", value="1GB"),
+        SetRoleSetting(reason=reason, role="foo261124", setting="role", value="foo"),
+        SetRoleSetting(reason=reason, role="foo261124", setting="work_mem", value="1GB"),
     ]
     assert isinstance(steps[0], CreateRole)
 

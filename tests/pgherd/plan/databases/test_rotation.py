@@ -80,6 +80,7 @@ def test_the_database_accepts_a_new_login_before_the_secret_names_it() -> None:
         "generate a password for login app260531 of role/app",
         "create role/app260531 LOGIN with a password",
         "make role/app260531 member of role/app",
+        "set role of role/app260531 to app",
         "set work_mem of role/app260531 to 8MB",
         f"publish the new password of login app260531 on Secret/{APP}",
     ]

@@ -1,0 +1,58 @@
+"""Keeps the logins of earlier rotations in line with their role.
+
+Invariants:
+
+* Their objects go to the role, so that each later login can use them. They keep their own access as its members.
+* A login that the Secret names and that acts in its own name keeps its objects until the next rotation begins. Each
+  hand-over locks tables, and its migrations would cause one.
+* They lose each flag that the manifest takes from the role.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pgherd.desired.context import Context
+from pgherd.desired.databases.roles import ACTS_AS, DesiredRole, DesiredRoles, login_flags
+from pgherd.desired.databases.rotation import rotated_logins
+from pgherd.facts.catalogs import Catalogs, RoleFacts
+from pgherd.plan.databases.sql_steps import AlterRole, HandOver, RoleStep, SetInheritance
+
+
+def logins_of_roles(ctx: Context, roles: DesiredRoles, catalogs: Catalogs) -> Iterator[tuple[DesiredRole, RoleFacts]]:
+    """Yield each role with each login that stands in for it, or has done so."""
+    dated = rotated_logins(catalogs.roles)
+    for name, credential in ctx.credentials.items():
+        # If the role never rotated, a role with a matching name is not ours.
+        earlier = dated.get(name, ()) if credential.next_rotation is not None else ()
+        for candidate in sorted({*earlier, credential.username} & catalogs.roles.keys()):
+            is_other_role = candidate in roles.roles and roles.roles[candidate].like != name
+            if name in roles.roles and not is_other_role and catalogs.roles[candidate].is_member_of(name):
+                yield roles.roles[name], catalogs.roles[candidate]
+
+
+def earlier_login_changes(ctx: Context, roles: DesiredRoles, catalogs: Catalogs) -> Iterator[RoleStep]:
+    """Yield the changes of flags, and then the hand-overs, for each login."""
+    for role, login in logins_of_roles(ctx, roles, catalogs):
+        databases = _to_hand_over(ctx, role, login, catalogs)
+        flags = {"INHERIT"} if databases else set()
+        if login.name not in roles.roles:
+            flags |= {flag for flag in login_flags(role) if flag.startswith("NO") or flag == "INHERIT"}
+
+        reason = f"it stands in for role {role.name}"
+        if missing := sorted(flag for flag in flags if not login.has(flag)):
+            yield AlterRole(reason=reason, role=login.name, flags=tuple(missing), method=roles.method)
+        if "INHERIT" in flags and login.inherits_from(role.name) is False:
+            yield SetInheritance(reason=reason, role=login.name, group=role.name, inherits=True)
+        for database in databases:
+            reason = f"each login of role {role.name} must be able to use them"
+            yield HandOver(reason=reason, role=login.name, heir=role.name, database=database)
+
+
+def _to_hand_over(ctx: Context, role: DesiredRole, login: RoleFacts, catalogs: Catalogs) -> list[str]:
+    """Return the databases with objects that must go to the role now. A closed one follows when it opens."""
+    credential = ctx.credentials[role.name]
+    if login.name == credential.username and credential.next_login is None and not login.setting(ACTS_AS):
+        return []
+    existing = login.owns_in & catalogs.databases.keys()
+    return sorted(name for name in existing if catalogs.databases[name].allows_connections)
