@@ -8,6 +8,7 @@ from psycopg import errors, sql
 from pgherd.act import objects
 from pgherd.act.sql import run_sql_step
 from pgherd.errors import DatabaseError
+from pgherd.facts.catalogs import SEARCH_PATH
 from pgherd.facts.ownership import TenantRecord
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import SECRETS
@@ -66,7 +67,11 @@ async def _run(conn: Connection, record: TenantRecord, step: SharedStep | SqlSte
         case CreateLogin():
             await execute_together(conn, [statements.create_role(record.role, ("LOGIN",), None), write_record])
         case AdoptLogin():
-            await conn.execute(write_record)
+            # Before PostgreSQL 16, an owner with NOINHERIT lacks the privileges of pg_database_owner.
+            changes = [statements.alter_role(record.role, ("INHERIT",), None), write_record]
+            if step.search_path:
+                changes.append(statements.set_role_setting(record.role, SEARCH_PATH, step.search_path))
+            await execute_together(conn, changes)
         case EnableLogin():
             enable = sql.SQL("ALTER ROLE {} LOGIN VALID UNTIL 'infinity' CONNECTION LIMIT {}")
             await conn.execute(enable.format(role, step.connection_limit))

@@ -39,14 +39,34 @@ def record_in(role: str, comment: str) -> TenantRecord | None:
 
 
 @dataclass(frozen=True)
+class RoleGrant:
+    """One membership. ``grantor`` is empty if a superuser's plain ``REVOKE`` ends it."""
+
+    group: str
+    member: str
+    grantor: str = ""
+
+
+@dataclass(frozen=True)
 class OwnedRole:
-    """``powers`` names its privileged flags and its groups. Only a tenant's role has a ``verifier``."""
+    """``powers`` are its privileged flags. ``members`` omits superusers. Only a tenant's role has a ``verifier``."""
 
     record: TenantRecord | None = None
     verifier: Verifier | None = None
     powers: tuple[str, ...] = ()
     can_log_in: bool = True
     connection_limit: int = -1
+    groups: tuple[RoleGrant, ...] = ()
+    members: tuple[RoleGrant, ...] = ()
+    search_path: str = ""
+
+
+@dataclass(frozen=True)
+class OtherOwner:
+    """A role with objects in the database of another role. ``databases`` are its own."""
+
+    role: str
+    databases: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -59,6 +79,8 @@ class OwnedDatabase:
     connection_limit: int = -1
     is_public: bool = False
     guests: frozenset[str] = frozenset()
+    other_owners: tuple[OtherOwner, ...] = ()
+    """Read only for an assigned database. Superusers are omitted, because they own extensions and helpers."""
 
 
 @dataclass(frozen=True)

@@ -23,6 +23,7 @@ from pgherd.controllers.tenants.lineages import Lineages
 from pgherd.controllers.tenants.report import TenantReporter
 from pgherd.controllers.tenants.visits import RECHECK, Visit, Visitor
 from pgherd.desired.tenants.admission import admit
+from pgherd.desired.tenants.offer import Offer
 from pgherd.desired.tenants.pair import Lineage, Pair
 from pgherd.desired.tenants.tenant import Tenant
 from pgherd.errors import DatabaseError, Fenced, KubernetesError, PgherdError, Unreachable
@@ -122,7 +123,7 @@ class TenantRounds:
             waiting = Answer(TenantReason.WAITING_FOR_CLUSTER, host.reason)
             await self._direct(key, requests, {request.key: waiting for request in requests})
             return
-        ownership = await self._ownership(key, host.address, writable=True)
+        ownership = await self._ownership(host.offer, host.address, writable=True)
         if isinstance(ownership, Ownership) and isinstance(host.address, Address):
             await self._serve_all(host, host.address, ownership)
             return
@@ -150,12 +151,13 @@ class TenantRounds:
 
         return self.lineages.pair(key, is_current)
 
-    async def _ownership(self, key: Key, address: Address | Unknown, *, writable: bool) -> Ownership | Unknown:
+    async def _ownership(self, offer: Offer, address: Address | Unknown, *, writable: bool) -> Ownership | Unknown:
         if isinstance(address, Unknown):
             return address
+        key = offer.cluster
         try:
             async with connect(address, writable=writable) as conn:
-                return await read_ownership(conn)
+                return await read_ownership(conn, assigned=offer.consent.assign or ())
         except (DatabaseError, Unreachable) as error:
             logger.info("%s: tenants: %s", key, error)
             self.queue.add_after(key, RETRY)
@@ -208,7 +210,7 @@ class TenantRounds:
         before = listed_tenants(self.reader.caches.get(POSTGRESQLS, *key))
         if not (offer.consent.namespaces or before):
             return
-        ownership = await self._ownership(key, leader, writable=False)
+        ownership = await self._ownership(offer, leader, writable=False)
         if isinstance(ownership, Unknown):
             return
         recorded, pair = await self.reader.recorded(ownership.records), self._pair(key)

@@ -152,6 +152,8 @@ class Visitor:
     async def _act(self, record: TenantRecord, steps: Sequence[TenantStep]) -> Ownership:
         """Run the steps, and return the record's role and database afterwards."""
         lookup = self.host.offer.lookup
+        names = (record.role, record.database, lookup.role if lookup else "")
+        assigned = [record.database] if self.host.offer.assignee(record.database) else []
         for database, group in groupby(steps, lambda step: step.inside if isinstance(step, SqlStep) else "postgres"):
             async with impatient_session(self.address, database) as conn:
                 for step in group:
@@ -160,7 +162,7 @@ class Visitor:
                         raise Outdated
                     self.starting(record, step)
                     await run_tenant_step(self.clients.kube, conn, record, step)
-                ownership = await read_ownership(conn, record.role, record.database, lookup.role if lookup else "")
+                ownership = await read_ownership(conn, *names, assigned=assigned)
         return ownership
 
     def _inputs(self, tenant: Tenant, ownership: Ownership, secrets: TenantSecrets) -> tuple[object, ...]:

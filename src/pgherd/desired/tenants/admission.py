@@ -15,6 +15,7 @@ from collections.abc import Container, Iterable
 from pgherd.api.manifest.postgres_database import PostgresDatabase, parse_postgres_database
 from pgherd.desired.databases.databases import locale_of, unsupported
 from pgherd.desired.tenants.checks import OLDEST_MAJOR, name_problem, request_faults
+from pgherd.desired.tenants.hand_over import obstacle_to_hand_over
 from pgherd.desired.tenants.offer import Offer
 from pgherd.desired.tenants.tenant import Tenant
 from pgherd.errors import ManifestError
@@ -122,25 +123,26 @@ class _Register:
             return TenantRecord(request, database, database)
         if not self._offer.assignee(database):
             raise self._taken(f"database {database}")
-        if obstacle := self._obstacle(existing.owner):
-            problem = f"database {database} cannot be handed over, because its owner {existing.owner} {obstacle}"
+        refused = f"database {database} cannot be handed over, because its owner {existing.owner}"
+        if use := self._other_use(existing.owner):
             fix = f"{self._offer.its_owner} must change that, or spec.tenants.assign"
-            raise _Refusal(TenantReason.NAME_TAKEN, problem, fix)
+            raise _Refusal(TenantReason.NAME_TAKEN, f"{refused} {use}", fix)
+        if obstacle := obstacle_to_hand_over(self._offer, self._ownership, database):
+            problem, fix = obstacle
+            raise _Refusal(TenantReason.NAME_TAKEN, f"{refused} {problem}", fix)
         return TenantRecord(request, database, existing.owner)
 
     def _require_free_name(self, request: Key, database: str) -> None:
         if database in self._offer.own_databases or self._offer.assignee(database) not in ("", str(request)):
             raise self._taken(f"database {database}")
 
-    def _obstacle(self, owner: str) -> str:
-        """Return why the password of a database's owner would give more than that database."""
+    def _other_use(self, owner: str) -> str:
+        """Return why the owner of a database is not free to become a tenant's login."""
         role = self._ownership.roles.get(owner)
         if role is None or owner in self._offer.own_roles:
             return "is a role of the cluster's manifest or configuration"
         if role.record is not None and role.record in self._held:
             return f"belongs to PostgresDatabase {role.record.owner}"
-        if role.powers:
-            return f"has {role.powers[0]}"
         return "has another database" if self._owned[owner] > 1 else name_problem(owner)
 
     def _require_no_data_elsewhere(self, request: DatabaseRequest, database: str) -> None:

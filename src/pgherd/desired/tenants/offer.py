@@ -12,6 +12,7 @@ from pgherd.api.manifest.tenants import Tenants
 from pgherd.desired.context import Context
 from pgherd.desired.databases.connection_keys import POOLER, has_authority
 from pgherd.desired.databases.pooler_lookup import DesiredLookup, desired_lookup
+from pgherd.desired.databases.prepared import ADMINISTRATOR
 from pgherd.desired.databases.removal import named_databases, named_roles
 from pgherd.desired.databases.roles import desired_roles
 from pgherd.desired.names import ServiceRole, pooler_name, service_name
@@ -30,6 +31,8 @@ class Offer:
     removal: Removal
     own_roles: frozenset[str]
     own_databases: frozenset[str]
+    administrators: frozenset[str]
+    """The groups that the operator makes a member of each role, so that they can grant it."""
     hosts: Mapping[str, str]
     """The host for each prefix of a Secret's keys."""
     authorities: str | None = field(repr=False)
@@ -86,6 +89,7 @@ def offer_of(ctx: Context, authorities: str = "") -> Offer:
             named_roles(ctx), reserved(ctx), needed_later, ctx.config.users.additional_owner_roles
         ),
         own_databases=named_databases(ctx) | {"postgres", "template0", "template1"},
+        administrators=frozenset({ADMINISTRATOR, teams.team_admin_role}),
         hosts={prefix: f"{name}.{ctx.namespace}.svc" for prefix, name in services.items()},
         authorities=certificates if has_authority(ctx) else None,
         lookup=lookup if isinstance(lookup, DesiredLookup) else None,

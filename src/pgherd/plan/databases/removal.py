@@ -66,16 +66,20 @@ def database_removal(ctx: Context, catalogs: Catalogs) -> Iterator[Step | Blocke
 
 
 def role_removal(ctx: Context, catalogs: Catalogs, *, only_disable: bool = False) -> Iterator[Step | Blocked]:
-    """Disable or drop each removed role and its rotated logins."""
+    """Disable or drop each removed role and its rotated logins. The owner of an assigned database stays."""
     policy, logins = action(ctx, "roles"), rotated_logins(catalogs.roles)
     owned = {database.owner: name for name, database in sorted(catalogs.databases.items(), reverse=True)}
     handed_over = {catalogs.databases[name].owner for name in assigned_databases(ctx) & catalogs.databases.keys()}
-    for name in sorted(left(ctx).roles - handed_over):
-        for role in filter(None, map(catalogs.roles.get, (name, *logins.get(name, ())))):
-            if role.name == name or role.is_member_of(name):
-                yield from _disable(role, _REASON.format(policy))
-                if policy == DROP and "LOGIN" not in role.flags and not only_disable:
-                    yield from _drop(role, catalogs, owned.get(role.name), _REASON.format(policy))
+    for name in sorted(left(ctx).roles):
+        named = filter(None, map(catalogs.roles.get, (name, *logins.get(name, ()))))
+        leaving = (role for role in named if role.name not in handed_over)
+        family = [role for role in leaving if role.name == name or role.is_member_of(name)]
+        for role in family:
+            yield from _disable(role, _REASON.format(policy))
+            # Only their membership identifies the logins, so the role goes last.
+            has_logins = role.name == name and len(family) > 1
+            if policy == DROP and "LOGIN" not in role.flags and not only_disable and not has_logins:
+                yield from _drop(role, catalogs, owned.get(role.name), _REASON.format(policy))
 
 
 def _disable(role: RoleFacts, reason: str) -> Iterator[Step]:

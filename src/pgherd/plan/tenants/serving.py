@@ -14,11 +14,13 @@ from collections.abc import Callable, Iterator
 
 from pgherd.api.manifest.postgres_database import KIND
 from pgherd.desired.databases.databases import locale_of
+from pgherd.desired.databases.schemas import PUBLIC_SCHEMA
 from pgherd.desired.databases.secrets import encoded_secret
+from pgherd.desired.tenants.hand_over import remaining_ties
 from pgherd.desired.tenants.secret import belongs_to, secret_data, secret_metadata
 from pgherd.desired.tenants.tenant import Tenant
 from pgherd.errors import Fault
-from pgherd.facts.catalogs import INVALID_DATABASE, Catalogs
+from pgherd.facts.catalogs import INVALID_DATABASE, SEARCH_PATH, Catalogs, path_text, setting_values
 from pgherd.facts.config_and_storage import SecretObject
 from pgherd.facts.contents import Contents
 from pgherd.facts.ownership import OwnedDatabase, OwnedRole, Ownership
@@ -74,8 +76,13 @@ def plan_tenant(tenant: Tenant, facts: TenantFacts, pause: str = "") -> list[Ten
     if facts.inside is not None and (steps := list(_contents(tenant, facts.inside))):
         waiting = Answer(TenantReason.WAITING_FOR_CLUSTER, pause) if pause else None
         return waiting or _missing_extension(tenant, steps, facts.inside) or steps
-    remark = f"the password is kept. {facts.secrets.supplied}" if isinstance(facts.secrets.supplied, Fault) else ""
-    return credentials or _missing_key(tenant, data) or Answer(TenantReason.AVAILABLE, remark)
+    return credentials or _missing_key(tenant, data) or Answer(TenantReason.AVAILABLE, _remark(tenant, facts))
+
+
+def _remark(tenant: Tenant, facts: TenantFacts) -> str:
+    if isinstance(facts.secrets.supplied, Fault):
+        return f"the password is kept. {facts.secrets.supplied}"
+    return remaining_ties(tenant.offer, facts.ownership, tenant.record.database)
 
 
 def _secret_obstacle(tenant: Tenant, secret: SecretObject | None) -> Answer | None:
@@ -117,9 +124,15 @@ def _login(tenant: Tenant, ownership: Ownership) -> Iterator[TenantStep]:
         yield CreateLogin()
         role = OwnedRole()
     elif role.record != tenant.record:
-        yield AdoptLogin(role)
+        yield AdoptLogin(role, _path_with_public(role))
     if not role.can_log_in or role.connection_limit != limit:
         yield EnableLogin(limit)
+
+
+def _path_with_public(role: OwnedRole) -> str:
+    """Return the role's search path with ``public``, which has the tenant's extensions; empty if nothing changes."""
+    path = setting_values(SEARCH_PATH, role.search_path)
+    return path_text((*path, PUBLIC_SCHEMA)) if role.search_path and PUBLIC_SCHEMA not in path else ""
 
 
 def _database(tenant: Tenant, ownership: Ownership) -> Iterator[TenantStep]:

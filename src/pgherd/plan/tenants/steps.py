@@ -23,9 +23,13 @@ class CreateLogin:
 
 @dataclass(frozen=True)
 class AdoptLogin:
-    """Write the record on the owner of an assigned database, if that role is still as it was ``seen``."""
+    """Write the record on the owner of an assigned database, if that role is still as it was ``seen``.
+
+    The role also gets INHERIT, and ``search_path`` unless that is empty.
+    """
 
     seen: OwnedRole
+    search_path: str = ""
 
     def describe(self) -> str:
         return "take over the owner of the assigned database"

@@ -15,7 +15,7 @@ from pgherd.desired.tenants.admission import admit
 from pgherd.desired.tenants.checks import consent_faults
 from pgherd.desired.tenants.offer import offer_of
 from pgherd.facts.key import Key
-from pgherd.facts.ownership import OwnedDatabase, OwnedRole, Ownership, TenantRecord
+from pgherd.facts.ownership import OwnedDatabase, OwnedRole, Ownership, RoleGrant, TenantRecord
 from pgherd.facts.tenants import Answer, DatabaseRequest, TenantReason
 from pgherd.plan.tenants.status import request_status
 from tests.pgherd.plan.demo_context import context
@@ -26,7 +26,7 @@ CLUSTER = "default/acid-demo"
 ROLES = {
     "wiki_old": OwnedRole(TenantRecord(Key("wiki", "old"), "wiki_old", "wiki_old")),
     "wiki_manual": OwnedRole(),
-    "member": OwnedRole(powers=("a membership in admin",)),
+    "member": OwnedRole(groups=(RoleGrant("admin", "member"),)),
     "foo_user": OwnedRole(),
 }
 OWNERS = {"wiki_old": "wiki_old", "a": "wiki_manual", "b": "wiki_manual", "c": "member", "d": "foo_user"}
