@@ -45,9 +45,9 @@ def login_of(context: Context) -> Login:
     if any(map(user.has, ("token", "tokenFile", "username"))):
         return partial(_from_kubeconfig, user)
     if user.has("auth-provider"):
-        from pgherd.kube.auth_provider import AuthProvider  # it imports the official client
+        from pgherd.kube.auth_provider import token_source  # it imports the official client
 
-        return partial(_from_provider, AuthProvider(user.entry("auth-provider")).token, user)
+        return partial(_from_provider, token_source(user.entry("auth-provider")), user)
     if user.has("exec") and not _certificate(user):
         return partial(_from_plugin, Plugin(user.entry("exec"), context.cluster))
     return partial(_from_kubeconfig, user)

@@ -157,6 +157,9 @@ REFUSED = {
     "a refused token": Case(r"\(401\)", {"token": "expired"}),
     "a certificate without its key": Case(r"user\.client-certificate: ", {"client-certificate": "ada.crt"}),
     "another certificate's key": Case(r"user\.client-certificate: ", {**CERTIFICATE, "client-key": "tls.key"}),
+    "OIDC without a token": Case(
+        r"config\.refresh-token: ", {"auth-provider": {"name": "oidc", "config": OIDC | {"id-token": ""}}}
+    ),
     "an unknown provider": Case(r"user\.auth-provider\.name: ", {"auth-provider": {"name": "azure"}}),
     "a missing plugin": Case(
         r"user\.exec\.command: .* To fix: brew install it", plugin(command="./absent", installHint="brew install it")
@@ -170,6 +173,7 @@ REFUSED = {
 
 TOLERATED = {
     "a plugin without a mode": Case(bearer("from-plugin"), plugin("token", interactiveMode=None)),
+    "Google's provider": Case(bearer(), {"auth-provider": {"name": "gcp", "config": {"access-token": "static"}}}),
     "a CA twice": Case(bearer(), cluster={"certificate-authority-data": "<ca.crt>"}),
     "a CA without verification": Case(bearer(), cluster={"insecure-skip-tls-verify": True}),
     "a token and a password": Case(bearer(), {"token": "static", "username": "a", "password": "b"}),

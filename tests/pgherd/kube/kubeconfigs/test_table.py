@@ -26,7 +26,7 @@ from pgherd.kube.light_client import Transport
 from pgherd.kube.plain_connection import connect_lightly
 from tests.pgherd.kube.kubeconfigs import cases
 from tests.pgherd.kube.kubeconfigs.cases import ACCEPTED, REFUSED, TOLERATED, UNSUPPORTED, Case, bearer, plugin
-from tests.pgherd.kube.kubeconfigs.witness import Witness, running_witness, write_files
+from tests.pgherd.kube.kubeconfigs.witness import REFRESHED, Witness, running_witness, write_files
 from tests.support.kube.kubectl import kubectl_path
 
 __all__ = ["kubectl_path"]
@@ -209,6 +209,19 @@ async def test_a_failed_renewal_keeps_the_earlier_token(
     async with client() as connection:
         assert await by_request(connection) == bearer("brief")
     assert "exited with 1" in caplog.text
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("secret", ["", "b"])
+async def test_an_expired_oidc_token_is_refreshed(desk: Desk, kubectl_path: Path, secret: str) -> None:
+    ended_in_1970 = "e30.eyJleHAiOjEwMDB9.c2ln"
+    issuer = {"idp-issuer-url": "https://<server>/issuer", "idp-certificate-authority-data": "<ca.crt>"}
+    config = {**cases.OIDC, **issuer, "id-token": ended_in_1970, "refresh-token": "first", "client-secret": secret}
+    desk.use(Case({}, {"auth-provider": {"name": "oidc", "config": config}}))
+    for client in (light, full):
+        async with client() as connection:
+            assert await by_request(connection) == bearer(REFRESHED)
+    assert await desk.by_kubectl(kubectl_path) == bearer(REFRESHED)
 
 
 @each_client

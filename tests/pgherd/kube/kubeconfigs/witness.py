@@ -1,4 +1,7 @@
-"""A server that tells each client how it has arrived and logged in, and the proxies in front of it."""
+"""A server that tells each client how it has arrived and logged in, and the proxies in front of it.
+
+It is also an issuer of OIDC tokens.
+"""
 
 from __future__ import annotations
 
@@ -21,6 +24,7 @@ from tests.support.servers.old_authority import server_context, write_certificat
 PROXY_USER, PROXY_PASSWORD = "me", "hidden word"
 REFUSED = "expired"
 """The witness answers 401 to a token or a certificate of this name."""
+REFRESHED = "e30.eyJleHAiOjk5OTk5OTk5OTl9.bmV3"
 OTHER_ADDRESS = "127.0.0.2"
 """The witness also listens here, but its certificate does not name this address."""
 
@@ -45,6 +49,8 @@ class Witness:
     _routes: dict[int, str] = field(default_factory=dict)
 
     async def answer(self, request: web.BaseRequest) -> web.StreamResponse:
+        if request.path.startswith("/issuer/"):
+            return await self._issue(request)
         seen = self._seen(request)
         if self.throttled:
             self.throttled -= 1
@@ -60,6 +66,15 @@ class Witness:
         await socket.send_bytes(json.dumps(review).encode())
         await socket.close()
         return socket
+
+    async def _issue(self, request: web.BaseRequest) -> web.Response:
+        if request.method == "GET":
+            return web.json_response({"token_endpoint": f"https://{self.addresses['server']}/issuer/token"})
+        form = await request.post()
+        is_client = request.headers.get("Authorization") == "Basic YTpi" or form.get("client_id") == "a"
+        if not is_client or (form.get("grant_type"), form.get("refresh_token")) != ("refresh_token", "first"):
+            return web.Response(status=400)
+        return web.json_response({"access_token": "unused", "id_token": REFRESHED})
 
     def _seen(self, request: web.BaseRequest) -> dict[str, list[str]]:
         names = {name.lower() for name in request.headers if name.lower().startswith(("authorization", "impersonate"))}
