@@ -88,6 +88,10 @@ def _create(api: Api, child: Mapping[str, Any], uids: Mapping[str, str]) -> Any:
     for recorded, real in uids.items():
         text = text.replace(recorded, real)
     path = resource_of(child["kind"]).path(api.namespace)
+    if child["kind"] in ("ServiceAccount", "RoleBinding") and (
+        shared := api.find(f"{path}/{child['metadata']['name']}")
+    ):
+        return shared
     return api.call("POST", f"{path}?fieldManager={MANAGER}", json.loads(text))
 
 
