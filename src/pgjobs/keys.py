@@ -69,6 +69,13 @@ CHECK_OVERRIDE = _annotation(
     _USER,
     "Overrides the check of a new pod template: `skip`, `skip-DIGEST` for one change, or `require`.",
 )
+FOLLOW_CONFIGURATION = _annotation(
+    "pgherd.io/follow-configuration",
+    _CLUSTER,
+    _USER,
+    "What an adopted cluster no longer keeps from the Zalando operator: `store`, `options` or `template`, separated by "
+    "commas.",
+)
 RECOVERY_REVIEWED = _annotation(
     "pgherd.io/recovery-reviewed",
     _CLUSTER,
@@ -326,7 +333,8 @@ TAKEN_OVER = _annotation(
     "pgherd.io/taken-over",
     "StatefulSet, master Service",
     _OPERATOR,
-    "Another operator created the cluster. Both objects have it, since either may be replaced.",
+    "Another operator created the cluster. The value is what the cluster keeps from it, as JSON, or `true`. Both "
+    "objects have it, since either may be replaced.",
 )
 JOB_POD_ENDED = _annotation(
     "pgherd.io/ended",

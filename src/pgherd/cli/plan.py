@@ -16,7 +16,7 @@ from pgherd.client.manifests.files import postgresqls
 from pgherd.client.manifests.findings import findings
 from pgherd.client.session import Session
 from pgherd.client.views.preview import ClusterPreview, Scenario, preview_cluster
-from pgherd.errors import KubernetesError, ManifestError, PgherdError
+from pgherd.errors import Invalid, KubernetesError, ManifestError, PgherdError
 from pgherd.facts.differences import differences
 from pgherd.forecast.durations import in_words
 from pgherd.forecast.forecast import Forecast, ForecastStep
@@ -218,13 +218,15 @@ async def _changes(session: Session, step: Step) -> list[str]:
         return [f"{path}: {_value(step.patch, path)}" for path in leaves(step.patch)]
     if not isinstance(step, Apply) or not step.exists:
         return []
+    # A dry run cannot take over the fields first, so it removes none. It may even be refused because they remain.
+    removed = [f"{path}: removed" for path in step.removes]
     resource = resource_of(step.manifest["kind"]).whole()
     try:
         before = await session.kube.get(resource.of(step.manifest))
         after = await session.kube.apply(resource, step.manifest, dry_run=True)
     except KubernetesError as error:
-        return [f"cannot be compared: {error}"]
-    return differences(step.manifest["kind"], before, after)
+        return removed if removed and isinstance(error, Invalid) else [*removed, f"cannot be compared: {error}"]
+    return [*differences(step.manifest["kind"], before, after), *removed]
 
 
 def _value(patch: dict[str, Any], path: str) -> Any:

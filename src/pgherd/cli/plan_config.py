@@ -23,6 +23,7 @@ from pgherd.client.manifests.offline import offline_context, unseen
 from pgherd.client.session import Session
 from pgherd.client.settings import Settings, defaults, of_cluster, of_file
 from pgherd.desired.context import Context
+from pgherd.desired.inheritance import with_inheritance
 from pgherd.desired.store_situation import store_choice
 from pgherd.errors import Forbidden, ManifestError, PgherdError
 from pgherd.facts.key import Key
@@ -143,6 +144,7 @@ def _reader(session: Session, named: NamedObjectsReader) -> Contexts:
             pod_secret_keys=named_objects.pod_secret_keys,
             backup_secret_keys=named_objects.backup_secret_keys,
         )
+        built = with_inheritance(observed, built)
         return built if observed.store is None else replace(built, store_choice=store_choice(observed, built))
 
     return context

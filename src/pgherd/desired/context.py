@@ -19,6 +19,7 @@ from pgherd.desired.store import StoreChoice, configured_store
 from pgherd.errors import Fault, ManifestError
 from pgherd.facts.capacities import Capacities
 from pgherd.facts.declared import NOTHING_DECLARED, Declared
+from pgherd.facts.inheritance import NOTHING_INHERITED, Inheritance
 from pgherd.facts.last_working import FailedChange, LastWorking
 from pgherd.facts.named_objects import InfrastructureRole
 from pgherd.facts.secret import Secret
@@ -92,6 +93,9 @@ class Context:
         of a new cluster (spec objects 4.1).
     ``taken_over``
         another operator created the cluster; see :mod:`pgherd.desired.pods.security`.
+    ``inherited``, ``kept_options``
+        what an adopted cluster keeps, and the options for which ``config`` has a kept value instead of the configured
+        one (:mod:`pgherd.desired.inheritance`).
     ``is_temporary_clone``
         the cluster expires, and its volumes are marked accordingly (:mod:`pgherd.facts.temporary_clone`).
     ``operator_namespace``
@@ -160,6 +164,8 @@ class Context:
     server_version: str = ""
     statefulset_exists: bool = False
     taken_over: bool = False
+    inherited: Inheritance = NOTHING_INHERITED
+    kept_options: Mapping[str, str | bool] = field(default_factory=dict)
     is_temporary_clone: bool = False
     operator_namespace: str = ""
     sidecar_services: frozenset[str] = frozenset()

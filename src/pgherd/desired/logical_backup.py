@@ -27,7 +27,7 @@ from pgherd.desired.pods.environment import (
     variable,
 )
 from pgherd.desired.pods.resources import RequestedResources, container_resources, postgres_defaults
-from pgherd.desired.pods.security import container_security, pod_security
+from pgherd.desired.pods.security import container_security, is_restricted, pod_security
 from pgherd.desired.pods.volumes import secret_placement
 
 _HISTORY = 3
@@ -83,7 +83,13 @@ def _pod_template(ctx: Context) -> Manifest:
             "volumes": [placement.volume] if placement else None,
         }
     )
-    return {"metadata": present(metadata), "spec": {**pod, "securityContext": pod_security(ctx)}}
+    return {"metadata": present(metadata), "spec": {**pod, "securityContext": _pod_security(ctx)}}
+
+
+def _pod_security(ctx: Context) -> Manifest:
+    """An adopted image that has only run as its own user may not work as another one."""
+    keeps_user = ctx.inherited.backup_image_without_user == ctx.config.logical_backup.logical_backup_docker_image
+    return {} if keeps_user and not is_restricted(ctx) else pod_security(ctx)
 
 
 def _affinity(ctx: Context) -> Manifest:

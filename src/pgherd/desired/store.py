@@ -4,6 +4,9 @@ Invariant: the members of a cluster never use two stores at once, because each s
 moves to or from etcd only while member 0 is its only member and has every row. Otherwise it keeps its store, and all
 other changes go on. :mod:`pgherd.plan.members.discovery` guards the choice between ConfigMaps and Endpoints.
 
+An adopted cluster keeps its store until the user allows a move. The Zalando operator's releases have different
+defaults, so an option can change without anyone's intent.
+
 A new cluster, and one that moves, gets keys that no cluster has had before. So it never finds the state of a deleted
 cluster, or its own from an earlier stay in the same etcd.
 """
@@ -19,10 +22,13 @@ from msgspec.structs import replace
 from pgherd.api.configuration.etcd import etcd_hosts
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.errors import Fault
+from pgherd.facts.inheritance import Kept
 from pgherd.facts.store import ETCD3_ADDRESSES, IN_CONFIG_MAPS, IN_ENDPOINTS, Store, StoreKind
 
 SEVERAL_MEMBERS = "it has several members"
+ADOPTED = "it was adopted with this store"
 _HOW_TO_MOVE = "to move it, scale it to one member or hibernate it; or revert the option"
+_HOW_TO_ALLOW = f"to move it, {Kept.STORE.how_to_give_up}, and scale it to one member; or revert the option"
 _HOW_TO_RENAME = "if this is the same etcd, list one of the old hosts too, and remove it in a second change"
 
 
@@ -45,13 +51,15 @@ class Situation:
     """The state of an existing cluster.
 
     ``obstacle`` says why it cannot move now; empty if it can. ``guards_address`` is true if its pods refuse to start on
-    another etcd than that of the primary. ``revision`` differs for each move.
+    another etcd than that of the primary. ``revision`` differs for each move. With ``is_adopted``, the obstacle also
+    counts between ConfigMaps and Endpoints.
     """
 
     store: Store
     obstacle: str = ""
     guards_address: bool = False
     revision: str = ""
+    is_adopted: bool = False
 
 
 def configured_store(config: OperatorConfiguration, uid: str, variables: Iterable[str] = ()) -> Store:
@@ -76,7 +84,8 @@ def choose_store(config: OperatorConfiguration, configured: Store, situation: Si
     """Return the store of an existing cluster. ``configured`` is the one that it would get as a new cluster."""
     present = situation.store
     if not present.is_etcd and not configured.is_etcd:
-        return StoreChoice(configured)
+        stays = situation.is_adopted and situation.obstacle and present != configured
+        return _refused("kubernetes_use_configmaps", configured, situation) if stays else StoreChoice(configured)
     if present.is_etcd and configured.is_etcd:
         configured = replace(configured, api_version=config.etcd_api_version or present.api_version)
     staying = replace(configured, prefix=present.prefix, identity=present.identity)
@@ -88,9 +97,14 @@ def choose_store(config: OperatorConfiguration, configured: Store, situation: Si
     if is_same_api and situation.guards_address:
         return StoreChoice(staying)
     option = "etcd_api_version" if present.kind is configured.kind and not is_same_api else "etcd_host"
-    problem = f"is not applied: this cluster stays in {present} and does not move to {configured}"
-    fix = f"{_HOW_TO_RENAME}; {_HOW_TO_MOVE}" if is_same_api else _HOW_TO_MOVE
-    return StoreChoice(present, Fault(f"configuration.{option}", f"{problem}, because {situation.obstacle}", fix))
+    return _refused(option, configured, situation, _HOW_TO_RENAME if is_same_api else "")
+
+
+def _refused(option: str, configured: Store, situation: Situation, alternative: str = "") -> StoreChoice:
+    present, obstacle = situation.store, situation.obstacle
+    problem = f"is not applied: this cluster stays in {present} and does not move to {configured}, because {obstacle}"
+    how = _HOW_TO_ALLOW if obstacle == ADOPTED else _HOW_TO_MOVE
+    return StoreChoice(present, Fault(f"configuration.{option}", problem, "; ".join(filter(None, (alternative, how)))))
 
 
 def _with_new_keys(store: Store, revision: str) -> Store:

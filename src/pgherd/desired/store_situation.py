@@ -7,9 +7,11 @@ from dataclasses import replace
 import msgspec
 
 from pgherd.desired.context import Context
+from pgherd.desired.inheritance import has_inheritance
 from pgherd.desired.replicas import replica_count
-from pgherd.desired.store import SEVERAL_MEMBERS, Situation, StoreChoice, choose_store
+from pgherd.desired.store import ADOPTED, SEVERAL_MEMBERS, Situation, StoreChoice, choose_store
 from pgherd.facts.admission import is_being_restored
+from pgherd.facts.inheritance import Kept
 from pgherd.facts.instances import PATRONI_STATUS
 from pgherd.facts.no_data import never_started
 from pgherd.facts.observed import Observed
@@ -32,6 +34,7 @@ def store_choice(observed: Observed, ctx: Context) -> StoreChoice:
         obstacle="" if is_unused else _obstacle(observed, ctx),
         guards_address=observed.known_state.is_copy,
         revision=f"{current.metadata.uid} {current.metadata.generation}" if current is not None else "",
+        is_adopted=has_inheritance(observed),
     )
     choice = choose_store(ctx.config, ctx.configured_store, situation)
     moving = (choice.moving and not is_unused) or (_was_moved(observed) and not has_arrived(observed))
@@ -55,6 +58,8 @@ def _is_unused(observed: Observed) -> bool:
 
 def _obstacle(observed: Observed, ctx: Context) -> str:
     current, name = observed.statefulset, observed.key.name
+    if has_inheritance(observed) and not Kept.STORE.is_given_up(ctx.annotations):
+        return ADOPTED
     if current is None or current.metadata.deleting:
         return "its StatefulSet is being replaced"
     if max(current.spec.replicas, replica_count(ctx)) > 1 or any(one.ordinal for one in observed.instances):

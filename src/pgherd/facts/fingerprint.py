@@ -51,6 +51,7 @@ Learned = tuple[str, bytes]
 
 _INTENT = f'"f:{APPLIED}"'.encode()
 _MARKS = tuple(f'"{manager}"'.encode() for manager in (MANAGER, *ZALANDO_MANAGERS))
+_DESCRIBED = (b'"f:metadata"', b'"f:spec"')
 _DIGEST = 16
 _OWNERSHIPS: dict[str, bytes] = {}
 _MAX_OWNERSHIPS = 32_768
@@ -65,10 +66,14 @@ class _Entry(msgspec.Struct, rename="camel"):
 
 
 class Owned(msgspec.Struct, frozen=True):
-    """Summary of ``managedFields``: our entry's digest (empty if none) and the managers that used plain updates."""
+    """Summary of ``managedFields``: our entry's digest (empty if none) and the managers that used plain updates.
+
+    ``zalando_fields`` is a JSON list of the Zalando operator's field sets, for entries with metadata or a spec.
+    """
 
     digest: bytes = b""
     updated_by: tuple[str, ...] = ()
+    zalando_fields: bytes = b""
 
 
 _entries = msgspec.json.Decoder(list[_Entry])
@@ -80,7 +85,7 @@ def owned_by_us(managed_fields: bytes) -> Owned:
     if not any(mark in managed_fields for mark in _MARKS):
         return _NOT_OURS
     digest, created = b"", False
-    updated_by = set()
+    updated_by, theirs = set(), []
     for entry in _entries.decode(managed_fields):
         if entry.subresource:
             continue
@@ -90,9 +95,11 @@ def owned_by_us(managed_fields: bytes) -> Owned:
             created |= _INTENT in bytes(entry.fields_v1)
         elif entry.operation == "Update":
             updated_by.add(entry.manager)
+            if entry.manager in ZALANDO_MANAGERS and any(part in bytes(entry.fields_v1) for part in _DESCRIBED):
+                theirs.append(entry.fields_v1)
     if created and not digest and not updated_by:
         digest = CREATED
-    return Owned(digest, tuple(sorted(updated_by)))
+    return Owned(digest, tuple(sorted(updated_by)), msgspec.json.encode(theirs) if theirs else b"")
 
 
 def intent(manifest: Mapping[str, Any]) -> str:

@@ -1,9 +1,10 @@
 """The metadata that every object of a cluster carries, reduced to what decisions need.
 
-Invariant: nothing of ``managedFields`` is kept. While an object is decoded they are reduced to three small facts:
+Invariant: ``managedFields`` are not kept. While an object is decoded they are reduced to a few facts:
 
 * ``ownership``: the digest of the fields that our own apply owns (:mod:`pgherd.facts.fingerprint`).
 * ``updated_by``: the other managers that used a plain update. The first write to an adopted object needs them.
+* ``zalando_fields``: the fields that the Zalando operator owns, until the adoption (:mod:`.adopted_fields`).
 * ``data_written``: for an object with ``data``, the time of its last change by any manager. Empty if unknown.
 
 Namespace, labels and owners are the same for all children of a cluster. They are kept once, which takes 40 % off a
@@ -65,6 +66,7 @@ class Metadata(msgspec.Struct, frozen=True, gc=False, rename="camel", kw_only=Tr
     managed_fields: msgspec.Raw = _NOTHING
     ownership: bytes = b""
     updated_by: tuple[str, ...] = ()
+    zalando_fields: bytes = b""
     data_written: str = ""
 
     def __post_init__(self) -> None:
@@ -78,6 +80,7 @@ class Metadata(msgspec.Struct, frozen=True, gc=False, rename="camel", kw_only=Tr
             owned = fingerprint.owned_by_us(entries)
             force_setattr(self, "ownership", owned.digest)
             force_setattr(self, "updated_by", owned.updated_by)
+            force_setattr(self, "zalando_fields", owned.zalando_fields)
             if b'"f:data"' in entries and (times := _TIME.findall(entries)):
                 # An object that was restored from a backup may have entries that are older than itself.
                 force_setattr(self, "data_written", max(max(times).decode(), self.creation_timestamp or ""))

@@ -3,7 +3,7 @@
 Server-side apply removes only fields that its own manager owns. Fields that the Zalando operator wrote belong to the
 entry ``postgres-operator``/``Update``, so obsolete ones would stay forever (kubernetes/kubernetes#99003). Before the
 first apply (``Metadata.adoptable``), that entry is therefore transferred to our manager, as client-go's ``csaupgrade``
-does. The next apply keeps the desired fields and removes the rest.
+does. The next apply keeps the desired fields and removes the rest (:mod:`pgherd.facts.adopted_fields`).
 
 The transfer is one JSON patch of ``managedFields``, conditional on the version that was read. It is idempotent.
 """
@@ -15,10 +15,10 @@ from typing import Any
 
 from pgherd.errors import Conflict, Invalid
 from pgherd.facts import fingerprint
+from pgherd.facts.adopted_fields import ZALANDO_OWNERS, transferred
 from pgherd.facts.fingerprint import MANAGER, ZALANDO_MANAGERS
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import resource_of
-from pgjobs.keys import APPLIED
 
 
 async def adopt(kube: Kube, manifest: Mapping[str, Any], managers: frozenset[str] = ZALANDO_MANAGERS) -> bool:
@@ -30,7 +30,7 @@ async def adopt(kube: Kube, manifest: Mapping[str, Any], managers: frozenset[str
     Raises :class:`~pgherd.errors.Conflict` if the object changed in the meantime.
     """
     whole = await _whole(kube, manifest)
-    rewritten = taken_over(whole["metadata"].get("managedFields") or [], managers, parts(manifest))
+    rewritten = taken_over(whole["metadata"].get("managedFields") or [], managers, manifest)
     if rewritten is None:
         return False
     await _patch(kube, manifest, whole, [_replaced(rewritten)])
@@ -38,14 +38,18 @@ async def adopt(kube: Kube, manifest: Mapping[str, Any], managers: frozenset[str
 
 
 async def adopt_as_it_is(kube: Kube, manifest: Mapping[str, Any], managers: frozenset[str] = ZALANDO_MANAGERS) -> None:
-    """Take ownership as if ``manifest`` had been applied, but write only our annotation.
+    """Take ownership as if ``manifest`` had been applied, but write only its annotations and owners.
 
     This is for objects that are already equivalent to the manifest and costly to update: a Deployment would replace its
     pods. The object then counts as up to date until the desired manifest changes.
     """
     stamped = fingerprint.stamped(manifest)
-    mark = {"metadata": {"annotations": {APPLIED: stamped["metadata"]["annotations"][APPLIED]}}}
-    marked = await kube.patch(resource_of(manifest["kind"]).whole().of(manifest), mark)
+    present = (await _whole(kube, manifest))["metadata"].get("ownerReferences") or []
+    owners = [owner for owner in present if owner["kind"] not in ZALANDO_OWNERS]
+    owners += manifest["metadata"].get("ownerReferences", ())
+    mark = {"annotations": stamped["metadata"]["annotations"]}
+    mark |= {"ownerReferences": owners or None} if owners != present else {}
+    marked = await kube.patch(resource_of(manifest["kind"]).whole().of(manifest), {"metadata": mark})
     ours = {
         "manager": MANAGER,
         "operation": "Apply",
@@ -57,7 +61,7 @@ async def adopt_as_it_is(kube: Kube, manifest: Mapping[str, Any], managers: froz
     await _patch(kube, manifest, marked, [_replaced([ours, *others])])
 
 
-def parts(manifest: Mapping[str, Any]) -> frozenset[str]:
+def _parts(manifest: Mapping[str, Any]) -> frozenset[str]:
     """Top-level fields of a manifest in the notation of ``fieldsV1``."""
     return frozenset(f"f:{key}" for key in manifest if key not in ("apiVersion", "kind"))
 
@@ -91,9 +95,9 @@ def _is(entry: Mapping[str, Any], managers: Container[str]) -> bool:
 
 
 def taken_over(
-    entries: list[dict[str, Any]], managers: frozenset[str], parts: frozenset[str]
+    entries: list[dict[str, Any]], managers: frozenset[str], manifest: Mapping[str, Any]
 ) -> list[dict[str, Any]] | None:
-    """Return ``entries`` with ``parts`` moved from ``managers`` to our entry, or None if they own none of them."""
+    """Return ``entries`` with the manifest's parts moved from ``managers`` to us, or None if they own none of them."""
 
     def is_theirs(entry: Mapping[str, Any]) -> bool:
         return entry["operation"] == "Update" and _is(entry, managers)
@@ -101,7 +105,7 @@ def taken_over(
     def is_ours(entry: Mapping[str, Any]) -> bool:
         return entry["operation"] == "Apply" and _is(entry, {MANAGER})
 
-    theirs = [entry for entry in entries if is_theirs(entry)]
+    theirs, parts = [entry for entry in entries if is_theirs(entry)], _parts(manifest)
     if not any(parts & entry["fieldsV1"].keys() for entry in theirs):
         return None
     ours = next((entry for entry in entries if is_ours(entry)), None)
@@ -109,7 +113,7 @@ def taken_over(
     left = []
     for entry in theirs:
         fields = entry["fieldsV1"]
-        owned = _union(owned, {path: below for path, below in fields.items() if path in parts})
+        owned = _union(owned, transferred({path: below for path, below in fields.items() if path in parts}, manifest))
         if remaining := {path: below for path, below in fields.items() if path not in parts}:
             left.append({**entry, "fieldsV1": remaining})
     merged = {**(ours or theirs[0]), "manager": MANAGER, "operation": "Apply", "fieldsV1": owned}

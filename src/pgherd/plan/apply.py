@@ -21,7 +21,7 @@ from pgherd.facts.services import Endpoints
 from pgherd.facts.view import View, fields
 from pgherd.facts.workloads import CronJob, Deployment, StatefulSet
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.comparison.zalando_children import child_differences
+from pgherd.plan.comparison.zalando_children import child_differences, lost_fields
 from pgherd.plan.replica_reads import awaits_labels
 from pgherd.plan.steps import Apply, Manifest, Step
 from pgjobs.keys import APPLIED, SECRET_CLUSTER
@@ -88,9 +88,15 @@ def _containers(spec: Mapping[str, Any]) -> set[str]:
     return {one["name"] for one in spec.get("template", {}).get("spec", {}).get("containers", ())}
 
 
-def taken_over_reason(differences: Iterable[str]) -> str:
-    """Return the reason for writing an object of the Zalando operator."""
-    return f"taken over from the Zalando operator; differences: {', '.join(differences)}"
+def taking_over(current: View, manifest: Manifest, differences: Iterable[str]) -> Apply:
+    """Return the step that writes an object of the Zalando operator that differs from the manifest."""
+    return Apply(
+        reason=f"taken over from the Zalando operator; differences: {', '.join(differences)}",
+        manifest=manifest,
+        exists=True,
+        takes_over=True,
+        removes=lost_fields(current, manifest),
+    )
 
 
 def plan_apply(cluster: Cluster, manifest: Manifest) -> Iterator[Step]:
@@ -103,7 +109,7 @@ def plan_apply(cluster: Cluster, manifest: Manifest) -> Iterator[Step]:
         return
     if current is not None and is_foreign(current):
         if differences := child_differences(current, manifest):
-            yield Apply(reason=taken_over_reason(differences), manifest=manifest, exists=True, takes_over=True)
+            yield taking_over(current, manifest, differences)
         return
     refuse_other_program(cluster, manifest)
     if reason := difference(current, manifest, cluster.observed.learned):

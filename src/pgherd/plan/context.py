@@ -13,6 +13,7 @@ from pgherd.api.configuration.operator_configuration import OperatorConfiguratio
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.desired.context import Context, Credential
 from pgherd.desired.databases.secrets import RoleOrigin, RoleSecret, role_secrets
+from pgherd.desired.inheritance import with_inheritance
 from pgherd.desired.names import backup_job_names
 from pgherd.desired.patroni.tuned_parameters import with_capacities
 from pgherd.desired.store_situation import store_choice
@@ -79,6 +80,7 @@ def requested_context(
         starts_in_parallel=needs_parallel_start(observed),
         stream_slots_left=any(name.startswith(PREFIX) for name in recorded(observed.statefulset).slots),
     )
+    bare = with_inheritance(observed, bare)
     bare = replace(bare, store_choice=store_choice(observed, bare))
     bare = with_capacities(observed, bare)
     return without_foreign_logins(observed, _with_credentials(observed, bare, draw))

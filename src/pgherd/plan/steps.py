@@ -98,6 +98,8 @@ class Apply(Step):
     changes: tuple[str, ...] = ()
     takes_over: bool = False
     """Take ownership of another operator's fields first, so that the apply removes those no longer desired."""
+    removes: tuple[str, ...] = ()
+    """The paths of those fields."""
     ends_replicas: bool = False
     """The StatefulSet is scaled down."""
     changes_template: bool = False
@@ -121,18 +123,21 @@ class Apply(Step):
         if not self.exists:
             return f"create {self.subject}"
         shown = f" ({', '.join(self.changes)})" if self.changes else ""
-        return f"apply {self.subject}{shown}"
+        removed = f", remove {', '.join(self.removes)}" if self.removes else ""
+        return f"apply {self.subject}{shown}{removed}"
 
 
 @dataclass(frozen=True, kw_only=True)
 class Adoption:
     """An object of another operator that already matches the desired state.
 
-    With ``as_it_is``, only its owner and our annotation are written, because a full apply would replace pods.
+    With ``as_it_is``, only its annotations and owners are written, because a full apply would change its pods.
+    ``removes`` has the paths of the fields that it loses.
     """
 
     manifest: Manifest = field(repr=False)
     as_it_is: bool = False
+    removes: tuple[str, ...] = ()
 
     @property
     def subject(self) -> str:
@@ -159,7 +164,9 @@ class Adopt(Step):
 
     def describe(self) -> str:
         marked = f", mark {', '.join(name for name, _ in self.pods)}" if self.pods else ""
-        return f"adopt {', '.join(adoption.subject for adoption in self.adoptions)}{marked}"
+        losing = (adoption for adoption in self.adoptions if adoption.removes)
+        removed = "".join(f"; remove {', '.join(one.removes)} from {one.subject}" for one in losing)
+        return f"adopt {', '.join(adoption.subject for adoption in self.adoptions)}{marked}{removed}"
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -6,7 +6,8 @@ if the Zalando operator would have recreated it.
 
 All matching objects are adopted in one step. Other objects are written by their own concerns, with the differing fields
 as the reason. The comparison follows the Zalando operator's rules (:mod:`pgherd.plan.comparison.zalando_template`).
-Once an object has our annotation, digests are compared as usual.
+Once an object has our annotation, digests are compared as usual. The desired state already has what the cluster keeps
+(:mod:`pgherd.desired.inheritance`), and each step names the fields that it removes.
 """
 
 from __future__ import annotations
@@ -23,11 +24,12 @@ from pgherd.desired.poolers.deployment import desired_pooler
 from pgherd.desired.poolers.settings import pooler_user, poolers
 from pgherd.desired.streams.event_streams import desired_event_streams
 from pgherd.facts.observed import Observed
+from pgherd.facts.view import View
 from pgherd.plan.apply import is_foreign
 from pgherd.plan.children.pooler_settings import with_present_template
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.template import template_of
-from pgherd.plan.comparison.zalando_children import child_differences
+from pgherd.plan.comparison.zalando_children import child_differences, keeps_its_spec, lost_fields, stale_owners
 from pgherd.plan.databases.secrets import is_mirror, without_content
 from pgherd.plan.members.zalando_statefulset import is_unmarked, pod_reasons, statefulset_differences, unmarked_pods
 from pgherd.plan.steps import Adopt, Adoption, Manifest, PatchObject, Step
@@ -38,7 +40,7 @@ def plan_takeover(cluster: Cluster) -> Iterator[Step]:
     if not any(is_foreign(child) for of_kind in cluster.observed.children.values() for child in of_kind.values()):
         return
     adoptions = [
-        Adoption(manifest=manifest, as_it_is=manifest["kind"] == "Deployment")
+        _adoption(current, manifest)
         for manifest in _desired(cluster)
         if (current := cluster.live(manifest)) is not None
         and not current.metadata.deleting
@@ -48,7 +50,7 @@ def plan_takeover(cluster: Cluster) -> Iterator[Step]:
     current = cluster.observed.statefulset
     pods: tuple[tuple[str, str], ...] = ()
     if current is not None and is_foreign(current) and not statefulset_differences(cluster, current):
-        adoptions.append(Adoption(manifest=cluster.statefulset))
+        adoptions.append(_adoption(current, cluster.statefulset))
         pods = tuple((instance.name, instance.uid) for instance in unmarked_pods(cluster, current))
     if adoptions:
         yield Adopt(
@@ -59,6 +61,12 @@ def plan_takeover(cluster: Cluster) -> Iterator[Step]:
             pods=pods,
             digest=template_of(cluster.statefulset) if pods else "",
         )
+
+
+def _adoption(current: View, manifest: Manifest) -> Adoption:
+    if keeps_its_spec(current):
+        return Adoption(manifest=manifest, as_it_is=True, removes=stale_owners(current, manifest))
+    return Adoption(manifest=manifest, removes=lost_fields(current, manifest))
 
 
 def _desired(cluster: Cluster) -> Iterator[Manifest]:

@@ -17,6 +17,8 @@ from tests.pgherd.kube.conftest import new_namespace, patch_externally
 from tests.pgherd.kube.manifests import service, stateful_set
 
 THEM = frozenset({"postgres-operator"})
+WITH_SPEC: dict[str, Any] = {"kind": "Deployment", "spec": {}}
+WITH_METADATA: dict[str, Any] = {"kind": "Secret", "metadata": {}}
 
 
 async def written_by_the_reference(kube: Kube, resource: Resource[Any], manifest: dict[str, Any]) -> None:
@@ -34,17 +36,19 @@ async def test_obsolete_fields_are_removed_only_after_the_adoption(kube: Kube) -
     namespace = await new_namespace(kube)
     old = service("c", namespace)
     old["metadata"]["annotations"] = {"of-the-reference": "x"}
+    old["spec"]["publishNotReadyAddresses"] = True
     await written_by_the_reference(kube, SERVICES, old)
     ref, desired = SERVICES.of(old), service("c", namespace)
     assert (await kube.get(ref)).metadata.adoptable, "seen before our first apply"
     applied = await kube.apply(SERVICES, desired)
-    assert "of-the-reference" in applied.metadata.annotations, "this is why the adoption is needed"
+    assert "publishNotReadyAddresses" in (await kube.get(SERVICES.whole().of(old)))["spec"], "so it must be adopted"
     assert applied.metadata.adoptable
     address = await cluster_ip(kube, ref)
 
     assert await adopt(kube, desired) is True
     adopted = await kube.apply(SERVICES, desired)
-    assert "of-the-reference" not in adopted.metadata.annotations
+    assert "publishNotReadyAddresses" not in (await kube.get(SERVICES.whole().of(old)))["spec"]
+    assert "of-the-reference" in adopted.metadata.annotations, "a load balancer may read it"
     assert not adopted.metadata.adoptable
     assert adopted.metadata.uid == applied.metadata.uid
     assert await cluster_ip(kube, ref) == address
@@ -105,7 +109,7 @@ def test_entries_are_merged_into_one_and_status_is_left_alone() -> None:
     status = entry("postgres-operator", "Update", {"f:status": {}}, "status")
     other = entry("kubectl", "Update", {"f:data": {}})
     merged = {"f:spec": {"f:type": {}, "f:ports": {".": {}, 'k:{"port":1}': {}}}}
-    assert taken_over([ours, theirs, status, other], THEM, frozenset({"f:spec"})) == [
+    assert taken_over([ours, theirs, status, other], THEM, WITH_SPEC) == [
         entry("pgherd", "Apply", merged),
         status,
         other,
@@ -114,14 +118,14 @@ def test_entries_are_merged_into_one_and_status_is_left_alone() -> None:
 
 @pytest.mark.parametrize("entries", [[], [entry("pgherd", "Apply", {}), entry("kubectl", "Update", {})]])
 def test_nothing_to_adopt(entries: list[dict[str, Any]]) -> None:
-    assert taken_over(entries, THEM, frozenset({"f:spec"})) is None
+    assert taken_over(entries, THEM, WITH_SPEC) is None
 
 
 def test_only_the_fields_of_the_manifest_are_adopted() -> None:
     """The password of a Secret stays in place when its labels become ours."""
     theirs = entry("postgres-operator", "Update", {"f:metadata": {"f:labels": {}}, "f:data": {"f:password": {}}})
-    assert taken_over([theirs], THEM, frozenset({"f:metadata"})) == [
+    assert taken_over([theirs], THEM, WITH_METADATA) == [
         entry("pgherd", "Apply", {"f:metadata": {"f:labels": {}}}),
         entry("postgres-operator", "Update", {"f:data": {"f:password": {}}}),
     ]
-    assert taken_over([entry("postgres-operator", "Update", {"f:data": {}})], THEM, frozenset({"f:metadata"})) is None
+    assert taken_over([entry("postgres-operator", "Update", {"f:data": {}})], THEM, WITH_METADATA) is None

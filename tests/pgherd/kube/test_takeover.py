@@ -18,9 +18,11 @@ import pytest
 from pgherd.act.clients import Clients, Target
 from pgherd.act.executor import act
 from pgherd.act.objects import adopt
+from pgherd.api.configuration.crd_form import parse_operator_configuration
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.desired.pods.statefulset import desired_statefulset
 from pgherd.facts import decoding
+from pgherd.facts.differences import compare
 from pgherd.facts.key import Key
 from pgherd.kube import views
 from pgherd.kube.adoption import adopt as take_fields
@@ -45,13 +47,15 @@ from pgherd.observe.databases import Databases
 from pgherd.observe.named_objects import NamedObjectsReader
 from pgherd.observe.observer import Observer
 from pgherd.observe.surroundings import Surroundings
-from pgherd.plan.steps import Adopt, Step
+from pgherd.plan.steps import Adopt, Impact, Step
 from pgherd.planning.passes import PlannedPass, plan_pass
-from pgjobs.keys import REQUESTED_IMAGES, ROLLING_UPDATE_FLAG, ROLLING_UPDATE_REASON, TEMPLATE_DIGEST
+from pgjobs.keys import MADE_FOR, REQUESTED_IMAGES, ROLLING_UPDATE_FLAG, ROLLING_UPDATE_REASON, TEMPLATE_DIGEST
 from tests.pgherd.desired.contexts import configuration
 from tests.pgherd.desired.golden.files import BEYOND, load, objects
 from tests.pgherd.desired.golden.normalise import normalised
 from tests.pgherd.kube.conftest import Server, new_namespace, patch_externally, serve_postgresqls
+from tests.support.platform.zalando_releases import RELEASES, installation
+from tests.support.suite.tiers import every
 
 pytestmark = pytest.mark.system
 
@@ -218,6 +222,7 @@ async def test_only_the_adoption_is_planned(kube: Kube, http: aiohttp.ClientSess
     adoption, *others = ahead.plan.effects
     assert isinstance(adoption, Adopt)
     assert [step.describe() for step in others] == [f"create {one}" for one in BEYOND[example]]
+    assert [one.removes for one in adoption.adoptions if one.removes] == [], "defaults do not count"
     assert not ahead.plan.blocked
     await adopted.run()
 
@@ -228,6 +233,7 @@ async def test_only_the_adoption_is_planned(kube: Kube, http: aiohttp.ClientSess
     after = await adopted.whole(STATEFUL_SETS, name)
     digest = after["spec"]["template"]["metadata"]["annotations"].pop(TEMPLATE_DIGEST)
     del after["spec"]["template"]["metadata"]["annotations"][REQUESTED_IMAGES]
+    del after["spec"]["template"]["metadata"]["annotations"][MADE_FOR]
     assert {pod["metadata"]["annotations"][TEMPLATE_DIGEST] for pod in pods.values()} == {digest}
     assert normalised(after)["spec"] == normalised(statefulset)["spec"]
     for view in await kube.list(SECRETS, Selection(adopted.key.namespace)):
@@ -272,13 +278,56 @@ async def test_a_change_that_needs_new_pods_is_flagged_before_it_is_written(
     untouched(adopted.before, await adopted.pods())
 
 
-async def test_a_field_that_is_no_longer_desired_is_removed(kube: Kube, http: aiohttp.ClientSession) -> None:
+async def test_a_field_that_is_no_longer_desired_is_named_and_removed(kube: Kube, http: aiohttp.ClientSession) -> None:
     adopted = await cluster_of_the_reference(kube, http, "a")
     annotations = {"metadata": {"annotations": {"former": "x"}}}
-    await merge(kube, resource_of("Service"), (adopted.key.namespace, "acid-demo-repl"), annotations)
+    await merge(kube, STATEFUL_SETS, (adopted.key.namespace, "acid-demo"), annotations)
+    (step,) = await adopted.run()
+    assert step.endswith("; remove metadata.annotations[former] from StatefulSet/acid-demo")
+    assert "former" not in (await adopted.whole(STATEFUL_SETS, "acid-demo"))["metadata"]["annotations"]
+
+
+async def cluster_of_a_release(kube: Kube, http: aiohttp.ClientSession, release: str) -> Adopted:
+    await serve_postgresqls(kube)
+    namespace, made = await new_namespace(kube), installation(release)
+    await kube.apply(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}})
+    made.configuration["kubernetes"]["pod_environment_configmap"] = f"{namespace}/pod-config"
+    old = made.namespace, made.manifest["metadata"].pop("uid")
+    await as_reference(kube, moved(made.manifest, old, (namespace, "")), "kubectl-create")
+    uid = (await kube.get(POSTGRESQLS.at(namespace, made.name))).metadata.uid
+    for child in (moved(child, old, (namespace, uid)) for child in made.objects):
+        for ordinal in range(child["spec"]["replicas"] if child["kind"] == "StatefulSet" else 0):
+            await as_reference(kube, pod_of(child, ordinal), "kube-controller-manager")
+        await as_reference(kube, child)
+    config = parse_operator_configuration({"configuration": made.options})
+    adopted = Adopted(kube, http, config, Key(namespace, made.name))
+    adopted.before = await adopted.pods()
+    return adopted
+
+
+@pytest.mark.parametrize("release", every(4, RELEASES))
+async def test_each_release_loses_only_the_named_fields(kube: Kube, http: aiohttp.ClientSession, release: str) -> None:
+    async def stored() -> dict[str, Any]:
+        selection = Selection(adopted.key.namespace, f"cluster-name={adopted.key.name}")
+        kinds = ("StatefulSet", "Deployment", "CronJob", "Service", "PodDisruptionBudget", "Endpoints")
+        found = {kind: await kube.list(resource_of(kind).whole(), selection) for kind in kinds}
+        return {f"{kind}/{one['metadata']['name']}": one for kind in kinds for one in found[kind]}
+
+    adopted = await cluster_of_a_release(kube, http, release)
+    before, steps = await stored(), (await adopted.observe()).plan.effects
+    assert {step.impact for step in steps} == {Impact.NONE}
+    writes = [one for step in steps for one in (step.adoptions if isinstance(step, Adopt) else [step])]
+    named = {
+        (one.subject, path.removesuffix("[StatefulSet]")) for one in writes for path in getattr(one, "removes", ())
+    }
     await adopted.run()
-    service = await adopted.whole(resource_of("Service"), "acid-demo-repl")
-    assert "former" not in service["metadata"]["annotations"]
+    assert await adopted.run() == []
+    after = await stored()
+    changes = [(name, change) for name in before for change in compare("", before[name], after[name])]
+    assert {(name, change.path) for name, change in changes if not change.new} == named
+    changed = [f"{name} {change}" for name, change in changes if change.old and change.new]
+    assert [line for line in changed if "SPILO_CONFIGURATION" not in line] == [], "only its order of keys may differ"
+    untouched(adopted.before, await adopted.pods())
 
 
 async def test_the_backup_job_and_poolers_of_a_full_cluster(kube: Kube, http: aiohttp.ClientSession) -> None:
@@ -381,6 +430,7 @@ async def test_an_unusual_manifest_recreates_no_pod(kube: Kube, http: aiohttp.Cl
     await as_reference(kube, desired)
     (step,) = (await adopted.observe()).plan.effects
     assert isinstance(step, Adopt)
+    assert [one.removes for one in step.adoptions if one.removes] == []
     await adopted.run()
     assert told(await adopted.observe()) == []
     untouched(adopted.before, await adopted.pods())

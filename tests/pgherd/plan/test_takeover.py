@@ -77,7 +77,6 @@ def test_fields_that_zalando_does_not_compare_affect_no_pod(edit: Edit) -> None:
 @pytest.mark.parametrize(
     ("edit", "reason"),
     [
-        (set_(ST, f"{POD}.containers.0.image", "spilo:old"), "container postgres: image"),
         (set_(ST, f"{POD}.containers.0.resources.limits.cpu", "2"), "container postgres: resources"),
         (set_(ST, f"{POD}.containers.0.ports.0.containerPort", 80), "container postgres: ports"),
         (set_(ST, f"{POD}.containers.0.volumeMounts.0.mountPath", "/x"), "container postgres: volumeMounts"),
@@ -85,7 +84,7 @@ def test_fields_that_zalando_does_not_compare_affect_no_pod(edit: Edit) -> None:
         (set_(ST, f"{POD}.containers.0.livenessProbe", {"grpc": {"port": 1}}), "container postgres: livenessProbe"),
         (set_(ST, f"{POD}.containers.0.envFrom", [{"secretRef": {"name": "x"}}]), "container postgres: envFrom"),
         (variable("PGROOT", "/elsewhere"), "container postgres: env PGROOT"),
-        (variable("SPILO_CONFIGURATION", "{}"), "container postgres: env SPILO_CONFIGURATION"),
+        (variable("SPILO_CONFIGURATION", "{}"), "container postgres: env SPILO_CONFIGURATION (bootstrap.initdb)"),
         (lambda live: environment_of(live).pop(0), "container postgres: env SCOPE"),
         (set_(ST, f"{POD}.serviceAccountName", "former"), "serviceAccountName"),
         (set_(ST, f"{POD}.terminationGracePeriodSeconds", 9), "terminationGracePeriodSeconds"),
@@ -118,14 +117,16 @@ def test_a_pod_that_is_flagged_already_is_not_flagged_again() -> None:
 
 
 def test_the_pods_keep_spilo_until_the_new_image_is_checked() -> None:
-    cluster = ZalandoCluster(edit=set_(ST, f"{POD}.containers.0.image", "spilo:old"), check_passed=False)
+    edit, spec = set_(ST, f"{POD}.containers.0.image", "spilo:old"), {"dockerImage": "spilo:new"}
+    assert "container postgres: image" in ZalandoCluster(edit=edit, spec=spec).told[0]
+    cluster = ZalandoCluster(edit=edit, spec=spec, check_passed=False)
     assert not any("rolling update" in line for line in cluster.told)
     assert cluster.planned.statefulset["spec"]["template"]["spec"]["containers"][0]["image"] == "spilo:old"
 
 
 def test_images_do_not_count_while_upgrades_are_lazy() -> None:
     edit = set_(ST, f"{POD}.containers.0.image", "spilo:old")
-    assert ZalandoCluster(edit=edit, options={"enable_lazy_spilo_upgrade": True}).told == []
+    assert ZalandoCluster("a", {"dockerImage": "spilo:new"}, {"enable_lazy_spilo_upgrade": True}, edit).told == []
 
 
 @pytest.mark.parametrize(
@@ -195,7 +196,7 @@ JOB_POD = "spec.jobTemplate.spec.template"
         (POOLER, f"{CONTAINER}.env.3.value", "former", "container connection-pooler: env PGSCHEMA"),
         (JOB, "spec.schedule", "1 1 * * *", "spec.schedule"),
         (JOB, "spec.failedJobsHistoryLimit", 9, "spec.failedJobsHistoryLimit"),
-        (JOB, f"{JOB_POD}.spec.containers.0.image", "old", "container logical-backup: image"),
+        (JOB, f"{JOB_POD}.spec.containers.0.image", "old", ""),
         (JOB, f"{JOB_POD}.spec.tolerations", [], ""),
         (JOB, "metadata.labels", {"cluster-name": "acid-shop"}, "labels"),
         ("Service/acid-shop", "spec.externalTrafficPolicy", "Local", "spec.externalTrafficPolicy"),

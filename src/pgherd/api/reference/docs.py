@@ -269,6 +269,7 @@ def compatibility_page() -> str:
         "# Compatibility with the Zalando Postgres Operator",
         "",
         "Compared with release 2.0.1. This page is generated, and a test looks for the code behind each verdict.",
+        "Clusters of the releases 1.10 to 2.0.3 [keep their differences](adoption.md).",
         "",
         f"Of {len(fields)} fields of `postgresql` and {len(options)} options of the operator:",
         "",

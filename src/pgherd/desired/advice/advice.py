@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 
-from pgherd.desired.advice import backups, databases, manifest, parameters, pods, slots
+from pgherd.desired.advice import backups, databases, inheritance, manifest, parameters, pods, slots
 from pgherd.desired.advice.notice import Notice
 from pgherd.desired.context import Context
 from pgherd.errors import ManifestError
@@ -33,6 +33,9 @@ _SOURCES: tuple[Callable[[Context], Iterator[Notice]], ...] = (
     pods.containers,
     pods.placement,
     pods.store,
+    inheritance.options,
+    inheritance.commands,
+    inheritance.annotation,
     backups.variables,
     backups.dumps,
     pods.pod_security,

@@ -16,6 +16,7 @@ from itertools import chain
 
 from pgherd.api.manifest.user_options import UserOptions
 from pgherd.desired.context import Context
+from pgherd.desired.databases.password_method import password_encryption, password_method
 from pgherd.desired.databases.prepared import prepared_databases, roles_of
 from pgherd.desired.databases.rotation import login_date
 from pgherd.desired.databases.secrets import RoleOrigin
@@ -26,7 +27,7 @@ from pgherd.desired.poolers.settings import STREAM_ROLE, pooler_user, poolers, r
 from pgherd.errors import Fault
 from pgherd.facts.catalogs import ROLE_FLAGS, SEARCH_PATH, path_text
 from pgherd.facts.secret import Secret
-from pgherd.facts.verifiers import MD5, SCRAM
+from pgherd.facts.verifiers import SCRAM
 
 ROLE_NAME = re.compile(r"[a-z0-9]([-_a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-_a-z0-9]*[a-z0-9])?)*")
 """Names that a manifest may give to a role (spec api 2.4)."""
@@ -78,6 +79,8 @@ class DesiredRoles:
     faults: tuple[Fault, ...] = ()
     method: str = SCRAM
     """How passwords are stored: ``scram-sha-256`` or ``md5``."""
+    keeps_hashes: bool = False
+    """The stored hashes take precedence over ``method`` (:mod:`pgherd.plan.databases.hashes`)."""
 
     @property
     def names(self) -> frozenset[str]:
@@ -103,7 +106,10 @@ def desired_roles(ctx: Context) -> DesiredRoles:
         with_password for role in roles.values() for with_password in _with_password(ctx, role, taken, faults)
     ]
     return DesiredRoles(
-        roles={role.name: role for role in with_passwords}, faults=tuple(faults), method=_password_method(ctx)
+        roles={role.name: role for role in with_passwords},
+        faults=tuple(faults),
+        method=password_method(ctx),
+        keeps_hashes=ctx.inherited.is_recorded and not password_encryption(ctx),
     )
 
 
@@ -304,8 +310,3 @@ def _with_password(
 def login_flags(role: DesiredRole) -> frozenset[str]:
     """Return the flags of the role's other logins. With NOINHERIT, they would lack even the role's own privileges."""
     return role.flags - {"NOINHERIT"} | {"INHERIT"} if "NOINHERIT" in role.flags else role.flags
-
-
-def _password_method(ctx: Context) -> str:
-    parameters = ctx.postgresql.spec.postgresql.parameters or {}
-    return MD5 if parameters.get("password_encryption", "").lower() == MD5 else SCRAM

@@ -47,7 +47,7 @@ LOCAL_PARAMETERS = frozenset(
 #: initdb options that are a bare flag when their value is ``"true"``.
 _INITDB_FLAGS = frozenset({"data-checksums", "debug", "no-locale", "noclean", "nosync", "sync-only"})
 
-_INITDB_DEFAULTS = {"auth-host": "scram-sha-256", "auth-local": "trust"}
+INITDB_DEFAULTS = {"auth-host": "scram-sha-256", "auth-local": "trust"}
 
 _AFTER_BOOTSTRAP = frozenset({"default_transaction_read_only"})
 """Applied only after bootstrap, because Patroni creates the initial roles in ordinary transactions."""
@@ -59,10 +59,11 @@ _ESCAPES = str.maketrans({"<": "\\u003c", ">": "\\u003e", "&": "\\u0026", "\u202
 
 def spilo_configuration(ctx: Context) -> str:
     """Return the JSON text."""
+    users = {"users": ctx.inherited.bootstrap_users} if ctx.inherited.bootstrap_users else {}
     return compact_json(
         {
             "postgresql": _local_configuration(ctx),
-            "bootstrap": {"initdb": _initdb(ctx), "dcs": bootstrap_dcs(ctx)},
+            "bootstrap": {"initdb": _initdb(ctx), **users, "dcs": bootstrap_dcs(ctx)},
             **present({"namespace": key_prefix(ctx)}),
         }
     )
@@ -158,8 +159,7 @@ def _parameters(ctx: Context) -> dict[str, str]:
 def _initdb(ctx: Context) -> list[dict[str, str] | str]:
     patroni = ctx.postgresql.spec.patroni
     initdb = dict(sorted((patroni.initdb or {}).items())) if patroni is not None else {}
-    options: list[dict[str, str] | str] = [
-        {name: initdb.pop(name, default)} for name, default in _INITDB_DEFAULTS.items()
-    ]
+    defaults = INITDB_DEFAULTS | present({"auth-host": ctx.inherited.auth_host})
+    options: list[dict[str, str] | str] = [{name: initdb.pop(name, default)} for name, default in defaults.items()]
     options += [name if name in _INITDB_FLAGS and value == "true" else {name: value} for name, value in initdb.items()]
     return options

@@ -14,6 +14,8 @@ from pgherd.desired.pods.archive_environment import bucket_environment
 from pgherd.desired.pods.environment import Environment, hidden_variable, secret_variable, variable
 from pgjobs.keys import CLONE_UNTIL
 
+IRSA_VARIABLES = ("SPILO_PROVIDER", "CLONE_AWS_REGION", "STANDBY_AWS_REGION")
+"""The Zalando operator 2.0.3 sets these with ``irsa_role_arn``."""
 _TOKEN_FILE = "/var/run/secrets/eks.amazonaws.com/serviceaccount/token"  # a path, no token
 _SOURCE = re.compile(r"CLONE_WAL[GE]_\w+_PREFIX")
 
@@ -51,6 +53,14 @@ def standby_environment(ctx: Context) -> Environment:
             variable("STANDBY_WAL_BUCKET_SCOPE_PREFIX", ""),
         ]
     return variables + _web_identity(ctx, "STANDBY")
+
+
+def inherited_environment(ctx: Context) -> Environment:
+    """Return the :data:`IRSA_VARIABLES` that an adopted cluster has, for as long as they have their purpose."""
+    spec, variables = ctx.postgresql.spec, ctx.inherited.variables
+    is_used = dict(zip(IRSA_VARIABLES, (True, spec.clone is not None, spec.standby is not None), strict=True))
+    names = (name for name in IRSA_VARIABLES if is_used[name] and ctx.config.aws_or_gcp.irsa_role_arn)
+    return [variable(name, variables[name]) for name in names if name in variables]
 
 
 def jobs_environment(ctx: Context) -> Environment:

@@ -13,7 +13,12 @@ from pgherd.desired.names import secret_name
 from pgherd.desired.patroni.spilo_configuration import compact_json, key_prefix, spilo_configuration
 from pgherd.desired.per_context import per_context
 from pgherd.desired.pods.archive_environment import backup_environment, without_replaced
-from pgherd.desired.pods.bootstrap_environment import clone_environment, jobs_environment, standby_environment
+from pgherd.desired.pods.bootstrap_environment import (
+    clone_environment,
+    inherited_environment,
+    jobs_environment,
+    standby_environment,
+)
 from pgherd.desired.pods.environment import (
     Environment,
     appended,
@@ -44,7 +49,7 @@ def postgres_environment(ctx: Context) -> Environment:
     environment = overriding(environment, standby_environment(ctx))
     shared = [*_from_secret(ctx), *_from_configmap(ctx), *_archive_environment(ctx)]
     environment = appended(environment, without_replaced(ctx, shared))
-    return appended(environment, _tls_environment(ctx))
+    return appended(environment, [*_tls_environment(ctx), *inherited_environment(ctx)])
 
 
 def _operator_environment(ctx: Context) -> Environment:

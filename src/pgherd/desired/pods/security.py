@@ -31,8 +31,8 @@ def is_restricted(ctx: Context) -> bool:
 
 
 def taken_over_mark(ctx: Context) -> dict[str, str]:
-    """The annotation by which a later pass knows where the cluster came from."""
-    return {TAKEN_OVER: "true"} if ctx.taken_over else {}
+    """The annotation by which a later pass knows where the cluster came from, and what it keeps."""
+    return {TAKEN_OVER: ctx.inherited.record} if ctx.taken_over else {}
 
 
 def pod_security(ctx: Context) -> Manifest:

@@ -5,7 +5,7 @@ The first container of a name wins; later ones are dropped and reported.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from pgherd.desired.context import Context
@@ -27,6 +27,7 @@ from pgherd.desired.pods.wal_volume import wal_mounts
 from pgherd.desired.poolers.container import PLACES
 from pgherd.desired.poolers.settings import sidecar_poolers
 from pgherd.errors import Fault
+from pgherd.facts.fingerprint import intent
 
 
 @dataclass(frozen=True)
@@ -67,17 +68,23 @@ def _declared(ctx: Context) -> Iterator[tuple[str, Manifest]]:
         yield "configuration.scalyr", container
 
 
+def command_digest(command: Sequence[str]) -> str:
+    return intent({"command": list(command)})
+
+
 def _from_manifest(ctx: Context) -> Iterator[Manifest]:
     for index, sidecar in enumerate(ctx.postgresql.spec.sidecars or ()):
         path = f"spec.sidecars[{index}]"
         if not sidecar.image:
             raise ctx.fault(f"{path}.image", "is missing", fix="name the image of the sidecar")
+        name, command = sidecar.name or f"sidecar-{index}", list(sidecar.command or ())
+        is_ignored = ctx.inherited.ignored_commands.get(name) == command_digest(command)
         yield present(
             {
-                "name": sidecar.name or f"sidecar-{index}",
+                "name": name,
                 "image": sidecar.image,
                 "imagePullPolicy": "IfNotPresent",
-                "command": list(sidecar.command or ()),
+                "command": None if is_ignored else command,
                 "ports": without_nulls(sidecar.ports or []),
                 "env": list(sidecar.env or ()),
                 "resources": container_resources(

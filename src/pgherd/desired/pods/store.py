@@ -12,6 +12,7 @@ from pgherd.desired.pods.references import Reference
 from pgherd.facts.store import VARIABLE, Store, StoreKind
 from pgjobs.keys import CRITICAL_OPERATION
 
+BOOTSTRAP_LABELS = "KUBERNETES_BOOTSTRAP_LABELS"
 _CA, _CLIENT = "/etcd/ca", "/etcd/client"
 FILE_VARIABLES = tuple(f"{family}_{name}" for family in ("ETCD", "ETCD3") for name in ("CACERT", "CERT", "KEY"))
 
@@ -20,8 +21,9 @@ def store_environment(ctx: Context) -> Environment:
     """Return the variables that select the store. With inherited keys, they are those of the Zalando operator."""
     store = ctx.store
     environment = _etcd_environment(store) if store.is_etcd else [variable("DCS_ENABLE_KUBERNETES_API", "true")]
-    if ctx.config.kubernetes.enable_pod_disruption_budget and not store.has_inherited_keys:
-        environment.append(variable("KUBERNETES_BOOTSTRAP_LABELS", f'{{"{CRITICAL_OPERATION}":"true"}}'))
+    lacks_labels = store.has_inherited_keys or ctx.inherited.lacks_bootstrap_labels
+    if ctx.config.kubernetes.enable_pod_disruption_budget and not lacks_labels:
+        environment.append(variable(BOOTSTRAP_LABELS, f'{{"{CRITICAL_OPERATION}":"true"}}'))
     if store.kind is StoreKind.CONFIG_MAPS:
         environment.append(variable("KUBERNETES_USE_CONFIGMAPS", "true"))
     return environment

@@ -21,6 +21,7 @@ from pgherd.desired.pods.affinity import pod_affinity, tolerations
 from pgherd.desired.pods.containers import grace_period
 from pgherd.desired.pods.security import pooler_security
 from pgherd.desired.pods.tls import certificates
+from pgherd.desired.poolers.auth_type import with_auth_type
 from pgherd.desired.poolers.container import GROUP, OWN_POD, PLACES, USER, pooler_container, sidecar_label
 from pgherd.desired.poolers.settings import (
     pooler_instances,
@@ -156,7 +157,7 @@ def _pod(ctx: Context, role: ServiceRole) -> Manifest:
             "tolerations": tolerations(ctx) if section.tolerations is None else without_nulls(section.tolerations),
             "affinity": pod_affinity(ctx, selector, section.node_affinity),
             "topologySpreadConstraints": [{"labelSelector": {"matchLabels": selector}, **one} for one in spread],
-            "containers": [pooler_container(ctx, role, OWN_POD)],
+            "containers": [with_auth_type(ctx, pooler_container(ctx, role, OWN_POD))],
             "volumes": [{"name": auth, "secret": {"secretName": auth}}, *(tls.volumes if tls else ())],
         }
     )

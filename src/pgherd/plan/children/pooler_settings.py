@@ -25,7 +25,7 @@ from pgherd.facts.poolers import Gate
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import fields
 from pgherd.facts.workloads import Deployment
-from pgherd.plan.children.pooler_additions import lacks_additions, without_additions
+from pgherd.plan.children.pooler_additions import earlier_forms
 from pgherd.plan.children.pooler_annotations import with_present_annotations
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.pooler_pods import changes_template
@@ -78,11 +78,15 @@ def plan_pooler_settings(cluster: Cluster) -> Iterator[Step]:
 def with_present_template(cluster: Cluster, manifest: Manifest) -> Manifest:
     """Return the Deployment as it is to be written: with no new pod template for what running pods can change."""
     current = cluster.live(manifest)
-    is_asked_for = pooler_section(cluster.context).priority_class_name
-    if isinstance(current, Deployment) and lacks_additions(current) and not is_asked_for:
-        kept = _with_present_settings(cluster, without_additions(manifest))
+    if isinstance(current, Deployment):
+        forms = earlier_forms(
+            current, manifest, needs_additions=bool(pooler_section(cluster.context).priority_class_name)
+        )
+        forms = [_with_present_settings(cluster, form) for form in forms]
         # An adopted Deployment has the digest of a template that was never written.
-        if not changes_template(current, kept) or current.metadata.annotations.get(APPLIED) == intent(kept):
+        applied = (form for form in forms if current.metadata.annotations.get(APPLIED) == intent(form))
+        unchanged = (form for form in forms if not changes_template(current, form))
+        if kept := next(applied, None) or next(unchanged, None):
             return kept
     return _with_present_settings(cluster, manifest)
 

@@ -12,15 +12,24 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 from pgherd.desired.annotations import NO_CONSOLIDATION
+from pgherd.facts.adopted_fields import ZALANDO_OWNERS, removed_fields
 from pgherd.facts.config_and_storage import SecretObject
 from pgherd.facts.event_streams import FabricEventStream
 from pgherd.facts.secret import Secret
 from pgherd.facts.services import Service
 from pgherd.facts.view import View, fields
 from pgherd.facts.workloads import CronJob, Deployment, PodDisruptionBudget, StatefulSet
-from pgherd.plan.comparison.zalando_template import amounts, cleaned, container_differences, unordered
+from pgherd.plan.comparison.zalando_template import Fields, amounts, cleaned, container_differences, unordered
 from pgherd.plan.steps import Manifest
 from pgjobs.keys import PREFIX
+
+_SCHEDULER = "default-scheduler"
+_LATER_BACKUP_VARIABLES = (
+    "LOGICAL_BACKUP_S3_BUCKET_PREFIX",
+    "LOGICAL_BACKUP_S3_RETENTION_TIME",
+    "KUBERNETES_ROLE_LABEL",
+)
+"""Some releases of 1.x do not set these, or only for S3."""
 
 
 def child_differences(current: View, manifest: Manifest) -> tuple[str, ...]:
@@ -29,11 +38,35 @@ def child_differences(current: View, manifest: Manifest) -> tuple[str, ...]:
     In a StatefulSet's pod template, only annotations and the number of volumes are compared here. For the rest, see
     :mod:`pgherd.plan.comparison.zalando_template`.
     """
-    differences = [*_metadata(current, manifest["metadata"])]
+    differences = [] if keeps_its_spec(current) else [*_metadata(current, manifest["metadata"])]
     compare = _BY_KIND.get(type(current))
     if compare is not None and any(key in manifest for key in ("spec", "data")):
         differences += compare(current, manifest)
     return tuple(differences)
+
+
+def keeps_its_spec(current: View) -> bool:
+    """True if the object is adopted by writing only its metadata.
+
+    A Deployment would replace its pods. The image in a CronJob of 1.x may need variables that later releases omit.
+    """
+    return isinstance(current, Deployment) or (isinstance(current, CronJob) and _is_of_version_1(current))
+
+
+def lost_fields(current: View, manifest: Manifest) -> tuple[str, ...]:
+    """Return the paths of the fields that the first apply of ``manifest`` removes."""
+    paths = removed_fields(current.metadata.zalando_fields, manifest)
+    if isinstance(current, StatefulSet) and "schedulerName" not in manifest["spec"]["template"]["spec"]:
+        scheduler = (fields(current.spec.template).get("spec") or {}).get("schedulerName", _SCHEDULER)
+        return paths if scheduler == _SCHEDULER else (*paths, "spec.template.spec.schedulerName")
+    return paths
+
+
+def stale_owners(current: View, manifest: Manifest) -> tuple[str, ...]:
+    """Return the owner references that an object loses if it keeps its spec."""
+    desired = {owner["uid"] for owner in manifest["metadata"].get("ownerReferences", ())}
+    stale = (one for one in current.metadata.owner_references if one.kind in ZALANDO_OWNERS and one.uid not in desired)
+    return tuple(f"metadata.ownerReferences[{owner.kind}]" for owner in stale)
 
 
 def _metadata(current: View, metadata: Mapping[str, Any]) -> Iterator[str]:
@@ -131,7 +164,26 @@ def _capabilities(container: Mapping[str, Any]) -> Any:
 
 def _cron_job(current: CronJob, manifest: Manifest) -> Iterator[str]:
     present, desired = fields(current.spec), manifest["spec"]
-    for name in ("schedule", "successfulJobsHistoryLimit", "failedJobsHistoryLimit"):
+    if present.get("schedule") != desired["schedule"]:
+        yield "spec.schedule"
+    if desired.get("suspend") and not present.get("suspend"):
+        yield "spec.suspend"
+    pods = [_of_job(spec.get("jobTemplate") or {}).get("template") or {} for spec in (present, desired)]
+    containers = _first_container(pods[0]), _first_container(pods[1])
+    if _is_of_version_1(current):
+        containers = _with_common_variables(*containers)
+    else:
+        yield from _job_settings(current, manifest)
+    annotations = NO_CONSOLIDATION | ((pods[0].get("metadata") or {}).get("annotations") or {})
+    yield from _annotations("annotations of the pod template", annotations, pods[1].get("metadata") or {})
+    differences = container_differences(*containers, lazy=False)
+    yield from (f"container logical-backup: {what}" for what in differences)
+
+
+def _job_settings(current: CronJob, manifest: Manifest) -> Iterator[str]:
+    """Compare the fields that the Zalando operator sets from 2.0 on."""
+    present, desired = fields(current.spec), manifest["spec"]
+    for name in ("successfulJobsHistoryLimit", "failedJobsHistoryLimit"):
         if present.get(name) != desired[name]:
             yield f"spec.{name}"
     current_job, desired_job = (spec.get("jobTemplate") or {} for spec in (present, desired))
@@ -139,11 +191,19 @@ def _cron_job(current: CronJob, manifest: Manifest) -> Iterator[str]:
         yield "labels"
     if _of_job(current_job).get("ttlSecondsAfterFinished") != _of_job(desired_job).get("ttlSecondsAfterFinished"):
         yield "spec.jobTemplate.spec.ttlSecondsAfterFinished"
-    pods = [_of_job(job).get("template") or {} for job in (current_job, desired_job)]
-    annotations = NO_CONSOLIDATION | ((pods[0].get("metadata") or {}).get("annotations") or {})
-    yield from _annotations("annotations of the pod template", annotations, pods[1].get("metadata") or {})
-    differences = container_differences(_first_container(pods[0]), _first_container(pods[1]), lazy=False)
-    yield from (f"container logical-backup: {what}" for what in differences)
+
+
+def _is_of_version_1(current: CronJob) -> bool:
+    job = fields(current.spec).get("jobTemplate") or {}
+    return not _labels(job) and "ttlSecondsAfterFinished" not in _of_job(job)
+
+
+def _with_common_variables(present: Fields, desired: Fields) -> tuple[Fields, Fields]:
+    """Omit the variables of other providers from ``present``, and those of later releases from ``desired``."""
+    had, needs = ({entry["name"]: entry for entry in one.get("env") or ()} for one in (present, desired))
+    used = [entry for name, entry in had.items() if name in needs or not name.startswith(("LOGICAL_BACKUP_", "AWS_"))]
+    known = [entry for name, entry in needs.items() if name in had or name not in _LATER_BACKUP_VARIABLES]
+    return {**present, "env": used}, {**desired, "env": known}
 
 
 def _event_stream(current: FabricEventStream, manifest: Manifest) -> Iterator[str]:

@@ -78,7 +78,21 @@ def _environment(current: Sequence[Fields], desired: Sequence[Fields]) -> Iterat
             or name not in desired_variables
             or _value(current_variables[name]) != _value(desired_variables[name])
         ):
-            yield f"env {name}"
+            yield f"env {name}{_sections(current_variables.get(name), desired_variables.get(name))}"
+
+
+def _sections(current: Fields | None, desired: Fields | None) -> str:
+    """Name the sections in which two ``SPILO_CONFIGURATION`` differ, because no plan shows that variable's value."""
+    if current is None or desired is None or desired["name"] != _CONFIGURATION:
+        return ""
+    old, new = (_by_section(_value(entry)) for entry in (current, desired))
+    differing = sorted(path for path in old.keys() | new.keys() if old.get(path) != new.get(path))
+    return f" ({' and '.join(differing)})" if differing else ""
+
+
+def _by_section(configuration: Any) -> Fields:
+    parts = configuration.items() if isinstance(configuration, Mapping) else ()
+    return {f"{name}.{key}": value for name, part in parts if isinstance(part, Mapping) for key, value in part.items()}
 
 
 def _value(entry: Fields) -> Any:

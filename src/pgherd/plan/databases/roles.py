@@ -21,6 +21,7 @@ from pgherd.facts.unknown import LoginRefused, Unknown
 from pgherd.facts.verifiers import method_of
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.user_options import options_to_undo, role_of_login
+from pgherd.plan.databases.hashes import method_of_new_roles, method_of_role, method_without_catalogs
 from pgherd.plan.databases.passwords import outdated_pods, plan_login
 from pgherd.plan.databases.sql_steps import (
     AlterRole,
@@ -54,7 +55,7 @@ def plan_pod_logins(cluster: Cluster) -> Iterator[Step | Blocked]:
     """Reconcile the two roles that pods log in with. Pods are flagged before a password changes."""
     roles, catalogs = cluster.roles, cluster.observed.catalogs
     if isinstance(catalogs, LoginRefused):
-        yield from plan_login(cluster, roles.method)
+        yield from plan_login(cluster, method_without_catalogs(cluster))
     elif isinstance(catalogs, Catalogs):
         yield from outdated_pods(cluster)
         yield from (step for step in role_changes(roles, catalogs) if _is_pod_login(roles, step))
@@ -112,6 +113,7 @@ def available_roles(roles: DesiredRoles, catalogs: Catalogs) -> frozenset[str]:
 def role_changes(roles: DesiredRoles, catalogs: Catalogs) -> Iterator[Step | Blocked]:
     """Yield the steps that turn the existing roles into the desired ones."""
     present = []
+    method = method_of_new_roles(roles, catalogs)
     for role in roles.roles.values():
         existing = catalogs.roles.get(role.name)
         if role.waits_for_secret and existing is None:
@@ -135,10 +137,10 @@ def role_changes(roles: DesiredRoles, catalogs: Catalogs) -> Iterator[Step | Blo
                 role=role.name,
                 flags=tuple(sorted(role.flags)),
                 password=role.password,
-                method=roles.method,
+                method=method,
             )
         else:
-            yield from _alter(role, existing, roles.method)
+            yield from _alter(role, existing, method_of_role(roles, existing, method))
     available = available_roles(roles, catalogs)
     for role in present:
         yield from _memberships(role, catalogs, available)

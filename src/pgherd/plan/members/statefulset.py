@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from pgherd.facts.workloads import StatefulSet
-from pgherd.plan.apply import difference, is_foreign, refuse_other_program, taken_over_reason
+from pgherd.plan.apply import difference, is_foreign, refuse_other_program, taking_over
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.immutable import immutable_difference
 from pgherd.plan.comparison.template import is_new_template
@@ -88,7 +88,6 @@ def _write(cluster: Cluster, current: StatefulSet | None, manifest: Manifest) ->
     fewer = current is not None and manifest["spec"]["replicas"] < current.spec.replicas
     if current is not None and is_foreign(current):
         if differences := statefulset_differences(cluster, current):
-            reason = taken_over_reason(differences)
-            yield Apply(reason=reason, manifest=manifest, exists=True, takes_over=True, ends_replicas=fewer)
+            yield replace(taking_over(current, manifest, differences), ends_replicas=fewer)
     elif reason := difference(current, manifest, cluster.observed.learned):
         yield Apply(reason=reason, manifest=manifest, exists=current is not None, ends_replicas=fewer)

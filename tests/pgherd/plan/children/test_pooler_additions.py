@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from pgherd.desired.names import ServiceRole
+from pgherd.desired.poolers.auth_type import AUTH_TYPE
 from pgherd.desired.poolers.deployment import desired_pooler_deployment
 from pgherd.plan.children.poolers import plan_poolers
 from pgherd.plan.steps import Apply
@@ -57,3 +58,35 @@ def test_the_option_mounts_the_token() -> None:
     step = written(plan([LEADER], spec=POOLED, options={"connection_pooler_mount_token": True}, had={}))
     assert step.replaces_poolers
     assert pod_of(step)["automountServiceAccountToken"] is True
+
+
+def auth_type_of(step: Any) -> str | None:
+    return next((entry["value"] for entry in pod_of(step)["containers"][0]["env"] if entry["name"] == AUTH_TYPE), None)
+
+
+@pytest.mark.parametrize(
+    ("image", "expected"),
+    [
+        ("registry.example:5000/zalando/pgbouncer:v2.0.3", "md5"),
+        ("pgbouncer:latest", "md5"),
+        ("registry.example/pgbouncer@sha256:0", "md5"),
+        ("registry.example/pgbouncer:v2.0.2", None),
+        ("registry.example/pgbouncer:master-32", None),
+        ("pgherd/pooler:3.0.0", None),
+    ],
+)
+def test_the_zalando_image_gets_its_auth_type(image: str, expected: str | None) -> None:
+    server = {"version": "18", "parameters": {"password_encryption": "md5"}}
+    spec = {**POOLED, "connectionPooler": {"dockerImage": image}, "postgresql": server}
+    assert auth_type_of(written(plan([LEADER], spec=spec, without=["Deployment/acid-demo-pooler"]))) == expected
+
+
+@pytest.mark.parametrize(("mode", "expected"), [("transaction", []), ("session", ["scram-sha-256"])])
+def test_an_existing_pooler_gets_the_auth_type_with_its_next_change(mode: str, expected: list[str]) -> None:
+    was = {**POOLED, "connectionPooler": {"dockerImage": "pgbouncer:v2.0.3"}}
+    earlier = desired_pooler_deployment(make_cluster([LEADER], spec=was).context, ServiceRole.MASTER)
+    assert earlier["spec"]["template"]["spec"]["containers"][0]["env"].pop()["name"] == AUTH_TYPE
+    spec = {**POOLED, "connectionPooler": {**was["connectionPooler"], "mode": mode}}
+    cluster = make_cluster([LEADER], spec=spec, was=was)
+    cluster.observed.children["Deployment"]["acid-demo-pooler"] = applied(earlier)
+    assert [auth_type_of(step) for step in plan_poolers(cluster) if isinstance(step, Apply)] == expected
