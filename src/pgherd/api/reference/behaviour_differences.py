@@ -99,9 +99,11 @@ BEHAVIOUR_DIFFERENCES: tuple[Difference, ...] = (
     ),
     Difference(
         r"spec\.usersWithSecretRotation",
-        "a system role gets a new name, too, which its own pods do not know",
-        "the superuser, replication and the role of event streams keep their names and get new passwords",
-        "pods and programs know these roles by name",
+        "a system role gets a new name, too, which its own pods do not know; a new login owns the tables that it "
+        "creates",
+        "the superuser, replication and the role of event streams keep their names and get new passwords; a new login "
+        "acts as its role, which gets the objects of earlier logins",
+        "pods and programs know these roles by name; the next login must be able to use the tables",
     ),
     Difference(
         r"configuration\.users\.password_rotation_interval",
