@@ -27,6 +27,7 @@ from pgherd.plan.tenants.steps import (
 from pgherd.postgres import statements
 from pgherd.postgres.connection import Connection, as_pgherd_error, execute_together
 from pgherd.postgres.ownership import read_ownership
+from pgherd.postgres.skipped_databases import require_checked_indexes
 
 _BAD_LOCALE = (errors.WrongObjectType, errors.InvalidParameterValue, errors.UndefinedObject, errors.SyntaxError)
 
@@ -78,6 +79,7 @@ async def _run(conn: Connection, record: TenantRecord, step: SharedStep | SqlSte
         case CreateClosedDatabase():
             await _create_database(conn, record, step)
         case OpenPrivately():
+            await require_checked_indexes(conn, record.database)
             guests = sql.SQL(", ").join(map(sql.Identifier, step.guests))
             revoke = sql.SQL("REVOKE ALL ON DATABASE {} FROM PUBLIC").format(database)
             grant = sql.SQL("GRANT CONNECT ON DATABASE {} TO {}").format(database, guests)

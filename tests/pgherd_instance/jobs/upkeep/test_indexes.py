@@ -6,13 +6,19 @@ import asyncio
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from typing import cast
 
 import psycopg
 import pytest
 
 from pgherd.act.access import run_access_step
+from pgherd.act.tenants import run_tenant_step
 from pgherd.errors import DatabaseError
+from pgherd.facts.key import Key
+from pgherd.facts.ownership import TenantRecord
+from pgherd.kube.client import Kube
 from pgherd.plan.databases.access_steps import OpenDatabase
+from pgherd.plan.tenants.steps import OpenPrivately
 from pgherd.postgres.connection import connect
 from pgherd.postgres.needs import read_needs
 from pgherd_instance.jobs.copy import restored_data
@@ -145,6 +151,22 @@ def test_a_closed_database_is_checked_before_it_opens(moved: Server, interruptio
     open_shop(moved)
     assert rows(moved, MISSED_CODES, "shop") == [(0,)]
     assert repaired(moved).rebuilt == 0
+
+
+@pytest.mark.long
+async def test_a_released_tenant_gets_its_database_back_only_after_the_check(moved: Server) -> None:
+    record, step = TenantRecord(Key("wiki", "main"), "shop", "wiki"), OpenPrivately(("wiki",), 7)
+    rows(moved, f"CREATE ROLE wiki; COMMENT ON ROLE wiki IS '{record.comment}'; ALTER DATABASE shop OWNER TO wiki")
+    with_other_libraries(moved)
+    rows(moved, CLOSE)
+    repair, no_kubernetes = Repair(conninfo(moved), is_foreign=False), cast(Kube, None)
+    repair.b_trees()
+    async with connect(moved.address()) as connection:
+        with pytest.raises(DatabaseError, match="shop stays closed"):
+            await run_tenant_step(no_kubernetes, connection, record, step)
+        repair.finish()
+        await run_tenant_step(no_kubernetes, connection, record, step)
+    assert rows(moved, MISSED_CODES, "shop") == [(0,)]
 
 
 @pytest.mark.long
