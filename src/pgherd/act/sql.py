@@ -52,6 +52,7 @@ from pgherd.postgres import statements
 from pgherd.postgres.connection import Connection, as_pgherd_error, execute_together, fetch
 from pgherd.postgres.ownership import read_ownership
 from pgherd.postgres.passwords import DEFAULT_ITERATIONS, make_verifier
+from pgherd.postgres.template_clients import naming_template_clients
 
 # log_statement logs before, log_min_duration_statement after, log_min_error_statement on failure. The settings of the
 # two extensions are accepted by a server without them as well. PostgreSQL 12 lacks log_min_duration_sample.
@@ -174,9 +175,11 @@ async def _run(conn: Connection, step: SqlStep) -> None:
         case RoleStep():
             await _run_role_step(conn, step)
         case CreateDatabase(is_closed=True):
-            await _create_closed_database(conn, step)
+            async with naming_template_clients(conn, step.describe()):
+                await _create_closed_database(conn, step)
         case CreateDatabase():
-            await _create_database(conn, step)
+            async with naming_template_clients(conn, step.describe()):
+                await _create_database(conn, step)
         case AlterDatabaseOwner():
             await _execute(conn, statements.alter_database_owner(step.database, step.owner))
         case InstallLookup():

@@ -14,7 +14,8 @@ from pgherd.act.clients import Clients, Target
 from pgherd.act.databases import SqlRun
 from pgherd.act.executor import act
 from pgherd.act.outcome import Failure, LeftOut
-from pgherd.act.sql import TimeSlice
+from pgherd.act.sql import TimeSlice, run_sql_step
+from pgherd.errors import DatabaseError
 from pgherd.facts.key import Key
 from pgherd.facts.verifiers import SCRAM
 from pgherd.kube.client import connect as connect_kube
@@ -88,6 +89,17 @@ async def test_a_long_run_continues_in_the_next_pass(server: Server, conn: Conne
         assert (await read_catalogs(conn, ["first", "second"])).roles.keys() == {"first"}
     finally:
         await conn.execute("DROP ROLE IF EXISTS first, second")
+
+
+@pytest.mark.long  # PostgreSQL waits five seconds for the client
+async def test_a_client_in_template1_is_named_with_a_fix(server: Server, conn: Connection) -> None:
+    step = CreateDatabase(reason="", database="later", owner="postgres")
+    async with connect(replace(server.address(), database="template1", application="pgAdmin")):
+        with pytest.raises(DatabaseError, match=r"client is in it: postgres from 127\S+ \(pgAdmin\)") as caught:
+            await run_sql_step(conn, step)
+        await conn.execute(str(caught.value).partition("or run: ")[2].encode())
+        await run_sql_step(conn, step)
+    await conn.execute("DROP DATABASE later")
 
 
 async def test_an_unreachable_server_is_tried_once_and_blocks_everything(clients: Clients) -> None:
