@@ -32,7 +32,7 @@ from pgherd.plan.operations.rebuild import rebuild
 from pgherd.plan.operations.restore import restore
 from pgherd.plan.operations.rollback import roll_back
 from pgherd.plan.operations.rotate import rotate
-from pgherd.plan.operations.run_once import delete_finished, record_names, refuse_repetition
+from pgherd.plan.operations.run_once import copy_names, delete_finished, record_names, refuse_repetition
 from pgherd.plan.operations.stages import apply_stage
 from pgherd.plan.operations.status import write_status
 from pgherd.plan.operations.steps import ForOperation
@@ -116,6 +116,7 @@ def plan_operations(cluster: Cluster, turns: Sequence[Turn]) -> Iterator[Step]:
         if turn.progress.phase in (Phase.RUNNING, Phase.PENDING) and turn.progress.recheck:
             name = turn.operation.metadata.name
             yield Wait(reason=f"PostgresOperation {name}: {turn.progress.message}", seconds=RECHECK)
+    yield from copy_names(cluster)
     yield from delete_finished(cluster)
 
 

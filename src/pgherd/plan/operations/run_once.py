@@ -4,6 +4,8 @@ Invariant: if an operation can discard data or move the lead, its name is record
 first step. Its own status is not enough, because a recreated object has none. An operation of pgherd needs no record:
 no tool has its file, and it names the UID of the resource, which a restored namespace does not keep.
 
+The data can outlive its resource, so each claim has a copy of the declared names. A new resource starts with those.
+
 The operator deletes only operations that no tool would create again. The newest :data:`KEPT` of those stay, for at most
 :data:`KEPT_FOR`.
 """
@@ -17,6 +19,7 @@ import msgspec
 
 from pgherd.api.operation import KIND
 from pgherd.facts.operations import PostgresOperation
+from pgherd.facts.volume_kinds import DATA
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.pod_job import only_checks
 from pgherd.plan.operations.progress import Progress, failed
@@ -24,6 +27,7 @@ from pgherd.plan.operations.version import annotate
 from pgherd.plan.steps import Delete, PatchObject
 from pgjobs.keys import OPERATIONS_RUN
 
+ONCE = "an operation runs once for each name"
 KEPT = 20
 KEPT_FOR = timedelta(days=30)
 LONGEST_RECORD = 64 * 1024
@@ -64,9 +68,26 @@ def record_names(cluster: Cluster, starting: Iterable[PostgresOperation]) -> Ite
     generated = (*record.generated, *(one.metadata.name for one in due if one.metadata.generate_name))
     generated = tuple(name for name in generated if name in present)
     updated = Record(tuple(dict.fromkeys(declared)), tuple(dict.fromkeys(generated)))
-    if updated != record:
-        text = msgspec.json.encode(updated).decode() if updated != Record() else None
-        yield annotate(cluster, {OPERATIONS_RUN: text}, "an operation runs once for each name")
+    if updated != (record if _text(cluster) else Record()):
+        yield annotate(cluster, {OPERATIONS_RUN: _encoded(updated)}, ONCE)
+
+
+def copy_names(cluster: Cluster) -> Iterator[PatchObject]:
+    """Copy the resource's declared names to the claims."""
+    record = _read(cluster)
+    if record is None:
+        return
+    text = _encoded(Record(record.declared))
+    for name, claim in cluster.observed.volumes_of(DATA).claims.items():
+        if claim.metadata.annotations.get(OPERATIONS_RUN) != text and not claim.metadata.deleting:
+            yield PatchObject(
+                reason=ONCE,
+                kind="PersistentVolumeClaim",
+                namespace=claim.metadata.namespace,
+                name=name,
+                patch={"metadata": {"annotations": {OPERATIONS_RUN: text}}},
+                what="record the operations that have run",
+            )
 
 
 def delete_finished(cluster: Cluster) -> Iterator[Delete]:
@@ -101,8 +122,20 @@ def _text(cluster: Cluster) -> str:
 
 
 def _read(cluster: Cluster) -> Record | None:
-    """Return None if the record is unreadable."""
+    """Return the resource's record, or else that of the claims. Return None if the resource's is unreadable."""
+    if text := _text(cluster):
+        return _decoded(text)
+    claims = cluster.observed.volumes_of(DATA).claims.values()
+    copies = (_decoded(claim.metadata.annotations.get(OPERATIONS_RUN, "{}")) for claim in claims)
+    return Record(tuple(dict.fromkeys(name for copy in copies if copy for name in copy.declared)))
+
+
+def _decoded(text: str) -> Record | None:
     try:
-        return msgspec.json.decode(_text(cluster) or "{}", type=Record)
+        return msgspec.json.decode(text, type=Record)
     except msgspec.MsgspecError:
         return None
+
+
+def _encoded(record: Record) -> str | None:
+    return msgspec.json.encode(record).decode() if record != Record() else None

@@ -12,6 +12,7 @@ from pgherd.plan.operations.run_once import KEPT, LONGEST_RECORD
 from pgherd.plan.operations.steps import CreateOperation
 from pgherd.plan.steps import PatchObject
 from pgjobs.keys import CREATED_BY, OPERATIONS_RUN
+from tests.pgherd.plan.claims import bound_claim
 from tests.pgherd.plan.operation_lines import told, write
 from tests.pgherd.plan.upgrades import ANY, SPEC, WAS
 from tests.pgherd.plan.worlds import LEADER, REPLICA, plan
@@ -50,6 +51,22 @@ def test_the_name_is_recorded_between_the_status_and_the_first_step():
 def test_an_object_that_is_created_again_changes_nothing(action):
     arguments = {name: {"at": "latest", "to": "18"}.get(name, "acid-demo-1") for name in KINDS[action].required}
     assert told(MEMBERS, declared(action, **arguments), **recording({"declared": ["wish"]})) == [REFUSAL]
+
+
+def test_a_resource_that_is_created_again_takes_the_names_from_its_claims():
+    claims = [bound_claim(0, **recording('{"declared":["wish"]}')["metadata"]), bound_claim(1)]
+    refusal, record, copy = told(MEMBERS, declared("Restore", at="latest"), *claims)
+    assert refusal == REFUSAL
+    assert record.startswith(f"note {OPERATIONS_RUN}")
+    assert copy.startswith("record the operations that have run")
+    assert "pgdata-acid-demo-1" in copy
+
+
+def test_the_claims_follow_the_resource_if_the_user_removes_a_name():
+    claim = bound_claim(0, **recording({"declared": ["old", "wish"]})["metadata"])
+    steps = plan(MEMBERS, extra=[ANY, claim], **recording({"declared": ["wish"]})).steps
+    (copy,) = (step for step in steps if isinstance(step, PatchObject) and step.name == "pgdata-acid-demo-0")
+    assert json.loads(copy.patch["metadata"]["annotations"][OPERATIONS_RUN]) == {"declared": ["wish"]}
 
 
 def test_each_action_that_replaces_the_data_or_disturbs_for_a_new_leader_runs_once():

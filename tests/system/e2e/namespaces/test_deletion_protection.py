@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from tests.support.kube import operation_objects
 from tests.support.platform.clusters import Cluster, Writer, manifest
 from tests.support.platform.disasters import CLAIMS, archive_of, silence
 from tests.support.platform.platforms import eventually, platform
@@ -45,6 +46,8 @@ def test_a_deleted_resource_leaves_its_database_to_the_next_one(way, finalizers)
         wait_backed_up(cluster)
         before, archives = children(cluster), [archive_of(place, cluster)]
         with Writer(cluster) as writer:
+            operation_objects.begin(cluster, "Switchover", "once")
+            operation_objects.ended(cluster, "once")
             command(place, "set", cluster.name, "deletionProtection=true")
             cluster.wait_settled(members=1)
             assert "first run: pgherd set -n default" in pgherd(place, "delete", cluster.name, "--yes").stderr
@@ -55,7 +58,12 @@ def test_a_deleted_resource_leaves_its_database_to_the_next_one(way, finalizers)
 
         assert "apply its manifest again" in pgherd(place, "status", cluster.name).stderr
         password = cluster.password("zalando")
+        if api.find(declared := f"{operation_objects.objects(api)}/{cluster.name}-once"):
+            api.call("DELETE", declared)
+            eventually(lambda: not api.find(declared), "the prune has removed the operation")
         cluster.create(**SPEC, deletionProtection=True)
+        operation_objects.begin(cluster, "Switchover", "once")
+        assert "has run before" in operation_objects.ended(cluster, "once")["message"]
         eventually(lambda: any(archive_of(place, cluster).rglob("*sentinel*")), "the new archive has a backup")
         wait_backed_up(cluster)
         assert (cluster.password("zalando"), writer.lost()) == (password, set())
