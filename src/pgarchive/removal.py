@@ -67,17 +67,18 @@ def _wal_objects(archive: Archive, contents: Contents, deletion: Deletion) -> It
         if piece.segment in followers or Segment.parse(piece.segment, contents.segment_size) in gone:
             yield piece.name
     last = max(gone).plus(1) if gone else None
+    keeps_none = gone.issuperset(contents.segments) and set(deletion.backups).issuperset(contents.by_name)
     for stored in archive.store.tree(WAL_DIRECTORY) if last else ():
         name, _ = split_name(stored.name.removeprefix(f"{WAL_DIRECTORY}/"))
         try:
             segment = Segment.parse(name[:24], contents.segment_size)
         except ValueError:
             continue
-        if last and segment > last:
+        if last and segment > last and not keeps_none:
             return
         # A complete segment that is not in the snapshot arrived later and may be needed.
-        left_over = not is_segment(name) and segment not in contents.segments and segment.plus(-1) in gone
-        if segment in gone or left_over:
+        is_incomplete = not is_segment(name) and segment not in contents.segments
+        if segment in gone or (is_incomplete and (keeps_none or segment.plus(-1) in gone)):
             yield stored.name
 
 

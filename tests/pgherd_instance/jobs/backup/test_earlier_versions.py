@@ -41,6 +41,8 @@ def test_a_member_deletes_them_only_with_consent(tmp_path: Path, is_shared: bool
     store_rolled_back_upgrade(tmp_path / "wal", UPGRADED)
     old, new = ({"WALG_FILE_PREFIX": f"{tmp_path}/wal/{major}"} for major in (17, 18))
     earlier, agreed = open_archive(old), {CONSENT: "true"}
+    partial = f"wal_005/{65537:08X}{1:016X}.partial.lz4"
+    earlier.store.write(partial, [b""])
     before = list_contents(earlier)
     assert "PostgreSQL 17 stay until you set" in expire_earlier_versions(new, CURRENT, 2)
     with holds.holding(earlier.store, before, before.backups):
@@ -52,6 +54,7 @@ def test_a_member_deletes_them_only_with_consent(tmp_path: Path, is_shared: bool
     for variables in (old, new):
         assert not expire_earlier_versions(variables | agreed, CURRENT, 2)
     assert bool(list_contents(earlier).backups) == bool(list_contents(earlier).segments) == is_shared
+    assert bool(earlier.store.stat(partial)) == is_shared
     assert list_contents(open_archive(new)).backups
 
 
