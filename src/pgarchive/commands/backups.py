@@ -208,6 +208,7 @@ def describe(backup: Backup) -> Mapping[str, Any]:
         "timeline": backup.timeline,
         "parent": backup.parent.name if backup.parent else None,
         "noIncrement": backup.no_increment,
+        "corruptPages": list(backup.corrupt_pages),
         "permanent": backup.permanent,
         "serverVersion": backup.server_version,
         "systemIdentifier": str(backup.system_identifier),

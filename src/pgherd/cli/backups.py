@@ -200,7 +200,9 @@ def remarks(backups: Sequence[Mapping[str, Any]]) -> list[str]:
     """Warnings about the latest backups."""
     bad = [backup for backup in backups if (backup.get("proof") or {}).get("problem")][-1:]
     full = [backup for backup in backups[-1:] if backup.get("noIncrement")]
+    corrupt = [backup for backup in backups if backup.get("corruptPages")]
     return [
+        *(f"{backup['name']} has corrupt pages: {', '.join(backup['corruptPages'])}" for backup in corrupt),
         *(f"{backup['name']} failed verification: {backup['proof']['problem']}" for backup in bad),
         *(f"{backup['name']} was not tested: {backup['notTested']}" for backup in backups if backup.get("notTested")),
         *(

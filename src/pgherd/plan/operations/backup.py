@@ -61,7 +61,8 @@ def _go_on(cluster: Cluster, operation: PostgresOperation, begun: OperationStep,
     is_answer = operation.metadata.uid in archive.answered and archive.tried < archive.backup
     is_later = is_answer or archive.backup >= (begun.start_time or "")
     if archive.backup != begun.before.get("backup", "") and is_later and not is_working:
-        return succeeded(f"the base backup of {archive.backup} is complete")
+        damage = f", but has corrupt pages: {archive.corrupt}. BackedUp names the fix" if archive.corrupt else ""
+        return succeeded(f"the base backup of {archive.backup} is complete{damage}")
     if archive.tried != begun.before.get("tried", "") and not is_working:
         return failed(archive.unsaved)
     name = begun.before.get("member", "")

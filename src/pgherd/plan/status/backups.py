@@ -26,7 +26,8 @@ OFF = "the parameter archive_mode is off, so no WAL is archived"
 NO_BASE = "the store answers; WAL can be restored only after a base backup"
 DISCARDED = "Until then, WAL is discarded before it fills the volume"
 CORRUPT_FIX = (
-    "Sound backups are kept. To fix: reinitialize that member from a sound one, or restore; then take a backup"
+    "Sound backups are kept. To fix: make sure that this member is a replica, and run pgherd rebuild for it. "
+    "If no other member is sound, restore. Then take a backup"
 )
 KEY_FIX = "To fix: put it back, or add it to spec.env as PGARCHIVE_EARLIER_KEY_1. The running pods still have it"
 LONGEST_JOB, RESTORES_PER_JOB = timedelta(days=2), 10

@@ -297,6 +297,13 @@ def test_a_backup_on_spilo_is_polled_until_the_pod_names_this_request() -> None:
     assert told([this, REPLICA], begun) == [write("Succeeded", f"the base backup of {ZERO} is complete")]
 
 
+def test_a_backup_names_its_corrupt_pages() -> None:
+    begun = running("base backup", "11:59:00", backup=PREVIOUS_BACKUP["backup"], tried="", member=ONE)
+    members = archiving(backup="2026-03-02T11:59:58Z", corrupt=f"block 3 of base/5/1 on {ONE}")
+    (line,) = told(members, operation("Backup", status=begun))
+    assert f"is complete, but has corrupt pages: block 3 of base/5/1 on {ONE}" in line
+
+
 def test_a_backup_reports_its_progress() -> None:
     begun = running("base backup", "11:59:00", backup=PREVIOUS_BACKUP["backup"], tried="", member=ONE)
     (line,) = told(archiving(wanted=True, progress="storing base_1: 20 %"), operation("Backup", status=begun))
