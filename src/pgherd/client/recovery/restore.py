@@ -181,8 +181,11 @@ def require(timestamp: RecoveryTime, windows: Sequence[Window]) -> None:
     elif timestamp > max(edges):
         reason = "that is after the last archived WAL"
         fix += ", and --at latest includes the last commit"
+    elif timestamp < min(edges):
+        reason = "that is before the oldest backup"
+        fix += ". If the cluster was created again, pgherd backups NAME --deleted lists its earlier archives"
     else:
-        reason = "that is before the oldest backup" if timestamp < min(edges) else "the archive has a gap there"
+        reason = "the archive has a gap there"
     asked = timestamp.astimezone(UTC).isoformat().replace("+00:00", "Z")
     raise PgherdError(f"{asked} cannot be restored: {reason}. To fix: {fix}")
 

@@ -130,7 +130,7 @@ def _continue_rollback(switch: Switch) -> Progress:
 
 def _conclude(switch: Switch, missing: str) -> Progress:
     version = switch.begun.before["version"]
-    message = f"rolled back to PostgreSQL {version}; set spec.postgresql.version to {version}"
+    message = f"rolled back to PostgreSQL {version}. Now set spec.postgresql.version to {version}"
     if switch.cluster.postgresql.spec.postgresql.version == version:
         message = "rolled back to the previous data"
     return succeeded("; ".join(filter(None, (message, missing))))
