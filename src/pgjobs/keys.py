@@ -126,7 +126,10 @@ LOGICAL_UPGRADE = _annotation(
     "The version that a logical upgrade serves. No upgrade in place starts for it, even if that operation vanishes.",
 )
 OPERATIONS_RUN = _annotation(
-    "pgherd.io/operations-run", _CLUSTER, _OPERATOR, "The names of the declared operations that do not run again."
+    "pgherd.io/operations-run",
+    _CLUSTER,
+    _OPERATOR,
+    "The names of the declared operations that do not run again. The cluster's claims have a copy.",
 )
 CREATED_BY = _annotation(
     "pgherd.io/created-by",
