@@ -103,9 +103,11 @@ class WalArchive:
                 at += len(piece)
             return at == size
 
-    def push_tail(self, piece: tails.Piece, content: Iterable[bytes]) -> None:
-        """Store a piece of an incomplete segment. Raises Unavailable, NotOwner."""
-        self._store.write(replace(piece, suffix=self._codec.suffix).name, self._codec.encode(content))
+    def push_tail(self, piece: tails.Piece, content: Iterable[bytes]) -> tails.Piece:
+        """Store a piece of an incomplete segment, and return it with its suffix. Raises Unavailable, NotOwner."""
+        stored = replace(piece, suffix=self._codec.suffix)
+        self._store.write(stored.name, self._codec.encode(content))
+        return stored
 
     def tails_from(self, segment: str) -> list[tails.Piece]:
         """Return the pieces of this segment and of all later names. Raises Unavailable."""
@@ -158,7 +160,7 @@ class WalArchive:
             return self.read(name) if self.has(name) else [tail]
         # A history file outlives all backups, so it may be from before the first key.
         codec = self._codec.accepting_plain if is_history(name) else self._codec
-        return codec.decode(*self._open(name))
+        return codec.decode(*self.stored(name))
 
     def has(self, name: str) -> bool:
         """True if this file is archived. Raises Unavailable."""
@@ -222,6 +224,10 @@ class WalArchive:
         return self._store
 
     @property
+    def codec(self) -> Codec:
+        return self._codec
+
+    @property
     def guard(self) -> OwnershipGuard | None:
         """The check of the archive's owner; None outside a cluster."""
         return self._store.guard if isinstance(self._store, GuardedStore) else None
@@ -237,7 +243,7 @@ class WalArchive:
         for stored in self._store.tree(WAL_DIRECTORY, f"{WAL_DIRECTORY}/{after}" if after else ""):
             yield split_name(stored.name.removeprefix(f"{WAL_DIRECTORY}/"))[0]
 
-    def _open(self, name: str) -> tuple[str, Iterator[bytes]]:
+    def stored(self, name: str) -> tuple[str, Iterator[bytes]]:
         """Return the object that holds this file, whatever its compression, and its stored bytes.
 
         The unlikely names are tried at once, because a promotion waits for several files that do not exist.

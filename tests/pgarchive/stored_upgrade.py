@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import struct
+from collections.abc import Iterable
 from datetime import UTC, datetime
 from functools import cache
 from pathlib import Path
@@ -26,19 +27,23 @@ ROLLED_BACK = UPGRADED.after(SwitchKind.ROLLBACK, NEW, OLD, time_of(26))
 def store_rolled_back_upgrade(root: Path, history: History) -> None:
     """Write the version directories below ``root``. Each segment has one commit, at the time of its upload."""
     for generation, first, hours in ((OLD, 10, [*range(10, 20), *range(27, 37)]), (NEW, 21, range(21, 26))):
-        directory = root / str(generation.major)
-        (directory / WAL_DIRECTORY).mkdir(parents=True)
-        archive = open_archive({"WALG_FILE_PREFIX": str(directory)})
-        backup = full_backup(first, generation=generation)
-        part = f"{BackupName.parse(backup.name).directory}/tar_partitions/part_001.tar"
-        archive.store.write(part, [tar.END])
-        archive.store.write(BackupName.parse(backup.name).sentinel, [sentinel.sentinel(backup)])
-        for number, hour in enumerate(hours, first):
-            file = directory / WAL_DIRECTORY / f"{Segment(1, number)}.lz4"
-            file.write_bytes(_compressed_segment(number, time_of(hour)))
-            os.utime(file, (time_of(hour).timestamp(),) * 2)
-        if generation == OLD:
-            switches.upload(archive.stores, history)
+        store_version(root, first, hours, generation)
+    switches.upload(open_archive({"WALG_FILE_PREFIX": str(root / str(OLD.major))}).stores, history)
+
+
+def store_version(root: Path, first: int, hours: Iterable[int], generation: Generation = OLD) -> None:
+    """Write one version's directory, with a backup in segment ``first``, and one segment for each hour."""
+    directory = root / str(generation.major)
+    (directory / WAL_DIRECTORY).mkdir(parents=True)
+    archive = open_archive({"WALG_FILE_PREFIX": str(directory)})
+    backup = full_backup(first, generation=generation)
+    part = f"{BackupName.parse(backup.name).directory}/tar_partitions/part_001.tar"
+    archive.store.write(part, [tar.END])
+    archive.store.write(BackupName.parse(backup.name).sentinel, [sentinel.sentinel(backup)])
+    for number, hour in enumerate(hours, first):
+        file = directory / WAL_DIRECTORY / f"{Segment(1, number)}.lz4"
+        file.write_bytes(_compressed_segment(number, time_of(hour)))
+        os.utime(file, (time_of(hour).timestamp(),) * 2)
 
 
 def _compressed_segment(number: int, commit: datetime) -> bytes:

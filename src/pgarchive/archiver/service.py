@@ -10,6 +10,7 @@ import logging
 import time
 from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
+from typing import Protocol
 
 from pgarchive.archiver import promotion, trouble
 from pgarchive.archiver.archived_until import archived_until, note_answer, note_end_of_primary
@@ -84,10 +85,19 @@ IDLE = 300.0
 """Seconds without a fetch after which the server is assumed to stream, and prefetched files are removed."""
 
 
+class Heartbeats(Protocol):
+    """The heartbeats of the archive's copy. ``sequence`` is the number of the last one."""
+
+    sequence: int | None
+
+    def follow(self, sequence: int) -> None: ...
+
+
 class Service:
     """Archives and fetches WAL for a data directory, which need not exist yet."""
 
-    def __init__(self, data: Path, archive: WalArchive, volume: Volume) -> None:
+    def __init__(self, data: Path, archive: WalArchive, volume: Volume, copy: Heartbeats | None = None) -> None:
+        self._copy = copy
         self._directory = WalDirectory(data, str(archive))
         self._directory.clear_all_marks()
         self._data, self._archive = data, archive
@@ -155,7 +165,11 @@ class Service:
         is_uninterrupted = time.time() < self._sent_at + 2 * heartbeat.INTERVAL
         previous = known if is_uninterrupted and known and known % LISTS_EVERY else None
         self._sent_at = time.time()
-        return heartbeat.send(guard.root, archived_until(self._data), guard.cluster.incarnation, previous)
+        least = self._copy.sequence + 1 if self._copy and self._copy.sequence else 0
+        sequence = heartbeat.send(guard.root, archived_until(self._data), guard.cluster.incarnation, previous, least)
+        if self._copy:
+            self._copy.follow(sequence)
+        return sequence
 
     def _read_heartbeat(self, guard: OwnershipGuard, known: int | None) -> int | None:
         self._sent_at = 0

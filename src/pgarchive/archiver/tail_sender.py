@@ -11,7 +11,7 @@ from __future__ import annotations
 import logging
 import os
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import BinaryIO, NoReturn
@@ -59,10 +59,12 @@ def interval_of(variables: Mapping[str, str]) -> float:
 
 
 class TailSender:
-    """Call :meth:`run`, or :meth:`step` every second, from one thread."""
+    """Call :meth:`run`, or :meth:`step` every second, from one thread. ``on_sent`` gets each stored piece."""
 
-    def __init__(self, data: Path, archive: WalArchive, interval: float) -> None:
-        self._archive, self._interval = archive, interval
+    def __init__(
+        self, data: Path, archive: WalArchive, interval: float, on_sent: Callable[[Piece], None] = lambda _: None
+    ) -> None:
+        self._archive, self._interval, self._on_sent = archive, interval, on_sent
         self._data, self._directory = data, WalDirectory(data, "")
         self._looked = self._covered = 0.0
         """Times of the last step as a primary, and of the archive's end. 0 means none and unknown."""
@@ -145,7 +147,7 @@ class TailSender:
         last_page = _read(file, end - PAGE, PAGE)
         covers = int((began - UNWRITTEN_FOR) * 1000)
         piece = Piece(str(segment), sent.piece.series if sent else covers, covers, start, end)
-        self._archive.push_tail(piece, self._content(file, segment, start, end))
+        self._on_sent(self._archive.push_tail(piece, self._content(file, segment, start, end)))
         self._sent, self._covered = _Sent(piece, checksum, last_page), began
 
     def _content(self, file: BinaryIO, segment: Segment, start: int, end: int) -> Iterator[bytes]:

@@ -71,20 +71,32 @@ def archiver(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
     from pgarchive.archiver.server import Server, watch
     from pgarchive.archiver.service import Service
     from pgarchive.archiver.tail_sender import TailSender, interval_of
+    from pgarchive.copy.state import VARIABLE as COPY
     from pgarchive.wal import open_archive
 
     signal.signal(signal.SIGTERM, signal.SIG_DFL)
     archive = open_archive(variables)
     forget_other_archives(options.data, str(archive))
-    service = Service(options.data, archive, Volume.of(options.data, variables))
-    tails = TailSender(options.data, archive, interval_of(variables))
+    volume, interval = Volume.of(options.data, variables), interval_of(variables)
+    threads = {"chain": ChainWatch(options.data, archive).run}
+    if variables.get(COPY):
+        from pgarchive.copy.follower import Follower
+        from pgarchive.copy.heartbeats import Heartbeats
+
+        follower, heartbeats = Follower(options.data, archive, variables), Heartbeats(options.data, variables)
+        service = Service(options.data, archive, volume, heartbeats)
+        threads["tails"] = TailSender(options.data, archive, interval, follower.add).run
+        threads |= {"copy": follower.run, "copy's heartbeats": heartbeats.run}
+    else:
+        service = Service(options.data, archive, volume)
+        threads["tails"] = TailSender(options.data, archive, interval).run
     # The periodic collections then skip the modules.
     gc.collect()
     gc.freeze()
     with Server(options.socket, service) as server:
         logger.info("archiving for %s", options.data)
         watch(service)
-        threading.Thread(target=tails.run, daemon=True, name="tails").start()
-        threading.Thread(target=ChainWatch(options.data, archive).run, daemon=True, name="chain").start()
+        for name, run in threads.items():
+            threading.Thread(target=run, daemon=True, name=name).start()
         server.serve_forever(poll_interval=3600)  # it polls only for shutdown(), which is never called
     return 0

@@ -74,10 +74,13 @@ def read_after(root: Store, known: int | None) -> Content | Heartbeat | None:
     return read(root)
 
 
-def send(root: Store, archived_until: float | None, sender: str = "", previous: int | None = None) -> int:
+def send(
+    root: Store, archived_until: float | None, sender: str = "", previous: int | None = None, least: int = 0
+) -> int:
     """Store the next heartbeat, and return its ``sequence``. The caller must be the owner. Raises Unavailable.
 
     A caller that has sent the newest heartbeat saves two requests by passing its sequence as ``previous``.
+    ``least`` keeps the numbers in step with those in another store.
     """
 
     def write(sequence: int) -> int:
@@ -87,7 +90,7 @@ def send(root: Store, archived_until: float | None, sender: str = "", previous: 
 
     if previous is None:
         previous = last.sequence if (last := read(root)) else -1
-    sequence = previous + 1
+    sequence = max(previous + 1, least)
     try:
         return write(sequence)
     except Refused:

@@ -80,8 +80,11 @@ class Namesakes:
     def succeed(self, archives: Iterable[Namesake], origin: Origin) -> None:
         """Record that the configured archive replaces these, as they are now."""
         replaces = {one.uid: one.heartbeat for one in archives if one.uid != self.uid}
-        origin = replace(origin, replaces=replaces)
-        if replaces and origin != self.origin(self.uid):
+        self.record(replace(origin, replaces=replaces))
+
+    def record(self, origin: Origin) -> None:
+        """Store the origin of the configured archive, if it replaces any."""
+        if origin.replaces and origin != self.origin(self.uid):
             self.root(self.uid).write(ORIGIN, [json.dumps(asdict(origin)).encode()])
 
     def _uids(self) -> list[str]:
