@@ -16,7 +16,7 @@ The file given at start (``localkube serve --config programs.yaml``) says, per i
         - kind: pgbouncer                    # appears as /usr/sbin/pgbouncer
         services: [PGHOST]                   # variables that name a service and get its address: there is no DNS
         hosts: [STANDBY_HOST]                # the same for variables that may also name a host of the world outside
-        folders: {BACKUPS: backups}          # variables that get a path in localkube's home, which outlives the pods
+        folders: {BACKUPS: backups}          # unless the pod sets them, they get a path in localkube's home
 
 ``{python}`` is an interpreter that a pod's user can run and that finds the packages of this environment. Nothing is
 ever downloaded by image name.

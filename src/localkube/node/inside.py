@@ -62,6 +62,9 @@ def environment(context: PodContext, container: Object, root: Path, image: Image
     context.volumes.write(root / "etc/kubeconfig", _kubeconfig(context).encode(), 0o600)
     variables = container_environment(context.volumes.sources, container, preset)
     for name, directory in image.folders.items():
+        if variables.get(name):
+            variables[name] = str(root / variables[name].lstrip("/"))
+            continue
         context.volumes.make_directory(context.volumes.home / directory)
         variables[name] = str(context.volumes.home / directory)
     for name in image.services:

@@ -46,7 +46,7 @@ def unpack(root: Path, major: int, origin: Sequence[str], patchelf: str, progres
 
     def fill(tree: Path) -> None:
         progress(f"{what}: downloading", 0.05)
-        packages = _download(tree.parent / "apt", *origin)
+        packages = download(tree.parent / "apt", *origin)
         progress(f"{what}: unpacking", 0.7)
         everything = tree.parent / "everything"
         for package in packages:
@@ -81,7 +81,7 @@ def _mirror(release: str) -> str:
     return mirror
 
 
-def _download(state: Path, package: str, *releases: str) -> list[Path]:
+def download(state: Path, package: str, *releases: str) -> list[Path]:
     """Return the package and its dependencies. The system's own package lists stay untouched."""
     for folder in ("lists/partial", "archives/partial"):
         (state / folder).mkdir(parents=True)
