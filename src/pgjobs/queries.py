@@ -34,11 +34,13 @@ class SamplesArguments(Struct, frozen=True, kw_only=True, omit_defaults=True):
         return self == SamplesArguments()
 
 
-class ArchiveArguments(Struct, frozen=True, kw_only=True):
+class ArchiveArguments(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The arguments of ``read-archive``. Its result is a list of :class:`ArchiveEntry`, the newest data first."""
 
     deleted: bool = False
     """Include the archives of all clusters that had this name."""
+    copy: bool = False
+    """Read the copy in the second store instead."""
 
 
 class ArchiveEntry(TypedDict):
@@ -54,5 +56,7 @@ class ArchiveEntry(TypedDict):
     location: NotRequired[Mapping[str, Any]]
     history: NotRequired[Any]
     owner: NotRequired[Mapping[str, Any] | None]
+    copy: NotRequired[bool]
+    """True if it is from the second store. An older image ignores that argument."""
     foreign: NotRequired[bool]
     """True if the cluster that asks may not write to this archive."""

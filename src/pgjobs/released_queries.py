@@ -27,7 +27,8 @@ def command(request: Request) -> list[str]:
         if samples.only_incidents:
             return [program, "incidents"]
         return [program, "now" if samples.at is None else str(samples.at), str(samples.seconds)]
-    return [program, "--deleted"] if request.arguments_as(ArchiveArguments).deleted else [program]
+    archive = request.arguments_as(ArchiveArguments)
+    return [program, *(["--deleted"] if archive.deleted else []), *(["--copy"] if archive.copy else [])]
 
 
 def answer(kind: str, status: int, output: str, errors: str) -> Answer:

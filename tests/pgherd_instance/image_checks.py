@@ -35,8 +35,9 @@ def image(installation: Path, major: int, kind: str = CURRENT) -> Iterator[Path]
             (root / directory).mkdir(parents=True)
         (root / "dev/termination-log").touch()
         if kind == CURRENT:
-            (root / "usr/bin/check-image").write_text(f'exec {sandbox.python} -m pgherd_instance check-image "$@"')
-            (root / "usr/bin/check-image").chmod(0o755)
+            for program in (root / "usr/bin/check-image", root / "usr/bin/read-archive"):
+                program.write_text(f'exec {sandbox.python} -m pgherd_instance {program.name} "$@"')
+                program.chmod(0o755)
         for path in (root, *root.rglob("*")):
             sandbox.own(path)
         (root / f"usr/lib/postgresql/{major}").symlink_to(installation)

@@ -337,6 +337,39 @@ spec:
                     description: '`true`: a new cluster continues the latest archive of its name and namespace. It starts
                       empty, or from `clone`, only if the store has none. `false`: this cluster replaces those archives without
                       their data. If unset, it warns about them. Needs pgherd''s image.'
+                  copy:
+                    type: object
+                    properties:
+                      destination:
+                        type: string
+                        pattern: ^(s3|gs|azure)://[a-zA-Z0-9][-._a-zA-Z0-9]*(/[-_=a-zA-Z0-9][-._=a-zA-Z0-9]*)*/?$
+                        description: '`s3://BUCKET`, `gs://BUCKET` or `azure://CONTAINER`, optionally with a path. The copy
+                          is below it, in `spilo/CLUSTER/UID`. Choose another provider or account than that of the first archive.'
+                      endpoint:
+                        type: string
+                        pattern: ^https?://[^@ ]+$
+                        description: Address of a store other than the provider's, such as MinIO.
+                      region:
+                        type: string
+                        description: Region of an S3 bucket. AWS usually needs none.
+                      storageAccount:
+                        type: string
+                        description: Storage account of an Azure container.
+                      secretName:
+                        type: string
+                        pattern: ^[a-z0-9][-.a-z0-9]*$
+                        description: Secret with the same keys as that of `spec.backup.secretName`. Without it, pods use their
+                          identity. Pods read it when they start.
+                      retain:
+                        type: integer
+                        format: int32
+                        minimum: 1
+                        description: Keep this many base backups and this many days in the copy. The default is that of the
+                          first archive.
+                    required:
+                    - destination
+                    description: A second store, which gets a copy of the backups and the WAL. PostgreSQL never waits for
+                      it. `recover` reads both stores. Needs pgherd's image.
                 description: Object store, schedule and retention of this cluster's backups.
               clientCertificates:
                 type: object

@@ -352,7 +352,7 @@ groups:
       summary: >-
         {{ if eq $labels.condition "BackupProved" }}The newest base backup of {{ $labels.namespace }}/{{ $labels.postgresql }} could not be restored
         {{- else if eq $labels.condition "Dumped" }}The last logical backup of {{ $labels.namespace }}/{{ $labels.postgresql }} failed
-        {{- else if $labels.condition }}The last base backup of {{ $labels.namespace }}/{{ $labels.postgresql }} failed
+        {{- else if $labels.condition }}The last base backup of {{ $labels.namespace }}/{{ $labels.postgresql }} or its copy failed
         {{- else }}The newest base backup of {{ $labels.namespace }}/{{ $labels.postgresql }} is {{ $value | humanizeDuration }} old{{ end }}
       description: "Run: pgherd backups -n {{ $labels.namespace }} {{ $labels.postgresql }}"
       runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PostgresBackupTooOld.md

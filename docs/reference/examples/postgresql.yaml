@@ -136,6 +136,22 @@ spec:
     # or from `clone`, only if the store has none. `false`: this cluster replaces those archives
     # without their data. If unset, it warns about them. Needs pgherd's image.
     recover: true
+    # A second store, which gets a copy of the backups and the WAL. PostgreSQL never waits for it.
+    # `recover` reads both stores. Needs pgherd's image.
+    copy:
+      # `s3://BUCKET`, `gs://BUCKET` or `azure://CONTAINER`, optionally with a path. The copy is below
+      # it, in `spilo/CLUSTER/UID`. Choose another provider or account than that of the first archive.
+      destination: "s3://offsite"
+      # Address of a store other than the provider's, such as MinIO.
+      endpoint: "https://minio.example.org:9000"
+      # Region of an S3 bucket. AWS usually needs none.
+      region: "eu-north-1"
+      # Secret with the same keys as that of `spec.backup.secretName`. Without it, pods use their
+      # identity. Pods read it when they start.
+      secretName: "example"
+      # Keep this many base backups and this many days in the copy. The default is that of the first
+      # archive.
+      retain: 30
   # Bootstrap from another cluster. Only matters on first initialisation, but stays in the pod
   # environment. Ignored when `cluster` is an empty string.
   clone:

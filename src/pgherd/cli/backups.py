@@ -16,6 +16,7 @@ from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
 from pgherd.client.objects import Object, conditions_of
 from pgherd.client.recovery.archive import ArchiveContent, Window, archive_content
+from pgherd.client.recovery.archive_copy import copy_content, has_copy
 from pgherd.client.recovery.deleted import FoundArchive, Owner, archives_of_name
 from pgherd.client.recovery.location import clone_sections
 from pgherd.client.recovery.sizes import shown_data_size
@@ -31,12 +32,20 @@ async def show(invocation: Invocation, name: str, form: Format) -> None:
     """Print base backups and recovery windows. Raises PgherdError if there is no archive."""
     async with invocation.session() as session:
         resource = await find(session, name, for_backups=True)
-        content = replace(await archive_content(session, name), uid=resource["metadata"]["uid"])
+        copy = await _copy(session, name) if has_copy(resource) else None
+        try:
+            content = replace(await archive_content(session, name), uid=resource["metadata"]["uid"])
+        except PgherdError:
+            if copy is not None and not form.for_programs:
+                _print_copy(copy)
+            raise
         is_recovering = _is_recovering(resource, content)
         earlier = await _earlier_archives(session, name) if is_recovering else ()
     if form.for_programs:
         others = [{"version": other.major, "restorable": _windows(other)} for other in content.others]
         described = {**_described(content), "otherVersions": others}
+        if copy is not None:
+            described["copy"] = {"error": str(copy)} if isinstance(copy, PgherdError) else _described_copy(copy)
         if is_recovering:
             described["earlierArchives"] = None if earlier is None else list(map(_with_owner, earlier))
         output.data(described, form)
@@ -51,7 +60,38 @@ async def show(invocation: Invocation, name: str, form: Format) -> None:
         if other.major < content.major and not (resource["spec"].get("backup") or {}).get("expireEarlierVersions"):
             size = readable(sum(backup["compressedSize"] for backup in other.backups))
             output.say(f"  its backups ({size}) and WAL stay until you set spec.backup.expireEarlierVersions")
+    if copy is not None:
+        _print_copy(copy)
     output.say(f"uid of this archive, for spec.clone.uid: {content.uid}")
+
+
+async def _copy(session: Session, name: str) -> ArchiveContent | PgherdError:
+    """An error of the second store must not hide the first."""
+    try:
+        return await copy_content(session, name)
+    except PgherdError as error:
+        return error
+
+
+def _described_copy(copy: ArchiveContent) -> Mapping[str, Any]:
+    others = [{"version": other.major, "restorable": _windows(other)} for other in copy.others]
+    return {"backups": copy.backups, "restorable": _windows(copy), "otherVersions": others}
+
+
+def _print_copy(copy: ArchiveContent | PgherdError) -> None:
+    if isinstance(copy, PgherdError):
+        output.say(f"copy: {copy}", style="red")
+        return
+    for content in (copy, *copy.others):
+        version = "" if content is copy else f" of PostgreSQL {content.major}"
+        for window in content.windows or ():
+            output.say(f"copy{version}: {_range(window)} can be restored")
+    if not copy.windows:
+        output.say("copy: nothing can be restored yet")
+    if proved := [backup for backup in copy.backups if backup.get("proof") and not backup["proof"]["problem"]]:
+        output.say(f"copy: {proved[-1]['name']} was verified at {_proof(proved[-1]['proof'])}")
+    for remark in remarks([{**backup, "noIncrement": ""} for backup in copy.backups]):
+        output.say(f"copy: {remark}")
 
 
 def _is_recovering(resource: Object, content: ArchiveContent) -> bool:

@@ -45,6 +45,7 @@ from pgherd.client.recovery.timestamps import RecoveryTime, read_recovery_time
 from pgherd.client.session import Session
 from pgherd.client.views.members import read_members, readable
 from pgherd.client.views.overview import find
+from pgherd.conditions.problems import is_restorable
 from pgherd.errors import Forbidden, PgherdError
 from pgherd.facts.temporary_clone import expiry_of
 from pgherd.kube.resources import POSTGRESQLS
@@ -116,7 +117,7 @@ async def clone(invocation: Invocation, name: str, options: CloneOptions) -> Non
 async def plan_clone(session: Session, name: str, new: NewClone) -> Object:
     """Describe the clone, and return its manifest. The latest data comes from the archive, if there is a backup."""
     source, timestamp, cost = await find(session, name, for_backups=True), new.timestamp, None
-    if timestamp is None and conditions_of(source).get(ConditionType.BACKED_UP, {}).get("status") == "True":
+    if timestamp is None and is_restorable(conditions_of(source).get(ConditionType.BACKED_UP, {})):
         timestamp = LATEST
     if timestamp is None:
         await primary(session, name, await read_members(session, name, ask_patroni=False))

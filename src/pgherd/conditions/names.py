@@ -113,6 +113,7 @@ class Reason(StrEnum):
     NO_BACKUP = "NoBackup"
     BACKUP_FAILED = "BackupFailed"
     NOT_RESTORABLE = "NotRestorable"
+    COPY_BEHIND = "CopyBehind"
     CORRUPT_PAGES = "CorruptPages"
     PROVED = "Proved"
     NOT_PROVED = "NotProved"

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from pgherd.conditions.names import Reason
 from pgherd.conditions.table import CONDITIONS, Meaning, Severity, Topic
 
 Condition = Mapping[str, Any]
@@ -24,6 +25,11 @@ def meaning_of(condition: Condition) -> Meaning:
 def topic_of(condition: Condition) -> Topic:
     description = CONDITIONS.get(condition.get("type", ""))
     return description.topic if description else Topic.SERVING
+
+
+def is_restorable(backed_up: Condition) -> bool:
+    """True if this condition BackedUp says that the first archive restores the cluster."""
+    return backed_up.get("status") == "True" or backed_up.get("reason") == Reason.COPY_BEHIND
 
 
 def is_problem(condition: Condition) -> bool:

@@ -261,6 +261,11 @@ CONDITIONS: Mapping[str, Description] = {
                 "no backup leads to the latest data with the present credentials and keys",
                 "runbooks/PostgresNotRestorable.md",
             ),
+            Reason.COPY_BEHIND: Meaning(
+                WARNING,
+                "the first archive is sound, but its copy is five minutes behind or cannot be restored",
+                "second-store.md#if-the-copy-is-behind",
+            ),
             Reason.CORRUPT_PAGES: Meaning(
                 ACTION,
                 "the newest base backup has corrupt pages; the message names them",

@@ -93,6 +93,9 @@ pass() {{
 """
 """Ends a check that has passed so far. It needs only PostgreSQL, so it also protects the way back to any image."""
 _TRY_IMAGE = """
+if [ -n "$COPY_WAL_BUCKET_SCOPE_SUFFIX" ] && ! read-archive --help 2>/dev/null | grep -q -e --copy; then
+  end 1 "the image does not support spec.backup.copy"
+fi
 if command -v check-image >/dev/null; then
   [ -n "$note$PGHERD_SORTING" ] || exec check-image "$@"
   check-image "$@" || exit

@@ -15,6 +15,21 @@ TAG = "archive"
 
 
 @dataclass(frozen=True)
+class ArchiveCopy:
+    """The leader's report on the copy in a second store. Fields that :class:`Archive` has too mean the same."""
+
+    since: str = ""
+    gaps: tuple[tuple[str, str], ...] = ()
+    broken: str = ""
+    within: int = 0
+    behind: str = ""
+    late: bool = False
+    """True if the copy has been behind for five minutes."""
+    problem: str = ""
+    """Reason why something is not copied, and the fix."""
+
+
+@dataclass(frozen=True)
 class Archive:
     """Status of the archive. An empty string means unknown or not applicable."""
 
@@ -76,6 +91,8 @@ class Archive:
     """Reason and fix if the archive belongs to another cluster."""
     warning: str = ""
     """Reason and fix if another cluster can write to the archive too."""
+    copy: ArchiveCopy | None = None
+    """None unless the leader has a copy, or a replica has one while no member leads."""
 
 
 def archive_of(members: Iterable[Member]) -> Archive | None:
@@ -125,6 +142,22 @@ def archive_of(members: Iterable[Member]) -> Archive | None:
         key=_text(leader, "key"),
         conflict=_text(leader, "conflict"),
         warning=_text(leader, "warning"),
+        copy=_copy([leader] if leader else reports),
+    )
+
+
+def _copy(tags: Iterable[Mapping[str, Any]]) -> ArchiveCopy | None:
+    report = next((tag["copy"] for tag in tags if isinstance(tag.get("copy"), Mapping)), None)
+    if report is None:
+        return None
+    return ArchiveCopy(
+        since=_text(report, "since"),
+        gaps=_gaps(report),
+        broken=_text(report, "broken"),
+        within=within if isinstance(within := report.get("within"), int) else 0,
+        behind=_text(report, "behind"),
+        late=report.get("late") is True,
+        problem=_text(report, "problem"),
     )
 
 

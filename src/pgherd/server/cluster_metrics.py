@@ -146,6 +146,11 @@ _FIGURES: tuple[tuple[str, str, Callable[[Reading], float | None]], ...] = (
         lambda reading: reading.recoverable_until,
     ),
     (
+        "pgherd_cluster_copy_recoverable_until_timestamp_seconds",
+        "Latest point in time that spec.backup.copy can restore: now, unless the copy lags.",
+        lambda reading: reading.copy_recoverable_until,
+    ),
+    (
         "pgherd_cluster_base_backup_timestamp_seconds",
         "End of the newest base backup.",
         lambda reading: seconds(reading.archive.backup) if reading.archive else None,

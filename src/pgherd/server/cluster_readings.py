@@ -174,6 +174,14 @@ class Reading:
             return seconds(stalled)
         return None if archive.unconfirmed else time.time()
 
+    @property
+    def copy_recoverable_until(self) -> float | None:
+        """The same for the copy in a second store. None if it cannot restore the latest data that it has."""
+        copy = self.archive.copy if self.archive and self.patroni.leader else None
+        if copy is None or not copy.since or copy.broken:
+            return None
+        return time.time() if copy.within else seconds(copy.behind)
+
 
 async def read_clusters(controller: Controller, namespaces: DeletedNamespaces) -> list[Reading]:
     """All clusters of this operator."""

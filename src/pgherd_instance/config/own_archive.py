@@ -19,7 +19,7 @@ from pgarchive.ownership import notes
 from pgarchive.ownership.record import without_version
 from pgherd_instance.config import wal_environment
 from pgherd_instance.config.environment import Environment
-from pgherd_instance.config.wal_environment import CLONE, OWN
+from pgherd_instance.config.wal_environment import CLONE, COPY, OWN
 from pgherd_instance.system import whole_files
 from pgherd_instance.system.volume import VolumeLayout
 
@@ -50,6 +50,8 @@ def prepare(environment: Environment, major: str) -> None:
         if (missing := missing_directory(environment, major)) and not _create(missing):
             layout.archiver.mkdir(parents=True, exist_ok=True)
             whole_files.write(layout.missing_archive, json.dumps(asdict(missing)))
+    if place := wal_environment.variables(environment, COPY, major).get(DIRECTORY):
+        _create(MissingDirectory(place, environment.variables[wal_environment.BUCKETS_DIRECTORY]))
     # The verdict may be about another path.
     notes.note_verdict(environment.paths.data, {})
     try:

@@ -1,8 +1,8 @@
 """Translates Spilo's archive variables into those of ``pgarchive`` and WAL-G (spec instance 1.11).
 
-A pod has up to three archives: its own (variables without a prefix), the source of a clone (``CLONE_``), and the source
-of a standby cluster (``STANDBY_``). Patroni and PostgreSQL must not see these variables, so each archive gets a
-directory with one file per variable. ``WALE_…`` applies unless the matching ``WALG_…`` is set.
+A pod has up to four archives: its own (variables without a prefix), the copy of that (``COPY_``), the source of a clone
+(``CLONE_``), and the source of a standby cluster (``STANDBY_``). Patroni and PostgreSQL must not see these variables,
+so each archive gets a directory with one file per variable. ``WALE_…`` applies unless the matching ``WALG_…`` is set.
 
 Differences from Spilo:
 
@@ -26,7 +26,7 @@ from pgarchive.ownership import guard, record
 from pgherd_instance.config.environment import Environment, is_on
 from pgherd_instance.system import whole_files
 
-OWN, CLONE, STANDBY = "", "CLONE_", "STANDBY_"
+OWN, COPY, CLONE, STANDBY = "", "COPY_", "CLONE_", "STANDBY_"
 
 _PASSED_ON = re.compile(
     r"(WALG|WALE|PGARCHIVE|AWS|GCS|AZURE|S3|SWIFT|OS|GOOGLE|YC|SSH)_\w+|GPG_KEY_ID|(?i:https?_proxy|no_proxy)|TOTAL_BG_UPLOADED_LIMIT"
@@ -63,6 +63,17 @@ _IDENTITY = re.compile(
 """Variables with credentials."""
 _ADDRESS = re.compile(r"(AWS|AZURE|GOOGLE|GCS)_\w+|WALG_S3_CA_CERT_FILE|WAL[EG]_S3_ENDPOINT")
 """Variables with a store's address or credentials."""
+_OF_THE_DATA = re.compile(
+    rf"WALG_(LIBSODIUM|PGP|GPG|COMPRESSION|ZSTD)_\w+|GPG_KEY_ID|{EARLIER_KEY}\w*|WALG_DOWNLOAD_CONCURRENCY"
+    r"|(?i:https?_proxy|no_proxy)"
+)
+"""Variables that apply to the stored bytes or to the whole pod, and so to both stores."""
+_WORKLOAD_IDENTITIES = (
+    ("AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_ROLE_ARN"),
+    ("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", "AWS_CONTAINER_CREDENTIALS_FULL_URI"),
+    ("AZURE_FEDERATED_TOKEN_FILE", "AZURE_CLIENT_ID", "AZURE_TENANT_ID"),
+)
+"""Variables with which a cloud gives the pod an identity."""
 _DIRECTIONS = "north|south|east|west|central|northeast|northwest|southeast|southwest"
 _REGION = re.compile(rf"(?<![a-z0-9])(?:af|ap|ca|cn|eu|il|me|mx|sa|us|us-gov)-(?:{_DIRECTIONS})-\d(?!\d)")
 
@@ -71,6 +82,7 @@ def directory(environment: Environment, archive: str) -> Path:
     """Return the directory with an archive's variables. The names are Spilo's."""
     endings = {
         OWN: "env",
+        COPY: "env-copy",
         CLONE: f"env-clone-{environment.variables.get('CLONE_SCOPE', '')}",
         STANDBY: "env-standby",
     }
@@ -85,6 +97,10 @@ def variables(environment: Environment, archive: str, version: str) -> Mapping[s
     """
     if archive == OWN and not is_on(environment.variables.get(ARCHIVED, "true")):
         return {}
+    if archive == COPY:
+        return _of_copy(environment, version)
+    if archive == CLONE and (source := _of_cloned_copy(environment)):
+        return source
     own, given = (_given(environment.variables, which) for which in (OWN, archive))
     if archive != OWN and given.get("AZURE_STORAGE_ACCOUNT", "") == own.get("AZURE_STORAGE_ACCOUNT"):
         # The operator names only the account of a clone's source.
@@ -98,11 +114,7 @@ def variables(environment: Environment, archive: str, version: str) -> Mapping[s
         given = {**_inherited(own, given), **given}
     # Earlier keys only read, so they suit a source in any place.
     given = {**{key: value for key, value in own.items() if key.startswith(EARLIER_KEY)}, **given}
-    found = {key: value for key, value in given.items() if _PASSED_ON.fullmatch(key) and value}
-    found = {key: value for key, value in found.items() if not key.endswith("_PREFIX")} | {name: prefix}
-    found |= {file: str(environment.paths.real(found[file])) for file in FILES if found.get(file, "").startswith("/")}
-    if name == "WALG_S3_PREFIX":
-        found |= _s3(found, prefix)
+    found = _passed_on(environment, given, name, prefix)
     if archive == CLONE and is_by_name:
         found[SOURCE_NAMESPACE] = environment.namespace
     if archive == OWN:
@@ -112,6 +124,46 @@ def variables(environment: Environment, archive: str, version: str) -> Mapping[s
             given.get("BACKUP_NUM_TO_RETAIN") or f"{NUMBERS['BACKUP_NUM_TO_RETAIN'].default}"
         )
     return {**found, "PGPORT": str(environment.port), "WALG_LOG_DESTINATION": "stderr"}
+
+
+def _passed_on(environment: Environment, given: Mapping[str, str], name: str, prefix: str) -> dict[str, str]:
+    found = {key: value for key, value in given.items() if _PASSED_ON.fullmatch(key) and value}
+    found = {key: value for key, value in found.items() if not key.endswith("_PREFIX")} | {name: prefix}
+    found |= {file: str(environment.paths.real(found[file])) for file in FILES if found.get(file, "").startswith("/")}
+    return found | dict(_s3(found, prefix) if name == "WALG_S3_PREFIX" else {})
+
+
+def _of_copy(environment: Environment, version: str) -> Mapping[str, str]:
+    """Return the variables of the copy. Its path always has the cluster's name and uid, and the version."""
+    given, own = _given(environment.variables, COPY), _given(environment.variables, OWN)
+    buckets = ((kind, scheme, given[name]) for kind, (scheme, (name, *_)) in _BUCKETS.items() if given.get(name))
+    kind, scheme, bucket = next(buckets, ("", "", ""))
+    suffix = given.get("WAL_BUCKET_SCOPE_SUFFIX", "")
+    if not (bucket and uid_in(suffix) and (first := variables(environment, OWN, version))):
+        return {}
+    name, root = f"WALG_{kind}_PREFIX", f"{scheme}://{bucket}"
+    if bucket.partition("/")[0] == ON_THIS_MACHINE and (folder := environment.variables.get(BUCKETS_DIRECTORY)):
+        name, root = "WALG_FILE_PREFIX", folder + bucket.removeprefix(ON_THIS_MACHINE)
+    given = {**given, **_shared_with_copy(own, given)}
+    found = _passed_on(environment, given, name, f"{root}/spilo/{environment.scope}{suffix}/wal/{version}")
+    found |= {record.CLUSTER: first[record.CLUSTER], record.UID: uid_in(suffix)}
+    found["BACKUP_NUM_TO_RETAIN"] = given.get("BACKUP_NUM_TO_RETAIN") or first["BACKUP_NUM_TO_RETAIN"]
+    return found | {key: first[key] for key in ("PGARCHIVE_EXPIRE_EARLIER_VERSIONS",) if key in first}
+
+
+def _of_cloned_copy(environment: Environment) -> Mapping[str, str]:
+    """Return the variables of a clone whose source is a copy. ``CLONE_COPY_…`` replace all other ``CLONE_…``."""
+    given, own = _given(environment.variables, CLONE + COPY), _given(environment.variables, OWN)
+    name = next((name for name in _PREFIXES if given.get(name)), "")
+    return _passed_on(environment, {**_shared_with_copy(own, given), **given}, name, given[name]) if name else {}
+
+
+def _shared_with_copy(own: Mapping[str, str], given: Mapping[str, str]) -> Mapping[str, str]:
+    """Return the keys, and the pod's identity unless the copy has credentials. No address or secret is shared."""
+    shared = [name for name in own if _OF_THE_DATA.fullmatch(name)]
+    if not any(_IDENTITY.fullmatch(name) and value for name, value in given.items()):
+        shared += [name for names in _WORKLOAD_IDENTITIES if all(map(own.get, names)) for name in names]
+    return {name: own[name] for name in shared}
 
 
 def cluster(environment: Environment) -> record.Cluster:

@@ -76,7 +76,8 @@ def helpers() -> list[int]:
 
 
 def is_backup(pid: int) -> bool:
-    return "\0pgherd_instance\0base-backup\0" in kernel_file(f"/proc/{pid}/cmdline")
+    command = kernel_file(f"/proc/{pid}/cmdline")
+    return any(f"\0pgherd_instance\0{name}\0" in command for name in ("base-backup", "copy-archive"))
 
 
 def private_memory(pid: int) -> int:

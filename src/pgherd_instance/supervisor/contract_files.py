@@ -18,10 +18,11 @@ from pathlib import Path
 import yaml
 
 from pgarchive.archiver.wal_directory import MARKS
+from pgarchive.copy.state import VARIABLE as COPY_VARIABLE
 from pgherd_instance.config import archive_settings, own_archive, wal_environment
 from pgherd_instance.config.environment import Environment
 from pgherd_instance.config.site import site_variables
-from pgherd_instance.config.wal_environment import CLONE, OWN, STANDBY
+from pgherd_instance.config.wal_environment import CLONE, COPY, OWN, STANDBY
 from pgherd_instance.jobs import bootstrap
 from pgherd_instance.system import supervision, whole_files
 from pgherd_instance.system.errors import ConfigurationError
@@ -127,11 +128,13 @@ def write_archives(environment: Environment, bin_dir: str) -> dict[str, str]:
     archiver's socket.
     """
     major = Path(bin_dir).parent.name
-    for archive in (OWN, CLONE, STANDBY):
+    copy = wal_environment.directory(environment, COPY) if wal_environment.variables(environment, COPY, major) else None
+    for archive in (OWN, COPY, CLONE, STANDBY):
         found = wal_environment.variables(environment, archive, major)
         if found:
-            site = site_variables(environment) if archive == OWN else {}
-            wal_environment.write(wal_environment.directory(environment, archive), {**site, **found})
+            site = site_variables(environment) if archive in (OWN, COPY) else {}
+            link = {COPY_VARIABLE: str(copy)} if copy and archive == OWN else {}
+            wal_environment.write(wal_environment.directory(environment, archive), {**site, **found, **link})
     own = wal_environment.variables(environment, OWN, major)
     own_archive.prepare(environment, major)
     if environment.clone_method == "CLONE_WITH_BASEBACKUP":
@@ -139,6 +142,7 @@ def write_archives(environment: Environment, bin_dir: str) -> dict[str, str]:
     if not own:
         return {}
     known = {supervision.WAL_ENVIRONMENT: str(wal_environment.directory(environment, OWN))}
+    known |= {supervision.COPY_ENVIRONMENT: str(copy)} if copy else {}
     if archive_settings.problem(environment, major):
         # The base backup program reports the problem in the cluster's status.
         return known

@@ -69,6 +69,8 @@ def of_this_pod(layout: VolumeLayout) -> list[Helper]:
             archiver = ["pgarchive", "--environment", archive, "archiver", str(layout.data), socket]
             helpers.append(Helper(lambda: archiver, ARCHIVER_INTERVAL))
         helpers.append(Helper(partial(_base_backup, layout, Path(archive))))
+        if copy := os.environ.get(supervision.COPY_ENVIRONMENT):
+            helpers.append(Helper(partial(_copy_archive, Path(archive), Path(copy))))
     helpers.append(Helper(UnfinishedRestore(layout), UPGRADE_INTERVAL))
     helpers.append(Helper(partial(_logical_upgrade, layout.directory), UPGRADE_INTERVAL))
     helpers.append(Helper(partial(_finish_switch, layout), REPEAT_INTERVAL))
@@ -105,6 +107,16 @@ def _base_backup(layout: VolumeLayout, variables: Path) -> list[str]:
     if not _claim_run(next_run, layout.check_needed, layout.backup_needed, layout.backup_request, *records):
         return []
     return [POD, "base-backup", "--environment", str(variables), "--next", str(next_run)]
+
+
+def _copy_archive(variables: Path, of_copy: Path) -> list[str]:
+    """Due on the leader: every hour, and after the archiver or the backup program has asked."""
+    # Imported on demand, because most pods have no copy.
+    from pgarchive.copy.state import State
+
+    state = State(of_copy)
+    is_due = state.leading.exists() and _claim_run(supervision.next_run_file(of_copy), state.request)
+    return [POD, "copy-archive", str(variables)] if is_due else []
 
 
 def _log_shipping(variables: Path) -> list[str]:

@@ -15,6 +15,8 @@ WAL_ENVIRONMENT = "PGHERD_WAL_ENVIRONMENT"
 """Variable that points to the directory with the archive's variables. Unset without an archive."""
 ARCHIVER_SOCKET = "PGHERD_ARCHIVER_SOCKET"
 """Variable with the archiver's socket. Unset without an archive."""
+COPY_ENVIRONMENT = "PGHERD_COPY_ENVIRONMENT"
+"""Variable that points to the directory with the variables of the archive's copy. Unset without a copy."""
 LOG_ENVIRONMENT = "PGHERD_LOG_ENVIRONMENT"
 """Variable that points to the directory with the variables of log shipping. Unset without a bucket for logs."""
 RETRY = 60

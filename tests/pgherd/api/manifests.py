@@ -125,6 +125,12 @@ spec:
     retain: 7
     expireEarlierVersions: true
     recover: true
+    copy:
+      destination: s3://offsite
+      endpoint: https://minio.example.org
+      region: eu-north-1
+      secretName: offsite
+      retain: 30
   additionalServices:
   - name: inside
     target: pooler

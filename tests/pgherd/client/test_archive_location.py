@@ -96,3 +96,19 @@ def test_archives_of_a_name_are_sorted_by_whose_they_are() -> None:
         ("a", "foreign"),
         ("b", "foreign"),
     ]
+
+
+def test_a_restore_from_the_second_store_uses_its_address_and_the_keys_and_has_no_copy() -> None:
+    original = source(WALG_LIBSODIUM_KEY="key", COPY_AZURE_ENVIRONMENT_NAME="AzureChinaCloud")
+    original["spec"]["backup"] = {"copy": {"destination": "azure://far", "storageAccount": "far", "secretName": "far"}}
+    second = Location("WALG_AZ_PREFIX", f"azure://far/spilo/acid-shop/{UID}/wal/18", fixed=False)
+    spec = restore_manifest(original, NOW, "acid-then", Location("", "", fixed=False, second=second))["spec"]
+    assert not spec["backup"]
+    given = {entry["name"]: entry.get("value", "from the Secret") for entry in spec["env"]}
+    of_operator = {"CLONE_SCOPE": "acid-shop", "CLONE_AZURE_STORAGE_ACCOUNT": "near", "AZURE_STORAGE_SAS_TOKEN": "near"}
+    read = archive("acid-then", {**OPERATOR, **given, **of_operator}, CLONE)
+    assert prefix(read) == second.of_all_versions
+    assert (read["AZURE_STORAGE_ACCOUNT"], read["AZURE_STORAGE_SAS_TOKEN"]) == ("far", "from the Secret")
+    assert (read["WALG_LIBSODIUM_KEY"], read["AZURE_ENVIRONMENT_NAME"]) == ("key", "AzureChinaCloud")
+    later = beside({**original, "spec": spec}, "acid-later")["spec"]["env"]
+    assert not [entry for entry in later if entry["name"].startswith("CLONE_")]

@@ -719,6 +719,13 @@ OWN_FIELDS = {
     "backup": _spec(
         backup={**_OWN_STORE, "schedule": "30 2 * * *", "retain": 14, "expireEarlierVersions": True, "recover": True}
     ),
+    "backup_copy": _spec(
+        {"backup": _OWN_STORE},
+        backup={**_OWN_STORE, "copy": {**_OWN_STORE, "destination": "s3://far", "secretName": "far", "retain": 30}},
+    ),
+    "backup_copy_azure+shared_store": Variation(
+        {"backup": {"copy": {"destination": "azure://far", "storageAccount": "account"}}}, _SHARED_STORE, _SHARED_KEYS
+    ),
     "backup_endpoint": _spec(
         {"backup": {"destination": "s3://team"}}, backup={**_OWN_STORE, "destination": "s3://team"}
     ),

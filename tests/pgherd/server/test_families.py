@@ -233,3 +233,20 @@ def test_a_plan_is_recorded_with_its_result() -> None:
     assert counters.steps == {("Delete", "failed"): 1, ("Delete", "done"): 1}
     counters.evict(KEY)
     assert not counters.last_passes
+
+
+@pytest.mark.parametrize(
+    ("copy", "expected"),
+    [
+        ({"since": "2026-01-01T00:00:00Z", "within": 30}, "now"),
+        ({"since": "2026-01-01T00:00:00Z", "behind": "2026-01-02T00:00:00Z"}, 1767312000),
+        ({"since": "2026-01-01T00:00:00Z", "within": 30, "broken": "a gap"}, None),
+        ({"within": 30}, None),
+    ],
+    ids=["current", "behind", "broken", "no backup"],
+)
+def test_the_latest_time_of_the_copy_is_exported(copy: Any, expected: float | str | None) -> None:
+    status = json.dumps({"role": "primary", "tags": {"archive": {"copy": copy}}})
+    found = families(patroni=by_their_pods([member("a-0", status)]))
+    until = found["pgherd_cluster_copy_recoverable_until_timestamp_seconds"].get(KEY)
+    assert until == (pytest.approx(time.time(), abs=60) if expected == "now" else expected)

@@ -9,7 +9,7 @@ import pytest
 
 from pgarchive.environment import read
 from pgherd_instance.config.environment import parse
-from pgherd_instance.config.wal_environment import CLONE, OWN, STANDBY, directory, has_directory, variables, write
+from pgherd_instance.config.wal_environment import CLONE, COPY, OWN, STANDBY, directory, has_directory, variables, write
 from tests.pgherd_instance.environments import A, B, C
 
 HERE = {"PGHERD_BUCKETS": "/srv", "WAL_BUCKET_SCOPE_PREFIX": ""}
@@ -34,6 +34,36 @@ def test_the_bucket_of_the_operator_becomes_a_complete_prefix() -> None:
         "PGPORT": "5432",
         "WALG_LOG_DESTINATION": "stderr",
     }
+
+
+UID = "5d0f7b1e-8f0a-4c57-9a51-0f8a6c1c2b3d"
+WITH_COPY = {**B, "COPY_WAL_S3_BUCKET": "far/away", "COPY_WAL_BUCKET_SCOPE_SUFFIX": f"/{UID}"}
+
+
+def test_the_copy_inherits_the_keys_and_the_retention_but_no_address_or_credential() -> None:
+    keys = {"WALG_LIBSODIUM_KEY": "new", "PGARCHIVE_EARLIER_KEY_1": "old"}
+    first = {"AWS_ENDPOINT": "https://near", "WALG_S3_SSE_C": "k" * 32, "WALG_S3_STORAGE_CLASS": "STANDARD_IA"}
+    assert variables(parse({**WITH_COPY, **keys, **first, "COPY_WALG_LIBSODIUM_KEY": "other"}), COPY, "17") == {
+        "WALG_S3_PREFIX": f"s3://far/away/spilo/acid-shop/{UID}/wal/17",
+        "WALG_S3_SSE": "AES256",
+        "AWS_INSTANCE_PROFILE": "true",
+        "BACKUP_NUM_TO_RETAIN": "7",
+        "PGARCHIVE_CLUSTER": "shop/acid-shop",
+        "PGARCHIVE_CLUSTER_UID": UID,
+        **keys,
+    }
+    assert variables(parse(WITH_COPY), OWN, "17") == variables(parse(B), OWN, "17")
+
+
+def test_a_copy_without_credentials_uses_the_identity_of_the_pod() -> None:
+    pod = {**WITH_COPY, "AWS_ROLE_ARN": "role", "AWS_WEB_IDENTITY_TOKEN_FILE": "/token"}
+    assert variables(parse(pod), COPY, "17")["AWS_ROLE_ARN"] == "role"
+    assert "AWS_ROLE_ARN" not in variables(parse({**pod, "COPY_AWS_ACCESS_KEY_ID": "far"}), COPY, "17")
+
+
+def test_there_is_no_copy_without_the_field_or_without_an_archive() -> None:
+    assert not variables(parse({**B, "COPY_WAL_S3_BUCKET": "of-a-sidecar"}), COPY, "17")
+    assert not variables(parse({**WITH_COPY, "PGHERD_ARCHIVE": "false"}), COPY, "17")
 
 
 def test_a_clones_source_elsewhere_inherits_nothing_and_may_be_of_any_version() -> None:

@@ -113,3 +113,10 @@ def test_a_newer_extension_version_and_a_missing_locale_are_refused() -> None:
 def test_the_startup_code_judges_the_options(options: dict[str, Any], reason: str) -> None:
     status, message = check(binaries(18), 18, Needs(), **options)
     assert (status, message[: len(reason)]) == (1, reason)
+
+
+def test_an_image_that_cannot_copy_the_archive_is_refused() -> None:
+    with_copy = {"COPY_WAL_BUCKET_SCOPE_SUFFIX": "/uid"}
+    refusal = (1, "the image does not support spec.backup.copy")
+    assert check(binaries(18), 18, Needs(), WITHOUT_PROGRAM, store=with_copy) == refusal
+    assert check(binaries(18), 18, Needs(), store=with_copy) == (0, "")

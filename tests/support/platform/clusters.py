@@ -266,6 +266,24 @@ cancelled while it waits for the synchronous replica is still acknowledged, with
 """
 
 
+class TimedRows(set[int]):
+    """Rows with the time of their acknowledgement."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.times: dict[int, float] = {}
+
+    def add(self, row: int) -> None:
+        self.times[row] = time.time()
+        super().add(row)
+
+    def seconds_lost(self, found: set[int]) -> float:
+        """Return the time after the last row that was found. Fail if an earlier row is missing."""
+        newest = max(self & found)
+        assert all(row > newest for row in self - found), "only the newest rows may be missing"
+        return max(self.times.values()) - self.times[newest]
+
+
 @dataclass
 class Writer:
     """A client that writes, records acknowledged rows and always reconnects.

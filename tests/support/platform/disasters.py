@@ -15,11 +15,19 @@ from tests.support.platform.clusters import Cluster
 from tests.support.platform.platforms import Platform, broken_invariants, eventually
 
 CLAIMS = "persistentvolumeclaims"
+MOST_LOST_WITH_COPY = 15.0
+"""Seconds of commits that may be lost together with the first store."""
+COPY_IN_FOLDER = {"destination": "s3://on-this-machine/offsite"}
 
 
 def archive_of(place: Platform, cluster: Cluster) -> Path:
     """Return the folder with a directory for each major version."""
     return place.home / "archives/spilo" / cluster.name / cluster.resource["metadata"]["uid"] / "wal"
+
+
+def copy_of(place: Platform, cluster: Cluster) -> Path:
+    """Like :func:`archive_of`, for a cluster with ``COPY_IN_FOLDER``."""
+    return place.home / "archives/offsite" / archive_of(place, cluster).relative_to(place.home / "archives")
 
 
 @contextlib.contextmanager

@@ -5,8 +5,11 @@ from __future__ import annotations
 import re
 from zoneinfo import ZoneInfo
 
+from pgarchive.store import open_store
 from tests.support.kube.api_client import eventually
 from tests.support.servers.etcd_server import etcd_server
+from tests.support.stores.object_stores import AZURE_ACCOUNT, AZURE_KEY, S3_KEYS, Servers
+from tests.support.stores.object_stores import BUCKET as CONTAINER
 from tests.system.manual.reader import MARKS, Reader, passed_second, reading
 from tests.system.manual.shop import (
     COUNT,
@@ -121,6 +124,29 @@ def test_disaster() -> None:
         reader.turn_to("acid-shop", backup=lost["spec"]["backup"])
         reader.run("clone:")
         assert reader.sql(COUNT, database="postgres") == 3
+
+
+def test_second_store() -> None:
+    with reading("second-store.md") as reader, bucket(reader) as endpoint, Servers() as far:
+        address = far.variables("azure", "")["AZURE_STORAGE_ENDPOINT"]
+        reader.replacements |= {
+            "destination: azure://shop-offsite": f"endpoint: {address}\n      destination: azure://{CONTAINER}",
+            "azure://shop-offsite": f"azure://{CONTAINER}",
+            "shopoffsite": AZURE_ACCOUNT,
+        }
+        reader.shell("kubectl create secret generic shop-backups --from-env-file bucket-keys.env")
+        reader.shell(f"kubectl create secret generic shop-offsite --from-literal AZURE_STORAGE_ACCESS_KEY={AZURE_KEY}")
+        reader.run("copy:")
+        reader.wait_for_status("The copy reaches")
+        reader.run("copy: any point in time")
+
+        lost = reader.cluster().resource
+        reader.delete("acid-shop")
+        eventually(lambda: not reader.cluster().pods(), "the cluster is gone")
+        first = open_store({"WALG_S3_PREFIX": "s3://shop-backups/spilo", "AWS_ENDPOINT": endpoint, **S3_KEYS})
+        first.delete([stored.name for stored in first.tree("")])
+        reader.create(backup=lost["spec"]["backup"])
+        reader.compare("continues the copy", reader.cluster().condition("Recovered")["message"])
 
 
 def test_object_stores() -> None:

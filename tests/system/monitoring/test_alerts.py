@@ -325,7 +325,7 @@ FIRING = {
         "PostgresBackupTooOld",
         {own("base_backup_timestamp_seconds"): "_x70", condition("BackedUp"): "0x70"},
         61,
-        "The last base backup of shop/acid-a failed",
+        "The last base backup of shop/acid-a or its copy failed",
         {"condition": "BackedUp"},
     ),
     "a backup that cannot be restored": Firing(

@@ -30,9 +30,67 @@ LOCATION_VARIABLE = re.compile(
     r"|AWS_ENDPOINT\w*|WAL[GE]_S3_ENDPOINT|AWS_(DEFAULT_)?REGION|(AZURE_STORAGE|GCS)_ENDPOINT|GOOGLE_BASE_URL"
 )
 """Variables of a pod that say where its archive is. ``destination`` replaces them all."""
+COPY = "COPY_"
+"""Begins the variables of the copy."""
 
 
-class Backup(ApiModel):
+class Bucket(ApiModel):
+    """The checks and the parts of a store's address. Each subclass describes the fields."""
+
+    destination: str | None = None
+    endpoint: str | None = None
+    region: str | None = None
+    storage_account: str | None = None
+    secret_name: str | None = None
+
+    @property
+    def scheme(self) -> str:
+        """``s3``, ``gs`` or ``azure``; empty without a destination."""
+        return (self.destination or "").partition("://")[0]
+
+    @property
+    def bucket(self) -> str:
+        """The bucket or container, with the path in it."""
+        return (self.destination or "").partition("://")[2].rstrip("/")
+
+    @property
+    def place(self) -> str:
+        """The folder of all archives, with its server. Two stores overlap if one begins with the other."""
+        return f"{(self.endpoint or '').rstrip('/')} {self.storage_account or ''} {self.scheme}://{self.bucket}/spilo/"
+
+    @model_validator(mode="after")
+    def _fields_fit_the_store(self) -> Self:
+        if not self.scheme and (self.endpoint or self.secret_name):
+            raise problem("has an endpoint or a Secret, but no destination", "add destination", kind=DECODING)
+        if self.region and self.scheme != "s3":
+            raise problem("has a region, which only S3 uses", "remove region", kind=DECODING)
+        if bool(self.storage_account) != (self.scheme == "azure"):
+            raise problem("needs storageAccount for Azure, and only for Azure", "add or remove it", kind=DECODING)
+        return self
+
+
+class Copy(Bucket):
+    """A second store for the archive. It inherits the encryption keys, but no address or credential."""
+
+    destination: Destination
+    """`s3://BUCKET`, `gs://BUCKET` or `azure://CONTAINER`, optionally with a path. The copy is below it, in
+    `spilo/CLUSTER/UID`. Choose another provider or account than that of the first archive.
+    """
+    endpoint: Endpoint | None = None
+    """Address of a store other than the provider's, such as MinIO."""
+    region: str | None = None
+    """Region of an S3 bucket. AWS usually needs none."""
+    storage_account: str | None = Field(default=None, alias="storageAccount")
+    """Storage account of an Azure container."""
+    secret_name: SecretName | None = Field(default=None, alias="secretName")
+    """Secret with the same keys as that of `spec.backup.secretName`. Without it, pods use their identity. Pods read it
+    when they start.
+    """
+    retain: Annotated[Int32, Field(ge=1)] | None = None
+    """Keep this many base backups and this many days in the copy. The default is that of the first archive."""
+
+
+class Backup(Bucket):
     """Base backups and the WAL archive. Each field replaces the operator's options and variables for this cluster."""
 
     destination: Destination | None = None
@@ -63,23 +121,7 @@ class Backup(ApiModel):
     only if the store has none. `false`: this cluster replaces those archives without their data. If unset, it warns
     about them. Needs pgherd's image.
     """
-
-    @property
-    def scheme(self) -> str:
-        """``s3``, ``gs`` or ``azure``; empty without a destination."""
-        return (self.destination or "").partition("://")[0]
-
-    @property
-    def bucket(self) -> str:
-        """The bucket or container, with the path in it."""
-        return (self.destination or "").partition("://")[2].rstrip("/")
-
-    @model_validator(mode="after")
-    def _fields_fit_the_store(self) -> Self:
-        if not self.scheme and (self.endpoint or self.secret_name):
-            raise problem("has an endpoint or a Secret, but no destination", "add destination", kind=DECODING)
-        if self.region and self.scheme != "s3":
-            raise problem("has a region, which only S3 uses", "remove region", kind=DECODING)
-        if bool(self.storage_account) != (self.scheme == "azure"):
-            raise problem("needs storageAccount for Azure, and only for Azure", "add or remove it", kind=DECODING)
-        return self
+    copy_: Copy | None = Field(default=None, alias="copy")
+    """A second store, which gets a copy of the backups and the WAL. PostgreSQL never waits for it. `recover` reads both
+    stores. Needs pgherd's image.
+    """

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 
 from pgherd.api import quantity
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
-from pgherd.api.manifest.backup import LOCATION_VARIABLE
+from pgherd.api.manifest.backup import COPY, LOCATION_VARIABLE
 from pgherd.api.manifest.client_checks import pooler_faults, service_faults
 from pgherd.api.manifest.containers import Resources
 from pgherd.api.manifest.names import new_name_faults, service_name_faults
@@ -52,7 +52,7 @@ def check_postgresql(postgresql: Postgresql, config: OperatorConfiguration, *, c
         new = (*new_name_faults(postgresql.name), *_switched_off(postgresql, config), *_sources(postgresql))
     always = (*_roles(postgresql), *_containers(postgresql), *_extensions(postgresql))
     sections = (*service_faults(postgresql), *pooler_faults(postgresql), *_backup(postgresql), *_delay(postgresql))
-    return [*always, *sections, *new, *_quantities(postgresql), *_protection(postgresql)]
+    return [*always, *sections, *new, *_quantities(postgresql), *_protection(postgresql), *_copy(postgresql, config)]
 
 
 def _protection(postgresql: Postgresql) -> Iterator[Fault]:
@@ -102,6 +102,22 @@ def _backup(postgresql: Postgresql) -> Iterator[Fault]:
         if LOCATION_VARIABLE.fullmatch(name := variable["name"]):
             problem = "says where the archive is, and so does spec.backup.destination"
             yield Fault(f"spec.env[{index}].name", problem, "remove one of them", shown(name))
+
+
+def _copy(postgresql: Postgresql, config: OperatorConfiguration) -> Iterator[Fault]:
+    """If variables place the first archive, the pod compares the two."""
+    backup = postgresql.spec.backup
+    if backup is None or (copy := backup.copy_) is None:
+        return
+    for index, variable in enumerate(postgresql.spec.env or ()):
+        if (name := variable["name"]).startswith(COPY) and LOCATION_VARIABLE.fullmatch(name.removeprefix(COPY)):
+            problem = "says where the copy is, and so does spec.backup.copy.destination"
+            yield Fault(f"spec.env[{index}].name", problem, "remove the variable", shown(name))
+    shared = {"s3": config.aws_or_gcp.wal_s3_bucket, "gs": config.aws_or_gcp.wal_gs_bucket}.get(copy.scheme)
+    first = backup.place if backup.destination else f"  {copy.scheme}://{shared}/spilo/"
+    if first.startswith(copy.place) or copy.place.startswith(first):
+        problem = "overlaps with the first archive"
+        yield Fault("spec.backup.copy.destination", problem, "choose another bucket", shown(copy.destination))
 
 
 def _delay(postgresql: Postgresql) -> Iterator[Fault]:

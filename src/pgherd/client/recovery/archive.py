@@ -129,20 +129,21 @@ async def require_no_conflict(session: Session, name: str) -> None:
 
 async def _content(session: Session, name: str) -> ArchiveContent:
     failures = []
-    for reader in await _readers(session, name):
+    for reader in await readers(session, name):
         try:
             return await (_of_healthy if reader.healthy else _of_unhealthy)(session, reader.pod)
         except NoAnswer as failure:
             failures.append(str(failure))
     try:
-        return _of_newest(await read_archives(session, name))
+        return of_newest(await read_archives(session, name))
     except PgherdError as error:
         if not failures:
             raise
         raise PgherdError(f"{'; '.join(failures)}. A temporary pod has failed too: {error}") from None
 
 
-def _of_newest(archives: Sequence[ArchiveEntry]) -> ArchiveContent:
+def of_newest(archives: Sequence[ArchiveEntry]) -> ArchiveContent:
+    """Combine the entries of ``read-archive`` for all major versions."""
     return _with_others(content_of(archives[0]), archives) if archives else ArchiveContent((), ())
 
 
@@ -160,7 +161,7 @@ async def _of_unhealthy(session: Session, pod: str) -> ArchiveContent:
     except KubernetesError as error:
         raise NoAnswer(f"{pod} cannot read the archive ({error})") from None
     else:
-        return _of_newest(archives)
+        return of_newest(archives)
     try:
         return await _of_healthy(session, pod)
     except Forbidden:
@@ -186,7 +187,7 @@ async def _of_healthy(session: Session, pod: str) -> ArchiveContent:
 async def archive_location(session: Session, name: str) -> Location | None:
     """Ask the running containers where the cluster archives. None if it has no archive, or none answers."""
     command = Command(["sh", "-c", SCRIPT], CONTAINER, reads=True)
-    for reader in await _readers(session, name):
+    for reader in await readers(session, name):
         try:
             done = await execute(session.kube, PODS.at(session.namespace, reader.pod), command)
             location = Location.of_script(done.stdout.decode("utf-8", "replace"))
@@ -232,9 +233,9 @@ def content_of(archive: ArchiveEntry) -> ArchiveContent:
 
 async def restorable(session: Session, name: str) -> Sequence[Window]:
     """Read only the recovery windows."""
-    if (readers := await _readers(session, name)) and readers[0].healthy:
+    if (found := await readers(session, name)) and found[0].healthy:
         with contextlib.suppress(NoAnswer):
-            return as_windows(await _ask(session, readers[0].pod, "window"))
+            return as_windows(await _ask(session, found[0].pod, "window"))
     content = await archive_content(session, name)
     if content.windows is None and content.backups:
         return [await _window_of_spilo(session, name, content.backups)]
@@ -266,7 +267,7 @@ def as_windows(answer: Sequence[Mapping[str, Any]]) -> Sequence[Window]:
     )
 
 
-async def _readers(session: Session, name: str) -> list[Reader]:
+async def readers(session: Session, name: str) -> list[Reader]:
     """Return the pods with a running container, healthy replicas first.
 
     A container that exited recently is skipped, because it may exit again before it answers.

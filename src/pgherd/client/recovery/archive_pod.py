@@ -38,12 +38,13 @@ _PLACEMENT = ("serviceAccountName", "tolerations", "nodeSelector", "imagePullSec
 
 
 async def read_archives(
-    session: Session, name: str, *, deleted: bool = False, earlier: bool = False
+    session: Session, name: str, *, deleted: bool = False, earlier: bool = False, copy: bool = False
 ) -> Sequence[ArchiveEntry]:
     """The archives of a cluster, the one with the newest data first.
 
     ``deleted``: those of all clusters that had this name, in the operator's store. ``earlier``: the same, in the
-    existing cluster's store. Raises PgherdError with the reason when they cannot be read.
+    existing cluster's store. ``copy``: in its second store.
+    Raises PgherdError with the reason when they cannot be read.
     """
     members = await _statefulset_spec(session, name, deleted=deleted)
     reader = f"{name[:40]}-archive-{secrets.token_hex(3)}"
@@ -53,7 +54,9 @@ async def read_archives(
         owned = {"apiVersion": "acid.zalan.do/v1", "kind": POSTGRESQLS.kind, "name": name, "uid": owner.metadata.uid}
         metadata["ownerReferences"] = [owned]
     # A pod has no standard input, and its image may be of any release.
-    command = released_queries.command(Request.of(READ_ARCHIVE, ArchiveArguments(deleted=deleted or earlier)))
+    command = released_queries.command(
+        Request.of(READ_ARCHIVE, ArchiveArguments(deleted=deleted or earlier, copy=copy))
+    )
     template = members["template"]["spec"]
     manifest = {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": pod_spec(template, command)}
     await session.kube.create(PODS, manifest)

@@ -13,12 +13,15 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from pgherd.api.manifest.backup import COPY, Copy
 from pgherd.client.objects import Object
-from pgherd.desired.pods.environment import escaped, variable
+from pgherd.desired.pods.archive_environment import access_environment
+from pgherd.desired.pods.environment import appended, escaped, variable
 
 S3, DIRECTORY = "WALG_S3_PREFIX", "WALG_FILE_PREFIX"
 _KINDS = ("S3", "GS", "AZ", "FILE")
-_OF_CLONE = re.compile(r"CLONE_WAL[GE]_\w+_PREFIX")
+_OF_SECOND = f"CLONE_{COPY}"
+_OF_CLONE = re.compile(rf"CLONE_WAL[GE]_\w+_PREFIX|{_OF_SECOND}\w+")
 SCRIPT = """
 cd "$PGHERD_POD_ROOT${RW_DIR:-/run}/etc/wal-e.d/env" || exit 1
 for name in WALG_S3_PREFIX WALG_GS_PREFIX WALG_AZ_PREFIX WALG_FILE_PREFIX; do
@@ -32,11 +35,15 @@ exit 0
 
 @dataclass(frozen=True)
 class Location:
-    """``variable`` is WAL-G's, such as ``WALG_S3_PREFIX``. A ``fixed`` prefix ignores the cluster's name."""
+    """``variable`` is WAL-G's, such as ``WALG_S3_PREFIX``. A ``fixed`` prefix ignores the cluster's name.
+
+    ``second`` is the location in the second store, if a restore has to read that one.
+    """
 
     variable: str
     prefix: str
     fixed: bool
+    second: Location | None = None
 
     @classmethod
     def of_script(cls, output: str) -> Location | None:
@@ -79,6 +86,16 @@ def with_own_archive(spec: Mapping[str, Any], location: Location | None) -> dict
         env = [entry for entry in env if entry["name"] not in names]
         env.append({"name": location.variable, "value": location.of_copy})
     return {**{key: value for key, value in spec.items() if key != "env"}, **({"env": env} if env else {})}
+
+
+def second_store_sections(source: Object, timestamp: str, location: Location) -> dict[str, Any]:
+    """Like :func:`clone_sections`, for the source's ``spec.backup.copy``, which the new cluster does not inherit."""
+    store, metadata = Copy.model_validate(source["spec"]["backup"]["copy"]), source["metadata"]
+    env = [variable(_OF_SECOND + location.variable, location.of_all_versions), *access_environment(store, _OF_SECOND)]
+    env += [variable(f"{_OF_SECOND}AZURE_STORAGE_ACCOUNT", store.storage_account)] if store.storage_account else []
+    further = (entry for entry in source["spec"].get("env") or () if entry["name"].startswith(COPY))
+    env = appended(env, ({**entry, "name": f"CLONE_{entry['name']}"} for entry in further))
+    return {"clone": {"cluster": metadata["name"], "uid": metadata["uid"], "timestamp": timestamp}, "env": env}
 
 
 def clone_sections(cluster: str, uid: str, timestamp: str, location: Location | None) -> dict[str, Any]:

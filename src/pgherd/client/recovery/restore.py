@@ -21,11 +21,13 @@ from pgherd.client.recovery.archive import (
     require_no_conflict,
     restorable,
 )
-from pgherd.client.recovery.location import Location, clone_sections, with_own_archive
+from pgherd.client.recovery.archive_copy import copy_content, has_copy
+from pgherd.client.recovery.location import Location, clone_sections, second_store_sections, with_own_archive
 from pgherd.client.recovery.newest_wal import restorable_with
 from pgherd.client.recovery.timestamps import RecoveryTime, spelled
 from pgherd.client.session import Session
-from pgherd.errors import PgherdError
+from pgherd.client.views.overview import find
+from pgherd.errors import Forbidden, PgherdError
 from pgherd.facts.template_check import record_in
 from pgjobs.keys import CONTROLLER
 
@@ -72,7 +74,7 @@ def beside(source: Object, name: str, location: Location | None = None) -> dict[
         kept["userOptions"] = {name: _without(one, "passwordFrom") for name, one in kept["userOptions"].items()}
     if kept.get("backup"):
         # A copy must have the requested data, even if an earlier copy had its name.
-        kept["backup"] = _without(kept["backup"], "recover")
+        kept["backup"] = _without(_without(kept["backup"], "recover"), "copy")
     metadata = {"name": name, "namespace": source["metadata"]["namespace"]}
     if controller := (source["metadata"].get("annotations") or {}).get(CONTROLLER):
         metadata["annotations"] = {CONTROLLER: controller}
@@ -107,7 +109,10 @@ def restore_manifest(
 ) -> dict[str, Any]:
     """Like :func:`beside`, but the cluster starts with the source's data at the given time."""
     metadata, location = source["metadata"], location or Location.of_manifest(source)
-    sections = clone_sections(metadata["name"], metadata["uid"], spelled(timestamp), location)
+    if location is not None and location.second is not None:
+        sections = second_store_sections(source, spelled(timestamp), location.second)
+    else:
+        sections = clone_sections(metadata["name"], metadata["uid"], spelled(timestamp), location)
     manifest = beside(source, name, location)
     if "env" in sections:
         sections["env"] = [*manifest["spec"].get("env", ()), *sections["env"]]
@@ -144,9 +149,34 @@ def with_newest(windows: Sequence[Window], now: datetime) -> Sequence[Window]:
 async def archive_to_restore(session: Session, name: str, timestamp: RecoveryTime) -> ArchiveContent:
     """Read the archive that covers the time, of whichever major version. Raises PgherdError if none does.
 
-    It also raises if the archive is another cluster's: the restore would succeed, with that cluster's data.
+    It also raises if the archive is another cluster's: the restore would succeed, with that cluster's data. The
+    second store is used if only it covers the time.
     """
     await require_no_conflict(session, name)
+    try:
+        return await _in_first_store(session, name, timestamp)
+    except Forbidden:
+        raise
+    except PgherdError as error:
+        source = await find(session, name, for_backups=True)
+        if not has_copy(source):
+            raise
+        try:
+            return await _in_second_store(session, source, timestamp)
+        except PgherdError as of_copy:
+            raise PgherdError(f"{error}. In spec.backup.copy: {of_copy}") from None
+
+
+async def _in_second_store(session: Session, source: Object, timestamp: RecoveryTime) -> ArchiveContent:
+    name = source["metadata"]["name"]
+    current = await copy_content(session, name)
+    require(timestamp, with_other_versions(current.windows or (), current))
+    content = locate_archive(current, timestamp if isinstance(timestamp, datetime) else datetime.now(UTC))
+    first = await archive_location(session, name) or Location.of_manifest(source) or Location("", "", fixed=False)
+    return replace(content, location=replace(first, second=content.location))
+
+
+async def _in_first_store(session: Session, name: str, timestamp: RecoveryTime) -> ArchiveContent:
     if isinstance(timestamp, datetime):
         await restorable_with(session, name, timestamp)
     current = await archive_content(session, name)

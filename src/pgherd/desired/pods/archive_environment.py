@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 
-from pgherd.api.manifest.backup import LOCATION_VARIABLE, Backup
+from pgherd.api.manifest.backup import COPY, LOCATION_VARIABLE, Bucket, Copy
 from pgherd.desired.context import Context
 from pgherd.desired.manifest import Manifest
 from pgherd.desired.pods.environment import Environment, variable
@@ -23,8 +23,11 @@ OPTIONAL_KEYS = {
         "AZURE_CLIENT_SECRET",
     ),
 }  # fmt: skip
+COPY_SUFFIX = f"{COPY}WAL_BUCKET_SCOPE_SUFFIX"
+"""Every pod with a copy has this variable."""
 _GOOGLE_FILE = re.compile(r"GOOGLE_(APPLICATION_CREDENTIALS|SERVICE_ACCOUNT(_PATH)?)")
 """Credentials that would take precedence over a key of the cluster's Secret, although they have other names."""
+_COPY_LOCATION = re.compile(f"{COPY}({LOCATION_VARIABLE.pattern})")
 
 
 def backup_environment(ctx: Context) -> Environment:
@@ -38,16 +41,28 @@ def backup_environment(ctx: Context) -> Environment:
         environment.append(variable("PGARCHIVE_EXPIRE_EARLIER_VERSIONS", "true"))
     if backup.recover is not None:
         environment.append(variable("PGHERD_RECOVER", str(backup.recover).lower()))
+    if backup.copy_ is not None:
+        environment += _copy_environment(ctx, backup.copy_)
     if not backup.destination:
         return environment
     scope = [variable("WAL_BUCKET_SCOPE_SUFFIX", f"/{ctx.uid}"), variable("WAL_BUCKET_SCOPE_PREFIX", "")]
-    values = {ENDPOINT[backup.scheme]: backup.endpoint, "AWS_REGION": backup.region}
-    address = [variable(name, value) for name, value in values.items() if value]
-    return [*environment, *bucket_environment(backup), *scope, *address, *_credentials(backup)]
+    return [*environment, *bucket_environment(backup), *scope, *access_environment(backup)]
 
 
-def bucket_environment(backup: Backup, prefix: str = "") -> Environment:
-    """Return the variables that name the bucket of the pod's own archive, or with ``CLONE_`` that of its source."""
+def _copy_environment(ctx: Context, copy: Copy) -> Environment:
+    retention = [variable(f"{COPY}BACKUP_NUM_TO_RETAIN", str(copy.retain))] if copy.retain else []
+    place = [*bucket_environment(copy, COPY), variable(COPY_SUFFIX, f"/{ctx.uid}")]
+    return [*place, *access_environment(copy, COPY), *retention]
+
+
+def access_environment(store: Bucket, prefix: str = "") -> Environment:
+    """Return the variables with a store's endpoint, region and credentials."""
+    values = {ENDPOINT[store.scheme]: store.endpoint, "AWS_REGION": store.region}
+    return [*(variable(prefix + name, value) for name, value in values.items() if value), *_credentials(store, prefix)]
+
+
+def bucket_environment(backup: Bucket, prefix: str = "") -> Environment:
+    """Return the variables that name the bucket of the pod's own archive, or with a ``prefix`` another one."""
     account = [variable(f"{prefix}AZURE_STORAGE_ACCOUNT", backup.storage_account)] if backup.storage_account else []
     return [variable(prefix + BUCKET[backup.scheme], backup.bucket), *account]
 
@@ -55,17 +70,19 @@ def bucket_environment(backup: Backup, prefix: str = "") -> Environment:
 def without_replaced(ctx: Context, shared: Environment) -> Environment:
     """Return the variables for all pods, except those that this cluster's section replaces."""
     backup = ctx.postgresql.spec.backup
+    if backup is not None and backup.copy_ is not None:
+        shared = [entry for entry in shared if not _COPY_LOCATION.fullmatch(entry["name"])]
     if backup is None or not backup.destination:
         return shared
     patterns = (LOCATION_VARIABLE, *([_GOOGLE_FILE] if backup.secret_name else []))
     return [entry for entry in shared if not any(pattern.fullmatch(entry["name"]) for pattern in patterns)]
 
 
-def _credentials(backup: Backup) -> Environment:
+def _credentials(backup: Bucket, prefix: str) -> Environment:
     """An optional key takes its name even if the Secret lacks it, which keeps a shared variable of that name out."""
     keys: list[tuple[str, Manifest]] = [(key, {}) for key in REQUIRED_KEYS.get(backup.scheme, ())]
     keys += [(key, {"optional": True}) for key in OPTIONAL_KEYS.get(backup.scheme, ())]
     return [
-        {"name": key, "valueFrom": {"secretKeyRef": {"name": backup.secret_name, "key": key, **optional}}}
+        {"name": prefix + key, "valueFrom": {"secretKeyRef": {"name": backup.secret_name, "key": key, **optional}}}
         for key, optional in (keys if backup.secret_name else ())
     ]

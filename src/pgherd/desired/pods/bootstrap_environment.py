@@ -17,7 +17,7 @@ from pgjobs.keys import CLONE_UNTIL
 IRSA_VARIABLES = ("SPILO_PROVIDER", "CLONE_AWS_REGION", "STANDBY_AWS_REGION")
 """The Zalando operator 2.0.3 sets these with ``irsa_role_arn``."""
 _TOKEN_FILE = "/var/run/secrets/eks.amazonaws.com/serviceaccount/token"  # a path, no token
-_SOURCE = re.compile(r"CLONE_WAL[GE]_\w+_PREFIX")
+_SOURCE = re.compile(r"CLONE_(COPY_)?WAL[GE]_\w+_PREFIX")
 
 
 def clone_environment(ctx: Context) -> Environment:

@@ -29,9 +29,11 @@ def pod_references(ctx: Context) -> tuple[Reference, ...]:
     """Return each reference once, in the order of the manifest."""
     spec, config = ctx.postgresql.spec, ctx.config
     found = [*_certificate(ctx), *_clone(ctx)]
-    if spec.backup is not None and spec.backup.secret_name:
-        keys = REQUIRED_KEYS.get(spec.backup.scheme, ())
-        found.append(Reference("spec.backup.secretName", "Secret", spec.backup.secret_name, keys))
+    for field, store in (("spec.backup", spec.backup), ("spec.backup.copy", spec.backup and spec.backup.copy_)):
+        if store is not None and store.secret_name:
+            found.append(
+                Reference(f"{field}.secretName", "Secret", store.secret_name, REQUIRED_KEYS.get(store.scheme, ()))
+            )
     found += _variables("spec", {"env": spec.env, "envFrom": spec.env_from})
     for index, sidecar in enumerate(spec.sidecars or ()):
         found += _variables(f"spec.sidecars[{index}]", {"env": sidecar.env})

@@ -8,6 +8,7 @@ from datetime import datetime
 
 from pgherd.api.conditions import ConditionType
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
+from pgherd.conditions.problems import is_restorable
 from pgherd.facts.observed import Observed
 from pgherd.plan.deletion.tear_down import groups, members_of, protection, stays_because
 from pgherd.plan.plan import Blocked
@@ -67,7 +68,7 @@ def deletion_preview(observed: Observed, config: OperatorConfiguration, now: dat
     if backups is not None:
         stays[ARCHIVE] = str(backups.get("message", ""))
     blocked = protection(observed, config, now.date().isoformat())
-    restorable = backups is not None and backups.get("status") == "True"
+    restorable = backups is not None and is_restorable(backups)
     return DeletionPreview(tuple(goes), stays, blocked, observed.unread.get(CLAIM, ""), restorable)
 
 

@@ -18,6 +18,7 @@ from pgherd.facts.unknown import Unknown
 from pgherd.facts.volume_kinds import DATA, WAL
 from pgherd.facts.workloads import CronJob
 from pgherd.plan.plan import DerivedCondition
+from pgherd.plan.status.archive_copy import with_copy
 from pgherd.plan.status.failures import REFUSED
 from pgherd.plan.volumes.disk_space import is_shared
 from pgjobs.wal_volume import Stage
@@ -48,7 +49,11 @@ def archive_conditions(observed: Observed, previous: StoredStatus) -> Sequence[D
     archive = archive_of(patroni.members)
     if archive is None:
         return ()
-    return _archiving(archive, _fills(observed), previous), _backed_up(archive, observed.named.secret_without_key)
+    backed_up = _backed_up(archive, observed.named.secret_without_key)
+    if backed_up.status and not archive.problem:
+        stored = (one for one in previous.get("conditions") or () if one.get("reason") == Reason.COPY_BEHIND)
+        backed_up = with_copy(backed_up, archive, observed, next((one.get("message", "") for one in stored), ""))
+    return _archiving(archive, _fills(observed), previous), backed_up
 
 
 def _fills(observed: Observed) -> str:

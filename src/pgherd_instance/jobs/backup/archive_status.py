@@ -40,6 +40,8 @@
     why the last base backup failed, and when
 ``wanted``
     true while a required or requested base backup is incomplete
+``copy``
+    with a copy in a second store: the report of :mod:`pgarchive.copy.state`
 ``requested``, ``answered``
     the current backup request, and the last one that succeeded or failed
 
@@ -185,13 +187,14 @@ def record_check(data: Path, check: Check) -> None:
 
 
 def _dated(check: Check, previous: dict[str, Any]) -> dict[str, Any]:
-    findings = _findings(check.contents, check.broken)
+    present = findings(check.contents, check.broken)
     earlier = {key: value for key, value in previous.items() if key not in _OUTCOME}
-    is_unchanged = findings == {key: value for key, value in earlier.items() if key != "found"}
-    return earlier if is_unchanged else {**findings, "found": check.began.strftime(_TIME)}
+    is_unchanged = present == {key: value for key, value in earlier.items() if key != "found"}
+    return earlier if is_unchanged else {**present, "found": check.began.strftime(_TIME)}
 
 
-def _findings(contents: Contents, broken: str) -> dict[str, Any]:
+def findings(contents: Contents, broken: str) -> dict[str, Any]:
+    """Return the facts about surveyed contents."""
     possible = all_windows(contents)
     facts: dict[str, Any] = {"broken": broken} if broken else {}
     if contents.backups:

@@ -51,6 +51,7 @@ from pgarchive.archive import Archive, backups, open_archive, read_contents
 from pgarchive.archiver.disk import request_backup
 from pgarchive.backup import NotArchived
 from pgarchive.contents import Contents
+from pgarchive.copy.state import request_comparison
 from pgarchive.draft import NoNewCheckpoint
 from pgarchive.errors import ArchiveError, ConfigurationError, Refused
 from pgarchive.names import BACKUP_DIRECTORY, SENTINEL_SUFFIX, BackupName
@@ -181,6 +182,7 @@ def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> dateti
     promotion_report.compare(archive.wal, data, name)
     settings = settings_of(variables)
     _upload_records(archive, data)
+    request_comparison(variables)
     standby_leader = next((member["name"] for member in members if member["role"] == "standby_leader"), None)
     check = partial(soundness.check, archive, data, is_standby_leader=name == standby_leader)
     found = check()
@@ -203,6 +205,7 @@ def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> dateti
             take_backup(archive, variables, members, full=at_once)
         found = check(found.contents)
         soundness.note_backup(data, found)
+        request_comparison(variables)
         # Expire only after a successful backup. While backups fail, the old ones are the only ones.
         remaining, kept = expire(archive, found.contents, settings.retained)
         kept = ". ".join(filter(None, (kept, expire_earlier_versions(variables, remaining, settings.retained))))

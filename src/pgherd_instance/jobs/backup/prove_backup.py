@@ -16,7 +16,7 @@ import shutil
 import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from pgarchive import damage, data_size, holds, proof, recovery, restore, target_search
@@ -25,6 +25,7 @@ from pgarchive.backup import await_wal
 from pgarchive.catalog import Directory, Found
 from pgarchive.choose import Impossible, Target
 from pgarchive.contents import Contents
+from pgarchive.copy import stores
 from pgarchive.errors import ArchiveError, Damaged, Missing
 from pgarchive.history import Generation
 from pgarchive.locate import locate
@@ -34,6 +35,7 @@ from pgarchive.sentinel import Backup
 from pgherd_instance.config import machine, wal_environment
 from pgherd_instance.config.environment import Environment, parse, with_secret_files
 from pgherd_instance.config.patroni_environment import patroni_environment
+from pgherd_instance.config.wal_environment import COPY, OWN
 from pgherd_instance.jobs.backup import evidence
 from pgherd_instance.jobs.backup.integrity import Count, Inconclusive, Unsound, compare_files, examine
 from pgherd_instance.jobs.bootstrap import post_init
@@ -50,6 +52,8 @@ logger = logging.getLogger(__name__)
 COMMAND = "prove-backup"
 WAL_TIMEOUT = 60.0
 """Seconds to wait for each WAL file of a very recent backup to reach the archive."""
+COPY_INTERVAL = timedelta(days=6, hours=12)
+"""Time between two proofs of the copy. With a daily schedule, that is one in each week."""
 PREPARED = 100
 """Least ``max_prepared_transactions``. The source may have raised its own since the backup."""
 
@@ -87,13 +91,39 @@ def main(_: Sequence[str]) -> int:
     user.ensure()
     extended_installation.provide(os.environ, environment.paths)
     try:
-        source = _newest(environment)
+        _prove_newest(environment, OWN)
+    finally:
+        _prove_copy(environment)
+    return 0
+
+
+def _prove_copy(environment: Environment) -> None:
+    """Prove the copy if that is due. The leader reports a stored failure, so it does not change the exit status."""
+    try:
+        if copy := wal_environment.variables(environment, COPY, ""):
+            stores.separate(wal_environment.variables(environment, OWN, ""), copy)
+            _prove_newest(environment, COPY)
+    except (InstanceError, ArchiveError) as error:
+        logger.warning("the copy: %s", error)
+
+
+def _is_recently_proved(source: Source) -> bool:
+    results = (proof.read(source.archive, backup.name) for backup in reversed(source.contents.backups))
+    last = next(filter(None, results), None)
+    return last is not None and not last.problem and datetime.now(UTC) < last.finished + COPY_INTERVAL
+
+
+def _prove_newest(environment: Environment, archive: str) -> None:
+    try:
+        source = _newest(environment, archive)
+        if archive == COPY and _is_recently_proved(source):
+            return
         require_owner(source.archive.store)
         backup = source.backup
         earlier = proof.read(source.archive, backup.name)
         if earlier and not earlier.problem:
             logger.info("%s was verified at %s", backup.name, earlier.finished)
-            return 0
+            return
         with holds.holding(source.archive.store, source.contents, source.contents.chain(backup) or [backup]):
             outcome = prove(environment, source)
             proof.write(source.archive, backup.name, outcome)
@@ -108,17 +138,16 @@ def main(_: Sequence[str]) -> int:
     logger.info(
         "%s is verified: %d tables with %d rows, %d s", backup.name, outcome.tables, outcome.rows, outcome.seconds
     )
-    return 0
 
 
-def _newest(environment: Environment) -> Source:
+def _newest(environment: Environment, which: str) -> Source:
     """Return the backup from which a recovery would start. Raises InstanceError if there is none.
 
     After a rollback, that is not the last one taken, which belongs to the data that was given up.
     """
     sources, is_configured = [], False
     for major in machine.installations(environment.paths):
-        variables = wal_environment.variables(environment, wal_environment.OWN, major)
+        variables = wal_environment.variables(environment, which, major)
         if variables and wal_environment.has_directory(variables):
             is_configured = True
             archive = open_archive(variables)

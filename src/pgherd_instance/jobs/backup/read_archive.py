@@ -19,6 +19,7 @@ from typing import Any
 from pgarchive.catalog import Directory, read_catalog
 from pgarchive.choose import all_windows
 from pgarchive.commands import backups
+from pgarchive.copy import stores
 from pgarchive.errors import ArchiveError, Damaged, Refused
 from pgarchive.locate import periods
 from pgarchive.ownership import record
@@ -26,6 +27,7 @@ from pgarchive.store import open_store
 from pgarchive.survey import survey
 from pgherd_instance.config import machine, wal_environment
 from pgherd_instance.config.environment import Environment, parse, with_secret_files
+from pgherd_instance.config.wal_environment import COPY, OWN
 from pgherd_instance.system import signals, user
 from pgherd_instance.system.errors import InstanceError
 from pgjobs import READ_ARCHIVE, Request
@@ -41,9 +43,10 @@ def main(arguments: Sequence[str]) -> int:
     signals.exit_on_sigterm()
     parser = argparse.ArgumentParser(prog=COMMAND)
     parser.add_argument("--deleted", action="store_true", help="include all clusters that had this name")
+    parser.add_argument("--copy", action="store_true", help="read the copy in the second store instead")
     options = parser.parse_args(arguments)
     user.drop_root(parse(os.environ).paths, COMMAND, *arguments)
-    entries = answer(Request.of(READ_ARCHIVE, ArchiveArguments(deleted=options.deleted)))
+    entries = answer(Request.of(READ_ARCHIVE, ArchiveArguments(deleted=options.deleted, copy=options.copy)))
     sys.stdout.write(f"\n{json.dumps(entries)}\n")
     return 0
 
@@ -51,24 +54,27 @@ def main(arguments: Sequence[str]) -> int:
 def answer(request: Request) -> list[ArchiveEntry]:
     """Return the entries. Raises InstanceError if no archive is configured or the store is unreachable."""
     environment = parse(with_secret_files(os.environ))
-    deleted = request.arguments_as(ArchiveArguments).deleted
+    arguments = request.arguments_as(ArchiveArguments)
+    which = COPY if arguments.copy else OWN
     try:
-        suffixes = _suffixes(environment) if deleted else [environment.variables.get(UID, "")]
-        found = [entry for suffix in suffixes for entry in _entries(environment, suffix)]
+        if copy := arguments.copy and wal_environment.variables(environment, COPY, ""):
+            stores.separate(wal_environment.variables(environment, OWN, ""), copy)
+        suffixes = _suffixes(environment, which) if arguments.deleted else [environment.variables.get(which + UID, "")]
+        found = [entry for suffix in suffixes for entry in _entries(environment, which, suffix)]
     except ArchiveError as error:
         raise InstanceError(str(error)) from None
     found.sort(key=lambda entry: entry[0], reverse=True)
     return [entry for _, entry in found]
 
 
-def _entries(environment: Environment, suffix: str) -> Iterator[tuple[datetime, ArchiveEntry]]:
+def _entries(environment: Environment, which: str, suffix: str) -> Iterator[tuple[datetime, ArchiveEntry]]:
     """Yield (time of its last use, entry) for each major version that has a base backup."""
-    environment = replace(environment, variables={**environment.variables, UID: suffix})
+    environment = replace(environment, variables={**environment.variables, which + UID: suffix})
     places: dict[str, tuple[str, Mapping[str, str]]] = {}
     for major in machine.installations(environment.paths):
-        variables = wal_environment.variables(environment, wal_environment.OWN, major)
+        variables = wal_environment.variables(environment, which, major)
         if not variables:
-            raise InstanceError("no archive is configured")
+            raise InstanceError(f"no {'copy' if which == COPY else 'archive'} is configured")
         if wal_environment.has_directory(variables):
             # One prefix may serve all versions.
             places.setdefault(str(open_store(variables)), (major, variables))
@@ -89,6 +95,8 @@ def _entries(environment: Environment, suffix: str) -> Iterator[tuple[datetime, 
                 location=_location(environment, variables),
                 history=catalog.history.document,
             )
+            if which == COPY:
+                entry["copy"] = True
             yield _last_use(directory), entry
 
 
@@ -117,10 +125,10 @@ def _location(environment: Environment, variables: Mapping[str, str]) -> Mapping
     return {"variable": name, "prefix": variables[name], "fixed": variables[name] in environment.variables.values()}
 
 
-def _suffixes(environment: Environment) -> Iterator[str]:
+def _suffixes(environment: Environment, which: str) -> Iterator[str]:
     """Yield the suffixes of all paths that clusters of this name may have used, from the archive's directory names."""
-    marked = {**environment.variables, UID: "/"}
-    variables = wal_environment.variables(replace(environment, variables=marked), wal_environment.OWN, "")
+    marked = {**environment.variables, which + UID: "/"}
+    variables = wal_environment.variables(replace(environment, variables=marked), which, "")
     name = next((name for name in variables if name.endswith("_PREFIX")), "")
     above, found, _ = variables.get(name, "").partition("//wal/")
     if not found:

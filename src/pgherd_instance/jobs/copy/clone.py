@@ -11,7 +11,8 @@ import argparse
 import logging
 import os
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import replace
 from datetime import datetime
 from functools import partial
@@ -22,6 +23,7 @@ from pgarchive import environment, progress, restore
 from pgarchive.archiver.control_file import ControlFile
 from pgarchive.catalog import Found, directories_of, read_catalog
 from pgarchive.choose import Impossible, Target
+from pgarchive.copy import stores
 from pgarchive.errors import ArchiveError
 from pgarchive.holds import Hold
 from pgarchive.ownership.record import version_in
@@ -34,12 +36,15 @@ from pgherd_instance.generations import timelines
 from pgherd_instance.jobs.copy import basebackup, copy_progress, predecessor, space
 from pgherd_instance.jobs.copy.clone_source import latest_namesake, refuse_other_namespace
 from pgherd_instance.jobs.copy.copied_data import Copy
+from pgherd_instance.jobs.copy.recovery_source import Reading, record_successor
 from pgherd_instance.postgres import archive_copy, connection, older_server, recovery_report
 from pgherd_instance.postgres.replay_check import ShortReplay
 from pgherd_instance.system.errors import ConfigurationError, InstanceError
 from pgherd_instance.system.volume import major_of
 
 logger = logging.getLogger(__name__)
+
+REFUSED = "cannot create the clone: "
 
 
 def from_primary(arguments: Sequence[str]) -> int:
@@ -97,7 +102,7 @@ def from_archive(arguments: Sequence[str]) -> int:
     try:
         given = environment.enter(options.environment)
         refuse_other_namespace(given)
-        found = _find_source(given, target)
+        found = _find_in_either(given, target)
         choice, limit = found.choice, found.limit
         logger.info("restoring %s, then WAL up to %s", ", ".join(backup.name for backup in choice.chain), limit)
         if not options.dry_run:
@@ -113,9 +118,9 @@ def from_archive(arguments: Sequence[str]) -> int:
     except ShortReplay as error:
         earlier = "set spec.clone.timestamp to that time, or " if error.refusal.nearest else ""
         fix = f"To fix: {earlier}back up the source and clone its latest data"
-        raise InstanceError(f"cannot create the clone: {error.with_fix(fix)}") from None
+        raise InstanceError(f"{REFUSED}{error.with_fix(fix)}") from None
     except ArchiveError as error:
-        raise InstanceError(f"cannot create the clone: {error}") from None
+        raise InstanceError(f"{REFUSED}{error}") from None
     return 0
 
 
@@ -130,7 +135,7 @@ def _restore(found: Found, target: Target, copy: Copy, selection: str, hold: Hol
     with archive_copy.replaying(found, data) as (settings, check):
         copy = replace(copy, check=check)
         recover = partial(copy.continue_wal, is_source_gone=False) if continues else copy.end_recovery
-        recover({**resources(connection.patroni()), **settings}, {**without_archives(os.environ), **variables})
+        recover({**resources(connection.patroni()), **settings}, {**stores.without_store(os.environ), **variables})
     recovery_report.write(data, f"restored from {found.directory.archive.store}: {check.report()}")
     if continues:
         uid, _, time = selection.partition("@")
@@ -155,12 +160,28 @@ def _own_archive() -> Mapping[str, str]:
 
 def _record_succession(origin: Origin) -> None:
     """Record that a clone of an earlier cluster with the same name replaces it. A failure is only logged."""
-    own = _own_archive()
-    namesakes = Namesakes(own, PATIENCE if origin.timeline else SHORT_PATIENCE)
+    own, readings = _own_archive(), list[Reading]()
+    for variables in filter(None, (own, _own_copy())):
+        namesakes = Namesakes(variables, PATIENCE if origin.timeline and variables is own else SHORT_PATIENCE)
+        with _logging_failure():
+            readings.append(Reading(namesakes, namesakes.read(predecessor.namespace_of(own))))
+    for reading in readings:
+        with _logging_failure():
+            record_successor(reading, readings, origin)
+
+
+@contextmanager
+def _logging_failure() -> Iterator[None]:
     try:
-        namesakes.succeed(namesakes.read(predecessor.namespace_of(own)), origin)
+        yield
     except ArchiveError as error:
         logger.warning("cannot record that this cluster replaces its source: %s", error)
+
+
+def _own_copy() -> Mapping[str, str]:
+    with _logging_failure():
+        return stores.variables_of(_own_archive())
+    return {}
 
 
 def resources(patroni: Mapping[str, Any]) -> dict[str, str]:
@@ -187,6 +208,22 @@ def _time(text: str) -> datetime | None:
     return time
 
 
+def _find_in_either(variables: Mapping[str, str], target: Target) -> Found:
+    """Like :func:`_find_source`. An earlier cluster with this name is also looked for in this cluster's copy."""
+    try:
+        return _find_source(variables, target)
+    except (InstanceError, ArchiveError) as error:
+        uid, is_namesake, _ = predecessor.selection_of(_own_archive(), variables, "").partition("@")
+        if isinstance(error, ConfigurationError) or not (is_namesake and (copy := _own_copy())):
+            raise
+        logger.warning("%s; trying the copy", error)
+        try:
+            return _find_source(Namesakes(copy).variables(uid), target)
+        except (InstanceError, ArchiveError) as of_copy:
+            reason = str(of_copy).removeprefix(REFUSED)
+            raise InstanceError(f"{REFUSED}{str(error).removeprefix(REFUSED)}. In the copy: {reason}") from None
+
+
 def _find_source(variables: Mapping[str, str], target: Target) -> Found:
     """Raise InstanceError if the target cannot be restored, or only with a higher major version than this pod's."""
     major = int(connection.major())
@@ -207,7 +244,7 @@ def _find_source(variables: Mapping[str, str], target: Target) -> Found:
         if isinstance(continued, Found) or not found.nearest:
             found = continued
     if isinstance(found, Impossible):
-        raise InstanceError(f"cannot create the clone: {found}")
+        raise InstanceError(f"{REFUSED}{found}")
     if (source := found.choice.chain[-1].major) > major:
         problem = f"is {major}, but the source ran PostgreSQL {source} at {target}"
         raise ConfigurationError("spec.postgresql.version", problem, f'set it to "{source}"')

@@ -99,9 +99,12 @@ def record_kept_data(variables: Mapping[str, str], data: Path, timeline: Timelin
     check(variables, data)
 
 
-def check(variables: Mapping[str, str], data: Path) -> None:
-    """Store the :func:`warning` for the status. Only a primary checks. Errors of the store are logged."""
-    note, setting = VolumeLayout(data).namesakes, os.environ.get(RECOVER)
+def check(variables: Mapping[str, str], data: Path, note: Path | None = None) -> None:
+    """Store the :func:`warning` for the status. Only a primary checks. Errors of the store are logged.
+
+    The archive's copy has its own ``note``.
+    """
+    note, setting = note or VolumeLayout(data).namesakes, os.environ.get(RECOVER)
     if not major_of(data) or (data / "standby.signal").exists():
         note.unlink(missing_ok=True)
         return
@@ -112,7 +115,7 @@ def check(variables: Mapping[str, str], data: Path) -> None:
             namesakes.succeed(archives, namesakes.origin(namesakes.uid))
         # The cluster's own archive may have no sign of life yet.
         replaced = namesakes.origin(namesakes.uid).replaces
-        remaining = [one for one in candidates(archives) if replaced.get(one.uid) != one.heartbeat]
+        remaining = [one for one in candidates(archives) if one.heartbeat > replaced.get(one.uid, -2)]
         found = warning(remaining, namesakes.uid)
     except ArchiveError as error:
         logger.warning("cannot look for other archives of this name: %s", error)

@@ -1,6 +1,6 @@
 """``recover``: bootstraps a cluster with ``spec.backup.recover`` from the end of its predecessor's archive.
 
-Invariant: the cluster starts in another way only after the store has answered that there is nothing to continue.
+Invariant: the cluster starts in another way only after each store has answered that there is nothing to continue.
 
 Unlike a clone, the data keeps its major version, and its WAL continues the predecessor's without a gap
 (:mod:`pgarchive.succession.latest`). The operator upgrades it afterwards if the manifest asks for that.
@@ -13,26 +13,25 @@ import logging
 import os
 import time
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
 
 from pgarchive import environment, progress, restore
 from pgarchive.archiver.control_file import ControlFile
 from pgarchive.catalog import Found
-from pgarchive.choose import Impossible, Target
+from pgarchive.choose import Target
+from pgarchive.copy import stores
 from pgarchive.errors import ArchiveError
 from pgarchive.holds import Hold
-from pgarchive.ownership.heartbeat import SILENT_AFTER
-from pgarchive.succession.candidates import Namesake, Origin
-from pgarchive.succession.latest import find_continued
-from pgarchive.succession.namesakes import Namesakes
+from pgarchive.store import SHORT_PATIENCE
+from pgarchive.succession.candidates import Origin
 from pgherd_instance.config import wal_environment
 from pgherd_instance.config.environment import Environment
 from pgherd_instance.config.machine import Machine
-from pgherd_instance.config.wal_environment import CLONE, OWN
+from pgherd_instance.config.wal_environment import CLONE, COPY, OWN
 from pgherd_instance.jobs.copy import clone, copy_progress, predecessor, space
 from pgherd_instance.jobs.copy.copied_data import Copy
-from pgherd_instance.jobs.copy.predecessor import Undecided
+from pgherd_instance.jobs.copy.recovery_source import Decision, Sources, record_successor
 from pgherd_instance.postgres import archive_copy, connection, recovery_report
 from pgherd_instance.postgres.replay_check import ShortReplay
 from pgherd_instance.system.errors import InstanceError
@@ -43,15 +42,6 @@ PAUSE = 10.0
 """Seconds between two looks into the store."""
 
 
-@dataclass(frozen=True)
-class _Decision:
-    """``found`` reaches the end of ``source``, which is one of ``archives``."""
-
-    archives: Sequence[Namesake]
-    source: Namesake
-    found: Found
-
-
 def ask_the_store(pod: Environment, observed: Machine, major: str) -> Machine:
     """Add what Patroni's configuration depends on. If the store gives no clear answer, :func:`main` waits for one."""
     own = wal_environment.variables(pod, OWN, major)
@@ -60,12 +50,13 @@ def ask_the_store(pod: Environment, observed: Machine, major: str) -> Machine:
     observed = replace(observed, selection=selection)
     os.environ.update(own)  # libraries read the proxy address from there
     try:
-        namesakes = Namesakes(own, PAUSE)
-        chosen = predecessor.choose(namesakes.read(pod.namespace), namesakes.uid, selection)
-        if chosen is None:
+        if copy := wal_environment.variables(pod, COPY, major):
+            stores.separate(own, copy)
+        sources = Sources(own, copy, selection, PAUSE)
+        if not sources.has_predecessor():
             return replace(observed, has_no_predecessor=True)
-        if len(observed.installations) > 1:
-            return replace(observed, cluster_version=str(_latest(namesakes, chosen).choice.chain[-1].major))
+        if len(observed.installations) > 1 and (decision := sources.decide(is_final=False)):
+            return replace(observed, cluster_version=str(decision.found.choice.chain[-1].major))
     except ArchiveError as error:
         logger.warning("the archive to continue is not known yet: %s", error)
     return observed
@@ -87,8 +78,8 @@ def main(arguments: Sequence[str]) -> int:
 
 
 def _recover(variables: Mapping[str, str], data: Path, selection: str) -> None:
-    namesakes, namespace = Namesakes(variables), predecessor.namespace_of(variables)
-    decision = _await_decision(namesakes, namespace, selection)
+    sources = Sources(variables, stores.variables_of(variables), selection, SHORT_PATIENCE)
+    decision = _await_decision(sources)
     copy = Copy.beginning(connection.patroni(), data)
     major = decision.found.choice.chain[-1].major
     if str(major) != copy.target:
@@ -100,52 +91,36 @@ def _recover(variables: Mapping[str, str], data: Path, selection: str) -> None:
     except ShortReplay as error:
         problem = error.with_fix(predecessor.way_out(decision.source, error.refusal))
         raise ArchiveError(f"in the archive {decision.source}, {problem}") from None
-    if _signs(namesakes.read(namespace), decision.source) != _signs(decision.archives, decision.source):
-        raise ArchiveError("another cluster with this name has written to the store during the recovery")
-    if decision.source.uid != namesakes.uid:
-        timeline = ControlFile.read(copy.layout.data).timeline
-        namesakes.succeed(decision.archives, Origin({}, selection, decision.source.uid, timeline, major))
-    recovery_report.write(copy.layout.data, f"continues the archive {namesakes.root(decision.source.uid)}: {report}")
+    sources.require_unchanged(decision)
+    timeline = ControlFile.read(copy.layout.data).timeline
+    _record_successor(decision, Origin({}, selection, decision.source.uid, timeline, major))
+    kind, root = "copy" if decision.is_from_copy else "archive", decision.used.namesakes.root(decision.source.uid)
+    message = "; ".join(filter(None, (f"continues the {kind} {root}: {report}", decision.remark)))
+    recovery_report.write(copy.layout.data, message)
     copy.move_into_place()
 
 
-def _signs(archives: Sequence[Namesake], source: Namesake) -> Mapping[str, object]:
-    return {one.uid: one.last_sign for one in archives if one.owned_since or one.uid == source.uid}
+def _record_successor(decision: Decision, origin: Origin) -> None:
+    for reading in decision.readings:
+        try:
+            record_successor(reading, decision.readings, origin)
+        except ArchiveError as error:
+            if reading is decision.used or reading is decision.readings[0]:
+                raise
+            logger.warning("the copy gets the record of this recovery later: %s", error)
 
 
-def _await_decision(namesakes: Namesakes, namespace: str, selection: str) -> _Decision:
+def _await_decision(sources: Sources) -> Decision:
     while True:
         try:
-            return _decide(namesakes, namespace, selection)
+            if decision := sources.decide():
+                return decision
         except ArchiveError as error:
             progress.say(f"{copy_progress.WAITS}{error}")
             time.sleep(PAUSE)
-
-
-def _decide(namesakes: Namesakes, namespace: str, selection: str) -> _Decision:
-    archives = namesakes.read(namespace)
-    _require_silence(namesakes, [one for one in archives if one.owned_since])
-    source = predecessor.choose(archives, namesakes.uid, selection)
-    if source is None:
-        raise InstanceError("spec.backup.recover: there is no archive to continue; the next start creates the cluster")
-    _require_silence(namesakes, [source])
-    return _Decision(archives, source, _latest(namesakes, source))
-
-
-def _require_silence(namesakes: Namesakes, archives: Sequence[Namesake]) -> None:
-    if running := namesakes.running(archives):
-        raise Undecided(
-            f"another cluster with this name may still write to {namesakes.root(running[0].uid)}. "
-            f"The recovery begins when it has been silent for {SILENT_AFTER:.0f} s"
-        )
-
-
-def _latest(namesakes: Namesakes, source: Namesake) -> Found:
-    found = find_continued(namesakes, source.uid, Target())
-    if isinstance(found, Impossible):
-        fix = predecessor.way_out(source, found)
-        raise Undecided(f"the end of the archive {source} cannot be restored: {replace(found, fix='')}. {fix}")
-    return found
+        else:
+            problem = "there is no archive to continue; the next start creates the cluster"
+            raise InstanceError(f"spec.backup.recover: {problem}")
 
 
 def _restore(found: Found, copy: Copy, hold: Hold) -> str:
@@ -159,5 +134,6 @@ def _restore(found: Found, copy: Copy, hold: Hold) -> str:
     progress.say("replaying the WAL up to the end of the archive")
     with archive_copy.replaying(found, data) as (target, check):
         settings = {**clone.resources(connection.patroni()), **target}
-        replace(copy, check=check).continue_wal(settings, {**os.environ, **variables}, is_source_gone=True)
+        of_server = {**stores.without_store(os.environ), **variables}
+        replace(copy, check=check).continue_wal(settings, of_server, is_source_gone=True)
     return check.report()

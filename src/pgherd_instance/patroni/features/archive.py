@@ -17,10 +17,11 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+from pgarchive.copy.state import State
 from pgherd_instance.jobs.backup import archive_status
 from pgherd_instance.jobs.copy import copy_progress
 from pgherd_instance.postgres import recovery_report
-from pgherd_instance.system.supervision import LOG_ENVIRONMENT, WAL_ENVIRONMENT
+from pgherd_instance.system.supervision import COPY_ENVIRONMENT, LOG_ENVIRONMENT, WAL_ENVIRONMENT
 from pgherd_instance.system.volume import VolumeLayout
 
 
@@ -39,6 +40,11 @@ def tags(ha: Any) -> dict[str, Any]:
     own[recovery_report.TAG] = recovery_report.read(data)
     with contextlib.suppress(OSError):
         own["namesakes"] = VolumeLayout(data).namesakes.read_text() if facts else ""
+    if facts and (copy := os.environ.get(COPY_ENVIRONMENT)):
+        state = State(Path(copy))
+        facts["copy"] = state.report()
+        with contextlib.suppress(OSError):
+            own["namesakes"] = own.get("namesakes") or state.namesakes.read_text()
     if logs := os.environ.get(LOG_ENVIRONMENT):
         # Imported on demand, because most pods ship no logs.
         from pgherd_instance.jobs.log_shipping import report

@@ -40,6 +40,7 @@ VOLUME = {"additionalVolumes[0]": {"name": "extra", "mountPath": "/extra", "volu
 EXTENSION = {"extensions[0]": {"name": "pg_ivm", "image": "pgherd/pg-imv:1"}}
 GRANT = {"grants[0]": {"role": "shop", "database": "shop", "schema": "public", "privileges": ["USAGE"]}}
 STORE = {"backup": {"destination": "s3://backups", "endpoint": "http://127.0.0.1:$CLOSED", "secretName": "keys"}}
+WITH_COPY = {"backup": {"copy": {"destination": "gs://offsite", "endpoint": "http://127.0.0.1:$CLOSED"}}}
 TLS = {"tls.secretName": "certificate"}
 POOLER = {"enableConnectionPooler": True, "connectionPooler.numberOfInstances": 1}
 MISSING_VALUE = {"name": "TOKEN", "valueFrom": {"secretKeyRef": {"name": "keys", "key": "tokne"}}}
@@ -89,6 +90,8 @@ def _against_the_schema() -> Iterator[Mistake]:
     yield Mistake(
         "backup-bucket", _below("backup", destination="backups", retain=0, expireEarlierVersions=True), beside=STORE
     )
+    offsite = _below("backup.copy", destination="offsite", endpoint="minio:9000", retain=0)
+    yield Mistake("copy-bucket", offsite, beside=WITH_COPY)
     yield Mistake("extension-name", {"extensions[0].name": "pg ivm"}, beside=EXTENSION)
     yield Mistake("extension-path", {"extensions[0].preload": ["$libdir/pg_ivm"]}, beside=EXTENSION)
     target = _below("clone", timestamp="2026-05-04 10:00", backup="latest", uid="acid-shop")
@@ -202,6 +205,9 @@ def _in_the_pods() -> Iterator[Mistake]:
     yield Mistake("backup-secret", {"backup.secretName": "absent"}, beside=STORE)
     yield Mistake("backup-region-alone", {"backup.region": "eu-central-1"})
     yield Mistake("backup-account-for-s3", {"backup.storageAccount": "shop"}, beside=STORE)
+    yield Mistake("copy-secret", {"backup.copy.secretName": "absent"}, beside=WITH_COPY)
+    yield Mistake("copy-region-for-google", {"backup.copy.region": "europe-west1"}, beside=WITH_COPY)
+    yield Mistake("copy-account-for-google", {"backup.copy.storageAccount": "shop"}, beside=WITH_COPY)
     yield Mistake("backup-schedule", {"backup.schedule": "daily"})
     yield Mistake("backup-port", {"backup.endpoint": "http://127.0.0.1:$CLOSED"}, "been archived", beside=STORE)
     yield Mistake("dump-retention", {"logicalBackupRetention": "3 dys"}, beside={"enableLogicalBackup": True})

@@ -1,0 +1,266 @@
+"""The failures of a copy, with a real server and its archiver. The first store is SeaweedFS, and the second Azurite."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+import uuid
+from collections.abc import Iterator, Mapping
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Any
+
+import psycopg
+import pytest
+
+from pgarchive import backup, holds, tails, target_search
+from pgarchive.archive import Archive, open_archive, read_contents
+from pgarchive.archiver.wal_directory import WalDirectory
+from pgarchive.choose import Impossible, Target
+from pgarchive.copy.state import VARIABLE, State
+from pgarchive.names import BackupName
+from pgarchive.ownership import guard, heartbeat, record
+from pgarchive.sentinel import Backup
+from pgherd_instance.config import wal_environment
+from tests.pgarchive.databases import Database, place
+from tests.pgarchive.servers import MAJOR, Pod
+from tests.pgherd_instance.jobs.backup.pod_environment import pod_environment
+from tests.support.host.polling import eventually
+from tests.support.stores.object_stores import Servers
+from tests.support.stores.scripted_store import Fault, ScriptedStore, method, scripted_store
+
+pytestmark = [pytest.mark.long, pytest.mark.cluster, pytest.mark.xdist_group("archive-copy")]
+
+DENIED, FULL = Fault(403, "AccessDenied"), Fault(403, "QuotaExceeded", "The bucket is full")
+HANGS = Fault(delay=3600)
+KEY = {"WALG_LIBSODIUM_KEY": "k" * 32}
+
+
+@dataclass
+class Leader:
+    """A primary. Its programs reach each store through a proxy, and the test reads ``first`` and ``copy`` directly."""
+
+    database: Database
+    session: psycopg.Connection[Any]
+    pod: Pod
+    first: Archive
+    copy: Archive
+    near: ScriptedStore
+    far: ScriptedStore
+    state: State
+
+    def commit(self, *, switch: bool = False) -> datetime:
+        """Return a time just before a new commit."""
+        ((before,),) = self.session.execute("SELECT clock_timestamp()")
+        self.session.execute("SELECT txid_current()")
+        if switch:
+            self.session.execute("SELECT pg_switch_wal()")
+        return before
+
+    def back_up(self) -> Backup:
+        return backup.back_up(self.first, self.database.data, self.database.conninfo, backup.Policy(increments=0))
+
+    def start_comparison(self) -> subprocess.Popen[bytes]:
+        command = [sys.executable, "-m", "pgherd_instance", "copy-archive", self.database.folder / "environment"]
+        return subprocess.Popen(command, env=pod_environment(self.database, self.database.folder))
+
+    def compare(self) -> int:
+        return self.start_comparison().wait()
+
+    def reaches(self, time: datetime) -> bool:
+        """True if a recovery from the copy alone has a commit after this time."""
+        found = target_search.find(self.copy, read_contents(self.copy), Target())
+        return not isinstance(found, Impossible) and (found[0].last_commit or time) > time
+
+    def waiting(self) -> list[str]:
+        return WalDirectory(self.database.data, "").waiting()
+
+    @property
+    def problem(self) -> str:
+        return self.state.report().get("problem", "")
+
+
+@pytest.fixture(scope="module")
+def servers() -> Iterator[Servers]:
+    with Servers() as started:
+        yield started
+
+
+@contextmanager
+def running(first: Mapping[str, str], copy: Mapping[str, str], **more: str) -> Iterator[Leader]:
+    """``more`` are further variables of the first archive."""
+    with ExitStack() as stack:
+        database = stack.enter_context(place(MAJOR))
+        options = ("-U", "postgres", "--auth=trust", "--no-sync", "--wal-segsize=1")
+        assert database.program("initdb", "-D", database.data, *options).returncode == 0
+        addresses = (one.get("AWS_ENDPOINT") or one["AZURE_STORAGE_ENDPOINT"] for one in (first, copy))
+        near, far = (stack.enter_context(scripted_store(address)) for address in addresses)
+        shared, of_copy = {**KEY, record.CLUSTER: "shop/acid-shop"}, database.folder / "env-copy"
+        wal_environment.write(of_copy, {**far.in_front_of(copy), **shared, "BACKUP_NUM_TO_RETAIN": "2"})
+        own = {VARIABLE: str(of_copy), guard.DATA: str(database.data), "PGARCHIVE_TAIL_SECONDS": "1", **more}
+        record.claim(open_archive(first).stores[-1], record.Cluster("shop", "acid-shop"))
+        pod = Pod(database, {**near.in_front_of(first), **shared, **own})
+        stack.enter_context(pod.archiver())
+        session = stack.enter_context(database.running(**pod.settings))
+        stack.callback(near.recover)
+        archives = (open_archive({**one, **KEY}) for one in (first, copy))
+        yield Leader(database, session, pod, *archives, near, far, State(of_copy))
+
+
+def path() -> str:
+    return f"{uuid.uuid4().hex}/spilo/acid-shop/{uuid.uuid4()}/wal/{MAJOR}"
+
+
+@pytest.fixture
+def leader(servers: Servers) -> Iterator[Leader]:
+    """A primary whose copy is complete."""
+    with running(servers.variables("s3", path()), servers.variables("azure", path())) as made:
+        made.back_up()
+        assert made.compare() == 0
+        yield made
+
+
+def stored_bytes(archive: Archive, *directories: str) -> dict[str, bytes]:
+    return {one.name: archive.read(one.name) for name in directories for one in archive.store.tree(name)}
+
+
+def test_the_copy_has_the_same_names_and_bytes_and_follows_by_itself(leader: Leader) -> None:
+    with holds.holding(leader.first.store, contents := read_contents(leader.first), contents.backups):
+        leader.commit(switch=True)
+        time = leader.commit()
+        eventually(lambda: leader.reaches(time), "the copy has a commit in a tail")
+        assert leader.compare() == 0
+    directories = ("basebackups_005", "wal_005")
+    copied, original = (stored_bytes(one, *directories) for one in (leader.copy, leader.first))
+    assert copied.items() <= original.items()
+    assert {name for name in original if name >= f"wal_005/{contents.backups[0].name[5:]}"} <= copied.keys()
+    assert not list(leader.copy.store.tree(holds.DIRECTORY))
+    eventually(lambda: leader.state.report().keys() == {"leads", "since", "within"}, "the report is good")
+    numbers = (heartbeat.read(one.stores[-1]) for one in (leader.first, leader.copy))
+    first, copy = (one.sequence for one in numbers)
+    assert abs(first - copy) <= 1
+
+    tail = next(tails.listed(leader.copy.store))
+    time = leader.commit(switch=True)
+    eventually(lambda: tail not in set(tails.listed(leader.copy.store)), "the segment has replaced its tail")
+    assert leader.reaches(time)
+
+
+@pytest.mark.parametrize("fault", [DENIED, FULL, HANGS], ids=["refuses", "is full", "hangs"])
+def test_a_failing_second_store_keeps_no_wal_and_catches_up(leader: Leader, fault: Fault) -> None:
+    with leader.far.meeting(fault, method("PUT")) as rule:
+        for _ in range(5):
+            time = leader.commit(switch=True)
+        eventually(lambda: rule.met and not leader.waiting(), "the first archive has all WAL")
+        leader.back_up()
+        if fault is not HANGS:
+            eventually(lambda: "spec.backup.copy.secretName" in leader.problem, "the field is named")
+        assert not leader.reaches(time)
+    eventually(lambda: leader.reaches(time) and not leader.problem, "the copy has caught up")
+
+
+def test_after_wal_has_expired_the_copy_continues_from_the_newest_chain(leader: Leader) -> None:
+    with leader.far.meeting(DENIED):
+        leader.commit(switch=True)
+        ((lost,),) = leader.session.execute("SELECT pg_walfile_name(pg_current_wal_insert_lsn())")
+        leader.commit(switch=True)
+        leader.back_up()
+        leader.session.execute("CHECKPOINT")
+        assert not (leader.database.data / "pg_wal" / lost).exists()
+        leader.first.store.delete([f"wal_005/{lost}.lz4"])
+        leader.state.request.unlink()
+    time = leader.commit(switch=True)
+    eventually(leader.state.request.exists, "a comparison is requested")
+    assert leader.compare() == 0
+    eventually(lambda: leader.reaches(time))
+    assert len(leader.state.report()["gaps"]) == 1
+
+
+def test_a_killed_comparison_lists_no_partial_backup_and_sends_no_part_again(leader: Leader) -> None:
+    name = BackupName.parse(leader.back_up().name)
+    with leader.far.meeting(HANGS, lambda call: call.method == "PUT" and "pg_control" in call.path) as rule:
+        process = leader.start_comparison()
+        eventually(lambda: rule.met, "it has got to the last part")
+        process.kill()
+        process.wait()
+    finished = {one.name for one in leader.copy.store.tree(name.directory)}
+    assert any("part_001" in part for part in finished)
+    assert not leader.copy.store.stat(name.sentinel)
+    leader.far.calls.clear()
+    assert leader.compare() == 0
+    assert leader.copy.store.stat(name.sentinel)
+    assert not [call for call in leader.far.calls if call.method == "PUT" and call.path.endswith(tuple(finished))]
+
+
+def test_objects_that_vanish_from_the_copy_return(leader: Leader) -> None:
+    time = leader.commit(switch=True)
+    eventually(lambda: leader.reaches(time))
+    root = leader.copy.stores[-1]
+    root.delete([one.name for one in root.tree("")])
+    assert leader.compare() == 0
+    assert leader.reaches(time)
+    assert record.read(root)
+
+
+def test_nothing_is_written_to_the_copy_of_another_cluster(servers: Servers) -> None:
+    copy = servers.variables("azure", path())
+    record.claim(root := open_archive(copy).stores[-1], record.Cluster("other", "acid-other"))
+    before = list(root.tree(""))
+    with running(servers.variables("s3", path()), copy) as leader:
+        leader.back_up()
+        assert leader.compare() == 1
+        eventually(lambda: "other/acid-other" in leader.state.problem("follower"))
+        assert "other/acid-other, so nothing is written there. To fix: change spec.backup.copy.dest" in leader.problem
+    assert list(root.tree("")) == before
+
+
+def test_without_the_first_store_the_copy_gets_complete_files_and_can_replace_it(leader: Leader) -> None:
+    with leader.near.meeting(DENIED):
+        leader.commit(switch=True)
+        time = leader.commit(switch=True)
+        eventually(lambda: leader.reaches(time), "the copy has the files of pg_wal")
+        assert len(leader.waiting()) == 2, "PostgreSQL keeps them for the first archive"
+        # The same as the first uploads after the copy has become the destination.
+        for name in leader.waiting():
+            leader.copy.wal.push(leader.database.data / "pg_wal" / name)
+
+
+def test_an_emptied_first_store_takes_nothing_from_the_copy(leader: Leader) -> None:
+    time = leader.commit(switch=True)
+    eventually(lambda: leader.reaches(time))
+    before = stored_bytes(leader.copy, "basebackups_005", "wal_005")
+    leader.first.store.delete([one.name for one in leader.first.store.tree("")])
+    time = leader.commit(switch=True)
+    assert leader.compare() == 0
+    eventually(lambda: leader.reaches(time))
+    assert before.items() <= stored_bytes(leader.copy, "basebackups_005", "wal_005").items()
+
+
+def test_credentials_that_may_not_delete_are_enough(leader: Leader) -> None:
+    with leader.far.meeting(DENIED, lambda call: call.method == "DELETE" or call.query.get("comp") == "batch"):
+        time = leader.commit()
+        eventually(lambda: leader.reaches(time))
+        newest = leader.back_up()
+        assert leader.compare() == 0
+        assert read_contents(leader.copy).backups[-1].name == newest.name
+        assert not leader.problem
+
+
+def test_the_copy_never_gets_a_credential_of_the_first_store(servers: Servers) -> None:
+    """obstore would complete the copy's options from the environment."""
+    with running(servers.variables("azure", path()), servers.variables("s3", path()), AWS_SESSION_TOKEN="x") as leader:
+        leader.back_up()
+        leader.compare()
+        eventually(lambda: leader.far.calls)
+        assert not [call for call in leader.far.calls if "x-amz-security-token" in call.headers]
+        assert read_contents(leader.copy).backups
+
+
+def test_an_overlapping_copy_is_named_and_does_not_disturb_the_first_archive(servers: Servers) -> None:
+    first = servers.variables("s3", path())
+    with running(first, first) as leader:
+        (leader.database.folder / "env-copy/AWS_ENDPOINT").write_text(leader.near.address)
+        leader.back_up()
+        assert leader.compare() == 1
+        assert "spec.backup.copy.destination overlaps" in leader.state.problem("comparison")
