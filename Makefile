@@ -90,7 +90,7 @@ kubernetes-down: ## stop it and keep its data (`python3 hack/kubernetes wipe` re
 # Lose a real Kubernetes twice, and recover the production example (after `make images`).
 test-disaster:
 	@hack/environment.sh development
-	$(BIN)/python -m tests.system.disaster_trial
+	$(BIN)/python -m tests.system.disaster_trial $(VARIANT)
 
 # Apply the production example in a loop, delete it, and restore its namespace (after `make images`).
 test-gitops:

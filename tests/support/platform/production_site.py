@@ -23,7 +23,8 @@ from tests.pgherd.api.scripts import program
 from tests.support.kube.api_client import Api
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.platforms import merged
-from tests.support.stores.object_stores import S3_KEYS
+from tests.support.stores.object_stores import AZURE_ACCOUNT, AZURE_KEY, S3_KEYS
+from tests.support.stores.object_stores import BUCKET as CONTAINER
 
 ROOT = Path(__file__).resolve().parents[3]
 STATE = Path(os.environ.get("XDG_STATE_HOME") or Path.home() / ".local/state") / "pgherd"
@@ -73,16 +74,16 @@ def inside() -> Iterator[None]:
 class Relay:
     """Connects pods to a store in the network in which this object was created."""
 
-    def __init__(self, endpoint: str) -> None:
-        self._store = urlsplit(endpoint)
+    def __init__(self, endpoint: str, port: int = PORT) -> None:
+        self._store, self._port = urlsplit(endpoint), port
         self._loop = asyncio.new_event_loop()
         threading.Thread(target=self._loop.run_forever, daemon=True).start()
 
     def listen(self, host: str) -> str:
         """Listen in the caller's network, and return the endpoint."""
-        server = asyncio.start_server(self._forward, sock=socket.create_server((host, PORT)))
+        server = asyncio.start_server(self._forward, sock=socket.create_server((host, self._port)))
         asyncio.run_coroutine_threadsafe(server, self._loop).result()
-        return f"http://{host}:{PORT}"
+        return f"http://{host}:{self._port}{self._store.path}"
 
     async def _forward(self, requests: asyncio.StreamReader, client: asyncio.StreamWriter) -> None:
         answers, store = await asyncio.open_connection(self._store.hostname, self._store.port)
@@ -112,11 +113,16 @@ def new_kubernetes(home: Path, checkouts: set[Path]) -> Iterator[Path]:
 
 @contextlib.contextmanager
 def site(
-    home: Path, relay: Relay, checkout: Path = ROOT, namespace: str = "default", **changes: object
+    home: Path,
+    relay: Relay,
+    checkout: Path = ROOT,
+    namespace: str = "default",
+    copy: Relay | None = None,
+    **changes: object,
 ) -> Iterator[Cluster]:
     """Start a new Kubernetes, install the checkout's operator, and apply its example with the store's address.
 
-    ``changes`` are merged into the example's ``spec``.
+    ``changes`` are merged into the example's ``spec``. ``copy`` leads to Azurite, as the second store.
     """
     helm, kubectl = program("helm"), program("kubectl")
     with new_kubernetes(home, {checkout, ROOT}) as kubeconfig, inside():
@@ -129,6 +135,18 @@ def site(
         manifest = yaml.safe_load((checkout / "examples/production.yaml").read_text())
         manifest = merged(manifest, {"spec": changes})
         manifest["spec"]["backup"]["endpoint"] = relay.listen(urlsplit(api.server).hostname)
+        if copy:
+            endpoint = copy.listen(urlsplit(api.server).hostname)
+            store = {"destination": f"azure://{CONTAINER}", "storageAccount": AZURE_ACCOUNT, "endpoint": endpoint}
+            manifest["spec"]["backup"]["copy"] = {**store, "secretName": "offsite"}
+            run(
+                kubectl,
+                "create",
+                "secret",
+                "generic",
+                "offsite",
+                f"--from-literal=AZURE_STORAGE_ACCESS_KEY={AZURE_KEY}",
+            )
         for node, zone in (("node-1", "a"), ("node-2", "b")):
             run(kubectl, "label", "node", node, f"topology.kubernetes.io/zone={zone}")
         run(helm, "install", "pgherd", checkout / "charts/pgherd", "-n", "pgherd", "--create-namespace", "--wait")

@@ -30,6 +30,7 @@ class Disaster:
 
     time: float
     archived: Set[int]
+    most_lost: float = MOST_LOST
 
 
 @dataclass(frozen=True)
@@ -129,7 +130,7 @@ class Ledger:
         newest = max(earlier & found)
         self.check_current(expected - {row for row in earlier if row > newest}, found)
         seconds = self.writes[max(earlier)].acknowledged - self.writes[min(lost)].acknowledged if lost else 0
-        assert seconds <= MOST_LOST, f"the commits of the last {seconds:.1f} s are lost: {ranges(lost)}"
+        assert seconds <= disaster.most_lost, f"the commits of the last {seconds:.1f} s are lost: {ranges(lost)}"
         self.discarded |= lost
         return seconds
 

@@ -31,7 +31,8 @@ def run_of(trial: Trial) -> Run:
 
 def run(seed: int, script: Sequence[str] | None, options: argparse.Namespace) -> Trial:
     logs = KEPT / f"user-{seed}"
-    variant = {name: getattr(options, name) for name in ("etcd", "company", "recommended", "disaster", "interruption")}
+    switches = ("etcd", "company", "recommended", "disaster", "interruption", "copy")
+    variant = {name: getattr(options, name) for name in switches}
     trial = Trial(seed, script, options.released, logs, **variant).run()
     passed = f"seed {seed} passed: {' '.join(trial.steps)}; interrupted: {' '.join(trial.interruptions) or 'nothing'}"
     outcome = trial.report() if trial.failure else passed
@@ -53,6 +54,7 @@ def main() -> int:
     parser.add_argument("--etcd", action=argparse.BooleanOptionalAction, help="override the seed's choice of the store")
     parser.add_argument("--company", action=argparse.BooleanOptionalAction, help="override its choice of the platform")
     parser.add_argument("--recommended", action="store_true", help="use the recommended settings and a WAL volume")
+    parser.add_argument("--copy", action="store_true", help="add a second store, and lose the first in the disaster")
     parser.add_argument("--no-disaster", dest="disaster", action="store_false", help="omit the seed's disaster")
     parser.add_argument("--no-interruption", dest="interruption", action="store_false", help="omit its interruption")
     parser.add_argument("--no-shorten", dest="shorten", action="store_false", help="do not shorten failing sequences")

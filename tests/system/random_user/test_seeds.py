@@ -24,6 +24,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.skipif(ON_KUBERNETES, reason="nee
         pytest.param(12, "switchover hibernate wake", marks=pytest.mark.long),
         pytest.param(23, "upgrade scale-down scale-up back", marks=pytest.mark.long),
         pytest.param(14, "switchover lose-volumes lose-cluster", marks=pytest.mark.long),
+        pytest.param(14, "add-copy switchover lose-bucket", marks=pytest.mark.long),
         pytest.param(18, "upgrade restore", marks=pytest.mark.long, id="from-spilo"),
     ],
 )

@@ -123,7 +123,8 @@ class Trial:
     """``script`` replaces the seed's choice of operations; those that are not possible at their turn are skipped.
 
     With ``stays_released``, the last release runs throughout. ``logs`` is a directory for the logs of a failure.
-    Without ``disaster`` or ``interruption``, the seed adds none to its operations.
+    Without ``disaster`` or ``interruption``, the seed adds none to its operations. With ``copy``, the cluster has a
+    second store, and its disaster takes the first one too.
     """
 
     seed: int
@@ -135,6 +136,7 @@ class Trial:
     recommended: bool = False
     disaster: bool = True
     interruption: bool = True
+    copy: bool = False
 
     steps: list[str] = field(default_factory=list, init=False)
     interruptions: list[str] = field(default_factory=list, init=False)
@@ -235,6 +237,10 @@ class Trial:
         """Add one disaster: after a random step, or as soon afterwards as it is possible."""
         fate = random.Random(f"disaster {self.seed}")
         disaster, due = OPERATIONS[fate.choice(disasters.NAMES)], fate.randint(2, LONGEST - SHORTEST)
+        # A separate choice, so that the other seeds keep their disaster.
+        if self.copy or (disaster.name == "lose-cluster" and random.Random(f"copy {self.seed}").random() < 0.5):
+            disaster = OPERATIONS[disasters.WITH_COPY]
+            yield OPERATIONS[disasters.ADD_COPY]
         for number, operation in enumerate(chosen, 1):
             yield operation
             if number >= due and disaster.is_possible(team):
