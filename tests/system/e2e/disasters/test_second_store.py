@@ -101,7 +101,7 @@ def write_into_copy(place: Platform, cluster: Cluster) -> set[int]:
         names = [[backup["name"] for backup in one.get("backups", ())][-1:] for one in (listed, listed["copy"])]
         return bool(names[0]) and names[0] == names[1]
 
-    eventually(has_newest_backup)
+    eventually(has_newest_backup, "the copy has the newest backup")
     store = DirectoryStore(copy_of(place, cluster) / cluster.ask("SHOW server_version_num")[:2])
     with Writer(cluster) as writer:
         writer.progress()
