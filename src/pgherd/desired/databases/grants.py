@@ -102,6 +102,16 @@ def _by_schema(ctx: Context) -> Mapping[Grant, list[Grant]]:
     return grants
 
 
+@per_context
+def prepared_creators(ctx: Context) -> Mapping[tuple[str, str], frozenset[str]]:
+    """Return the roles that will create tables, by prepared database and schema. They may own none yet."""
+    return {
+        (database.name, schema.name): frozenset((*database.roles.owners, *(schema.roles or database.roles).owners))
+        for database in prepared_databases(ctx).databases
+        for schema in database.schemas
+    }
+
+
 def compared_grants(ctx: Context) -> Mapping[str, frozenset[Grant]]:
     """Return the grants to look up in the catalogs, by database.
 

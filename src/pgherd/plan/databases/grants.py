@@ -11,7 +11,7 @@ from dataclasses import replace
 from itertools import groupby
 
 from pgherd.desired.context import Context
-from pgherd.desired.databases.grants import compared_grants, desired_grants, kept_grants, left_grants
+from pgherd.desired.databases.grants import compared_grants, desired_grants, kept_grants, left_grants, prepared_creators
 from pgherd.desired.databases.removal import named_databases
 from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.declared import Grant, GrantFacts
@@ -52,15 +52,16 @@ def grant_changes(ctx: Context, catalogs: Catalogs, roles: frozenset[str]) -> It
             yield Blocked(what, "the database does not exist", seconds=RECHECK, read_again=True)
         elif database in catalogs.databases:
             facts = contents.grants if contents is not None else {}
-            yield from _given(sorted(grants - gone), facts, roles)
+            yield from _given(ctx, sorted(grants - gone), facts, roles)
             yield from _taken(ctx, catalogs, facts, sorted(grants & gone))
 
 
-def _given(grants: list[Grant], known: Facts, roles: frozenset[str]) -> Iterator[Step | Blocked]:
+def _given(ctx: Context, grants: list[Grant], known: Facts, roles: frozenset[str]) -> Iterator[Step | Blocked]:
     missing: dict[Grant, frozenset[str]] = {}
     for grant in grants:
         facts = known.get(grant, NOT_GIVEN)
-        creators = facts.creators - facts.shared - {grant.role} if grant.is_on_all else frozenset()
+        expected = prepared_creators(ctx).get((grant.database, grant.schema), frozenset()) & roles
+        creators = (facts.creators | expected) - facts.shared - {grant.role} if grant.is_on_all else frozenset()
         if grant.role not in roles:
             yield Blocked(_what(grant), f"role {grant.role} does not exist", seconds=RECHECK, read_again=True)
         elif not facts.objects and not grant.is_on_all:

@@ -57,6 +57,13 @@ async def test_no_new_table_hides_those_that_a_second_login_has_created(cluster:
     assert cluster.differences() == []
 
 
+async def test_a_grant_on_all_tables_covers_the_first_one_at_once(cluster: Installation) -> None:
+    grant = {"role": "reports", "database": "shop", "schema": "data", "tables": ["*"], "privileges": ["SELECT"]}
+    await cluster.apply(**SHOP, users={"reports": []}, grants=[grant])
+    cluster.run("CREATE TABLE orders ()", "shop", cluster.secrets()["shop_owner_user"])
+    assert "shop: read orders" in rights(cluster.server, cluster.secrets()["reports"], ["shop"])
+
+
 async def test_a_prepared_database_is_handed_over_with_one_printed_fix(cluster: Installation) -> None:
     await cluster.apply(**SHOP)
     previous = cluster.secrets()["shop_owner_user"]
