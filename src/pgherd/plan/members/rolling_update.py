@@ -29,6 +29,7 @@ from pgherd.plan.leadership.candidates import maximum_lag
 from pgherd.plan.leadership.handover import hand_over
 from pgherd.plan.leadership.only_standby import is_only_standby
 from pgherd.plan.members.failed_start import is_empty, is_steady, needs_repair
+from pgherd.plan.members.new_standby import is_becoming_synchronous
 from pgherd.plan.members.scaling import live_replicas
 from pgherd.plan.plan import Blocked
 from pgherd.plan.rollout_slots import held_back
@@ -142,6 +143,8 @@ def _objection(cluster: Cluster, chosen: Instance, outdated_pods: Mapping[str, s
         if chosen.refuses_writes and not others:
             # The new pod of a former standby cluster could not read the rest of its source's archive.
             return f"{chosen.name} is still being promoted"
+    if is_becoming_synchronous(observed, chosen, cluster.now):
+        return f"Patroni is making {chosen.name} a synchronous standby, and commits would keep waiting for it"
     if chosen.is_healthy:
         return _unsafe(cluster, others, desired) or _unready(cluster, others, outdated_pods)
     if chosen.is_leader and others:

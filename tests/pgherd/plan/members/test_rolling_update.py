@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import json
+from dataclasses import replace
+from datetime import timedelta
 from typing import Any
 
 import pytest
@@ -13,6 +16,7 @@ from pgherd.forecast.pods import controllers_observe
 from pgherd.forecast.world import World
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import Apply
+from pgjobs.member_settings import KNOWS_TAG
 from tests.pgherd.plan.worlds import (
     ABSENT,
     CRASHING,
@@ -101,6 +105,22 @@ def test_a_synchronous_standby_is_the_last_of_the_replicas() -> None:
     """Another one takes its place while it is down; that one has been recreated by then."""
     members = (LEADER.but(**OLD), SYNC.but(**OLD), REPLICA.but(**OLD))
     assert rolling(*members, **STRICT)[0].startswith("recreate Pod/acid-demo-2 ")
+
+
+def test_a_primary_on_spilo_first_completes_its_choice_of_a_synchronous_standby() -> None:
+    def is_kept(previous: One, leader: One = LEADER, *, promoted: int = 10) -> bool:
+        cluster = make_cluster([previous.but(**OLD), leader], spec={"patroni": {"synchronous_mode": True}})
+        history = [[1, 100, "", (cluster.now - timedelta(seconds=promoted)).isoformat(), "acid-demo-1"]]
+        cluster = seeing(cluster, patroni_state=replace(cluster.observed.known_state, timelines=json.dumps(history)))
+        (first,) = (line for line in lines(plan_cluster(cluster), *MEMBERS) if line != GO_ON)
+        assert first.startswith("recreate Pod/acid-demo-0 ")
+        return "Patroni is making acid-demo-0 a synchronous standby" in first
+
+    rejoining = REPLICA.but(state="running")
+    assert (is_kept(REPLICA, promoted=600), is_kept(rejoining), is_kept(rejoining, promoted=61)) == (True, True, False)
+    assert not is_kept(SYNC)
+    assert not is_kept(REPLICA.but(tags={"nosync": True}))
+    assert not is_kept(REPLICA, LEADER.but(tags={KNOWS_TAG: True}))
 
 
 def test_one_member_is_recreated_in_place() -> None:

@@ -1,0 +1,55 @@
+"""Keeps a replica while the Patroni of Spilo is making it a synchronous standby.
+
+Patroni 4.0.4 first names the replica in ``synchronous_standby_names``, and records it in its store two seconds later.
+If the replica stops in between, the name stays, and all commits wait until it is back. The Patroni of pgherd's
+image compares the parameter itself.
+"""
+
+from __future__ import annotations
+
+import json
+from datetime import UTC, datetime, timedelta
+
+from pgherd.facts.instances import Instance
+from pgherd.facts.member_settings import knows_settings
+from pgherd.facts.members import Member, MemberRole, PatroniCluster
+from pgherd.facts.observed import Observed
+from pgherd.facts.unknown import Unknown
+from pgherd.plan.leadership.candidates import is_synchronous
+
+REJOINS_WITHIN = timedelta(minutes=1)
+"""Time after a promotion in which a replica that does not stream yet is expected to. It is fixed, because the pod is
+replaced anyway."""
+
+
+def is_becoming_synchronous(observed: Observed, replica: Instance, now: datetime) -> bool:
+    """True if the primary lacks a synchronous standby, and this replica streams or is about to."""
+    leader, patroni, member = observed.leader, observed.patroni, replica.member
+    if leader is None or leader is replica or knows_settings(leader) or member is None or not replica.running:
+        return False
+    if not isinstance(patroni, PatroniCluster) or not _lacks_standby(patroni) or not _may_be_chosen(member):
+        return False
+    promoted = _last_promotion(observed.known_state.timelines)
+    return member.state == "streaming" or (promoted is not None and now - promoted < REJOINS_WITHIN)
+
+
+def _lacks_standby(patroni: PatroniCluster) -> bool:
+    dynamic, leader = patroni.dynamic, patroni.leader
+    if isinstance(dynamic, Unknown) or leader is None or leader.role is not MemberRole.LEADER:
+        return False
+    desired = str(dynamic.get("synchronous_node_count") or 1)
+    present = sum(member.is_synchronous for member in patroni.members)
+    return is_synchronous(dynamic) and present < (int(desired) if desired.isdecimal() else 1)
+
+
+def _may_be_chosen(member: Member) -> bool:
+    is_excluded = any(member.tags.get(tag) for tag in ("nosync", "replicatefrom"))
+    return not member.is_synchronous and member.may_lead and not is_excluded
+
+
+def _last_promotion(timelines: str) -> datetime | None:
+    """Read the time from Patroni's history, whose entries have it in fourth place."""
+    try:
+        return datetime.fromisoformat(json.loads(timelines)[-1][3]).astimezone(UTC)
+    except (ValueError, LookupError, TypeError):
+        return None
