@@ -12,15 +12,22 @@ import msgspec
 import pgjobs
 from pgherd.errors import JobError, PgherdError, UnknownJob, Unreachable
 from pgherd.kube.conversation import Conversation
-from pgjobs.dumps.protocol import END, HEARTBEAT, LENGTH, DumpArguments, LoadArguments, LoadState, frame
+from pgjobs.dumps.protocol import END, HEARTBEAT, LENGTH, DumpArguments, DumpNotes, LoadArguments, LoadState, frame
 
 SILENCE = 120.0
 """Seconds without a report after which a loading pod counts as gone."""
 
 
-async def dump(pod: Conversation, arguments: DumpArguments) -> AsyncIterator[bytes]:
+async def begin_dump(pod: Conversation, arguments: DumpArguments) -> DumpNotes:
+    """Ask for the dump, which :func:`dump` then reads. Raises PgherdError."""
+    notes = msgspec.convert(await _begin(pod, pgjobs.Request.of(pgjobs.DUMP, arguments)) or {}, DumpNotes)
+    if arguments.owners and not notes.has_owners:
+        raise PgherdError("--owners: the members' image lacks this option. To fix: use pgherd's image of this release")
+    return notes
+
+
+async def dump(pod: Conversation) -> AsyncIterator[bytes]:
     """Yield the dump in pieces. Raises PgherdError unless it is complete."""
-    await _begin(pod, pgjobs.Request.of(pgjobs.DUMP, arguments))
     while (header := await pod.read(LENGTH.size)) != END:
         yield await pod.read(*LENGTH.unpack(header))
     await pod.answer()

@@ -40,6 +40,17 @@ class DumpArguments(Struct, frozen=True, kw_only=True):
     tables: tuple[str, ...] = ()
     schema_only: bool = False
     grants: bool = False
+    owners: bool = False
+
+
+class DumpNotes(Struct, frozen=True, kw_only=True):
+    """The first answer of ``dump``: what ``pgherd load`` cannot do with this file. Release 0.3.0 sends none."""
+
+    extensions: tuple[str, ...] = ()
+    """Those that must exist in the target."""
+    for_superuser: tuple[str, ...] = ()
+    """The content that only a superuser can load."""
+    has_owners: bool = False
 
 
 class LoadArguments(Struct, frozen=True, kw_only=True):

@@ -15,6 +15,7 @@ import pytest
 from pgherd.api.types import POSTGRES_VERSIONS, PREVIEW_VERSIONS
 from pgjobs.server_versions import ServerVersion
 from tests.pgherd_instance.api_server import ApiServer
+from tests.system.images import round_trips
 from tests.system.images.containers import ROOT, Container
 from tests.system.images.postgres_pods import ENTRYPOINT, RESTRICTED, Member, for_group, lives, majors, pod, sql
 
@@ -92,6 +93,17 @@ def test_every_extension_that_is_offered_can_be_created(server: Container) -> No
         with preloading(server, *only_preloaded):
             refused |= {name: why for name in only_preloaded if (why := refusal(server, name, "-h", "/tmp"))}
     assert not refused
+
+
+@pytest.mark.long
+def test_each_extension_survives_a_dump_in_the_way_that_the_dump_names(server: Container) -> None:
+    """Those without data of their own share one database. No way to load them may need the superuser's psql."""
+    offered = ask(server, "SELECT name FROM pg_available_extensions WHERE installed_version IS NULL ORDER BY 1")
+    names = [name for name in offered if not NOBODYS.fullmatch(name) and not refusal(server, name)]
+    plain = [name for name in names if name not in round_trips.WITH_DATA]
+    assert not round_trips.follow_the_dump(server, plain).for_superuser
+    for name in sorted(round_trips.WITH_DATA.keys() & names):
+        round_trips.follow_the_dump(server, [name], *round_trips.WITH_DATA[name])
 
 
 def refusal(container: Container, name: str, *where: str) -> str:

@@ -26,6 +26,7 @@ def dump(  # noqa: PLR0913 - the parameters of a command are its options
     ] = None,
     schema_only: Annotated[bool, typer.Option("--schema-only", help="Omit the rows.")] = False,
     grants: Annotated[bool, typer.Option("--grants", help="Include GRANT and REVOKE, which name roles.")] = False,
+    owners: Annotated[bool, typer.Option("--owners", help="Include the owners, for a load as the superuser.")] = False,
     yes: Yes = False,
 ) -> None:
     """Save a database in a local file that any PostgreSQL can load."""
@@ -38,6 +39,7 @@ def dump(  # noqa: PLR0913 - the parameters of a command are its options
         tables=tuple(tables or ()),
         schema_only=schema_only,
         grants=grants,
+        owners=owners,
     )
     run(dump_.dump(invocation_of(context), name, file, arguments, yes=yes))
 

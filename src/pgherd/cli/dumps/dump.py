@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import shlex
 import sys
+from collections.abc import Iterator
 from contextlib import nullcontext
 from pathlib import Path
 from typing import IO
@@ -19,7 +21,8 @@ from pgherd.client.views.members import read_members
 from pgherd.errors import PgherdError
 from pgherd.kube.conversation import conversation
 from pgherd.kube.resources import PODS
-from pgjobs.dumps.protocol import DumpArguments, DumpFormat
+from pgjobs.dumps.names import identifier
+from pgjobs.dumps.protocol import DumpArguments, DumpFormat, DumpNotes
 
 _BY_SUFFIX = {".gz": DumpFormat.GZIP, **dict.fromkeys((".dump", ".backup", ".pgdump"), DumpFormat.CUSTOM)}
 _NOT_WRITTEN = (".zst", ".xz", ".bz2", ".lz4", ".zip", ".tar")
@@ -45,11 +48,41 @@ async def dump(invocation: Invocation, name: str, file: str, arguments: DumpArgu
         async with invocation.session() as session:
             pod = PODS.at(session.namespace, await primary(session, name, await read_members(session, name)))
             async with conversation(session.kube, pod) as stream:
-                async for piece in dumps.dump(stream, arguments):
+                notes = await dumps.begin_dump(stream, arguments)
+                async for piece in dumps.dump(stream):
                     await asyncio.to_thread(_write, opened, piece)
                     meter.update(len(piece))
     place = "" if is_piped else f" to {file}"
     output.note(f"dumped {arguments.database}{place}: {readable(meter.size)} in {meter.elapsed}")
+    for line in way_to_load(name, file, arguments, notes):
+        output.note(line, style="yellow")
+
+
+def way_to_load(name: str, file: str, arguments: DumpArguments, notes: DumpNotes) -> Iterator[str]:
+    """Yield the lines that say how to load the dump, if ``pgherd load`` alone does not."""
+    if not notes.for_superuser:
+        if notes.extensions:
+            statements = "; ".join(
+                f"CREATE EXTENSION IF NOT EXISTS {identifier(one)} CASCADE" for one in notes.extensions
+            )
+            yield f"pgherd load cannot create the extensions {', '.join(notes.extensions)}. Before it, run:"
+            yield f"pgherd psql TARGET -d DATABASE -c {shlex.quote(statements)}"
+        return
+    yield f"pgherd load cannot load this dump, because only a superuser can create {', '.join(notes.for_superuser)}."
+    is_suitable = arguments.owners and arguments.format is DumpFormat.PLAIN and not arguments.tables
+    path = shlex.quote(file if is_suitable and file != files.STANDARD else f"{arguments.database}.sql")
+    if not is_suitable:
+        yield "Dump the whole database as plain SQL, with its owners:"
+        yield f"pgherd dump {name} -d {shlex.quote(arguments.database)} --owners --grants -f {path}"
+    yield "Load it as the superuser, into an empty database of a cluster that has the same roles:"
+    yield f"pgherd psql TARGET -d DATABASE {shlex.join(superuser_options(notes))} -f {path}"
+
+
+def superuser_options(notes: DumpNotes) -> list[str]:
+    """Return the options of psql for this dump. TimescaleDB would otherwise create its indexes and triggers twice."""
+    has_hypertables = any(content.endswith(" timescaledb") for content in notes.for_superuser)
+    restoring = ["-c", "SET timescaledb.restoring = on"] if has_hypertables else []
+    return ["-q", "-1", "-v", "ON_ERROR_STOP=1", *restoring]
 
 
 def _write(opened: IO[bytes], piece: bytes) -> None:

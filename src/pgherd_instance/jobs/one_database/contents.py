@@ -86,6 +86,11 @@ SELECT DISTINCT relation FROM pg_locks
 WHERE pid = pg_backend_pid() AND mode IN ('AccessExclusiveLock', 'RowExclusiveLock')
 EXCEPT SELECT objid FROM pg_depend WHERE classid = 'pg_class'::regclass AND deptype = 'e'"""
 
+_OF_EXTENSIONS = """
+SELECT nspname::text FROM pg_catalog.pg_namespace o JOIN pg_catalog.pg_depend ON (classid, objid) = (o.tableoid, o.oid)
+WHERE deptype = 'e' UNION
+SELECT relname::text FROM pg_catalog.pg_extension JOIN pg_catalog.pg_class c ON c.oid = ANY (extconfig)"""
+
 
 class Object(NamedTuple):
     """A relation, which has a ``kind``, or a function or type, which has a ``definition``. Names are quoted."""
@@ -111,6 +116,13 @@ def objects(connection: Connection) -> set[Object]:
     found = {Object(*row) for row in connection.execute(_OBJECTS)}
     connection.execute("RESET search_path")
     return found
+
+
+def of_extensions(connection: Connection) -> set[str]:
+    """Return the unquoted names of the schemas of extensions, and of their tables and sequences that dumps fill."""
+    # Not through psycopg's cursor, because the file may have set an encoding that Python lacks.
+    found = connection.pgconn.exec_(_OF_EXTENSIONS.encode())
+    return {(found.get_value(row, 0) or b"").decode(errors="replace") for row in range(found.ntuples)}
 
 
 def overwritten(connection: Connection, before: set[Object], after: set[Object]) -> list[str]:

@@ -8,14 +8,15 @@ from collections.abc import Iterator, Sequence
 from psycopg.conninfo import make_conninfo
 
 from pgarchive.compression import METHODS, compress
+from pgherd_instance.jobs.one_database import load_obstacles
 from pgherd_instance.jobs.one_database.server import Server, output
 from pgjobs import spilo_objects
 from pgjobs.dumps import own_objects
 from pgjobs.dumps.column_versions import without_versions
 from pgjobs.dumps.names import identifier
-from pgjobs.dumps.protocol import DumpArguments, DumpFormat
+from pgjobs.dumps.protocol import DumpArguments, DumpFormat, DumpNotes
 
-_OMITTED = ("--no-owner", "--no-publications", "--no-subscriptions", "--no-tablespaces")
+_OMITTED = ("--no-publications", "--no-subscriptions", "--no-tablespaces")
 _EXCLUDES_EXTENSIONS_SINCE = 170000
 # A schema with any object of the application is dumped. Before 15, pg_depend has rows without a class.
 _HELPER_SCHEMAS = """
@@ -37,19 +38,26 @@ SELECT FROM pg_foreign_server s JOIN pg_foreign_data_wrapper w ON w.oid = srvfdw
   LEFT JOIN pg_foreign_table ON ftserver = s.oid LEFT JOIN pg_class c ON c.oid = ftrelid
 WHERE fdwname = 'file_fdw' AND current_database() = 'postgres'
 HAVING every(srvname = 'pglog' AND srvacl IS NULL AND coalesce(relname ~ ('^' || %s || '$'), false))"""
-_LOG_SERVER = re.compile(rb"^--\n-- Name: pglog; Type: SERVER.*\n--\n\nCREATE SERVER pglog .*;\n+", re.MULTILINE)
+_LOG_SERVER = re.compile(
+    rb"^--\n-- Name: pglog; Type: SERVER.*\n--\n\nCREATE SERVER pglog .*;\n+(ALTER SERVER pglog .*;\n+)?", re.MULTILINE
+)
 _DUMPED_TABLE = re.compile(rb"^-- TOC entry \d+ \(class 1259 OID (\d+)\)", re.MULTILINE)
 _DESCENDANTS = """
 WITH RECURSIVE found (oid) AS (
   SELECT inhrelid FROM pg_inherits WHERE inhparent = ANY (%s::oid[])
   UNION SELECT inhrelid FROM pg_inherits JOIN found ON inhparent = found.oid)
-SELECT nspname, relname FROM found JOIN pg_class c USING (oid) JOIN pg_namespace n ON n.oid = relnamespace
+SELECT c.oid, nspname, relname FROM found JOIN pg_class c USING (oid) JOIN pg_namespace n ON n.oid = relnamespace
 WHERE relkind IN ('r', 'p', 'f')"""
 _FIRST_CONTENT = re.compile(rb"^(?:COPY|CREATE (?!SCHEMA|EXTENSION))|\Z", re.MULTILINE)
 
 
 def content(server: Server, arguments: DumpArguments) -> Iterator[bytes]:
     """Return the dump in pieces. Both this call and the iteration raise InstanceError."""
+    return with_notes(server, arguments)[1]
+
+
+def with_notes(server: Server, arguments: DumpArguments) -> tuple[DumpNotes, Iterator[bytes]]:
+    """Like :func:`content`, with what a load cannot do."""
     with server.session(arguments.database, "dump") as session:
         schemas = [identifier(name) for (name,) in session.execute(_HELPER_SCHEMAS, [own_objects.HELPERS])]
         extensions = [name for (name,) in session.execute(_UNUSED_EXTENSIONS, [list(own_objects.EXTENSIONS)])]
@@ -60,6 +68,8 @@ def content(server: Server, arguments: DumpArguments) -> Iterator[bytes]:
             extensions.append(spilo_objects.PYTHON)
         has_log_server = session.execute(_ONLY_LOGS_USE_FILES, [own_objects.LOG_TABLES]).rowcount
         version = session.info.server_version
+        omitted = [*extensions, "file_fdw"] if has_log_server else extensions
+        notes = load_obstacles.of_database(session, arguments, schemas, omitted)
     options = [f"--exclude-schema={pattern}" for pattern in (*schemas, own_objects.WORK_SCHEMAS)]
     if version >= _EXCLUDES_EXTENSIONS_SINCE:
         options += [f"--exclude-extension={name}" for name in extensions]
@@ -69,21 +79,24 @@ def content(server: Server, arguments: DumpArguments) -> Iterator[bytes]:
     command = [str(server.programs / "pg_dump"), *options]
     if arguments.tables:
         definitions = b"".join(output([*command, "--schema-only", "--format=plain", "--verbose"], password=password))
-        command += [f"--table={name}" for name in _descendants(server, arguments.database, definitions)]
+        notes, descendants = _descendants(server, arguments, definitions)
+        command += [f"--table={name}" for name in descendants]
     pieces = output(command, password=password)
     if arguments.format is DumpFormat.CUSTOM:
-        return pieces
+        return notes, pieces
     if has_log_server:
-        pieces, extensions = _without_log_server(pieces), [*extensions, "file_fdw"]
-    pieces = without_versions(_portable(pieces, extensions))
-    return compress(METHODS["gzip"], None, pieces) if arguments.format is DumpFormat.GZIP else pieces
+        pieces = _without_log_server(pieces)
+    pieces = without_versions(_portable(pieces, omitted))
+    return notes, compress(METHODS["gzip"], None, pieces) if arguments.format is DumpFormat.GZIP else pieces
 
 
-def _descendants(server: Server, database: str, definitions: bytes) -> list[str]:
-    """Return the partitions and children of the dumped tables. pg_dump has an option for them only since 16."""
+def _descendants(server: Server, arguments: DumpArguments, definitions: bytes) -> tuple[DumpNotes, list[str]]:
+    """Return the notes, and the dumped tables' partitions and children, which pg_dump includes only since 16."""
     parents = [int(oid) for oid in _DUMPED_TABLE.findall(definitions)]
-    with server.session(database, "dump") as session:
-        return [".".join(map(identifier, names)) for names in session.execute(_DESCENDANTS, [parents])]
+    with server.session(arguments.database, "dump") as session:
+        found = session.execute(_DESCENDANTS, [parents]).fetchall()
+        notes = load_obstacles.of_tables(session, arguments, [*parents, *(oid for oid, *_ in found)])
+    return notes, [".".join(map(identifier, names)) for _, *names in found]
 
 
 def _options(arguments: DumpArguments) -> Iterator[str]:
@@ -95,6 +108,8 @@ def _options(arguments: DumpArguments) -> Iterator[str]:
         yield "--format=custom"
     if arguments.schema_only:
         yield "--schema-only"
+    if not arguments.owners:
+        yield "--no-owner"
     if not arguments.grants:
         yield "--no-privileges"
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 
 import psycopg
 
@@ -14,6 +14,11 @@ from pgjobs.dumps.adaptation import created_extension
 from pgjobs.dumps.scripts import Statement
 
 REPLACE = "use an empty database, or pass --replace to drop all that this one holds"
+AS_SUPERUSER = (
+    "only a superuser can load this. If you trust the file, load it with pgherd psql, "
+    'as in "Extensions that need a superuser" in the manual\'s "Dump and load a database"'
+)
+_DENIED = re.compile(r"permission denied for (schema|table|sequence|language|foreign-data wrapper) (.+)")
 _MISSING = ("42883", "42704", "42P01", "3F000")
 _EXISTS = ("42P07", "42710", "42723")
 
@@ -23,12 +28,18 @@ def beginning(statement: Statement) -> str:
     return re.split(r"[\n('$\udc80-\udcff]", statement.text[:70])[0].strip()
 
 
-def explained(statement: Statement, error: psycopg.Error, *, was_empty: bool) -> str:
+def explained(
+    statement: Statement, error: psycopg.Error, *, was_empty: bool, of_extensions: Collection[str] = ()
+) -> str:
+    """``of_extensions`` are the names of the schemas, tables and sequences that belong to extensions."""
     message = error.diag.message_primary or sessions.message(error)
     sqlstate = error.sqlstate or ""
     row = re.match(r"COPY .*?, line (\d+)", error.diag.context or "")
     line = statement.line + (int(row[1]) if row else 0)
     fix = cures.in_manifest(statement, sqlstate, message) or _fix(statement, sqlstate, message, was_empty=was_empty)
+    denied = _DENIED.fullmatch(message)
+    if denied and (denied[1] in ("language", "foreign-data wrapper") or denied[2] in of_extensions):
+        fix = AS_SUPERUSER
     function = re.search(r'(?:SQL|PL/pgSQL) function "?(?!inline_code_block)([\w.]+)', error.diag.context or "")
     if function and sqlstate in _MISSING:
         # Dumps and index builds run with an empty search_path.

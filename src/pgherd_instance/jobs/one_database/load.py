@@ -71,6 +71,7 @@ class _Loader:
         self._state = state
         self._before = contents.objects(session.connection)
         self._sequences = Sequences(session)
+        self._of_extensions = contents.of_extensions(session.connection)
 
     def run(self, script: Script, *, is_recoded: bool) -> None:
         target = msgspec.json.decode(sessions.value(self._connection, TARGET), type=Target)
@@ -138,11 +139,14 @@ class _Loader:
                 self._state.rows += self._session.run(run.encoded, text.rows_of(statement))
             else:
                 self._session.run(run.encoded)
+            if created_extension(statement):
+                self._of_extensions = contents.of_extensions(self._connection)
         except psycopg.Error as error:
             _require_complete(script)
             self._require_extensions(statement, script)
             was_empty = self._arguments.replace or not self._before
-            raise InstanceError(failures.explained(statement, error, was_empty=was_empty)) from None
+            problem = failures.explained(statement, error, was_empty=was_empty, of_extensions=self._of_extensions)
+            raise InstanceError(problem) from None
 
     def _require_extensions(self, failed: Statement, script: Script) -> None:
         """If the image lacks the extension of this statement, name it together with those that would fail next."""

@@ -13,8 +13,8 @@ from pgjobs.dumps.protocol import DumpArguments, LoadArguments, LoadState
 
 
 def send_dump(request: Request) -> None:
-    content = dump.content(_server(), request.arguments_as(DumpArguments))
-    caller.send(Answer())
+    notes, content = dump.with_notes(_server(), request.arguments_as(DumpArguments))
+    caller.send(Answer(result=notes))
     caller.send_file(content)
 
 

@@ -19,7 +19,7 @@ from pgherd_instance.jobs.bootstrap import post_init
 from pgherd_instance.jobs.one_database import dump, load
 from pgherd_instance.jobs.one_database.server import Server
 from pgherd_instance.system.errors import InstanceError
-from pgjobs.dumps.protocol import DumpArguments, DumpFormat, LoadArguments
+from pgjobs.dumps.protocol import DumpArguments, DumpFormat, DumpNotes, LoadArguments
 from tests.pgherd_instance.queries import conninfo, rows
 from tests.support.servers.dumps import FOREIGN, NAMES
 from tests.support.servers.postgresql_server import binaries, running_server
@@ -254,6 +254,21 @@ def test_a_dump_omits_the_helpers_but_nothing_of_the_application(shop):
         dumped(tables=("items", "misspelled"))
     with pytest.raises(InstanceError, match="choose one of elsewhere, postgres, shop"):
         dumped("host=shop")
+
+
+def test_a_dump_names_what_a_load_cannot_do(shop):
+    def notes(**options):
+        return dump.with_notes(shop.server, DumpArguments(database="shop", **options))[0]
+
+    shop.load(FOREIGN.encode() + MORE)
+    assert notes() == dump.with_notes(shop.server, DumpArguments(database="postgres"))[0] == DumpNotes()
+    shop.ask("CREATE EXTENSION postgres_fdw")
+    assert notes() == DumpNotes(extensions=("postgres_fdw",))
+    shop.ask("CREATE SERVER other FOREIGN DATA WRAPPER postgres_fdw")
+    assert (notes().for_superuser, notes(tables=("items",))) == (("servers of postgres_fdw",), DumpNotes())
+    with pytest.raises(InstanceError, match="only a superuser can load this"):
+        shop.load(b"CREATE SERVER another FOREIGN DATA WRAPPER postgres_fdw")
+    assert b"OWNER TO app" in b"".join(dump.content(shop.server, DumpArguments(database="shop", owners=True)))
 
 
 @pytest.mark.long
