@@ -45,7 +45,7 @@ def write_archive(folder, kind=""):
     bucket, scope, uid = (VARIABLES.get(kind + name) for name in ("WAL_S3_BUCKET", "SCOPE", "WAL_BUCKET_SCOPE_SUFFIX"))
     versions = VARIABLES.get(f"{kind}WALE_S3_PREFIX") or f"s3://{bucket}/spilo/{scope}{uid}/wal"
     prefix = f"{versions}/{VARIABLES['PGVERSION']}"
-    store = {name: value for name, value in VARIABLES.items() if name.startswith("AWS_")}
+    store = {name.removeprefix(kind): value for name, value in VARIABLES.items() if name.startswith(f"{kind}AWS_")}
     Path(folder).mkdir(parents=True, exist_ok=True)
     for name, value in {**store, "WALE_S3_PREFIX": prefix, "WALG_S3_PREFIX": prefix}.items():
         Path(folder, name).write_text(value)
@@ -131,8 +131,6 @@ def start():
     write_archive(OWN)
     Path("/run/postgres.yml").write_text(json.dumps(configuration()))
     VARIABLES["HOME"] = "/home/postgres"
-    if VARIABLES.get("USE_OLD_LOCALES") == "true":
-        VARIABLES["LOCPATH"] = str(HERE / "old-locales")
     os.execv(sys.executable, [sys.executable, "-m", "patroni", "/run/postgres.yml"])
 
 
