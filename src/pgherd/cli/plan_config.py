@@ -30,6 +30,7 @@ from pgherd.facts.key import Key
 from pgherd.facts.observed import Observed
 from pgherd.facts.view import View
 from pgherd.plan.configuration_change import Consequence, Disruption, consequence
+from pgherd.plan.context import certificate_needs_no_group
 from pgherd.plan.takeover import was_taken_over
 from pgherd.planning.options import AT_START, differing
 from pgherd.planning.passes import require_usable
@@ -139,6 +140,7 @@ def _reader(session: Session, named: NamedObjectsReader) -> Contexts:
             pod_version=observed.pod_version,
             statefulset_exists=bool(manifest.state),
             taken_over=was_taken_over(observed),
+            certificate_needs_no_group=certificate_needs_no_group(observed),
             infrastructure_roles_unread=named_objects.roles_unread,
             pod_configmap=named_objects.pod_configmap,
             pod_secret_keys=named_objects.pod_secret_keys,

@@ -96,6 +96,8 @@ class Context:
     ``inherited``, ``kept_options``
         what an adopted cluster keeps, and the options for which ``config`` has a kept value instead of the configured
         one (:mod:`pgherd.desired.inheritance`).
+    ``certificate_needs_no_group``
+        the members have started with the issued certificate and no ``fsGroup``, so none is added.
     ``is_temporary_clone``
         the cluster expires, and its volumes are marked accordingly (:mod:`pgherd.facts.temporary_clone`).
     ``operator_namespace``
@@ -166,6 +168,7 @@ class Context:
     taken_over: bool = False
     inherited: Inheritance = NOTHING_INHERITED
     kept_options: Mapping[str, str | bool] = field(default_factory=dict)
+    certificate_needs_no_group: bool = False
     is_temporary_clone: bool = False
     operator_namespace: str = ""
     sidecar_services: frozenset[str] = frozenset()

@@ -14,7 +14,7 @@ from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.desired.context import Context, Credential
 from pgherd.desired.databases.secrets import RoleOrigin, RoleSecret, role_secrets
 from pgherd.desired.inheritance import with_inheritance
-from pgherd.desired.names import backup_job_names
+from pgherd.desired.names import backup_job_names, certificate_secret
 from pgherd.desired.patroni.tuned_parameters import with_capacities
 from pgherd.desired.store_situation import store_choice
 from pgherd.desired.streams.replication import PREFIX
@@ -25,6 +25,7 @@ from pgherd.facts.observed import Observed
 from pgherd.facts.poolers import LABEL
 from pgherd.facts.secret import Secret
 from pgherd.facts.services import Service
+from pgherd.facts.view import fields
 from pgherd.plan.comparison.declared import declared
 from pgherd.plan.comparison.managed_keys import recorded
 from pgherd.plan.credentials import credential
@@ -67,6 +68,7 @@ def requested_context(
         patroni_version=observed.patroni_version,
         statefulset_exists=observed.is_created,
         taken_over=was_taken_over(observed),
+        certificate_needs_no_group=certificate_needs_no_group(observed),
         is_temporary_clone=observed.is_temporary_clone,
         sidecar_services=_sidecar_services(observed),
         event_streams_installed="FabricEventStream" in observed.children,
@@ -84,6 +86,18 @@ def requested_context(
     bare = replace(bare, store_choice=store_choice(observed, bare))
     bare = with_capacities(observed, bare)
     return without_foreign_logins(observed, _with_credentials(observed, bare, draw))
+
+
+def certificate_needs_no_group(observed: Observed) -> bool:
+    """True if members have started from a template with the issued certificate and no ``fsGroup``.
+
+    Release 0.3.0 wrote such templates. They work if a policy adds the group, or if the pods run in root's.
+    """
+    if observed.statefulset is None or never_started(observed):
+        return False
+    pod = fields(observed.statefulset.spec.template).get("spec") or {}
+    secrets = {volume.get("secret", {}).get("secretName") for volume in pod.get("volumes") or ()}
+    return certificate_secret(observed.key.name) in secrets and "fsGroup" not in (pod.get("securityContext") or {})
 
 
 def _with_credentials(observed: Observed, bare: Context, draw: Callable[[], Secret]) -> Context:

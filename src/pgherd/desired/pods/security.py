@@ -16,6 +16,7 @@ from collections.abc import Iterator
 
 from pgherd.desired.context import Context
 from pgherd.desired.manifest import Manifest, present
+from pgherd.desired.server_certificate import makes_certificate
 from pgjobs.keys import TAKEN_OVER
 
 #: The user and group ``postgres`` of the image, who own what is on the volumes (spec instance 1.1).
@@ -61,8 +62,10 @@ def image_user(ctx: Context, user: int, group: int) -> Manifest:
 
 
 def filesystem_group(ctx: Context) -> int | None:
+    """Return the pods' ``fsGroup``. Without one, only root's group could read the certificate that pgherd issues."""
     group = _first(ctx.postgresql.spec.spilo_fs_group, ctx.config.kubernetes.spilo_fsgroup)
-    return _first(group, _default(ctx, GROUP)) if is_restricted(ctx) else group
+    reads_certificate = makes_certificate(ctx.postgresql, ctx.config) and not ctx.certificate_needs_no_group
+    return _first(group, _default(ctx, GROUP)) if is_restricted(ctx) or reads_certificate else group
 
 
 def container_security(ctx: Context, *, database: bool = False) -> Manifest:

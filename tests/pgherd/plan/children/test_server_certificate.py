@@ -6,9 +6,12 @@ from typing import Any
 
 import pytest
 
+from pgherd.desired.context import Context
+from pgherd.desired.pods.security import pod_security, pooler_security
 from pgherd.plan.children.server_certificate import MakeCertificate
+from pgherd.plan.planner import plan_cluster
 from pgjobs.keys import CERTIFICATE_HOSTS, RENEW_AFTER
-from tests.pgherd.plan.worlds import LEADER, lines, plan
+from tests.pgherd.plan.worlds import LEADER, lines, make_cluster, plan
 
 ON = {"enable_server_certificates": True}
 NAMES = ("acid-demo", "acid-demo-repl")
@@ -65,3 +68,35 @@ def test_a_foreign_secret_is_left_alone() -> None:
 )
 def test_none_if_disabled_or_provided_by_the_user(spec: dict[str, Any], options: dict[str, Any]) -> None:
     assert steps(spec, options) == []
+
+
+CERTIFIED = {"enableServerCertificate": True, "enableConnectionPooler": True}
+
+
+def groups(ctx: Context) -> list[int | None]:
+    """Return the ``fsGroup`` of members and poolers."""
+    return [pod_security(ctx).get("fsGroup"), pooler_security(ctx, 100, 101).get("fsGroup")]
+
+
+@pytest.mark.parametrize(
+    ("spec", "options", "group"),
+    [
+        (CERTIFIED, {}, 103),
+        ({}, ON, 103),
+        (CERTIFIED | {"spiloFSGroup": 7}, {}, 7),
+        (CERTIFIED, {"pod_ids_from_platform": True}, None),
+        ({"tls": {"secretName": "mine"}}, ON, None),
+        ({}, {}, None),
+    ],
+)
+def test_pods_can_read_the_certificate_without_the_defaults_of_the_chart(
+    spec: dict[str, Any], options: dict[str, Any], group: int | None
+) -> None:
+    assert groups(make_cluster([LEADER], spec=spec, was={}, options=options, had={}).context) == [group, group]
+
+
+def test_members_that_run_with_the_certificate_and_no_group_are_not_restarted() -> None:
+    """The option makes the template of release 0.3.0."""
+    cluster = make_cluster([LEADER], spec=CERTIFIED, had={"pod_ids_from_platform": True})
+    assert groups(cluster.context) == [None, None]
+    assert lines(plan_cluster(cluster), "pods", "rolling update") == []

@@ -27,10 +27,14 @@ StatefulSet/acid-demo:
             secret:
               secretName: acid-demo-certificate
               defaultMode: 416
+        securityContext:
+          fsGroup: 103
 Deployment/acid-demo-pooler:
   spec:
     template:
       spec:
+        securityContext:
+          fsGroup: 103
         containers:
           connection-pooler:
             env:
@@ -63,6 +67,8 @@ Deployment/acid-demo-pooler-repl:
   spec:
     template:
       spec:
+        securityContext:
+          fsGroup: 103
         containers:
           connection-pooler:
             env:

@@ -27,3 +27,5 @@ StatefulSet/acid-demo:
             secret:
               secretName: acid-demo-certificate
               defaultMode: 416
+        securityContext:
+          fsGroup: 103
