@@ -6,18 +6,7 @@ import re
 
 import yaml
 
-from pgjobs.keys import (
-    APPLIED,
-    DECLARED,
-    MANAGED_KEYS,
-    POOLER_POD_ANNOTATIONS,
-    PREVIOUS_SECRET_NAMES,
-    REPLACED_BY,
-    REQUESTED_IMAGES,
-    TAKEN_OVER,
-    TEMPLATE_CHANGE,
-    TEMPLATE_DIGEST,
-)
+from pgjobs.keys import APPLIED, DECLARATIONS, MADE_FOR, REPLACED_BY, REQUESTED_IMAGES, TEMPLATE_DIGEST, Writer
 from tests.pgherd.api.scripts import ROOT
 
 
@@ -25,14 +14,13 @@ def test_the_zalando_operator_is_configured_to_ignore_all_annotations() -> None:
     """Otherwise it replaces the StatefulSet."""
     page = (ROOT / "docs/zalando/migrate.md").read_text(encoding="utf-8")
     (listed,) = re.findall(r"ignored_annotations: (\[[^]]*\])", page)
-    of_statefulsets = {
-        APPLIED,
-        TEMPLATE_CHANGE,
-        DECLARED,
-        PREVIOUS_SECRET_NAMES,
-        REQUESTED_IMAGES,
-        MANAGED_KEYS,
-        TAKEN_OVER,
-        TEMPLATE_DIGEST,
+    of_workloads_and_services = {
+        one.key
+        for one in DECLARATIONS
+        if not one.is_label
+        and one.key.startswith("pgherd.io/")
+        and Writer.OPERATOR in one.writer
+        and re.search(r"StatefulSet|Deployment|Service\b", one.carrier)
     }
-    assert set(yaml.safe_load(listed)) == {*of_statefulsets, POOLER_POD_ANNOTATIONS, REPLACED_BY}
+    of_pod_templates = {MADE_FOR, REQUESTED_IMAGES, TEMPLATE_DIGEST}
+    assert set(yaml.safe_load(listed)) == {APPLIED, REPLACED_BY, *of_workloads_and_services, *of_pod_templates}
