@@ -48,6 +48,8 @@ class DumpNotes(Struct, frozen=True, kw_only=True):
 
     extensions: tuple[str, ...] = ()
     """Those that must exist in the target."""
+    preparation: str = ""
+    """The SQL with which a superuser creates them there."""
     for_superuser: tuple[str, ...] = ()
     """The content that only a superuser can load."""
     has_owners: bool = False

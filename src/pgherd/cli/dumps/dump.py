@@ -21,7 +21,6 @@ from pgherd.client.views.members import read_members
 from pgherd.errors import PgherdError
 from pgherd.kube.conversation import conversation
 from pgherd.kube.resources import PODS
-from pgjobs.dumps.names import identifier
 from pgjobs.dumps.protocol import DumpArguments, DumpFormat, DumpNotes
 
 _BY_SUFFIX = {".gz": DumpFormat.GZIP, **dict.fromkeys((".dump", ".backup", ".pgdump"), DumpFormat.CUSTOM)}
@@ -62,11 +61,8 @@ def way_to_load(name: str, file: str, arguments: DumpArguments, notes: DumpNotes
     """Yield the lines that say how to load the dump, if ``pgherd load`` alone does not."""
     if not notes.for_superuser:
         if notes.extensions:
-            statements = "; ".join(
-                f"CREATE EXTENSION IF NOT EXISTS {identifier(one)} CASCADE" for one in notes.extensions
-            )
             yield f"pgherd load cannot create the extensions {', '.join(notes.extensions)}. Before it, run:"
-            yield f"pgherd psql TARGET -d DATABASE -c {shlex.quote(statements)}"
+            yield f"pgherd psql TARGET -d DATABASE -c {shlex.quote(notes.preparation)}"
         return
     yield f"pgherd load cannot load this dump, because only a superuser can create {', '.join(notes.for_superuser)}."
     is_suitable = arguments.owners and arguments.format is DumpFormat.PLAIN and not arguments.tables

@@ -21,6 +21,13 @@ WHERE extname::text <> ALL (%(spared)s) AND extname <> 'plpgsql' AND {_OF_SUPERU
   AND extname::text NOT IN (
     SELECT regexp_split_to_table(setting, '[ ,"]+') FROM pg_settings WHERE name = 'extwlist.extensions')
 ORDER BY 1"""  # noqa: S608
+_PREPARATION = """
+SELECT CASE WHEN nspname NOT IN ('public', 'pg_catalog')
+    THEN format('CREATE SCHEMA IF NOT EXISTS %%I AUTHORIZATION %%s; ', nspname, datdba::regrole) ELSE '' END
+  || format('CREATE EXTENSION IF NOT EXISTS %%I SCHEMA %%I CASCADE', extname, nspname)
+FROM pg_extension e JOIN pg_namespace n ON n.oid = extnamespace, pg_database
+WHERE extname::text = ANY (%s) AND datname = current_database() ORDER BY e.oid"""
+"""The schemas belong to the database's owner, as if the load had created them."""
 _WITH_ROWS = f"""
 SELECT DISTINCT extname::text FROM pg_extension JOIN pg_class c ON c.oid = ANY (extconfig)
 WHERE extname::text <> ALL (%(spared)s) AND {_OF_SUPERUSER}
@@ -56,7 +63,13 @@ def of_database(
         *(f"functions in the language {name}" for name in names(_LANGUAGES)),
         *(f"servers of {name}" for name in names(_WRAPPERS)),
     )
-    return DumpNotes(extensions=tuple(names(_NOT_CREATED)), for_superuser=for_superuser, has_owners=arguments.owners)
+    missing = tuple(names(_NOT_CREATED))
+    # A load creates none of the harmless ones beside a function of another role, such as that of plprofiler.
+    statements = session.execute(_PREPARATION, [[*missing, *extensions.HARMLESS]]) if missing else ()
+    preparation = "; ".join(statement for (statement,) in statements)
+    return DumpNotes(
+        extensions=missing, preparation=preparation, for_superuser=for_superuser, has_owners=arguments.owners
+    )
 
 
 def of_tables(session: Connection, arguments: DumpArguments, tables: Collection[int]) -> DumpNotes:

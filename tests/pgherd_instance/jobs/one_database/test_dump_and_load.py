@@ -262,8 +262,9 @@ def test_a_dump_names_what_a_load_cannot_do(shop):
 
     shop.load(FOREIGN.encode() + MORE)
     assert notes() == dump.with_notes(shop.server, DumpArguments(database="postgres"))[0] == DumpNotes()
-    shop.ask("CREATE EXTENSION postgres_fdw")
-    assert notes() == DumpNotes(extensions=("postgres_fdw",))
+    shop.ask('CREATE EXTENSION postgres_fdw SCHEMA "Sales"')
+    assert notes().extensions == ("postgres_fdw",)
+    assert 'AUTHORIZATION app; CREATE EXTENSION IF NOT EXISTS postgres_fdw SCHEMA "Sales"' in notes().preparation
     shop.ask("CREATE SERVER other FOREIGN DATA WRAPPER postgres_fdw")
     assert (notes().for_superuser, notes(tables=("items",))) == (("servers of postgres_fdw",), DumpNotes())
     with pytest.raises(InstanceError, match="only a superuser can load this"):
