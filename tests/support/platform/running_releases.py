@@ -13,7 +13,14 @@ from pgherd.kube.resources import resource_of
 from tests.support.host.schedules import in_half_a_day
 from tests.support.kube.api_client import Api, eventually
 from tests.support.platform.clusters import Cluster
-from tests.support.platform.zalando_releases import MANAGER, STATEFULSET_UID, Installation, pod_spec, set_variables
+from tests.support.platform.zalando_releases import (
+    MANAGER,
+    STATEFULSET_UID,
+    Installation,
+    mount_the_user_list,
+    pod_spec,
+    set_variables,
+)
 
 _ORDER = ("ConfigMap", "ServiceAccount", "RoleBinding", "Secret", "Endpoints", "StatefulSet")
 _LOOKUP = """
@@ -33,7 +40,11 @@ def localize(
 
     ``images`` are those of the database, the pooler and the logical backup. Sidecars get the first one. ``variables``
     replace the pods' ConfigMap, and must lead to ``bucket``. The example ``minimal`` has neither.
+
+    pgherd's pooler stands in for that of 1.x, and cannot log in without a user list. So it gets the one of 2.x.
     """
+    if not any("volumes" in pod_spec(pooler) for pooler in made.all("Deployment")):
+        mount_the_user_list(made)
     made.use_images(*images)
     for sidecar in (*made.manifest["spec"].get("sidecars", ()), *made.members["containers"][1:]):
         sidecar["image"] = images[0]

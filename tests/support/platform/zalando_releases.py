@@ -210,7 +210,7 @@ def _label_the_jobs(made: Installation) -> None:
         job["spec"]["ttlSecondsAfterFinished"] = 86400
 
 
-def _mount_the_user_list(made: Installation) -> None:
+def mount_the_user_list(made: Installation) -> None:
     for pooler in made.all("Deployment"):
         name, pod = f"{pooler['metadata']['name']}-u", pod_spec(pooler)
         mount = {"name": name, "mountPath": "/etc/pgbouncer/userlist.txt", "subPath": "userlist.txt", "readOnly": True}
@@ -236,6 +236,6 @@ _DIFFERENCES: tuple[tuple[str, str, Callable[[Installation], None]], ...] = (
     ("2.0.1", "2.0.3", _from_2_0),
     ("2.0.1", "2.0.3", _store_in_config_maps),
     ("2.0.1", "2.0.3", _label_the_jobs),
-    ("2.0.1", "2.0.3", _mount_the_user_list),
+    ("2.0.1", "2.0.3", mount_the_user_list),
     ("2.0.3", "2.0.3", _from_2_0_3),
 )
