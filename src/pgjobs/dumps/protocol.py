@@ -54,6 +54,14 @@ class DumpNotes(Struct, frozen=True, kw_only=True):
     """The content that only a superuser can load."""
     has_owners: bool = False
 
+    def has_data_of(self, extension: str) -> bool:
+        return data_of(extension) in self.for_superuser
+
+
+def data_of(extension: str) -> str:
+    """Return the entry of ``DumpNotes.for_superuser`` for an extension's tables."""
+    return f"the data of {extension}"
+
 
 class LoadArguments(Struct, frozen=True, kw_only=True):
     """The options of ``pgherd load``. An empty ``role`` means the owner of the database."""

@@ -81,6 +81,18 @@ def follow_the_dump(server: Container, extensions: Sequence[str], use: str = "",
     return notes
 
 
+def reload_jobs(server: Container) -> None:
+    """Fail unless the database ``postgres`` can be loaded, first without a job of pg_cron, and then with one."""
+    sql(server, "DROP DATABASE IF EXISTS target", "CREATE DATABASE target", "CREATE TABLE IF NOT EXISTS t (a int)")
+    assert _dump(server, DumpArguments(database="postgres")) == (DumpNotes(), [])
+    _in_the_pod(server, "load")
+    sql(server, "SELECT cron.schedule('0 0 30 2 *', 'SELECT 42')")
+    _, (command,) = _dump(server, DumpArguments(database="postgres", owners=True, grants=True))
+    sql(server, "DELETE FROM cron.job", "DROP TABLE t")
+    server.exec("psql", "-X", *command[5:])
+    assert sql(server, "DELETE FROM cron.job RETURNING command") == "SELECT 42"
+
+
 def _dump(server: Container, arguments: DumpArguments) -> tuple[DumpNotes, list[list[str]]]:
     notes = msgspec.json.decode(_in_the_pod(server, msgspec.json.encode(arguments).decode()), type=DumpNotes)
     lines = way_to_load("acid-shop", FILE, arguments, notes)

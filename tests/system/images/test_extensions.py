@@ -106,6 +106,13 @@ def test_each_extension_survives_a_dump_in_the_way_that_the_dump_names(server: C
         round_trips.follow_the_dump(server, [name], *round_trips.WITH_DATA[name])
 
 
+@pytest.mark.long
+def test_the_jobs_of_pg_cron_survive_a_dump(server: Container) -> None:
+    if not ask(server, "SELECT 1 FROM pg_extension WHERE extname = 'pg_cron'"):
+        pytest.skip("no pg_cron for this version")
+    round_trips.reload_jobs(server)
+
+
 def refusal(container: Container, name: str, *where: str) -> str:
     """Return why the extension cannot be created, or "" if it can."""
     words = [word for one in ("BEGIN", f'CREATE EXTENSION "{name}" CASCADE', "ROLLBACK") for word in ("-c", one)]

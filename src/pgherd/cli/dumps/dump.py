@@ -70,14 +70,14 @@ def way_to_load(name: str, file: str, arguments: DumpArguments, notes: DumpNotes
     if not is_suitable:
         yield "Dump the whole database as plain SQL, with its owners:"
         yield f"pgherd dump {name} -d {shlex.quote(arguments.database)} --owners --grants -f {path}"
-    yield "Load it as the superuser, into an empty database of a cluster that has the same roles:"
+    place = "the unused database postgres" if notes.has_data_of("pg_cron") else "an empty database"
+    yield f"Load it as the superuser, into {place} of a cluster that has the same roles:"
     yield f"pgherd psql TARGET -d DATABASE {shlex.join(superuser_options(notes))} -f {path}"
 
 
 def superuser_options(notes: DumpNotes) -> list[str]:
     """Return the options of psql for this dump. TimescaleDB would otherwise create its indexes and triggers twice."""
-    has_hypertables = any(content.endswith(" timescaledb") for content in notes.for_superuser)
-    restoring = ["-c", "SET timescaledb.restoring = on"] if has_hypertables else []
+    restoring = ["-c", "SET timescaledb.restoring = on"] if notes.has_data_of("timescaledb") else []
     return ["-q", "-1", "-v", "ON_ERROR_STOP=1", *restoring]
 
 

@@ -8,6 +8,7 @@ from collections.abc import Iterator, Sequence
 from psycopg.conninfo import make_conninfo
 
 from pgarchive.compression import METHODS, compress
+from pgherd_instance.jobs.migration.login import Connection
 from pgherd_instance.jobs.one_database import load_obstacles
 from pgherd_instance.jobs.one_database.server import Server, output
 from pgjobs import spilo_objects
@@ -41,6 +42,14 @@ HAVING every(srvname = 'pglog' AND srvacl IS NULL AND coalesce(relname ~ ('^' ||
 _LOG_SERVER = re.compile(
     rb"^--\n-- Name: pglog; Type: SERVER.*\n--\n\nCREATE SERVER pglog .*;\n+(ALTER SERVER pglog .*;\n+)?", re.MULTILINE
 )
+_USES_OF_CRON = """
+SELECT FROM cron.job UNION ALL
+SELECT FROM pg_depend d, pg_identify_object(nullif(classid, 0), objid, 0) o
+WHERE (refclassid, refobjid, deptype) = ('pg_namespace'::regclass, 'cron'::regnamespace, 'n')
+  AND o.identity !~ '^cron[.]schedule_in_database[(]' AND o.type <> 'extension'
+  AND NOT EXISTS (SELECT FROM pg_depend WHERE (classid, objid, deptype) = (d.classid, d.objid, 'e'))"""
+_CRON_HELPER = re.compile(rb"^CREATE (FUNCTION cron\.schedule_in_database\()", re.MULTILINE)
+"""The image of the target has created this function too."""
 _DUMPED_TABLE = re.compile(rb"^-- TOC entry \d+ \(class 1259 OID (\d+)\)", re.MULTILINE)
 _DESCENDANTS = """
 WITH RECURSIVE found (oid) AS (
@@ -66,6 +75,9 @@ def with_notes(server: Server, arguments: DumpArguments) -> tuple[DumpNotes, Ite
             and session.execute(spilo_objects.ONLY_SPILO_USES_PYTHON).rowcount
         ):
             extensions.append(spilo_objects.PYTHON)
+        if _has_idle_cron(session):
+            schemas.append("cron")
+            extensions.append("pg_cron")
         has_log_server = session.execute(_ONLY_LOGS_USE_FILES, [own_objects.LOG_TABLES]).rowcount
         version = session.info.server_version
         omitted = [*extensions, "file_fdw"] if has_log_server else extensions
@@ -85,9 +97,18 @@ def with_notes(server: Server, arguments: DumpArguments) -> tuple[DumpNotes, Ite
     if arguments.format is DumpFormat.CUSTOM:
         return notes, pieces
     if has_log_server:
-        pieces = _without_log_server(pieces)
+        pieces = _edited(pieces, _LOG_SERVER, b"")
+    if notes.has_data_of("pg_cron"):
+        pieces = _edited(pieces, _CRON_HELPER, rb"CREATE OR REPLACE \1")
     pieces = without_versions(_portable(pieces, omitted))
     return notes, compress(METHODS["gzip"], None, pieces) if arguments.format is DumpFormat.GZIP else pieces
+
+
+def _has_idle_cron(session: Connection) -> bool:
+    """True if the database has pg_cron only because the image has created it."""
+    if not session.execute("SELECT FROM pg_extension WHERE extname = 'pg_cron'").rowcount:
+        return False
+    return not session.execute(_USES_OF_CRON).rowcount
 
 
 def _descendants(server: Server, arguments: DumpArguments, definitions: bytes) -> tuple[DumpNotes, list[str]]:
@@ -114,14 +135,14 @@ def _options(arguments: DumpArguments) -> Iterator[str]:
         yield "--no-privileges"
 
 
-def _without_log_server(pieces: Iterator[bytes]) -> Iterator[bytes]:
-    """Remove the foreign server of the log tables, which pg_dump cannot exclude. It comes before any rows."""
+def _edited(pieces: Iterator[bytes], statement: re.Pattern[bytes], replacement: bytes) -> Iterator[bytes]:
+    """Replace the statement of a helper object that pg_dump cannot exclude. It comes before any rows."""
     head = b""
     for piece in pieces:
         head += piece
         if b"\n-- Data for Name: " in head:
             break
-    yield _LOG_SERVER.sub(b"", head, count=1)
+    yield statement.sub(replacement, head, count=1)
     yield from pieces
 
 

@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterator
 
 from pgherd_instance.jobs.migration.login import Connection
 from pgjobs.dumps import extensions
-from pgjobs.dumps.protocol import DumpArguments, DumpNotes
+from pgjobs.dumps.protocol import DumpArguments, DumpNotes, data_of
 
 _OF_SUPERUSER = "extname NOT IN (SELECT name FROM pg_available_extension_versions WHERE NOT superuser)"
 """The objects of other extensions belong to the role that creates them."""
@@ -59,7 +59,7 @@ def of_database(
 
     with_data = {*names(_WITH_TABLES), *(() if arguments.schema_only else names(_WITH_ROWS))}
     for_superuser = (
-        *(f"the data of {name}" for name in sorted(with_data)),
+        *map(data_of, sorted(with_data)),
         *(f"functions in the language {name}" for name in names(_LANGUAGES)),
         *(f"servers of {name}" for name in names(_WRAPPERS)),
     )
@@ -75,4 +75,4 @@ def of_database(
 def of_tables(session: Connection, arguments: DumpArguments, tables: Collection[int]) -> DumpNotes:
     """Return the notes on a dump of these tables, such as the chunks of a hypertable."""
     found = session.execute(_WITH_TABLES.encode(), {"tables": list(tables)})
-    return DumpNotes(for_superuser=tuple(f"the data of {name}" for (name,) in found), has_owners=arguments.owners)
+    return DumpNotes(for_superuser=tuple(data_of(name) for (name,) in found), has_owners=arguments.owners)
