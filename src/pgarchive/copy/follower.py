@@ -170,7 +170,8 @@ class Follower:
             raise Missing(f"{name} is not in {self._first}")
         # In another cluster's archive, this name has other WAL.
         require_owner(self._first.store)
-        return self._first.stored(name)
+        stored, content = self._first.stored(name)
+        return stored, stores.downloaded(content)
 
     def _local(self, name: str) -> Iterator[bytes]:
         path = self._directory.path / name

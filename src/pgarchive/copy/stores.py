@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -83,6 +84,13 @@ def explain(error: Exception, copy: Mapping[str, str]) -> str:
     return f"{error}. To fix: check that store, {FIELD}.destination and {FIELD}.endpoint"
 
 
+def downloaded(pieces: Iterator[bytes]) -> Iterator[bytes]:
+    """Yield a store's bytes from another thread. obstore cannot download in a thread that is uploading."""
+    with ThreadPoolExecutor(1, "download") as thread:
+        while (piece := thread.submit(next, pieces, None).result()) is not None:
+            yield piece
+
+
 @dataclass(frozen=True)
 class _Content:
     """Can be read again, so that an upload can restart."""
@@ -92,7 +100,7 @@ class _Content:
     budget: Budget
 
     def __iter__(self) -> Iterator[bytes]:
-        for piece in self.source.read(self.name):
+        for piece in downloaded(self.source.read(self.name)):
             self.budget.check()
             yield piece
 
@@ -100,7 +108,7 @@ class _Content:
 def copy_small(source: Store, target: Store, name: str) -> None:
     """Copy an object that fits into memory, unless the target has it. Raises Missing, Unavailable, NotOwner."""
     with suppress(AlreadyStored):
-        target.create(name, source.read(name))
+        target.create(name, downloaded(source.read(name)))
 
 
 def copy_large(source: Store, target: Store, name: str, size: int, budget: Budget) -> None:
@@ -111,5 +119,6 @@ def copy_large(source: Store, target: Store, name: str, size: int, budget: Budge
 
 def copy_wal(source: WalArchive, target: Store, file: str) -> None:
     """Copy a WAL file, whatever its compression. Raises like :func:`copy_small`."""
+    name, content = source.stored(file)
     with suppress(AlreadyStored):
-        target.create(*source.stored(file))
+        target.create(name, downloaded(content))

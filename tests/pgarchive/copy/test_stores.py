@@ -1,0 +1,19 @@
+"""Objects that need a multipart upload are streamed from one remote store to another."""
+
+from __future__ import annotations
+
+import random
+import uuid
+
+from pgarchive.copy.stores import copy_large
+from pgarchive.memory import Budget
+from pgarchive.store import Store, open_store
+from pgarchive.store.remote import PART
+from tests.support.stores.google_storage import Storage
+
+
+def test_an_object_of_several_parts_arrives_unchanged(storage: Storage, store: Store) -> None:
+    source, content = open_store(storage.variables(uuid.uuid4().hex)), random.Random(1).randbytes(PART + (3 << 20))
+    source.write("part", [content])
+    copy_large(source, store, "part", len(content), Budget())
+    assert b"".join(store.read("part")) == content
