@@ -24,6 +24,7 @@ OVERDUE = 3 * 3600
 """Seconds after which an hourly comparison without progress no longer counts."""
 FOLLOWER, HEARTBEAT, COMPARISON = "follower", "heartbeat", "comparison"
 NOT_COMPARED = "the stores were not compared recently"
+KILLED = "the last comparison of the stores was killed or has crashed; see the leader's log"
 _TIME = "%Y-%m-%dT%H:%M:%SZ"
 
 
@@ -37,6 +38,7 @@ class State:
         self.request = self._directory / "comparison-wanted"
         self.namesakes = self._directory / "namesakes"
         """Has the warning about other archives of the cluster's name in the second store."""
+        self._running = self._directory / "comparing"
         self._until, self._findings = self._directory / "until", self._directory / "findings.json"
 
     def lead(self) -> None:
@@ -52,6 +54,17 @@ class State:
 
     def request_comparison(self) -> None:
         self._write(self.request, "")
+
+    def begin_comparison(self) -> None:
+        """Report the previous comparison if it has not ended. A killed program cannot do that itself."""
+        if self._running.exists():
+            self.note_problem(COMPARISON, KILLED)
+        self._write(self._running, "")
+
+    def end_comparison(self, problem: str) -> None:
+        self.note_problem(COMPARISON, problem)
+        with suppress(OSError):
+            self._running.unlink()
 
     def note_until(self, until: float) -> None:
         """Record that the copy has the WAL from before this Unix time."""

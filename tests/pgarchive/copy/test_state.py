@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from pgarchive.copy.state import COMPARISON, FOLLOWER, LATE, NOT_COMPARED, OVERDUE, State
+from pgarchive.copy.state import COMPARISON, FOLLOWER, KILLED, LATE, NOT_COMPARED, OVERDUE, State
 
 
 @pytest.fixture
@@ -51,6 +51,15 @@ def test_a_comparison_that_keeps_failing_or_never_ends_is_late(state: State) -> 
     assert state.report() == {"leads": True, "within": 30}
     let_pass(state, OVERDUE)
     assert state.report()["problem"] == NOT_COMPARED
+
+
+def test_the_next_comparison_reports_one_that_was_killed(state: State) -> None:
+    state.begin_comparison()
+    state.end_comparison("")
+    state.begin_comparison()
+    assert "problem" not in state.report()
+    state.begin_comparison()
+    assert state.report()["problem"] == KILLED
 
 
 def test_a_demoted_member_keeps_no_evidence(state: State) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import subprocess
 from pathlib import Path
 
@@ -27,6 +28,8 @@ def test_an_unpacked_package_is_preloaded_and_created(tmp_path: Path) -> None:
         package = next(file for file in packages if file.name.startswith("postgresql-17-cron_"))
         files = root / IMAGES.lstrip("/") / "pg_cron"
         files.mkdir(parents=True)
+        (root / "opt/postgresql").mkdir()
+        os.chown(root / "opt/postgresql", root.stat().st_uid, -1)
         subprocess.run(["dpkg-deb", "-x", package, files], check=True)
         assert run_check(root, 17, Needs(), store={VARIABLE: json.dumps(declared)}) == (0, "")
 

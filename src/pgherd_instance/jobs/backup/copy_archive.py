@@ -45,12 +45,13 @@ def main(arguments: Sequence[str]) -> int:
     os.nice(5)
     variables = environment.enter(Path(arguments[0]))
     state, began, problem = State(Path(variables[VARIABLE])), time.time(), ""
+    state.begin_comparison()
     try:
         run(variables, connection.data(), state)
     except (ArchiveError, OSError) as error:
         problem = stores.explain(error, environment.read(Path(variables[VARIABLE])))
         logger.error("the copy of the archive is incomplete: %s", problem)
-    state.note_problem(COMPARISON, problem)
+    state.end_comparison(problem)
     next_run = supervision.next_run_file(Path(variables[VARIABLE]))
     next_run.write_text(str(int(time.time()) + (supervision.RETRY if problem else INTERVAL)))
     # A request that has arrived meanwhile must be newer than this file.

@@ -16,6 +16,7 @@ from dataclasses import replace
 from datetime import datetime
 from typing import Any
 
+from pgarchive import wal
 from pgarchive.catalog import Directory, read_catalog
 from pgarchive.choose import all_windows
 from pgarchive.commands import backups
@@ -34,6 +35,8 @@ from pgjobs import READ_ARCHIVE, Request
 from pgjobs.queries import ArchiveArguments, ArchiveEntry
 
 COMMAND = "read-archive"
+FOR_COPY = 10.0
+"""Seconds within which the second store must answer."""
 UID = "WAL_BUCKET_SCOPE_SUFFIX"
 """Variable with the path component that distinguishes clusters of the same name."""
 
@@ -58,13 +61,22 @@ def answer(request: Request) -> list[ArchiveEntry]:
     which = COPY if arguments.copy else OWN
     try:
         if copy := arguments.copy and wal_environment.variables(environment, COPY, ""):
-            stores.separate(wal_environment.variables(environment, OWN, ""), copy)
+            _require_answer(wal_environment.variables(environment, OWN, ""), copy)
         suffixes = _suffixes(environment, which) if arguments.deleted else [environment.variables.get(which + UID, "")]
         found = [entry for suffix in suffixes for entry in _entries(environment, which, suffix)]
     except ArchiveError as error:
         raise InstanceError(str(error)) from None
     found.sort(key=lambda entry: entry[0], reverse=True)
     return [entry for _, entry in found]
+
+
+def _require_answer(first: Mapping[str, str], copy: Mapping[str, str]) -> None:
+    """A user waits for the first archive's backups too, and a listing would retry for minutes."""
+    stores.separate(first, copy)
+    try:
+        wal.open_archive(copy).require_answer(FOR_COPY)
+    except ArchiveError as error:
+        raise InstanceError(stores.explain(error, copy)) from None
 
 
 def _entries(environment: Environment, which: str, suffix: str) -> Iterator[tuple[datetime, ArchiveEntry]]:

@@ -5,15 +5,19 @@ from __future__ import annotations
 import json
 from dataclasses import replace
 from pathlib import Path
+from uuid import UUID
 
 import pytest
 
 from pgarchive.history import History
 from pgherd.client.recovery.archive import content_of, locate_archive
 from pgherd_instance.jobs.backup import read_archive
+from pgherd_instance.system.errors import InstanceError
 from tests.pgarchive.stored_upgrade import ROLLED_BACK, store_rolled_back_upgrade
 from tests.pgarchive.timelines import time_of
+from tests.support.host.addresses import free_port
 from tests.support.servers.postgresql_server import binaries
+from tests.support.stores.object_stores import S3_KEYS
 
 
 @pytest.fixture
@@ -48,3 +52,22 @@ def test_the_archive_with_the_newest_data_wins_over_the_one_with_the_newest_back
 def test_an_unknown_cluster_name(capsys: pytest.CaptureFixture[str]) -> None:
     assert read_archive.main(["--deleted"]) == 0
     assert json.loads(capsys.readouterr().out) == []
+
+
+def test_the_copy_is_listed_by_itself_and_an_unreachable_one_is_named_at_once(
+    bucket: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    uid = str(UUID(int=1))
+    monkeypatch.setenv("COPY_WAL_BUCKET_SCOPE_SUFFIX", f"/{uid}")
+    monkeypatch.setenv("COPY_WAL_S3_BUCKET", "on-this-machine/offsite")
+    store_rolled_back_upgrade(bucket.parent / f"offsite/spilo/acid-x/{uid}/wal", ROLLED_BACK)
+    assert read_archive.main(["--copy"]) == 0
+    listed = json.loads(capsys.readouterr().out)
+    assert [(entry["uid"], entry["major"], entry["copy"]) for entry in listed] == [(uid, "17", True), (uid, "18", True)]
+
+    closed = {"WAL_S3_BUCKET": "offsite", "AWS_ENDPOINT": f"http://127.0.0.1:{free_port('127.0.0.1')}", **S3_KEYS}
+    for name, value in closed.items():
+        monkeypatch.setenv(f"COPY_{name}", value)
+    monkeypatch.setattr(read_archive, "FOR_COPY", 0.1)
+    with pytest.raises(InstanceError, match=r"did not answer.*spec\.backup\.copy\.endpoint"):
+        read_archive.main(["--copy"])
