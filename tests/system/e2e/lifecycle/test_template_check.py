@@ -69,6 +69,28 @@ def test_an_image_is_tried_against_the_data(shared: Platform, new_cluster: Calla
     assert CHECK_RESULT not in cluster.resource["metadata"].get("annotations", {})
 
 
+@pytest.mark.long  # test_archive_check.py has the pod's half
+def test_an_image_reads_the_archive_with_the_key_from_a_secret() -> None:
+    with platform({"aws_or_gcp": {"wal_s3_bucket": "on-this-machine"}}) as place:
+        place.operator.start()
+        cluster = Cluster(place.api, "acid-archived")
+        secret = {"metadata": {"name": "key"}, "stringData": {"key": "a key that is long enough for libsodium"}}
+        place.api.call("POST", f"{cluster.core}/secrets", {"apiVersion": "v1", "kind": "Secret", **secret})
+        key = {"name": "WALG_LIBSODIUM_KEY", "valueFrom": {"secretKeyRef": {"name": "key", "key": "key"}}}
+        cluster.create(**ALONE, env=[key]).wait_settled(members=1)
+        eventually(lambda: cluster.condition("BackedUp").get("status") == "True", "a backup exists")
+        part = max((place.home / "archives").rglob("tar_partitions/*"), key=lambda file: file.stat().st_size)
+        sound = part.read_bytes()
+        part.write_bytes(sound[:50_000] + bytes(100) + sound[50_100:])
+        cluster.change(dockerImage=f"{IMAGE}-2")
+        held(cluster, "failed the check: the image cannot read the archive: basebackups_005")
+        part.write_bytes(sound)
+        (failed,) = (name for name in cluster.children("pods") if "-check-" in name)
+        place.api.call("DELETE", f"{cluster.core}/pods/{failed}")
+        eventually(lambda: member(cluster)[1] == f"{IMAGE}-2" and cluster.settled(), "it gets the image")
+        assert CHECK_RESULT not in cluster.resource["metadata"].get("annotations", {})
+
+
 @pytest.mark.long  # test_template_check.py of the planner and test_image_check.py have the two halves
 def test_the_only_member_keeps_running_with_an_option_that_its_image_refuses() -> None:
     with platform({}) as place:
