@@ -3,6 +3,7 @@
 ::
 
     GET  /                       returns a nonce, valid for one request
+    POST /prepare                makes a pause in the next seconds take effect sooner; clients keep working
     POST /pause?seconds=15       queues new transactions; answers when the running ones have finished,
                                  or with "busy" after DRAIN_TIMEOUT
     POST /resume                 resumes as soon as the server behind the Service is usable
@@ -47,7 +48,7 @@ from urllib.parse import parse_qsl, urlsplit
 from pgherd_pooler.configuration import SettingError, flag, pool_mode
 from pgherd_pooler.listener import Listener
 from pgherd_pooler.pgbouncer import WRITABLE, PgBouncer
-from pgherd_pooler.server import START_TIME, SYSTEM_IDENTIFIER, State
+from pgherd_pooler.server import START_TIME, SYSTEM_IDENTIFIER, Answer, State
 
 PORT = 8008
 """Default port. In a pod where Patroni already uses it, ``CONNECTION_POOLER_GATE_PORT`` sets another."""
@@ -55,6 +56,9 @@ MAX_PAUSE = 120.0
 DRAIN_TIMEOUT = 5.0
 """Seconds that running transactions get to finish. The switchover aborts the remaining ones."""
 POLL_INTERVAL = 0.05
+MAINTENANCE_INTERVAL = 0.4
+"""Seconds in which PgBouncer visits each idle server connection. It does so three times a second."""
+PREPARED_FOR = 5.0
 RESUME, OTHER_SERVER = "resume", "other-server"
 UNREACHABLE = "Server-Unreachable-Seconds"
 
@@ -69,6 +73,15 @@ class Gate:
     pgbouncer: PgBouncer
     _opens: threading.Timer | None = None
     _lock: threading.Lock = field(default_factory=threading.Lock)
+
+    def prepare(self) -> None:
+        """Spare the next pause its wait for PgBouncer to close the idle server connections."""
+        undo = threading.Timer(PREPARED_FOR, _until_answered, [self.pgbouncer.trust_idle_connections])
+        undo.daemon = True
+        undo.start()
+        with contextlib.suppress(OSError):
+            self.pgbouncer.distrust_idle_connections()
+        time.sleep(MAINTENANCE_INTERVAL)
 
     def close(self, seconds: float) -> threading.Timer:
         """Pause for at most ``seconds``, instead of any earlier pause. The returned timer stands for this pause."""
@@ -87,16 +100,17 @@ class Gate:
 
     def drain(self) -> bool:
         """Close the server connections of a paused gate. Return True if all transactions have finished in time."""
-        deadline = time.monotonic() + DRAIN_TIMEOUT
-        while time.monotonic() < deadline:
+        began = time.monotonic()
+        while (waited := time.monotonic() - began) < DRAIN_TIMEOUT:
             with self._lock, contextlib.suppress(OSError):
                 if self._opens is None:
                     break
                 # In each round, because a reload of the configuration undoes it.
                 self.pgbouncer.close_server_connections()
-                if not self.pgbouncer.has_server_connections():
+                if not self.pgbouncer.can_run_transactions():
                     return True
-            time.sleep(POLL_INTERVAL)
+            # Most transactions end within milliseconds, and all other clients wait for this loop.
+            time.sleep(min(POLL_INTERVAL, 0.005 + waited / 10))
         return False
 
     def end_by_itself(self, pause: threading.Timer, until: str) -> bool:
@@ -141,26 +155,30 @@ class Gate:
             # Only the primary's pooler is paused. It needs writes, unless the operator has said otherwise.
             needs_writes = flag(self.pgbouncer.environment, WRITABLE, default=True)
             if answer.state.is_usable(needs_writes=needs_writes) and is_right(answer.value):
-                self._resume(pause)
+                self._resume(pause, answer)
             else:
                 time.sleep(POLL_INTERVAL)
 
-    def _resume(self, pause: threading.Timer) -> None:
+    def _resume(self, pause: threading.Timer, check: Answer | None = None) -> None:
         with self._lock:
             if self._opens is not pause:
                 return
             pause.cancel()
             self._opens = None
             if self.pgbouncer.resolver is not None:
-                self.pgbouncer.resolver.release()
-            # A PgBouncer that does not answer may just be busy, and must not stay paused.
-            while True:
-                with contextlib.suppress(OSError):
-                    self.pgbouncer.keep_server_connections()
-                    break
-                time.sleep(POLL_INTERVAL)
+                self.pgbouncer.resolver.release(check)
+            _until_answered(self.pgbouncer.keep_server_connections)
             if self.pgbouncer.resolver is None:
                 self.pgbouncer.send(signal.SIGUSR2)
+
+
+def _until_answered(command: Callable[[], None]) -> None:
+    """Repeat a command that undoes another. A PgBouncer that does not answer may just be busy."""
+    while True:
+        with contextlib.suppress(OSError):
+            command()
+            return
+        time.sleep(POLL_INTERVAL)
 
 
 def serve(gate: Gate, address: tuple[str, int], password: str) -> Listener:
@@ -202,6 +220,9 @@ class _Handler(BaseHTTPRequestHandler):
             self._answer(409, "sessions cannot be paused; use the transaction mode")
         elif url.path == "/pause":
             self._pause(float(query.get("seconds") or 15), query.get("until", ""))
+        elif url.path == "/prepare":
+            self.gate.prepare()
+            self._answer(200, "prepared")
         elif url.path == "/wait":
             self.gate.wait()
             self._answer(200, "open")
@@ -211,7 +232,7 @@ class _Handler(BaseHTTPRequestHandler):
         elif url.path == "/settings":
             self._change(query)
         else:
-            self._answer(404, "unknown path; use /pause, /resume, /wait or /settings")
+            self._answer(404, "unknown path; use /prepare, /pause, /resume, /wait or /settings")
 
     def _pause(self, seconds: float, until: str) -> None:
         pause = self.gate.close(seconds)

@@ -160,7 +160,7 @@ class Headroom:
     def _apply(self, need: Need) -> None:
         # In each round, because a reload of the configuration undoes it.
         if need.reason or self._need.reason:
-            self._pgbouncer.limit_idle_time("headroom", need.idle_timeout)
+            self._pgbouncer.limit_idle_time(need.idle_timeout)
         is_new = need.idle_timeout < self._need.idle_timeout
         self._need = need
         if is_new and time.monotonic() > self._logged_at.get(need.idle_timeout, -math.inf) + 60:

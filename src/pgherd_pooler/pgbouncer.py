@@ -42,8 +42,8 @@ CHANGEABLE = (
     DRAIN,
 )
 """Variables that the operator can change while PgBouncer runs."""
-IDLE_TIMEOUT = 600
-"""PgBouncer's default for ``server_idle_timeout``."""
+DEFAULTS = {"server_idle_timeout": 600, "server_check_delay": 30}
+"""PgBouncer's own values of the settings that we change for a while."""
 
 
 class PgBouncer:
@@ -61,7 +61,6 @@ class PgBouncer:
         self.children: list[subprocess.Popen[bytes]] = []
         self._filters: list[LogFilter] = []
         self._configuring = threading.Lock()
-        self._idle_limits: dict[str, float] = {}
         self._write(environment)
 
     def start(self, before_connection: Callable[[], None]) -> None:
@@ -120,29 +119,33 @@ class PgBouncer:
 
         ``PAUSE`` and ``RECONNECT`` would also abort a connection attempt, which then counts as a failed login.
         """
-        for socket in self.sockets:
-            console.run(socket, self.port, "SET server_lifetime = 0")
+        self._set("server_lifetime", 0)
 
     def keep_server_connections(self) -> None:
-        lifetime = (settings(self.environment, self.files, 1) | extra(self.environment))["server_lifetime"]
-        for socket in self.sockets:
-            console.run(socket, self.port, f"SET server_lifetime = '{lifetime}'")
+        self._set("server_lifetime", self._configured("server_lifetime"))
 
-    def limit_idle_time(self, purpose: str, seconds: float) -> None:
-        """Close server connections that are idle for longer, until an infinite limit with the same purpose or a reload.
+    def distrust_idle_connections(self) -> None:
+        """Test each idle connection before a client gets it. PgBouncer then lists it as ``used``."""
+        self._set("server_check_delay", 0)
 
-        The shortest of all limits and the user's ``server_idle_timeout`` applies.
+    def trust_idle_connections(self) -> None:
+        self._set("server_check_delay", self._configured("server_check_delay"))
+
+    def limit_idle_time(self, seconds: float) -> None:
+        """Close server connections that are idle for longer, until an infinite limit or a reload.
+
+        The user's ``server_idle_timeout`` applies if it is shorter.
         """
-        with self._configuring:
-            self._idle_limits[purpose] = seconds
-            configured = float(str(extra(self.environment).get("server_idle_timeout", IDLE_TIMEOUT)) or 0) or math.inf
-            timeout = min(configured, *self._idle_limits.values())
-            for socket in self.sockets:
-                console.run(socket, self.port, f"SET server_idle_timeout = '{0 if math.isinf(timeout) else timeout}'")
+        timeout = min(seconds, float(self._configured("server_idle_timeout") or 0) or math.inf)
+        self._set("server_idle_timeout", 0 if math.isinf(timeout) else timeout)
 
-    def has_server_connections(self) -> bool:
-        """Return True if any exists. An attempt that waits for the resolver has no port yet."""
-        return any(row["port"] != "0" for row in self.rows("SERVERS"))
+    def can_run_transactions(self) -> bool:
+        """Return True if a server connection can still serve a client, after :meth:`close_server_connections`.
+
+        An attempt that waits for the resolver has no port yet. A ``used`` connection is tested before a client gets
+        it, and the end of that test closes it like the end of a transaction.
+        """
+        return any(row["port"] != "0" and row["state"] != "used" for row in self.rows("SERVERS"))
 
     def has_clients(self) -> bool:
         return any(row["database"] != "pgbouncer" for row in self.rows("CLIENTS"))
@@ -151,6 +154,13 @@ class PgBouncer:
         """Yield the rows of ``SHOW subject`` from all processes."""
         for socket in self.sockets:
             yield from console.show(socket, self.port, subject)[0]
+
+    def _configured(self, name: str) -> str:
+        return str({**DEFAULTS, **settings(self.environment, self.files, 1), **extra(self.environment)}[name])
+
+    def _set(self, name: str, value: object) -> None:
+        for socket in self.sockets:
+            console.run(socket, self.port, f"SET {name} = '{value}'")
 
     def _write(self, environment: Mapping[str, str]) -> None:
         """Check all variables, then write the files."""

@@ -30,7 +30,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import NoReturn
 
-from pgherd_pooler.server import Server
+from pgherd_pooler.server import Answer, Server, State
 
 NAME = "server.pooler.internal"
 OLDEST_C_ARES = (1, 22)
@@ -88,7 +88,9 @@ class Resolver:
     def __init__(self, server: Server) -> None:
         self.needs_writes = False
         self._server = server
-        self._held = False
+        self._released = threading.Event()
+        self._released.set()
+        self._gates_check: Answer | None = None
         self._answering = threading.Lock()
         self._socket = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         self._socket.bind(("127.0.0.1", 0))
@@ -101,10 +103,12 @@ class Resolver:
     def hold(self) -> None:
         """Send no answer from now until :meth:`release`."""
         with self._answering:
-            self._held = True
+            self._released.clear()
 
-    def release(self) -> None:
-        self._held = False
+    def release(self, check: Answer | None = None) -> None:
+        """Answer again. ``check`` has ended the pause, and saves the waiting questions another login."""
+        self._gates_check = check
+        self._released.set()
 
     def run(self, before_connection: Callable[[], None]) -> NoReturn:
         while True:
@@ -121,18 +125,27 @@ class Resolver:
             with contextlib.suppress(BlockingIOError):
                 while True:
                     self._receive(questions, socket.MSG_DONTWAIT)
-            state = None if self._held else self._server.state()
+            state = self._state(asked=began) if self._released.is_set() else None
             with self._answering:
-                if state is not None and state.is_usable(needs_writes=self.needs_writes) and not self._held:
+                if state is not None and state.is_usable(needs_writes=self.needs_writes) and self._released.is_set():
                     for question in questions:
                         self._answer(question)
                     break
             if state is not None and not reported:
                 reported = True
                 sys.stderr.write(f"pooler: clients wait, because the server {state.value}\n")
-            time.sleep(min(max((time.monotonic() - began) / 50, SHORTEST_INTERVAL), LONGEST_INTERVAL))
+            interval = min(max((time.monotonic() - began) / 50, SHORTEST_INTERVAL), LONGEST_INTERVAL)
+            if state is None:
+                self._released.wait(interval)
+            else:
+                time.sleep(interval)
         if reported:
             sys.stderr.write(f"pooler: clients continue after {time.monotonic() - began:.1f} s\n")
+
+    def _state(self, asked: float) -> State:
+        """Return the result of a check that began after the time ``asked``."""
+        check, self._gates_check = self._gates_check, None
+        return check.state if check is not None and check.began > asked else self._server.state()
 
     def _receive(self, questions: deque[Question], flags: int) -> None:
         """Receive one question. PgBouncer asks for both IP versions, and the one that does not exist needs no check."""

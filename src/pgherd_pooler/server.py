@@ -13,7 +13,7 @@ import socket
 import subprocess
 import time
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import Enum
 
 CONNECT_TIMEOUT = 0.5
@@ -46,10 +46,11 @@ class State(Enum):
 
 @dataclass(frozen=True)
 class Answer:
-    """The result of a check. ``value`` is empty if the login or the query has failed."""
+    """The result of a check. ``value`` is empty if the login or the query has failed. ``began`` is a monotonic time."""
 
     state: State
     value: str = ""
+    began: float = 0.0
 
 
 @dataclass
@@ -84,7 +85,8 @@ class Server:
 
     def ask(self, expression: str) -> Answer:
         """Check the state, and evaluate an SQL expression in the same session."""
-        answer = self._ask(expression)
+        began = time.monotonic()
+        answer = replace(self._ask(expression), began=began)
         if answer.state is not State.ABSENT:
             self._absent_since = None
         elif self._absent_since is None:

@@ -144,6 +144,20 @@ def test_a_pause_during_an_outage_leaves_no_error_behind(server: Server, pooler:
         assert [client.result(120) for client in clients] == [False] * 4
 
 
+def test_a_prepared_pause_lets_no_client_use_a_connection_that_is_still_open(server: Server) -> None:
+    with started(server) as pooler, connect(pooler.host) as session:
+        for _ in range(5):
+            assert ask_gate(pooler.host, "/prepare") == "prepared"
+            assert pooler.in_recovery(session).result(120) is False
+            assert ask_gate(pooler.host, "/pause?seconds=100") == "paused"
+            client = pooler.in_recovery(session)
+            assert not wait([client], timeout=0.2).done
+            assert ask_gate(pooler.host, "/resume") == "open"
+            assert client.result(120) is False
+        delay = lambda: next(row["value"] for row in pooler.show("CONFIG") if row["key"] == "server_check_delay")  # noqa: E731
+        eventually(lambda: delay() == "30", "the preparation is undone")
+
+
 def test_a_pause_ends_by_itself_when_another_server_answers(server: Server, pooler: Pooler) -> None:
     assert ask_gate(pooler.host, "/pause?seconds=120&until=other-server") == "paused until other-server"
     clients = pooler.keeps_waiting([])

@@ -216,7 +216,9 @@ async def interrupt(clients: Clients, target: Target, step: Interruption) -> Non
             if step.primary:
                 await members.wait_for_synchronous_standby(patroni, step.address)
                 await _shorten_pause(clients, target)
-            async with _clients_wait(clients, target) if step.primary else nullcontext():
+            if step.primary and target.poolers is not None:
+                await members.restart_in_pause(patroni, step, _clients_wait(clients, target))
+            else:
                 await members.restart(patroni, step)
             await members.record_futile_restart(kube, patroni, step)
         case Switchover():
@@ -236,9 +238,12 @@ async def interrupt(clients: Clients, target: Target, step: Interruption) -> Non
 
 
 async def _shorten_pause(clients: Clients, target: Target) -> None:
-    if target.poolers is not None and target.database is not None:
+    if target.poolers is None:
+        return
+    if target.database is not None:
         await members.write_checkpoint(target.database)
-        clients.check_leadership()
+    await poolers.prepare(clients.http, target.poolers)
+    clients.check_leadership()
 
 
 def _clients_wait(clients: Clients, target: Target, *, at_once: bool = False) -> AbstractAsyncContextManager[None]:

@@ -7,12 +7,15 @@ that does not name its target.
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable, Coroutine
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, suppress
+from functools import partial
 from http import HTTPStatus
+from typing import Any
 
 from pgherd.act import objects
 from pgherd.act.poolers import PauseFor, Replacement
-from pgherd.act.waiting import becomes_true, note_server, wait_for_promotion
+from pgherd.act.waiting import becomes_true, note_server, wait_for_promotion, wait_for_stop
 from pgherd.errors import NotFound, PatroniError, PgherdError, Unreachable
 from pgherd.facts.members import Member, MemberRole
 from pgherd.kube.client import Kube
@@ -31,6 +34,8 @@ ALIVE_WITHIN = 3.0
 SYNCHRONOUS_WITHIN = 15.0
 """Seconds for one of Patroni's default cycles, and for its check of a new synchronous standby."""
 CHECKPOINT_WITHIN = 10.0
+
+_Action = Callable[[], Coroutine[Any, Any, None]]
 
 
 async def patch_configuration(patroni: Members, step: PatchDynamicConfiguration) -> None:
@@ -161,13 +166,24 @@ async def switchover(patroni: Members, step: Switchover) -> None:
 
 async def switchover_in_pause(patroni: Members, step: Switchover, pause: AbstractAsyncContextManager[None]) -> None:
     """Like :func:`switchover`. The pause ends with the promotion, which Patroni's answer follows by up to a second."""
+    promotion = partial(wait_for_promotion, patroni, step.candidate_address, step.candidate)
+    await _in_pause(pause, partial(switchover, patroni, step), promotion)
+
+
+async def restart_in_pause(patroni: Members, step: RestartMember, pause: AbstractAsyncContextManager[None]) -> None:
+    """Like :func:`restart`. Once the old server has stopped, the poolers find the new one before Patroni answers."""
+    await _in_pause(pause, partial(restart, patroni, step), partial(wait_for_stop, step.address))
+
+
+async def _in_pause(pause: AbstractAsyncContextManager[None], send: _Action, wait_until_safe: _Action) -> None:
+    """Send a request in the pause. The pause ends when either action has ended, and the request goes on."""
     async with AsyncExitStack() as tasks:
         async with pause:
-            request = asyncio.create_task(switchover(patroni, step))
+            request = asyncio.create_task(send())
             tasks.callback(request.cancel)
-            promotion = asyncio.create_task(wait_for_promotion(patroni, step.candidate_address, step.candidate))
-            tasks.callback(promotion.cancel)
-            await asyncio.wait((request, promotion), return_when=asyncio.FIRST_COMPLETED)
+            safety = asyncio.create_task(wait_until_safe())
+            tasks.callback(safety.cancel)
+            await asyncio.wait((request, safety), return_when=asyncio.FIRST_COMPLETED)
         await request
 
 

@@ -61,6 +61,17 @@ PauseFor = Callable[[Replacement], AbstractAsyncContextManager[None]]
 """:func:`clients_wait_for`, with the poolers of one cluster."""
 
 
+async def prepare(http: aiohttp.ClientSession, poolers: PoolerPods) -> None:
+    """Let a pause that follows at once take effect sooner. A pod that fails, or lacks this request, is only slower."""
+
+    async def ask(gate: Gate) -> None:
+        with suppress(PgherdError, TimeoutError):
+            async with asyncio.timeout(ANSWERS_WITHIN):
+                await _request(http, poolers.password, gate, "/prepare", 0)
+
+    await asyncio.gather(*(ask(gate) for gate in poolers.gates if gate.ready))
+
+
 @asynccontextmanager
 async def clients_wait(
     clients: Clients, poolers: PoolerPods, seconds: int = SHORT, *, at_once: bool = False

@@ -52,6 +52,20 @@ async def wait_for_promotion(patroni: Members, address: str, member: str) -> Non
             return
 
 
+async def wait_for_stop(address: str) -> None:
+    """Return when the member's PostgreSQL no longer listens. A quick restart can be missed. The caller limits the time.
+
+    Only a port that was open counts, because a firewall may refuse the operator's connections to a running server.
+    """
+    was_open = False
+    while True:
+        is_closed = await _port_is_closed(address)
+        if is_closed and was_open:
+            return
+        was_open = was_open or not is_closed
+        await asyncio.sleep(EVERY)
+
+
 async def other_data_has_stopped(patroni: Members, addresses: Sequence[str], identifier: str) -> bool:
     """True if the first member has stopped, or if any member leads with this system identifier."""
     if not addresses:
