@@ -129,7 +129,7 @@ def test_a_pooler_that_cannot_reach_the_primary_is_named_with_its_cure(place: Pl
     eventually(lambda: cluster.condition("Degraded")["message"].count(f"{NAME}-pooler-") == 4, "both pods are named")
     assert cluster.condition("Degraded")["reason"] == "PoolersUnhealthy"
     assert tenants[0].query("")
-    cure = cluster.condition("Degraded")["message"].partition("run: ")[2]
+    cure = cluster.condition("Degraded")["message"].partition("run: ")[2].partition(";")[0]
     kubectl, verb, kind, *pods, option, namespace = shlex.split(cure)
     assert (kubectl, verb, kind, option) == ("kubectl", "delete", "pod", "-n")
     for pod in pods:
