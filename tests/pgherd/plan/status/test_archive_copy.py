@@ -66,3 +66,10 @@ def test_a_failover_does_not_end_the_warning_before_the_copy_answers() -> None:
     assert backed_up(leader({"since": SINCE, "within": 30}), previous=before).startswith("True Restorable")
     assert backed_up(LEADER.but(tags={"archive": BACKUPS}), previous=before).startswith("True Restorable")
     assert is_restorable(next(one for one in before["conditions"] if one["type"] == "BackedUp"))
+
+
+def test_an_image_that_ignores_the_copy_is_named_once_the_leader_has_the_field() -> None:
+    spec = {"backup": {"destination": "s3://near", "copy": {"destination": "s3://far"}}}
+    silent = LEADER.but(tags={"archive": BACKUPS})
+    assert "CopyBehind: spec.backup.copy is not known to the image of acid-demo-0" in backed_up(silent, spec=spec)
+    assert backed_up(silent.but(template="before the rolling update"), spec=spec).startswith("True Restorable")

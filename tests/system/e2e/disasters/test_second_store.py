@@ -175,3 +175,21 @@ def test_a_restore_and_a_proof_read_the_copy():
         assert f"restored from {copy}/18" in restored.condition("Recovered")["message"]
         assert "copy" not in restored.resource["spec"].get("backup", {})
         assert rows(restored) >= written
+
+
+def test_a_time_that_the_user_chooses_is_found_in_the_copy():
+    with platform({"aws_or_gcp": {"wal_s3_bucket": "on-this-machine"}}) as place:
+        place.operator.start()
+        cluster = Cluster(place.api, "acid-shop").create(numberOfInstances=1, backup=IN_FOLDERS)
+        wait_for(cluster, "BackedUp", CURRENT)
+        write_into_copy(place, cluster)
+        written, at = rows(cluster), cluster.ask("SELECT clock_timestamp()")
+        write_into_copy(place, cluster)
+        choice = {"cluster": cluster.name, "uid": cluster.resource["metadata"]["uid"], "timestamp": at.isoformat()}
+        copy = lose_with_first_store(place, cluster)
+
+        cluster.create(numberOfInstances=1, backup=IN_FOLDERS, clone=choice)
+        wait_for(cluster, "Recovered", f"restored from {copy}/18")
+        wait_for(cluster, "BackedUp", CURRENT)
+        assert rows(cluster) == written
+        assert "OtherArchive" not in {event["reason"] for event in place.api.get(f"{cluster.core}/events")["items"]}
