@@ -26,7 +26,7 @@ from pgherd.facts.inheritance import Kept
 from pgherd.facts.store import ETCD3_ADDRESSES, IN_CONFIG_MAPS, IN_ENDPOINTS, Store, StoreKind
 
 SEVERAL_MEMBERS = "it has several members"
-ADOPTED = "it was adopted with this store"
+ADOPTED = "an adopted cluster moves only at your request"
 _HOW_TO_MOVE = "to move it, scale it to one member or hibernate it; or revert the option"
 _HOW_TO_ALLOW = f"to move it, {Kept.STORE.how_to_give_up}, and scale it to one member; or revert the option"
 _HOW_TO_RENAME = "if this is the same etcd, list one of the old hosts too, and remove it in a second change"

@@ -33,6 +33,7 @@ def converted(tmp_path: Path, capsys: pytest.CaptureFixture[str], text: str, **o
         ("USER-SUPPLIED VALUES:\nconfigAwsOrGcp:\n  wal_s3_bucket: archive\n", ""),
         (f"kind: HelmRepository\n---\nkind: HelmRelease\nspec: {{values: {VALUES}}}", "below spec.values;"),
         (f"kind: Application\nspec: {{source: {{helm: {{valuesObject: {VALUES}}}}}}}", "helm.valuesObject;"),
+        (f"kind: Application\nspec: {{source: {{helm: {{values: '{VALUES}'}}}}}}", "helm.values;"),
         (f"image: {{tag: of-the-umbrella}}\noperator: {VALUES}", "below operator;"),
     ],
 )
@@ -203,3 +204,15 @@ def test_validate_names_the_command_for_a_values_file(tmp_path: Path) -> None:
     done = CliRunner().invoke(app, ["validate", "-f", str(tmp_path / "values.yaml")])
     assert done.exit_code == 1
     assert "pgherd helm-values" in " ".join(done.output.split())
+
+
+def test_a_private_tag_names_no_release(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    _, notes = converted(tmp_path, capsys, "image: {tag: 0.0.1}")
+    assert "--zalando-version" in notes
+
+
+def test_a_second_file_is_not_dropped(tmp_path: Path) -> None:
+    (file := tmp_path / "old.yaml").write_text(VALUES)
+    result = CliRunner().invoke(app, ["helm-values", "-f", str(file), "-f", str(file)])
+    assert result.exit_code == 2
+    assert "takes one file" in result.output

@@ -149,7 +149,8 @@ def test_the_defaults_of_another_release_change_nothing(make: Callable[[str], In
     assert containers(world)[0]["image"] == "registry.example/zalando/spilo-17:4.0-p3"
     assert warnings(world, "StoreKept") == [
         "configuration.kubernetes_use_configmaps: is not applied: this cluster stays in Kubernetes Endpoints and does "
-        "not move to Kubernetes ConfigMaps, because it was adopted with this store; to move it, add store to the "
+        "not move to Kubernetes ConfigMaps, because an adopted cluster moves only at your request; to move it, "
+        "add store to the "
         "cluster's annotation pgherd.io/follow-configuration, and scale it to one member; or revert the option"
     ]
     assert {text.partition(":")[0] for text in warnings(world, "OptionKept")} == {

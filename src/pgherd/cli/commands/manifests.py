@@ -62,8 +62,8 @@ def schema(kind: Annotated[str, typer.Argument(help="A kind, such as postgresql 
 
 def helm_values(
     context: typer.Context,
-    file: Annotated[
-        str, typer.Option("--filename", "-f", help="Values file of the Zalando chart; - reads standard input.")
+    files: Annotated[
+        list[str], typer.Option("--filename", "-f", help="Values file of the Zalando chart; - reads standard input.")
     ],
     named: Named = "",
     version: Annotated[
@@ -78,8 +78,10 @@ def helm_values(
     from pgherd.zalando.chart import conversion
     from pgherd.zalando.chart.installation import installation_of
 
+    if len(files) > 1:
+        raise typer.BadParameter("takes one file. helm get values RELEASE -o yaml merges several", param_hint="-f")
     installation = installation_of(run(config_.of_invocation(context.obj, "", named))) if named else None
-    conversion.show(file, version, installation)
+    conversion.show(files[0], version, installation)
 
 
 @config.command()

@@ -22,11 +22,13 @@ def choose_release(
 
     The option wins over the installation, and that over the file. Raises PgherdError if the option is no version.
     """
-    if option and len(version_of(option)) < 2:
+    if option and (len(version_of(option)) < 2 or version_of(option) < (1,)):
         raise PgherdError(f'{OPTION}: "{option}" is no version. To fix: write one of {", ".join(map(str, RELEASES))}')
     installed = {installation.source: installation.version} if installation else {}
     named = {OPTION: option, **installed, **in_file}
-    versions = {source: version for source, text in named.items() if (version := version_of(text))}
+    # A private build can have a tag such as 0.0.1, which says nothing about the chart.
+    read = {source: version_of(text) for source, text in named.items()}
+    versions = {source: version for source, version in read.items() if version >= (1,)}
     if not versions:
         return ASSUMED, [_assumption(installation)]
     # A range leaves the choice to a source that is more exact.

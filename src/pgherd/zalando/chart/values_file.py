@@ -34,6 +34,8 @@ class _ReleaseKind:
     more_values: tuple[str, ...]
     charts: tuple[str, ...]
     version: str
+    as_text: str = ""
+    """The place of values that are YAML in a string. They count only if ``values`` is unset."""
 
 
 _RELEASES = {
@@ -45,9 +47,10 @@ _RELEASES = {
     ),
     "Application": _ReleaseKind(
         ".spec.source.helm.valuesObject",
-        (".spec.sources", *(f".spec.source.helm.{key}" for key in ("values", "valueFiles", "parameters"))),
+        (".spec.sources", *(f".spec.source.helm.{key}" for key in ("valueFiles", "parameters"))),
         (".spec.source.chart", ".spec.source.path"),
         ".spec.source.targetRevision",
+        ".spec.source.helm.values",
     ),
 }
 
@@ -109,7 +112,10 @@ def _of_release(release: Values) -> tuple[Any, str]:
     kind = _RELEASES[release["kind"]]
     if more := [other[1:] for other in kind.more_values if at_path(release, other)]:
         raise PgherdError(f"{more[0]} adds values that cannot be read here. To fix: pass all values in one file")
-    return at_path(release, kind.values), kind.values[1:]
+    values = at_path(release, kind.values)
+    if not values and kind.as_text and (text := at_path(release, kind.as_text)):
+        return _of_plain_file([one.content for one in documents(str(text), kind.as_text[1:])] or [{}]), kind.as_text[1:]
+    return values, kind.values[1:]
 
 
 def _of_plain_file(contents: list[Any]) -> Values:
