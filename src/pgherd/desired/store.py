@@ -84,8 +84,9 @@ def choose_store(config: OperatorConfiguration, configured: Store, situation: Si
     """Return the store of an existing cluster. ``configured`` is the one that it would get as a new cluster."""
     present = situation.store
     if not present.is_etcd and not configured.is_etcd:
-        stays = situation.is_adopted and situation.obstacle and present != configured
-        return _refused("kubernetes_use_configmaps", configured, situation) if stays else StoreChoice(configured)
+        if present != configured and situation.is_adopted and situation.obstacle:
+            return _refused("kubernetes_use_configmaps", configured, situation)
+        return StoreChoice(configured, moving=present != configured and not situation.obstacle)
     if present.is_etcd and configured.is_etcd:
         configured = replace(configured, api_version=config.etcd_api_version or present.api_version)
     staying = replace(configured, prefix=present.prefix, identity=present.identity)

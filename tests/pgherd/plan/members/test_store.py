@@ -166,6 +166,17 @@ def test_the_previous_store_is_deleted_after_the_move() -> None:
     assert "remove the old lock" in released
 
 
+@pytest.mark.parametrize(("kind", "to_configmaps"), [("Endpoints", True), ("ConfigMap", False)])
+def test_a_move_within_kubernetes_leaves_nothing_for_a_move_back(kind: str, to_configmaps: bool) -> None:
+    options, had = ({"kubernetes_use_configmaps": value} for value in (to_configmaps, not to_configmaps))
+    before = make_cluster([LEADER], options=options, had=had, extra=[child(kind, "acid-demo-config", initialize="7")])
+    assert before.observed.store is not None
+    moved = with_pod_in(having(before, "StatefulSet", applied(before.statefulset)), before.observed.store)
+    assert effects(plan_cluster(moved), "previous store") == []
+    arrived = with_pod_in(moved, before.context.store)
+    assert effects(plan_cluster(arrived), "previous store") == [f"delete {kind}/acid-demo-config"]
+
+
 @pytest.mark.parametrize(("marks", "moves"), [({}, False), ({"pgherd.io/asleep": "true"}, True)])
 def test_a_stopped_cluster_moves_only_if_member_0_has_every_row(marks: dict[str, str], moves: bool) -> None:
     zero = {"numberOfInstances": 0}

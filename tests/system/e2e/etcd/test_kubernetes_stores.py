@@ -1,0 +1,37 @@
+"""A single member moves between Patroni's two stores in Kubernetes, and back."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.support.platform.clusters import Cluster, Writer
+from tests.support.platform.platforms import eventually, platform
+
+pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.needs("processes")]
+
+SLOT = "SELECT confirmed_flush_lsn::text FROM pg_replication_slots WHERE slot_name = 'changes'"
+
+
+def move(place, cluster, source):
+    (pod,) = cluster.uids().values()
+    place.settings(kubernetes_use_configmaps=source == "endpoints")
+    eventually(lambda: pod not in cluster.uids().values(), "the pod is replaced")
+    eventually(lambda: f"{cluster.name}-config" not in cluster.children(source), "the previous store is deleted")
+    cluster.wait_settled(members=1)
+
+
+def test_a_move_back_keeps_the_slot_that_was_declared_in_between():
+    with platform({"kubernetes_use_configmaps": False}) as place:
+        place.operator.start()
+        logical = {"parameters": {"wal_level": "logical"}}
+        cluster = Cluster(place.api, "acid-moving").create(numberOfInstances=1, postgresql=logical)
+        cluster.wait_settled(members=1)
+        with Writer(cluster) as writer:
+            move(place, cluster, "endpoints")
+            slot = {"type": "logical", "database": "postgres", "plugin": "pgoutput"}
+            cluster.change(patroni={"slots": {"changes": slot}})
+            position = eventually(lambda: cluster.ask(f"SELECT ({SLOT})"), "the slot exists")
+            writer.progress()
+            move(place, cluster, "configmaps")
+            writer.progress()
+        assert (cluster.ask(SLOT), writer.lost()) == (position, set())
