@@ -32,7 +32,10 @@ def keyring(home: Path) -> Iterator[Path]:
 
 def secret_key(home: Path) -> dict[str, str]:
     """Return the variables that give an archive this key."""
-    return {"WALG_PGP_KEY": gpg(home, "--armor", "--export-secret-keys").decode(), "WALG_PGP_KEY_PASSPHRASE": PASSPHRASE}
+    return {
+        "WALG_PGP_KEY": gpg(home, "--armor", "--export-secret-keys").decode(),
+        "WALG_PGP_KEY_PASSPHRASE": PASSPHRASE,
+    }
 
 
 def encrypt_like_walg(home: Path, content: bytes) -> bytes:
