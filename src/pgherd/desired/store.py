@@ -51,7 +51,7 @@ class Situation:
     """The state of an existing cluster.
 
     ``obstacle`` says why it cannot move now; empty if it can. ``guards_address`` is true if its pods refuse to start on
-    another etcd than that of the primary. ``revision`` differs for each move. With ``is_adopted``, the obstacle also
+    another etcd than that of the primary. ``revision`` differs for each move. With ``is_pinned``, the obstacle also
     counts between ConfigMaps and Endpoints.
     """
 
@@ -59,7 +59,7 @@ class Situation:
     obstacle: str = ""
     guards_address: bool = False
     revision: str = ""
-    is_adopted: bool = False
+    is_pinned: bool = False
 
 
 def configured_store(config: OperatorConfiguration, uid: str, variables: Iterable[str] = ()) -> Store:
@@ -84,7 +84,7 @@ def choose_store(config: OperatorConfiguration, configured: Store, situation: Si
     """Return the store of an existing cluster. ``configured`` is the one that it would get as a new cluster."""
     present = situation.store
     if not present.is_etcd and not configured.is_etcd:
-        if present != configured and situation.is_adopted and situation.obstacle:
+        if present != configured and situation.is_pinned and situation.obstacle:
             return _refused("kubernetes_use_configmaps", configured, situation)
         return StoreChoice(configured, moving=present != configured and not situation.obstacle)
     if present.is_etcd and configured.is_etcd:

@@ -34,7 +34,8 @@ def store_choice(observed: Observed, ctx: Context) -> StoreChoice:
         obstacle="" if is_unused else _obstacle(observed, ctx),
         guards_address=observed.known_state.is_copy,
         revision=f"{current.metadata.uid} {current.metadata.generation}" if current is not None else "",
-        is_adopted=has_inheritance(observed),
+        # Without a StatefulSet, nothing else would keep a new pod in the store of the running ones.
+        is_pinned=has_inheritance(observed) or (current is None and bool(observed.instances)),
     )
     choice = choose_store(ctx.config, ctx.configured_store, situation)
     moving = (choice.moving and not is_unused) or (_was_moved(observed) and not has_arrived(observed))

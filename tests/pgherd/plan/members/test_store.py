@@ -21,7 +21,7 @@ from pgherd.desired.pods.postgres_environment import postgres_environment
 from pgherd.desired.pods.statefulset import desired_statefulset
 from pgherd.desired.store import StoreChoice
 from pgherd.facts.pods import Pod
-from pgherd.facts.store import IN_CONFIG_MAPS, Store, StoreKind
+from pgherd.facts.store import IN_CONFIG_MAPS, IN_ENDPOINTS, Store, StoreKind
 from pgherd.facts.view import View
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.template import with_digest
@@ -175,6 +175,12 @@ def test_a_move_within_kubernetes_leaves_nothing_for_a_move_back(kind: str, to_c
     assert effects(plan_cluster(moved), "previous store") == []
     arrived = with_pod_in(moved, before.context.store)
     assert effects(plan_cluster(arrived), "previous store") == [f"delete {kind}/acid-demo-config"]
+
+
+def test_running_members_keep_their_store_without_a_statefulset() -> None:
+    cluster = with_pod_in(make_cluster([LEADER, REPLICA]), IN_ENDPOINTS)
+    seen = replace(cluster.observed, children={**cluster.observed.children, "StatefulSet": {}})
+    assert worlds.context(seen, cluster.config).store == IN_ENDPOINTS
 
 
 @pytest.mark.parametrize(("marks", "moves"), [({}, False), ({"pgherd.io/asleep": "true"}, True)])
