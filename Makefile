@@ -5,7 +5,7 @@ PYTEST_ARGS ?=
 # Hundreds of processes import the same modules, so they must share bytecode.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: site krew help up down test test-system test-long test-crash test-console test-forecast test-attacks test-archive test-upgrade soak soak-user soak-faults check wording fmt docs benchmarks clean kubernetes kubernetes-down bucket images install uninstall manifests test-kubernetes test-disaster test-gitops test-update
+.PHONY: site krew help up down test test-system test-long test-crash test-console test-forecast test-attacks test-archive test-upgrade soak soak-user soak-faults check wording fmt docs benchmarks clean kubernetes kubernetes-down bucket images install uninstall manifests test-kubernetes test-disaster test-gitops test-update test-migration
 
 # List the targets.
 help:
@@ -101,6 +101,11 @@ test-gitops:
 test-update:
 	@hack/environment.sh development
 	$(BIN)/python -m tests.system.update_trial
+
+# Migrate a cluster of the Zalando operator 1.15.1 under writes, and back (after `make images`). HELM=helm@3 uses Helm 3.
+test-migration:
+	@hack/environment.sh development
+	$(BIN)/python -m tests.system.migration_trial $(HELM)
 
 # Serve an S3 bucket to the pods of `make kubernetes`, until interrupted.
 bucket:

@@ -41,7 +41,7 @@ class Guide:
         for word, value in {"charts/pgherd": str(ROOT / "charts/pgherd"), **self.words}.items():
             script = script.replace(word, value)
         folders = (self.helm.parent, program("kubectl").parent, Path(sys.executable).parent, os.environ["PATH"])
-        environment = {"PATH": os.pathsep.join(map(str, folders)), "HOME": str(self.folder), "COLUMNS": "200", **GO}
+        environment = {"PATH": os.pathsep.join(map(str, folders)), "HOME": str(self.folder), "COLUMNS": "240", **GO}
         done = subprocess.run(
             ["bash", "-eo", "pipefail", "-c", script],
             cwd=self.folder,
