@@ -2459,6 +2459,8 @@ spec:
                       type: string
                     description: Databases that may be dropped with all their data. Each has to be listed by name.
                 description: Policy for roles and databases that are removed from this manifest. By default they are kept.
+                  It applies only to names that leave in a later edit than the one that sets it. For any other name, add it
+                  again and then remove it.
               replicaNodePort:
                 type: integer
                 format: int32

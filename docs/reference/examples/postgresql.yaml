@@ -503,7 +503,9 @@ spec:
       # Namespace of the secrets of the default users. Ignored with a warning unless
       # `enable_cross_namespace_secret`.
       secretNamespace: "example"
-  # Policy for roles and databases that are removed from this manifest. By default they are kept.
+  # Policy for roles and databases that are removed from this manifest. By default they are kept. It
+  # applies only to names that leave in a later edit than the one that sets it. For any other name,
+  # add it again and then remove it.
   removal:
     # `keep` (default) leaves the role unchanged. `disable` revokes LOGIN. `drop` drops the role and
     # reassigns its objects to the owner of each database. Roles created by hand are never changed.

@@ -150,7 +150,7 @@ async def facts_of(session: Session, result: ClusterPreview, options: PlanOption
         **_totals(replace(ahead, steps=steps), dropped_tenants),
         "hasTenants": context is not None and context.postgresql.spec.tenants is not None,
         "dangerous": [notice.fault.path for notice in advice if notice.reason == "ParameterDangerous"],
-        "notes": list(ahead.notes),
+        "notes": [*result.notes, *ahead.notes],
         "atOnce": _totals(result.at_once) if result.at_once is not None else None,
         "heldBack": [
             {"what": blocked.what, "because": blocked.because}

@@ -200,7 +200,9 @@ class PostgresqlSpec(ApiModel):
     database named like the cluster, with `-` replaced by `_`.
     """
     removal: Removal | None = None
-    """Policy for roles and databases that are removed from this manifest. By default they are kept."""
+    """Policy for roles and databases that are removed from this manifest. By default they are kept. It applies only
+    to names that leave in a later edit than the one that sets it. For any other name, add it again and then remove it.
+    """
     replica_node_port: Int32 | None = Field(default=None, alias="replicaNodePort")
     """Node port of the replica service. Applies only when the manifest itself sets `enableReplicaNodePort`."""
     replica_pooler_node_port: Int32 | None = Field(default=None, alias="replicaPoolerNodePort")
