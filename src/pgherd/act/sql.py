@@ -29,6 +29,7 @@ from pgherd.plan.databases.sql_steps import (
     AlterDatabaseOwner,
     AlterPublication,
     AlterRole,
+    CopyLimits,
     CreateDatabase,
     CreatePublication,
     CreateRole,
@@ -150,6 +151,8 @@ async def _run_role_step(conn: Connection, step: RoleStep) -> None:
             await _revoke_membership(conn, step)
         case SetInheritance():
             await _set_inheritance(conn, step)
+        case CopyLimits():
+            await execute_together(conn, statements.copy_limits(step))
         case SetRoleSetting():
             await _execute(conn, statements.set_role_setting(step.role, step.setting, step.value, step.database))
         case SetSearchPath():

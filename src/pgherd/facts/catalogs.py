@@ -56,6 +56,8 @@ class RoleFacts:
     has_expired: bool = False
     """True after the time of its ``VALID UNTIL``."""
     connection_limit: int = -1
+    valid_until: str = "infinity"
+    """In a form that depends on no setting of the session."""
 
     def setting(self, name: str) -> str | None:
         """Return a stored setting. PostgreSQL respells names: it stores ``timezone`` as ``TimeZone``."""

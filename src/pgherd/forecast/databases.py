@@ -12,6 +12,7 @@ import msgspec
 
 from pgherd.desired.databases import pooler_lookup
 from pgherd.desired.databases.contents import DesiredContents, desired_contents
+from pgherd.desired.databases.roles import COPIED_LIMITS
 from pgherd.desired.databases.rotation import NEXT_PASSWORD, NEXT_USERNAME
 from pgherd.desired.databases.search_paths import OWN_PATH
 from pgherd.desired.databases.secrets import encoded, encoded_secret
@@ -48,6 +49,7 @@ from pgherd.plan.databases.sql_steps import (
     AlterPublication,
     AlterRole,
     ContentStep,
+    CopyLimits,
     CreateDatabase,
     CreatePublication,
     CreateRole,
@@ -251,6 +253,13 @@ def _role(role: RoleFacts, step: RoleStep) -> RoleFacts:
                 replace(one, inherits=step.inherits) if one.group == step.group else one for one in role.member_of
             )
             return replace(role, member_of=tuple(groups))
+        case CopyLimits():
+            return replace(
+                role,
+                connection_limit=role.connection_limit if step.connection_limit is None else step.connection_limit,
+                valid_until=step.valid_until or role.valid_until,
+                settings={**role.settings, COPIED_LIMITS: step.record},
+            )
         case SetRoleSetting():
             return replace(role, settings={**_other_settings(role, step.setting), step.setting: step.value})
         case ResetRoleSetting():

@@ -10,7 +10,7 @@ comment explains each dependency. Dependencies between SQL statements are declar
 
 The concerns that can disturb clients take their steps from :mod:`pgherd.plan.disturbance`, which sets their precedence.
 No concern's step enters the plan if it endangers the last copy of the data (:mod:`pgherd.plan.releases`), or
-takes what is a tenant's (:mod:`pgherd.plan.tenants.protection`).
+takes what is a tenant's (:mod:`pgherd.plan.databases.tenant_protection`).
 """
 
 from __future__ import annotations
@@ -47,6 +47,7 @@ from pgherd.plan.databases.roles import plan_pod_logins, plan_roles
 from pgherd.plan.databases.rotation import plan_expired_logins, plan_rotation
 from pgherd.plan.databases.schemas import plan_schemas
 from pgherd.plan.databases.secrets import plan_pod_secrets, plan_pooler_secret, plan_role_secrets, plan_sidecar_users
+from pgherd.plan.databases.tenant_protection import naming_each_tenant_once, sparing_tenants
 from pgherd.plan.deletion.finalizer import plan_finalizer
 from pgherd.plan.deletion.kept_objects import plan_kept_objects
 from pgherd.plan.deletion.temporary_clone import plan_clone_expiry
@@ -72,7 +73,6 @@ from pgherd.plan.replica_reads import plan_replica_reads
 from pgherd.plan.slots import naming_lost_slots
 from pgherd.plan.steps import Step, Wait
 from pgherd.plan.takeover import plan_marks, plan_takeover
-from pgherd.plan.tenants.protection import sparing_tenants
 from pgherd.plan.volumes.claims import plan_claims
 from pgherd.plan.volumes.loss import plan_loss_marks
 from pgherd.plan.volumes.provider import plan_provider_volumes
@@ -236,7 +236,7 @@ def plan_cluster(cluster: Cluster) -> Plan:
         sections.append(section)
         if not possible or section.fault is not None or (concern.gate and section.blocked):
             left_out.add(concern.name)
-    return Plan(cluster.observed.key, tuple(sections))
+    return Plan(cluster.observed.key, tuple(naming_each_tenant_once(sections)))
 
 
 def _guarded(concern: Concern, this: Pass) -> Iterator[Step | Blocked]:

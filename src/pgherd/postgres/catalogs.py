@@ -46,6 +46,8 @@ _ROLES = """
 SELECT r.rolname,
        ARRAY[r.rolsuper, r.rolinherit, r.rolcreaterole, r.rolcreatedb, r.rolcanlogin, r.rolreplication, r.rolbypassrls],
        r.rolvaliduntil < now() IS TRUE, r.rolconnlimit,
+       CASE WHEN isfinite(r.rolvaliduntil) THEN (to_jsonb(r.rolvaliduntil AT TIME ZONE 'UTC') #>> '{}') || ' UTC'
+            ELSE coalesce(r.rolvaliduntil::text, 'infinity') END,
        r.rolpassword, coalesce(s.setconfig, '{}'), coalesce(u.owns, '{}'), coalesce(u.needed, '{}')
   FROM pg_authid r
   LEFT JOIN pg_db_role_setting s ON s.setrole = r.oid AND s.setdatabase = 0
@@ -182,7 +184,7 @@ def _read_roles(memberships: Iterable[TupleRow], rows: Iterable[TupleRow]) -> di
         else:
             direct.setdefault(member, []).append(Membership(group, admin, inherits))
     roles = {}
-    for name, flags, has_expired, connection_limit, verifier, settings, owns_in, needed_in in rows:
+    for name, flags, has_expired, connection_limit, valid_until, verifier, settings, owns_in, needed_in in rows:
         roles[name] = RoleFacts(
             name=name,
             flags=frozenset(flag for flag, on in zip(ROLE_FLAGS, flags, strict=True) if on),
@@ -195,5 +197,6 @@ def _read_roles(memberships: Iterable[TupleRow], rows: Iterable[TupleRow]) -> di
             needed_in=frozenset(needed_in),
             has_expired=has_expired,
             connection_limit=connection_limit,
+            valid_until=valid_until,
         )
     return roles

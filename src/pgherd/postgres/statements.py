@@ -11,12 +11,13 @@ from collections.abc import Iterable, Iterator
 from psycopg import sql
 
 from pgherd.desired.databases import pooler_lookup
+from pgherd.desired.databases.roles import COPIED_LIMITS
 from pgherd.desired.databases.search_paths import OWN_PATH
 from pgherd.desired.databases.teams import LEFT
 from pgherd.desired.streams.replication import PUBLISHED
 from pgherd.facts.catalogs import DONE, INITIALIZATION, PENDING, ROLE_FLAGS, SEARCH_PATH, DatabaseLocale, setting_values
 from pgherd.facts.secret import Secret
-from pgherd.plan.databases.sql_steps import GiveLogin
+from pgherd.plan.databases.sql_steps import CopyLimits, GiveLogin
 
 _PUBLISHED = ", ".join(sorted(PUBLISHED))
 _FLAGS = {flag: sql.SQL(flag) for name in ROLE_FLAGS for flag in (name, f"NO{name}")}
@@ -78,6 +79,16 @@ def set_search_path(role: str, database: str, path: str) -> Iterator[sql.Compose
     """Set a role's search path in one database with its record, or reset both. Run in one transaction."""
     for setting in (SEARCH_PATH, OWN_PATH):
         yield set_role_setting(role, setting, path, database) if path else reset_role_setting(role, setting, database)
+
+
+def copy_limits(step: CopyLimits) -> Iterator[sql.Composed]:
+    """Set a login's limits with their record. Run in one transaction."""
+    role = sql.Identifier(step.role)
+    if step.connection_limit is not None:
+        yield sql.SQL("ALTER ROLE {} CONNECTION LIMIT {}").format(role, step.connection_limit)
+    if step.valid_until is not None:
+        yield sql.SQL("ALTER ROLE {} VALID UNTIL {}").format(role, step.valid_until)
+    yield set_role_setting(step.role, COPIED_LIMITS, step.record)
 
 
 def _alter_role_in(role: str, database: str) -> sql.Composed:

@@ -33,6 +33,8 @@ ROLE_NAME = re.compile(r"[a-z0-9]([-_a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-_a-z0-9]*[a
 """Names that a manifest may give to a role (spec api 2.4)."""
 LOGIN_OF = "pgherd.login_of"
 """Role setting of a login whose name a Secret has chosen: the Secret's role. Only a superuser can set it."""
+COPIED_LIMITS = "pgherd.limits"
+"""Role setting of a login: the connection limit and the expiry of its role when they were last copied."""
 ACTS_AS = "role"
 """Setting with which each session of a login starts as another role, which then owns its new objects."""
 

@@ -2,6 +2,7 @@
 
 An administrator may have made these changes on purpose, and the Zalando operator keeps them too. Whatever a manifest
 cannot express, such as a connection limit or an ordinary membership, counts only if it defeats what the manifest says.
+A tenant's role and database are not compared, because a cure would harm the tenant.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from pgherd.desired.advice.parameters import OFF, ON
 from pgherd.desired.context import Context
 from pgherd.desired.databases.connection_keys import default_database
 from pgherd.desired.databases.databases import desired_databases
-from pgherd.desired.databases.roles import DesiredRole, DesiredRoles, desired_roles
+from pgherd.desired.databases.roles import ACTS_AS, DesiredRole, DesiredRoles, desired_roles
 from pgherd.desired.databases.search_paths import OWN_PATH
 from pgherd.desired.databases.secrets import RoleOrigin, role_secrets
 from pgherd.facts.catalogs import (
@@ -26,6 +27,7 @@ from pgherd.facts.catalogs import (
     setting_values,
 )
 from pgherd.plan.databases.earlier_logins import logins_of_roles
+from pgherd.plan.databases.login_limits import lockouts
 from pgherd.plan.databases.search_paths import path_differences
 
 READ_ONLY = "default_transaction_read_only"
@@ -34,12 +36,14 @@ READ_ONLY = "default_transaction_read_only"
 def catalog_differences(ctx: Context, catalogs: Catalogs) -> Iterator[str]:
     """Yield one sentence for each difference, with its cure."""
     roles = desired_roles(ctx)
-    owners = {database.name: database.owner for database in desired_databases(ctx, roles).databases}
+    databases = desired_databases(ctx, roles).databases
+    owners = {database.name: database.owner for database in databases if database.name not in catalogs.tenant_databases}
     for role in roles.roles.values():
-        if existing := catalogs.roles.get(role.name):
+        if (existing := catalogs.roles.get(role.name)) and (role.like or role.name) not in catalogs.tenants:
             yield from _flags(role, existing)
             yield from _groups(role, existing, roles, catalogs)
-            yield from _login(role, existing)
+            yield from _acting(role, existing)
+            yield from _login(role, existing, catalogs)
     for role, login in logins_of_roles(ctx, roles, catalogs):
         if "LOGIN" in login.flags - role.flags:
             fix = f"ALTER ROLE {identifier(login.name)} NOLOGIN"
@@ -80,14 +84,23 @@ def _groups(role: DesiredRole, existing: RoleFacts, roles: DesiredRoles, catalog
             yield f"role {role.name} can gain a superuser's rights as a member of {group}. To fix: {fix}"
 
 
-def _login(role: DesiredRole, existing: RoleFacts) -> Iterator[str]:
+def _acting(role: DesiredRole, existing: RoleFacts) -> Iterator[str]:
+    """PostgreSQL only warns the client if it cannot apply the setting ``role``."""
+    if role.like or ACTS_AS not in map(str.lower, role.options.settings or ()) or "SUPERUSER" in existing.flags:
+        return
+    (model,) = setting_values(ACTS_AS, role.settings[ACTS_AS])
+    if model not in ("none", role.name, *role.member_of) and not existing.is_inside(model):
+        fix = f"add {model} to spec.userOptions.{role.name}.memberOf"
+        yield f"role {role.name} cannot act as {model}, because it is not a member. To fix: {fix}"
+
+
+def _login(role: DesiredRole, existing: RoleFacts, catalogs: Catalogs) -> Iterator[str]:
     if role.password is None:
         return
-    problem, alter = f"role {role.name} cannot log in with its Secret", f"ALTER ROLE {identifier(role.name)}"
-    if existing.has_expired:
-        yield f"{problem}: the password has expired. To fix: {alter} VALID UNTIL 'infinity'"
-    if existing.connection_limit == 0 and "SUPERUSER" not in existing.flags:
-        yield f"{problem}: its connection limit is 0. To fix: {alter} CONNECTION LIMIT -1"
+    copied = lockouts(catalogs.roles[role.like]) if role.like in catalogs.roles else {}
+    for cause, clause in lockouts(existing).items():
+        fix = f"ALTER ROLE {identifier(role.like if cause in copied else role.name)} {clause}"
+        yield f"role {role.name} cannot log in with its Secret: {cause}. To fix: {fix}"
 
 
 def _closed(database: DatabaseFacts) -> Iterator[str]:
@@ -109,6 +122,8 @@ def _connect_privileges(ctx: Context, owners: dict[str, str], catalogs: Catalogs
     secrets = (secret for secret in role_secrets(ctx) if secret.origin is not RoleOrigin.SYSTEM)
     needed |= {(secret.role, default_database(ctx, secret)) for secret in secrets}
     for role, database in sorted(needed & catalogs.may_not_connect):
+        if role in catalogs.tenants or database in catalogs.tenant_databases:
+            continue
         fix = f"GRANT CONNECT ON DATABASE {identifier(database)} TO {identifier(role)}"
         yield f"role {role} may not connect to database {database}. To fix: {fix}"
 
@@ -133,7 +148,7 @@ def _overrides(ctx: Context, roles: DesiredRoles, owners: dict[str, str], catalo
 
 def _is_compared(override: Override, roles: DesiredRoles, catalogs: Catalogs) -> bool:
     """False for the roles of others, and for the settings that pgherd gives to a role."""
-    role = roles.roles.get(override.role)
+    role = roles.roles.get(override.role) if override.role not in catalogs.tenants else None
     if override.name == SEARCH_PATH and OWN_PATH in catalogs.settings_in(override.role).get(override.database, ()):
         return False
     return role is not None and override.name not in map(str.lower, roles.roles.get(role.like, role).settings)

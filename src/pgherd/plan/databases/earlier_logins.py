@@ -5,7 +5,7 @@ Invariants:
 * Their objects go to the role, so that each later login can use them. They keep their own access as its members.
 * A login that the Secret names and that acts in its own name keeps its objects until the next rotation begins. Each
   hand-over locks tables, and its migrations would cause one.
-* They lose each flag that the manifest takes from the role.
+* They lose each flag that the manifest takes from the role, and follow its limits.
 """
 
 from __future__ import annotations
@@ -16,13 +16,16 @@ from pgherd.desired.context import Context
 from pgherd.desired.databases.roles import ACTS_AS, DesiredRole, DesiredRoles, login_flags
 from pgherd.desired.databases.rotation import rotated_logins
 from pgherd.facts.catalogs import Catalogs, RoleFacts
+from pgherd.plan.databases.login_limits import limit_changes
 from pgherd.plan.databases.sql_steps import AlterRole, HandOver, RoleStep, SetInheritance
 
 
 def logins_of_roles(ctx: Context, roles: DesiredRoles, catalogs: Catalogs) -> Iterator[tuple[DesiredRole, RoleFacts]]:
-    """Yield each role with each login that stands in for it, or has done so."""
+    """Yield each role with each login that stands in for it, or has done so. A tenant's role has none."""
     dated = rotated_logins(catalogs.roles)
     for name, credential in ctx.credentials.items():
+        if name in catalogs.tenants:
+            continue
         # If the role never rotated, a role with a matching name is not ours.
         earlier = dated.get(name, ()) if credential.next_rotation is not None else ()
         for candidate in sorted({*earlier, credential.username} & catalogs.roles.keys()):
@@ -32,12 +35,13 @@ def logins_of_roles(ctx: Context, roles: DesiredRoles, catalogs: Catalogs) -> It
 
 
 def earlier_login_changes(ctx: Context, roles: DesiredRoles, catalogs: Catalogs) -> Iterator[RoleStep]:
-    """Yield the changes of flags, and then the hand-overs, for each login."""
+    """Yield the changes of flags and limits, and then the hand-overs, for each login."""
     for role, login in logins_of_roles(ctx, roles, catalogs):
         databases = _to_hand_over(ctx, role, login, catalogs)
         flags = {"INHERIT"} if databases else set()
         if login.name not in roles.roles:
             flags |= {flag for flag in login_flags(role) if flag.startswith("NO") or flag == "INHERIT"}
+            yield from limit_changes(login.name, role.name, catalogs)
 
         reason = f"it stands in for role {role.name}"
         if missing := sorted(flag for flag in flags if not login.has(flag)):

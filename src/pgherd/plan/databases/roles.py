@@ -22,6 +22,7 @@ from pgherd.facts.verifiers import method_of
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.user_options import options_to_undo, role_of_login
 from pgherd.plan.databases.hashes import method_of_new_roles, method_of_role, method_without_catalogs
+from pgherd.plan.databases.login_limits import limit_changes
 from pgherd.plan.databases.passwords import outdated_pods, plan_login
 from pgherd.plan.databases.sql_steps import (
     AlterRole,
@@ -33,6 +34,7 @@ from pgherd.plan.databases.sql_steps import (
     SetInheritance,
     SetRoleSetting,
 )
+from pgherd.plan.databases.tenant_protection import held_for
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step, Wait
 
@@ -106,7 +108,8 @@ def _is_pod_login(roles: DesiredRoles, item: Step | Blocked) -> bool:
 
 def available_roles(roles: DesiredRoles, catalogs: Catalogs) -> frozenset[str]:
     """The roles that exist, and those that this plan creates."""
-    created = {role.name for role in roles.roles.values() if not (role.waits_for_secret or role.waits_for_password)}
+    own = (role for role in roles.roles.values() if role.like not in catalogs.tenants)
+    created = {role.name for role in own if not (role.waits_for_secret or role.waits_for_password)}
     return frozenset(catalogs.roles) | created
 
 
@@ -116,6 +119,9 @@ def role_changes(roles: DesiredRoles, catalogs: Catalogs) -> Iterator[Step | Blo
     method = method_of_new_roles(roles, catalogs)
     for role in roles.roles.values():
         existing = catalogs.roles.get(role.name)
+        if record := catalogs.tenants.get(role.like):
+            yield held_for(record, f"let role/{role.name} stand in for role/{role.like}")
+            continue
         if role.waits_for_secret and existing is None:
             yield Wait(reason=f"role/{role.name} is created once its Secret exists", seconds=RECHECK)
             continue
@@ -148,6 +154,8 @@ def role_changes(roles: DesiredRoles, catalogs: Catalogs) -> Iterator[Step | Blo
         yield from _administrator(role, catalogs, available)
         yield from _settings(role, catalogs)
         yield from _settings_in_databases(role, catalogs)
+        if role.like:
+            yield from limit_changes(role.name, role.like, catalogs, is_new=_is_new_login(role, catalogs))
 
 
 def _foreign_superuser(role: DesiredRole, catalogs: Catalogs) -> str:

@@ -37,9 +37,11 @@ from pgherd.facts.catalogs import Catalogs, RoleFacts
 from pgherd.facts.config_and_storage import SecretObject
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.databases.earlier_logins import earlier_login_changes
+from pgherd.plan.databases.login_limits import new_lockout
 from pgherd.plan.databases.roles import role_changes
 from pgherd.plan.databases.rotation_steps import DrawLogin, PublishLogin
 from pgherd.plan.databases.sql_steps import AlterRole, DropRole, HandOver, RoleStep
+from pgherd.plan.databases.tenant_protection import held_for, sparing_tenants
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Manifest, PatchObject, Step
 from pgjobs.keys import ROTATED
@@ -63,7 +65,7 @@ def plan_rotation(cluster: Cluster) -> Iterator[Step | Blocked]:
                 fix = "remove the role from the manifest's rotation lists"
                 yield Blocked(f"rotate role/{secret.role}", f"{objection}, and {fix}")
         elif reason := _due(cluster, secret, credential):
-            yield draw_login(cluster, secret, credential, reason)
+            yield tenant_objection(cluster, secret) or draw_login(cluster, secret, credential, reason)
         else:
             yield from _set_date(cluster, secret, credential)
 
@@ -82,6 +84,13 @@ def controller_objection(cluster: Cluster, secret: RoleSecret) -> str:
     return f"{controller} controls the Secret of {secret.role}; change the password there" if controller else ""
 
 
+def tenant_objection(cluster: Cluster, secret: RoleSecret) -> Blocked | None:
+    """Return why no rotation may begin or end if the role is a tenant's login."""
+    catalogs = _newest_catalogs(cluster)
+    record = catalogs.tenants.get(secret.role) if catalogs is not None else None
+    return held_for(record, f"rotate role/{secret.role}") if record else None
+
+
 def draw_login(cluster: Cluster, secret: RoleSecret, credential: Credential, reason: str) -> Step | Blocked:
     """Start a rotation. The role keeps its name unless it is configured to rotate with new logins."""
     login = secret.role
@@ -92,6 +101,8 @@ def draw_login(cluster: Cluster, secret: RoleSecret, credential: Credential, rea
         return Blocked(what, f"{login} is too long for a role name; rotate it in place")
     if login != secret.role and login in cluster.roles.roles:
         return Blocked(what, f"{login} is the name of another role; rename that one")
+    if login != secret.role and (lockout := new_lockout(credential.username, secret.role, _newest_catalogs(cluster))):
+        return Blocked(what, lockout, read_again=True)
     return DrawLogin(
         reason=reason,
         namespace=secret.namespace,
@@ -100,6 +111,11 @@ def draw_login(cluster: Cluster, secret: RoleSecret, credential: Credential, rea
         role=secret.role,
         login=login,
     )
+
+
+def _newest_catalogs(cluster: Cluster) -> Catalogs | None:
+    catalogs = cluster.observed.catalogs
+    return catalogs if isinstance(catalogs, Catalogs) else cluster.observed.last_catalogs
 
 
 def _logs_in(cluster: Cluster, secret: RoleSecret) -> bool:
@@ -136,16 +152,20 @@ def _set_date(cluster: Cluster, secret: RoleSecret, credential: Credential) -> I
 
 
 def _ready(cluster: Cluster) -> frozenset[str]:
-    """Return the next logins that are completely set up, and can use the objects of the earlier ones."""
+    """Return the next logins that are completely set up, and can use the objects of the earlier ones.
+
+    A step that a tenant holds back is not awaited, because the database may already refuse the previous password.
+    """
     catalogs = cluster.observed.catalogs
     credentials = cluster.context.credentials.items()
     following = {role: one.next_login.username for role, one in credentials if one.next_login is not None}
     if not following or not isinstance(catalogs, Catalogs):
         return frozenset()
-    unfinished = {step.role for step in role_changes(cluster.roles, catalogs) if isinstance(step, RoleStep)}
+    steps = (sparing_tenants(item, catalogs) for item in role_changes(cluster.roles, catalogs))
+    unfinished = {step.role for step in steps if isinstance(step, RoleStep)}
     changes = earlier_login_changes(cluster.context, cluster.roles, catalogs)
     heirs = {step.heir for step in changes if isinstance(step, HandOver)}
-    logins = {login for role, login in following.items() if role not in heirs}
+    logins = {login for role, login in following.items() if role not in heirs and role not in catalogs.tenants}
     return frozenset(logins & catalogs.roles.keys() - unfinished)
 
 

@@ -142,6 +142,19 @@ class SetInheritance(RoleStep):
 
 
 @dataclass(frozen=True, kw_only=True)
+class CopyLimits(RoleStep):
+    """Give a login the limits of the role ``source``, and store ``record``. A limit of None stays as it is."""
+
+    source: str
+    connection_limit: int | None
+    valid_until: str | None
+    record: str
+
+    def describe(self) -> str:
+        return f"copy the connection limit and expiry of role/{self.source} to {self.subject}"
+
+
+@dataclass(frozen=True, kw_only=True)
 class SetRoleSetting(RoleStep):
     """``ALTER ROLE … SET`` for one database, or for all."""
 

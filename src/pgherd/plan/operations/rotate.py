@@ -12,7 +12,7 @@ from pgherd.desired.databases.secrets import RoleOrigin, RoleSecret
 from pgherd.facts.operations import OperationStep, PostgresOperation
 from pgherd.facts.tenants import tenant_with
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.databases.rotation import can_rotate, controller_objection, draw_login
+from pgherd.plan.databases.rotation import can_rotate, controller_objection, draw_login, tenant_objection
 from pgherd.plan.operations.progress import Progress, failed, pending, succeeded
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step
@@ -22,7 +22,8 @@ STANDBYS_NEED_PASSWORD = "Standby clusters of this one stop receiving WAL until 
 
 def rotate(cluster: Cluster, operation: PostgresOperation) -> Progress:
     """Rotate the role ``role``, or else all roles that have rotation enabled."""
-    secrets = _meant(cluster, operation.spec.arguments.get("role", ""))
+    name = operation.spec.arguments.get("role", "")
+    secrets = _meant(cluster, name)
     if isinstance(secrets, str):
         return failed(secrets)
     if not can_rotate(cluster):
@@ -46,7 +47,8 @@ def rotate(cluster: Cluster, operation: PostgresOperation) -> Progress:
         logins = [f"{secret.role} as {cluster.context.credentials[secret.role].username}" for secret in secrets]
         replication = cluster.config.users.replication_username
         standbys = f". {STANDBYS_NEED_PASSWORD}" if any(secret.role == replication for secret in secrets) else ""
-        return succeeded(f"new passwords are in the Secrets: {', '.join(logins)}{standbys}")
+        skipped = "" if name else "".join(f". {sentence}" for sentence in _left_to_tenants(cluster))
+        return succeeded(f"new passwords are in the Secrets: {', '.join(logins)}{standbys}{skipped}")
     message = f"setting new passwords in the database: {', '.join(waiting)}"
     return Progress(Phase.RUNNING, message, tuple(begun), tuple(draws))
 
@@ -55,14 +57,24 @@ def _rotation_of(secret: RoleSecret) -> str:
     return f"rotate {secret.role}"
 
 
+def _scheduled(cluster: Cluster) -> list[RoleSecret]:
+    return [secret for secret in cluster.role_secrets if rotation(cluster.context, secret) is not None]
+
+
+def _left_to_tenants(cluster: Cluster) -> list[str]:
+    """Return a sentence for each role that has rotation enabled, but is a tenant's login."""
+    objections = ((secret.role, tenant_objection(cluster, secret)) for secret in _scheduled(cluster))
+    return [f"Skipped {role}: {held.because}" for role, held in objections if held]
+
+
 def _meant(cluster: Cluster, name: str) -> list[RoleSecret] | str:
     """Return the Secrets of the selected roles, or an error message."""
     if cluster.context.is_standby:
         return "a standby cluster has the roles and passwords of its source; rotate them there"
     if not name:
-        secrets = [secret for secret in cluster.role_secrets if rotation(cluster.context, secret) is not None]
-        secrets = [secret for secret in secrets if not _objection(cluster, secret)]
-        return secrets or "no role of this cluster has rotation enabled; specify a role"
+        secrets = [secret for secret in _scheduled(cluster) if not _objection(cluster, secret)]
+        skipped = ". ".join(_left_to_tenants(cluster))
+        return secrets or skipped or "no role of this cluster has rotation enabled; specify a role"
     secret = next((secret for secret in cluster.role_secrets if secret.role == name), None)
     if secret is None and (tenant := tenant_with(cluster.observed.resource, name)):
         fix = f"edit the key password of its Secret, or of the one in its passwordFrom. To find it: {tenant.lookup}"
@@ -75,10 +87,12 @@ def _meant(cluster: Cluster, name: str) -> list[RoleSecret] | str:
 def _objection(cluster: Cluster, secret: RoleSecret) -> str:
     """Why the role cannot rotate; empty when it can."""
     role, credential = cluster.roles.roles.get(secret.role), cluster.context.credentials.get(secret.role)
+    if held := tenant_objection(cluster, secret):
+        return held.because
     if secret.origin is RoleOrigin.INFRASTRUCTURE:
         return f"the password of {secret.role} comes from the Secret that the configuration names; change it there"
     if role is None or "LOGIN" not in role.flags:
-        return f"{secret.role} does not log in"
+        return f"{secret.role} does not log in according to the manifest"
     if credential is None or not credential.stored:
         return f"the Secret of {secret.role} cannot be used"
     return controller_objection(cluster, secret)

@@ -41,7 +41,7 @@ from pgherd.observe.tenants import TenantReader
 from pgherd.plan.databases.databases import database_changes
 from pgherd.plan.databases.roles import role_changes
 from pgherd.plan.databases.sql_steps import SqlStep
-from pgherd.plan.tenants.protection import sparing_tenants
+from pgherd.plan.databases.tenant_protection import sparing_tenants
 from pgherd.postgres.catalogs import read_catalogs
 from pgherd.postgres.connection import connect
 from tests.pgherd.kube.conftest import serve_postgresqls

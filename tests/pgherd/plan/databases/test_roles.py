@@ -17,6 +17,7 @@ from pgherd.facts.verifiers import MD5, SCRAM, Verifier
 from pgherd.plan.databases.roles import role_changes
 from pgherd.plan.databases.sql_steps import (
     AlterRole,
+    CopyLimits,
     CreateRole,
     GrantMembership,
     RevokeMembership,
@@ -307,7 +308,7 @@ def test_settings(desired: dict[str, str], stored: dict[str, str], same: bool) -
 
 
 def test_rotated_login_gets_the_settings_of_its_model() -> None:
-    model = replace(FOO_THERE, settings={"work_mem": "1GB"})
+    model = replace(FOO_THERE, settings={"work_mem": "1GB"}, connection_limit=3)
     rotated = replace(FOO, name="foo261124", member_of=("foo",), like="foo")
     desired = DesiredRoles(roles={"foo": replace(FOO, password=None), "foo261124": rotated})
     steps, reason = list(role_changes(desired, catalogs(model))), "it differs, and it stands in for role foo"
@@ -315,6 +316,14 @@ def test_rotated_login_gets_the_settings_of_its_model() -> None:
         GrantMembership(reason="it is the rotated login of foo", role="foo261124", group="foo"),
         SetRoleSetting(reason=reason, role="foo261124", setting="role", value="foo"),
         SetRoleSetting(reason=reason, role="foo261124", setting="work_mem", value="1GB"),
+        CopyLimits(
+            reason="it stands in for role foo",
+            role="foo261124",
+            source="foo",
+            connection_limit=3,
+            valid_until=None,
+            record="3 infinity",
+        ),
     ]
     assert isinstance(steps[0], CreateRole)
 

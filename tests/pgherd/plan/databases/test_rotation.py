@@ -12,7 +12,9 @@ import pytest
 from pgherd.desired.databases.pooler_lookup import desired_lookup
 from pgherd.facts.catalogs import Catalogs, Membership, RoleFacts
 from pgherd.facts.config_and_storage import SecretObject
+from pgherd.facts.key import Key
 from pgherd.facts.metadata import OwnerReference
+from pgherd.facts.ownership import TenantRecord
 from pgherd.facts.secret import Secret
 from pgherd.forecast.databases import bootstrapped
 from pgherd.forecast.effects import take_effect
@@ -82,6 +84,7 @@ def test_the_database_accepts_a_new_login_before_the_secret_names_it() -> None:
         "make role/app260531 member of role/app",
         "set role of role/app260531 to app",
         "set work_mem of role/app260531 to 8MB",
+        "copy the connection limit and expiry of role/app to role/app260531",
         f"publish the new password of login app260531 on Secret/{APP}",
     ]
     assert secret(world)["username"] == "app260531"
@@ -229,7 +232,7 @@ def outcome(world: World) -> str:
         ({}, {"role": "owner"}, "Succeeded: new passwords are in the Secrets: owner as owner"),
         ({}, {}, "Failed: no role of this cluster has rotation enabled; specify a role"),
         ({}, {"role": "ghost"}, "Failed: there is no role ghost with a Secret"),
-        ({}, {"role": "group"}, "Failed: group does not log in"),
+        ({}, {"role": "group"}, "Failed: group does not log in according to the manifest"),
     ],
     ids=str,
 )
@@ -238,6 +241,57 @@ def test_a_manual_rotation_runs_at_once(spec: dict[str, Any], arguments: dict[st
     ask(world, **arguments)
     happens(world)
     assert outcome(world) == expected
+
+
+def give_to_tenant(world: World, role: str, database: str) -> None:
+    catalogs = world.observed.catalogs
+    assert isinstance(catalogs, Catalogs)
+    tenants = {role: TenantRecord(Key("wiki", "main"), database, role)}
+    world.observed = replace(world.observed, catalogs=replace(catalogs, tenants=tenants))
+
+
+HELD = "role owner and database shop belong to PostgresDatabase wiki/main. To fix: use another name."
+
+
+@pytest.mark.parametrize(
+    ("rotated", "arguments", "expected"),
+    [
+        (["app", "owner"], {}, f"Succeeded: new passwords are in the Secrets: app as app260302. Skipped owner: {HELD}"),
+        (["owner"], {}, f"Failed: Skipped owner: {HELD}"),
+        ([], {"role": "owner"}, f"Failed: {HELD}"),
+    ],
+    ids=["others", "no other", "by name"],
+)
+def test_the_role_of_a_tenant_is_not_rotated(rotated: list[str], arguments: dict[str, str], expected: str) -> None:
+    world = running({"usersWithSecretRotation": rotated})
+    give_to_tenant(world, "owner", "shop")
+    ask(world, **arguments)
+    steps = happens(world)
+    assert outcome(world).startswith(expected)
+    assert [step for step in (*steps, *happens(world, days=91)) if "role/owner" in step] == []
+
+
+def test_a_begun_rotation_creates_no_login_for_the_role_of_a_tenant() -> None:
+    world = running({"usersWithSecretRotation": ["owner"]})
+    write(world, "owner", nextUsername="owner260302", nextPassword="next")
+    give_to_tenant(world, "owner", "shop")
+    assert happens(world) == []
+    (held,) = plan_cluster(world.cluster).blocked
+    assert str(held).startswith(f"let role/owner260302 stand in for role/owner is held back: {HELD}")
+
+
+def test_a_membership_that_a_tenant_holds_back_delays_no_new_password() -> None:
+    world = running({**IN_PLACE, "userOptions": {"app": {"memberOf": ["owner"]}}})
+    has(world, replace(world.observed.catalogs.roles["app"], member_of=()))  # type: ignore[union-attr]
+    give_to_tenant(world, "owner", "shop")
+    assert happens(world, days=91)[-1] == f"publish the new password of login app on Secret/{APP}"
+
+
+def test_a_tenant_that_holds_back_many_steps_is_named_once() -> None:
+    world = running({"preparedDatabases": {"old": {"defaultUsers": True}}})
+    world.observed = replace(world.observed, catalogs=bootstrapped(world))
+    give_to_tenant(world, "old_owner", "old")
+    assert sum("PostgresDatabase wiki/main" in item.because for item in plan_cluster(world.cluster).blocked) == 1
 
 
 def test_a_second_rotation_on_one_day_makes_another_login() -> None:

@@ -34,11 +34,11 @@ from pgherd.plan.comparison.declared import with_declared
 from pgherd.plan.context import requested_context
 from pgherd.plan.databases.differences import catalog_differences
 from pgherd.plan.databases.sql_steps import SqlStep
+from pgherd.plan.databases.tenant_protection import sparing_tenants
 from pgherd.plan.plan import Blocked
 from pgherd.plan.planner import CONCERNS, Pass
 from pgherd.plan.secret_logins import without_foreign_logins
 from pgherd.plan.steps import PatchObject, Step, Wait
-from pgherd.plan.tenants.protection import sparing_tenants
 from pgherd.postgres.catalogs import read_catalogs
 from pgherd.postgres.connection import Connection, connect
 from pgherd.postgres.contents import read_contents

@@ -11,7 +11,7 @@ import pytest
 
 from tests.pgherd.controllers.tenants.shared_cluster import session
 from tests.pgherd.postgres.rights.installation import INTERVAL, Installation
-from tests.pgherd.postgres.rights.judge import rights
+from tests.pgherd.postgres.rights.judge import Login, rights
 from tests.support.clients.migration_tools import TOOLS
 
 pytestmark = [pytest.mark.system, pytest.mark.xdist_group("rights")]
@@ -78,6 +78,48 @@ async def test_earlier_logins_lose_a_flag_and_new_ones_get_the_settings(cluster:
     await cluster.apply(**SHOP | {"users": {"app": ["nocreaterole"]}})
     assert cluster.run("SELECT rolcreaterole FROM pg_roles WHERE rolname = session_user", "shop", earlier) is False
     assert cluster.run("SHOW search_path", "shop", cluster.secrets()["app"]) == "sales, public"
+
+
+def limits(cluster: Installation, login: Login) -> str:
+    expiry = "coalesce(to_char(rolvaliduntil AT TIME ZONE 'UTC', 'YYYY-MM-DD HH24'), 'never')"
+    return str(cluster.run(f"SELECT rolconnlimit || ' ' || {expiry} FROM pg_roles WHERE rolname = '{login.user}'"))
+
+
+async def test_logins_follow_the_limits_of_their_role_unless_they_have_their_own(cluster: Installation) -> None:
+    await cluster.apply(**SHOP)
+    cluster.run("ALTER ROLE app CONNECTION LIMIT 3 VALID UNTIL '2999-01-01 12:00+02'")
+    await cluster.rotate()
+    earlier = cluster.secrets()["app"]
+    await cluster.rotate()
+    current = cluster.secrets()["app"]
+    assert limits(cluster, earlier) == limits(cluster, current) == "3 2999-01-01 10"
+
+    cluster.run("ALTER ROLE app VALID UNTIL '2001-01-01'")
+    await cluster.settle()
+    assert rights(cluster.server, earlier, ["shop"]) == rights(cluster.server, current, ["shop"]) == set()
+    [difference] = cluster.differences()
+    cluster.run(f"ALTER ROLE {earlier.user} VALID UNTIL '2002-02-02 00:00Z'; ALTER ROLE app CONNECTION LIMIT 5")
+    cluster.run(difference.partition("To fix: ")[2])
+    await cluster.settle()
+    assert (limits(cluster, earlier), limits(cluster, current)) == ("5 2002-02-02 00", "5 never")
+    assert "shop: log in" in rights(cluster.server, current, ["shop"])
+
+
+async def test_a_closed_role_does_not_lock_out_the_login_of_a_release(cluster: Installation) -> None:
+    await cluster.apply(**SHOP)
+    original = cluster.secrets()["app"]
+    cluster.rotate_as_released("app")
+    cluster.run("ALTER ROLE app CONNECTION LIMIT 0 VALID UNTIL '2001-01-01'")
+    await cluster.rotate()
+    released = cluster.secrets()["app"]
+    assert "shop: log in" in rights(cluster.server, released, ["shop"])
+
+    [held] = cluster.blocked
+    cluster.run(held.partition("To fix: ")[2])
+    await cluster.settle()
+    assert cluster.secrets()["app"] != released
+    assert "shop: log in" in rights(cluster.server, cluster.secrets()["app"], ["shop"])
+    assert rights(cluster.server, original, ["shop"]) == set()
 
 
 async def test_a_closed_database_delays_no_rotation(cluster: Installation) -> None:

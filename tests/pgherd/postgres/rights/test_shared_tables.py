@@ -57,6 +57,14 @@ async def test_no_new_table_hides_those_that_a_second_login_has_created(cluster:
     assert cluster.differences() == []
 
 
+async def test_a_login_that_cannot_act_as_the_listed_role_is_named(cluster: Installation) -> None:
+    await cluster.apply(**with_second(settings=ACTING["settings"]))
+    [difference] = cluster.differences()
+    assert difference.endswith("To fix: add shop_owner_user to spec.userOptions.second.memberOf")
+    await cluster.apply(**with_second(**ACTING))
+    assert cluster.differences() == []
+
+
 async def test_a_grant_on_all_tables_covers_the_first_one_at_once(cluster: Installation) -> None:
     grant = {"role": "reports", "database": "shop", "schema": "data", "tables": ["*"], "privileges": ["SELECT"]}
     await cluster.apply(**SHOP, users={"reports": []}, grants=[grant])
@@ -93,3 +101,19 @@ async def test_a_tenant_learns_what_an_earlier_hand_over_has_left(cluster: Insta
     )
     tenant = await cluster.serve_with_fixes("git/main")
     assert "shop: alter orders" in rights(cluster.server, tenant, ["shop"])
+
+
+async def test_taking_a_hand_over_back_harms_no_tenant_until_the_printed_take_over(cluster: Installation) -> None:
+    spec = {**SHOP, "users": {"reports": []}}
+    await cluster.apply(**spec)
+    await cluster.apply(**ASSIGNED)
+    tenant = await cluster.serve_with_fixes("git/main")
+    await cluster.apply(**spec)
+    assert cluster.differences() == []
+    assert "shop: log in" in rights(cluster.server, tenant, ["shop"])
+
+    cluster.shared.delete("git/main")
+    cluster.run(cluster.blocked[0].partition("delete that object and run ")[2])
+    await cluster.settle()
+    assert cluster.blocked == []
+    assert rights(cluster.server, tenant, ["shop"]) == set()
