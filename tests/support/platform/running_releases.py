@@ -25,7 +25,7 @@ from tests.support.platform.zalando_releases import (
 _ORDER = ("ConfigMap", "ServiceAccount", "RoleBinding", "Secret", "Endpoints", "StatefulSet")
 _LOOKUP = """
 CREATE SCHEMA IF NOT EXISTS pooler;
-CREATE FUNCTION pooler.user_lookup(i_username text, OUT uname text, OUT phash text) RETURNS record
+CREATE OR REPLACE FUNCTION pooler.user_lookup(i_username text, OUT uname text, OUT phash text) RETURNS record
 LANGUAGE plpgsql SECURITY DEFINER AS 'BEGIN SELECT usename, passwd INTO uname, phash FROM pg_shadow WHERE usename = $1; END';
 REVOKE ALL ON FUNCTION pooler.user_lookup(text) FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION pooler.user_lookup(text) TO pooler;

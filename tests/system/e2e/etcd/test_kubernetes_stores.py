@@ -23,7 +23,7 @@ def move(place, cluster, source):
 def test_a_move_back_keeps_the_slot_that_was_declared_in_between():
     with platform({"kubernetes_use_configmaps": False}) as place:
         place.operator.start()
-        logical = {"parameters": {"wal_level": "logical"}}
+        logical = {"version": "18", "parameters": {"wal_level": "logical"}}
         cluster = Cluster(place.api, "acid-moving").create(numberOfInstances=1, postgresql=logical)
         cluster.wait_settled(members=1)
         with Writer(cluster) as writer:

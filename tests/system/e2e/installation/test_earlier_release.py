@@ -12,7 +12,7 @@ from pgjobs.keys import PREFIX
 from tests.support.permissions.namespace_user import Person
 from tests.support.platform.clusters import Cluster, Writer
 from tests.support.platform.localkube_platform import IMAGE
-from tests.support.platform.platforms import CONFIGURATION, Platform, eventually, platform
+from tests.support.platform.platforms import CONFIGURATION, Platform, eventually, merged, platform
 from tests.support.platform.running_releases import localize, start
 from tests.support.platform.zalando_releases import IDLE_TIMEOUT, MANAGER, Installation, installation
 
@@ -68,7 +68,8 @@ def give_back(place: Platform, made: Installation) -> None:
 def test_nothing_that_runs_changes() -> None:
     made = installation("1.15.1")
     localize(made, "default", (IMAGE, f"{POOLER}:test", f"{LOGICAL_BACKUP}:test"), "on-this-machine", {})
-    with platform(made.options) as place:
+    # A migrated release keeps its ClusterRole, which the chart otherwise grants only for all namespaces.
+    with platform(merged(made.options, {"kubernetes": {"watched_namespace": "*"}})) as place:
         cluster, person = start(place.api, made), Person(place.kubeconfig, place.api.namespace)
         login = {"host": cluster.service_address("-pooler"), "user": "app", "database": "app"}
         eventually(lambda: cluster.ask("SELECT true", **login), "the pooler serves")
