@@ -18,6 +18,7 @@ HARMLESS = {
     "client/views/cluster_checks.py": "the result of the check says so",
     "client/operations/preconditions.py:are_checked": "it only cleans up",
     "client/recovery/archive_pod.py": "it only cleans up",
+    "client/tenant_secrets.py:tenant_hint": "it prints the command that names the Secret instead",
     "ui/changes.py:follow": "the list of clusters says which namespaces it shows",
 }
 
