@@ -46,7 +46,7 @@ def test_a_deleted_resource_leaves_its_database_to_the_next_one(way, finalizers)
         wait_backed_up(cluster)
         before, archives = children(cluster), [archive_of(place, cluster)]
         with Writer(cluster) as writer:
-            operation_objects.begin(cluster, "Switchover", "once")
+            operation_objects.begin(cluster, "Confirm", "once")
             operation_objects.ended(cluster, "once")
             command(place, "set", cluster.name, "deletionProtection=true")
             cluster.wait_settled(members=1)
@@ -62,7 +62,7 @@ def test_a_deleted_resource_leaves_its_database_to_the_next_one(way, finalizers)
             api.call("DELETE", declared)
             eventually(lambda: not api.find(declared), "the prune has removed the operation")
         cluster.create(**SPEC, deletionProtection=True)
-        operation_objects.begin(cluster, "Switchover", "once")
+        operation_objects.begin(cluster, "Confirm", "once")
         assert "has run before" in operation_objects.ended(cluster, "once")["message"]
         eventually(lambda: any(archive_of(place, cluster).rglob("*sentinel*")), "the new archive has a backup")
         wait_backed_up(cluster)
