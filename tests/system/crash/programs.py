@@ -48,6 +48,17 @@ class Done:
         return 0
 
 
+class PassedTrial(Done):
+    """Answers as the server's start and psql do if all values work."""
+
+    async def stdout(self) -> AsyncIterator[bytes]:
+        yield b'{"max_connections": ["postmaster", "integer", "", "1", "262143"],'
+        yield b' "work_mem": ["user", "integer", "kB", "64", "2147483647"]}'
+
+    async def stderr(self) -> AsyncIterator[bytes]:
+        yield b'"end-of-trial"; required WAL directory "pg_wal" does not exist'
+
+
 class Programs:
     """The parts of :class:`localkube.cluster.Cluster`'s node that the operator uses."""
 
@@ -57,9 +68,9 @@ class Programs:
     async def exec(
         self, namespace: str, pod: str, container: str, command: Sequence[str], *, tty: bool, stdin: bool
     ) -> Exec:
-        """Start an upgrade or a restore. A trial of parameters ends without a result."""
+        """Start an upgrade or a restore. A trial of parameters passes."""
         if "trial" in command or "PGAPPNAME=pgherd trial" in command:
-            return Done()
+            return PassedTrial()
 
         def run(line: bytes) -> None:
             request = msgspec.json.decode(line, type=Request)
