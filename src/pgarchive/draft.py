@@ -30,7 +30,7 @@ from pgarchive.archive import Archive
 from pgarchive.codec import Codec
 from pgarchive.compression import Piece
 from pgarchive.data_directory import CONTROL
-from pgarchive.errors import AlreadyStored, ArchiveError
+from pgarchive.errors import AlreadyStored, ArchiveError, Missing
 from pgarchive.ledger import Ledger, Packed
 from pgarchive.manifest import Entry, manifest
 from pgarchive.memory import Budget
@@ -39,7 +39,7 @@ from pgarchive.sentinel import Backup
 from pgarchive.server import Stopped
 
 MAKER = "maker"
-"""The object that claims a backup's name. It contains the writer's host name and a random token."""
+"""The object that claims a backup's name. It contains the writer's name and a random token."""
 GIVEN_UP = timedelta(hours=1)
 """A writer that uploads nothing for this long is considered dead."""
 
@@ -51,15 +51,26 @@ class NoNewCheckpoint(AlreadyStored):
     """A complete backup starts in the same WAL file."""
 
 
-class Draft:
-    """``part`` may be called by several threads. Leaving the ``with`` block before ``complete`` removes all of it."""
+def maker_of(archive: Archive, directory: str) -> str:
+    """Return who has claimed the backup in ``directory``, or '' if nobody has."""
+    try:
+        return archive.read(f"{directory}/{MAKER}").decode(errors="replace").partition(" ")[0]
+    except Missing:
+        return ""
 
-    def __init__(self, archive: Archive, name: BackupName, budget: Budget | None = None) -> None:
-        self.name = name
+
+class Draft:
+    """``part`` may be called by several threads. Leaving the ``with`` block before ``complete`` removes all of it.
+
+    ``maker`` names the writer in the claim. The default is the host's name.
+    """
+
+    def __init__(self, archive: Archive, name: BackupName, budget: Budget | None = None, maker: str = "") -> None:
+        self.name, self.maker = name, maker or socket.gethostname()
         self.ledger = Ledger()
         self._archive, self._budget = archive, budget or Budget()
         self._directory = f"{name.directory}/tar_partitions"
-        self._maker = f"{name.directory}/{MAKER}"
+        self._claim_object = f"{name.directory}/{MAKER}"
         self._numbers = itertools.count(1)
         self._lock = threading.Lock()
         self._plain = self._data = 0
@@ -80,28 +91,28 @@ class Draft:
         if not self._may_exist:
             with suppress(ArchiveError):
                 self._remove_files()
-                self._archive.store.delete([self._maker])
+                self._archive.store.delete([self._claim_object])
 
     def _claim(self) -> None:
         """Claim the backup's name. Raises AlreadyStored if another process holds it."""
-        # The token distinguishes this process from an earlier one on the same host.
-        store, claim = self._archive.store, f"{socket.gethostname()} {secrets.token_hex(8)}".encode()
+        # The token distinguishes this process from an earlier one of the same maker.
+        store, claim = self._archive.store, f"{self.maker} {secrets.token_hex(8)}".encode()
         try:
-            store.create(self._maker, [claim])
+            store.create(self._claim_object, [claim])
         except AlreadyStored:
             newest = max((stored.modified for stored in store.tree(self.name.directory)), default=None)
             if newest is None:
                 raise AlreadyStored(f"another process gave up {self.name} just now; try again") from None
             if datetime.now(UTC) - newest < GIVEN_UP:
-                other = self._archive.read(self._maker).decode().partition(" ")[0]
+                other = maker_of(self._archive, self.name.directory) or "another process"
                 raise AlreadyStored(f"{other} is writing {self.name}, or died after {newest:%H:%M %Z}") from None
-            store.write(self._maker, [claim])
+            store.write(self._claim_object, [claim])
         self._remove_files()
 
     def _remove_files(self) -> None:
         """Remove all objects except the claim."""
         files = [stored.name for stored in self._archive.store.tree(self.name.directory)]
-        self._archive.store.delete(name for name in files if name != self._maker)
+        self._archive.store.delete(name for name in files if name != self._claim_object)
 
     def part(self, content: Content, *, repeatable: bool = False) -> None:
         """Store one tar with files of the data directory. Raises what ``content`` raises, NoMemory and Unavailable.

@@ -7,7 +7,6 @@ the backup's start to its end. ``pg_control`` is read last, as a backup of a rep
 from __future__ import annotations
 
 import os
-import socket
 import threading
 from collections.abc import Callable, Collection, Generator, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -54,6 +53,8 @@ class Options:
     patience: float = PATIENCE
     after_claim: Callable[[BackupName], None] = field(default=lambda _: None)
     """Runs when other members can see the backup, and ends it by raising an error."""
+    maker: str = ""
+    """The writer's name in the backup's claim and sentinel. The default is the host's name."""
 
     def budget(self) -> Budget:
         return Budget(self.memory, self.patience)
@@ -73,7 +74,7 @@ def back_up(archive: Archive, data: Path, conninfo: str, options: Options) -> Ba
         identity = server.identify(connection)
         start = server.start(connection, identity, "pgarchive")
         known = server.tablespace_links(connection)
-        with Draft(archive, BackupName(str(start.segment)), options.budget()) as draft:
+        with Draft(archive, BackupName(str(start.segment)), options.budget(), options.maker) as draft:
             options.after_claim(draft.name)
             if identity.in_recovery:
                 # The next restartpoint would remove these segments.
@@ -94,7 +95,7 @@ def back_up(archive: Archive, data: Path, conninfo: str, options: Options) -> Ba
                 server_version=identity.version,
                 system_identifier=identity.system_identifier,
                 data_directory=str(data),
-                hostname=socket.gethostname(),
+                hostname=draft.maker,
                 tablespaces=server.tablespaces(stopped.tablespace_map),
                 corrupt_pages=corrupt_pages,
                 unchecked=check.unchecked,

@@ -8,7 +8,6 @@ restore and extend the chain.
 from __future__ import annotations
 
 import itertools
-import socket
 import tempfile
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import closing
@@ -51,7 +50,7 @@ def back_up(
         copy = connection.start_incremental_backup()
         segment = Segment.at(copy.start_lsn, copy.timeline, identity.segment_size)
         name = BackupName(str(segment), BackupName.parse(parent.name).start)
-        with Draft(archive, name, options.budget()) as draft:
+        with Draft(archive, name, options.budget(), options.maker) as draft:
             options.after_claim(draft.name)
             received = _Received(copy, new_manifest)
             entries = received.entries()
@@ -67,7 +66,7 @@ def back_up(
                 server_version=identity.version,
                 system_identifier=identity.system_identifier,
                 data_directory=str(data),
-                hostname=socket.gethostname(),
+                hostname=draft.maker,
                 parent=_parent(parent),
                 corrupt_pages=tuple(connection.corrupt_pages()),
                 tablespaces=tablespaces(stopped.tablespace_map),

@@ -8,6 +8,9 @@ Each run also uploads the switches that its data has recorded, so that a rollbac
 
 One member takes the backup. To spare the primary, this is a replica with little lag. Asynchronous replicas come first
 and names break ties, so all pods choose the same one. If it does not start in time, the primary takes the backup.
+
+A member runs this program only once at a time. So an unfinished backup in its own name was interrupted, and it need not
+wait for that one.
 """
 
 from __future__ import annotations
@@ -21,7 +24,7 @@ import random
 import ssl
 import time
 import urllib.request
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
@@ -52,7 +55,7 @@ from pgarchive.archiver.disk import request_backup
 from pgarchive.backup import NotArchived
 from pgarchive.contents import Contents
 from pgarchive.copy.state import request_comparison
-from pgarchive.draft import NoNewCheckpoint
+from pgarchive.draft import NoNewCheckpoint, maker_of
 from pgarchive.errors import ArchiveError, ConfigurationError, Refused
 from pgarchive.names import BACKUP_DIRECTORY, SENTINEL_SUFFIX, BackupName
 from pgarchive.ownership.guard import NotOwner, require_owner
@@ -102,6 +105,14 @@ class Plan:
 
     make: bool
     next_check: datetime
+
+
+@dataclass(frozen=True)
+class Unfinished:
+    """The times of the last uploads to unfinished backups: those of other writers, and those of this member."""
+
+    of_others: datetime | None = None
+    own: datetime | None = None
 
 
 @dataclass(frozen=True)
@@ -194,7 +205,7 @@ def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> dateti
         renewal.renew_records(archive)
         _request_if_unsound(data, found)
     duty = duty_of(name, members, variables.get("WALG_BACKUP_FROM_REPLICA"), first=not found.contents.backups)
-    plan = decide(found.contents, _last_write(archive), settings.schedule, duty, datetime.now(UTC))
+    plan = decide(found.contents, unfinished_backups(archive, name), settings.schedule, duty, datetime.now(UTC))
     at_once = now or bool(request) or VolumeLayout(data).backup_needed.exists()
     kept = ""
     if plan.make or at_once:
@@ -273,8 +284,10 @@ def take_backup(
     local = connection.local()
     leader = next((member for member in members if member["role"] in LEADERS), None)
     primary = make_conninfo(**{**local, "host": leader["host"], "port": str(leader["port"])}) if leader else ""
+    policy = backup.policy_of(variables)
     policy = replace(
-        backup.policy_of(variables),
+        policy,
+        copy=replace(policy.copy, maker=connection.member_name()),
         primary=primary,
         replication=tuple(make_conninfo(**login) for login in connection.replication()),
     )
@@ -292,12 +305,10 @@ def giving_way(policy: backup.Policy, archive: Archive, schedule: str) -> backup
 
     Members can decide at the same time. Each decides again after its claim, so at least one sees the other.
     """
-    own: set[str] = set()
 
     def decide_again(name: BackupName) -> None:
-        own.add(name.directory)
-        last_write = _last_write(archive, own)
-        if not decide(Contents(backups(archive)), last_write, schedule, Duty.YES, datetime.now(UTC)).make:
+        unfinished = unfinished_backups(archive, maker_of(archive, name.directory))
+        if not decide(Contents(backups(archive)), unfinished, schedule, Duty.YES, datetime.now(UTC)).make:
             raise TakenByAnother
 
     return replace(policy, copy=replace(policy.copy, after_claim=decide_again))
@@ -359,17 +370,23 @@ def expire_earlier_versions(variables: Mapping[str, str], current: Contents, num
     return f"The expired backups of PostgreSQL {', '.join(kept)} stay until {until}" if kept else ""
 
 
-def decide(contents: Contents, last_write: datetime | None, schedule: str, duty: Duty, now: datetime) -> Plan:
-    """Decide if a backup is due. ``last_write`` is the time of the last upload of an unfinished backup."""
+def decide(contents: Contents, unfinished: Unfinished, schedule: str, duty: Duty, now: datetime) -> Plan:
+    """Decide if this member takes a backup now."""
     due, following = next(CronSim(schedule, now, reverse=True)), next(CronSim(schedule, now))
     # Ignore backups dated in the future. A wrong clock must not suspend backups until that date.
     if any(due <= backup.started <= now + GRACE_PERIOD for backup in contents.backups):
         return Plan(False, following)
     # Only the primary takes the first backup. If it finds an unfinished one, a restart has interrupted that.
-    is_running = bool(contents.backups) and last_write is not None and now - last_write < GRACE_PERIOD
+    is_running = bool(contents.backups) and _is_recent(unfinished.of_others, now)
     if not is_running and (duty is Duty.YES or (duty is Duty.FALLBACK and now - due > GRACE_PERIOD)):
         return Plan(True, following)
-    return Plan(False, min(following, now + (GRACE_PERIOD if contents.backups else SOON)))
+    # A replica that has just returned gets its duty back once it streams.
+    is_urgent = not contents.backups or (_is_recent(unfinished.own, now) and not is_running)
+    return Plan(False, min(following, now + (SOON if is_urgent else GRACE_PERIOD)))
+
+
+def _is_recent(upload: datetime | None, now: datetime) -> bool:
+    return upload is not None and now - upload < GRACE_PERIOD
 
 
 def duty_of(name: str, members: Sequence[Mapping[str, Any]], from_replica: str | None, *, first: bool) -> Duty:
@@ -424,10 +441,14 @@ def cluster_members() -> Sequence[Mapping[str, Any]]:
     return members
 
 
-def _last_write(archive: Archive, own: Collection[str] = ()) -> datetime | None:
-    """Return the time of the last upload of an unfinished backup outside the ``own`` directories, or None."""
-    finished = {stored.name for stored in archive.store.listing(BACKUP_DIRECTORY).objects}
-    directories = set(archive.store.listing(BACKUP_DIRECTORY).directories).difference(own)
-    unfinished = [directory for directory in directories if f"{directory}{SENTINEL_SUFFIX}" not in finished]
-    times = [stored.modified for directory in unfinished for stored in archive.store.tree(directory)]
-    return max(times, default=None)
+def unfinished_backups(archive: Archive, member: str) -> Unfinished:
+    """Find out when ``member`` and other writers last added to a backup that has no sentinel."""
+    listing = archive.store.listing(BACKUP_DIRECTORY)
+    finished = {stored.name for stored in listing.objects}
+    own: list[datetime] = []
+    of_others: list[datetime] = []
+    for directory in listing.directories:
+        if f"{directory}{SENTINEL_SUFFIX}" not in finished:
+            uploads = own if maker_of(archive, directory) == member else of_others
+            uploads.extend(stored.modified for stored in archive.store.tree(directory))
+    return Unfinished(max(of_others, default=None), max(own, default=None))

@@ -21,6 +21,7 @@ from pgherd_instance.jobs.backup.base_backups import (
     Duty,
     Plan,
     Settings,
+    Unfinished,
     choose_member,
     decide,
     duty_of,
@@ -48,23 +49,34 @@ CLUSTER = [member("a", "leader"), member("b", "sync_standby"), member("c", "repl
 
 def test_a_backup_is_due_if_none_was_taken_since_the_scheduled_time() -> None:
     now = LAST + timedelta(hours=3)
-    assert decide(SINCE, None, SCHEDULE, Duty.YES, now) == Plan(False, NEXT)
-    assert decide(BEFORE, None, SCHEDULE, Duty.YES, now) == Plan(True, NEXT)
-    assert decide(AHEAD, None, SCHEDULE, Duty.YES, now) == Plan(True, NEXT)
-    assert decide(BEFORE, None, SCHEDULE, Duty.NO, now) == Plan(False, now + GRACE_PERIOD)
-    assert decide(BEFORE, now - timedelta(minutes=1), SCHEDULE, Duty.YES, now) == Plan(False, now + GRACE_PERIOD)
-    assert decide(BEFORE, now - timedelta(hours=1), SCHEDULE, Duty.YES, now) == Plan(True, NEXT)
+    assert decide(SINCE, Unfinished(), SCHEDULE, Duty.YES, now) == Plan(False, NEXT)
+    assert decide(BEFORE, Unfinished(), SCHEDULE, Duty.YES, now) == Plan(True, NEXT)
+    assert decide(AHEAD, Unfinished(), SCHEDULE, Duty.YES, now) == Plan(True, NEXT)
+    assert decide(BEFORE, Unfinished(), SCHEDULE, Duty.NO, now) == Plan(False, now + GRACE_PERIOD)
+    assert decide(BEFORE, Unfinished(now - timedelta(minutes=1)), SCHEDULE, Duty.YES, now) == Plan(
+        False, now + GRACE_PERIOD
+    )
+    assert decide(BEFORE, Unfinished(now - timedelta(hours=1)), SCHEDULE, Duty.YES, now) == Plan(True, NEXT)
 
 
 def test_an_interrupted_first_backup_does_not_delay_the_next_attempt() -> None:
     now = LAST + timedelta(hours=3)
-    assert decide(contents([], range(10, 30)), now - timedelta(minutes=1), SCHEDULE, Duty.YES, now).make
+    assert decide(contents([], range(10, 30)), Unfinished(now - timedelta(minutes=1)), SCHEDULE, Duty.YES, now).make
+
+
+def test_a_member_repeats_its_interrupted_backup_as_soon_as_it_has_the_duty() -> None:
+    now, minute = LAST + timedelta(hours=3), timedelta(minutes=1)
+    interrupted = Unfinished(own=now - minute)
+    assert decide(BEFORE, interrupted, SCHEDULE, Duty.YES, now).make
+    assert decide(BEFORE, interrupted, SCHEDULE, Duty.NO, now) == Plan(False, now + minute)
+    taken_over = replace(interrupted, of_others=now)
+    assert decide(BEFORE, taken_over, SCHEDULE, Duty.YES, now) == Plan(False, now + GRACE_PERIOD)
 
 
 def test_the_primary_waits_for_a_replica_and_then_takes_the_backup() -> None:
     soon, late = LAST + timedelta(minutes=5), LAST + timedelta(minutes=16)
-    assert not decide(BEFORE, None, SCHEDULE, Duty.FALLBACK, soon).make
-    assert decide(BEFORE, None, SCHEDULE, Duty.FALLBACK, late).make
+    assert not decide(BEFORE, Unfinished(), SCHEDULE, Duty.FALLBACK, soon).make
+    assert decide(BEFORE, Unfinished(), SCHEDULE, Duty.FALLBACK, late).make
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,7 @@ from datetime import timedelta
 
 import pytest
 
-from pgarchive import backup, sentinel
+from pgarchive import backup, full, sentinel
 from pgarchive.archive import backups
 from pgarchive.draft import Draft
 from pgarchive.names import BackupName
@@ -26,11 +26,11 @@ def original() -> Iterator[Source]:
         yield made
 
 
-def test_an_overdue_backup_gives_way_to_one_that_has_begun_meanwhile(original: Source) -> None:
+def test_an_overdue_backup_gives_way_to_one_of_another_member_but_not_to_its_own(original: Source) -> None:
     archive, database = original.archive, original.database
 
     def take() -> sentinel.Backup:
-        policy = giving_way(backup.Policy(), archive, in_half_a_day())
+        policy = giving_way(backup.Policy(copy=full.Options(maker="acid-0")), archive, in_half_a_day())
         return backup.back_up(archive, database.data, database.conninfo, policy)
 
     first = take()
@@ -39,7 +39,10 @@ def test_an_overdue_backup_gives_way_to_one_that_has_begun_meanwhile(original: S
     old, name = replace(first, started=first.started - timedelta(days=9)), BackupName.parse(first.name)
     archive.store.write(name.sentinel, [sentinel.sentinel(old)])
     archive.store.write(f"{name.directory}/metadata.json", [sentinel.metadata(old)])
-    with Draft(archive, BackupName("000000010000000000000001")), pytest.raises(TakenByAnother):
+    unfinished = BackupName("000000010000000000000001")
+    with Draft(archive, unfinished, maker="acid-1"), pytest.raises(TakenByAnother):
         take()
-    take()
+    # An eviction leaves the same objects as a backup that still runs.
+    with Draft(archive, unfinished, maker="acid-0"):
+        take()
     assert len(backups(archive)) == 2
