@@ -2,19 +2,21 @@
 
 Each key is an object named ``CLUSTER-KEY``: a ConfigMap, or Endpoints. Among Endpoints, the lock is on those of the
 primary Service. With etcd, pgherd's image copies the keys to ConfigMaps. A cluster that has moved to another store can
-have both kinds. The ConfigMaps then come first.
+have both kinds. Those of the StatefulSet's store then come first.
 """
 
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import datetime
 from typing import TYPE_CHECKING, Any
 
 from pgherd.facts.patroni_state import NO_CONFIGURATION, Lock, PatroniState, StateKey, StateObject, SwitchoverRequest
+from pgherd.facts.store import IN_ENDPOINTS
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import View
+from pgherd.facts.workloads import StatefulSet
 from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, Resource
 from pgjobs.keys import COPY_OF, LOCK_VERSION
 
@@ -33,14 +35,15 @@ def object_name(cluster: str, key: StateKey) -> str:
 
 def read_patroni_state(cluster: str, children: Children, unread: Mapping[str, str] = {}) -> PatroniState | Unknown:
     """Return the state among a cluster's children. ``unread`` maps the kinds that could not be read to the reason."""
+    resources = _in_order(cluster, children)
     views = {
         (resource.kind, key): view
-        for resource in RESOURCES
+        for resource in resources
         for key in StateKey
         if (view := children.get(resource.kind, {}).get(object_name(cluster, key))) is not None
     }
     annotations = {place: view.metadata.annotations for place, view in views.items()}
-    locks = tuple(_locks(cluster, children, annotations))
+    locks = tuple(_locks(cluster, resources, children, annotations))
     reasons = [unread[resource.kind] for resource in RESOURCES if resource.kind in unread]
     if reasons and not views and not locks:
         return Unknown(reasons[-1])
@@ -58,8 +61,21 @@ def read_patroni_state(cluster: str, children: Children, unread: Mapping[str, st
     )
 
 
-def _locks(cluster: str, children: Children, annotations: Mapping[tuple[str, StateKey], Annotations]) -> Iterator[Lock]:
-    for kind, name in ((CONFIG_MAPS.kind, object_name(cluster, StateKey.LEADER)), (ENDPOINTS.kind, cluster)):
+def _in_order(cluster: str, children: Children) -> Sequence[Resource[Any]]:
+    """Return the kinds of Patroni's objects, beginning with the one that the members use."""
+    statefulset = children.get("StatefulSet", {}).get(cluster)
+    uses_endpoints = isinstance(statefulset, StatefulSet) and statefulset.store == IN_ENDPOINTS
+    return RESOURCES[::-1] if uses_endpoints else RESOURCES
+
+
+def _locks(
+    cluster: str,
+    resources: Iterable[Resource[Any]],
+    children: Children,
+    annotations: Mapping[tuple[str, StateKey], Annotations],
+) -> Iterator[Lock]:
+    for kind in (resource.kind for resource in resources):
+        name = cluster if kind == ENDPOINTS.kind else object_name(cluster, StateKey.LEADER)
         view = children.get(kind, {}).get(name)
         if view is None or not (holder := view.metadata.annotations.get("leader")):
             continue

@@ -152,10 +152,11 @@ CONCERNS = (
     dropped_annotations := Concern("dropped annotations", plan_dropped_annotations, independent=True),
     Concern("pod annotations", plan_new_annotations, independent=True),
     Concern("lost data", plan_loss_marks, independent=True),
-    previous_store := Concern("previous store", plan_previous_store),
+    # A move that is refused deletes nothing.
+    previous_store := Concern("previous store", plan_previous_store, needs=(discovery,)),
     # Before the StatefulSet loses the template. The pods do not need it: a quota on Secrets must not stop a repair.
     Concern("last working", plan_last_working),
-    # - previous store: the StatefulSet loses the mark that asks for this cleanup.
+    # - previous store: a member must not find old state, and the StatefulSet loses the mark that asks for the cleanup.
     # - discovery: members with different settings cannot find each other.
     # - marks, dropped annotations: both are computed from the live StatefulSet, which is overwritten here.
     # - account, Secrets, Endpoints: a pod needs its account and Secrets to start, and Patroni needs the Endpoints to

@@ -3,35 +3,49 @@
 Invariant: member 0 runs alone until it leads in the new store. A second member would either lead beside the old pod,
 or create an empty database in the empty store.
 
-Patroni's objects of the previous store are deleted afterwards. They would name an outdated leader, and outdated data if
-the cluster ever moved back.
+Patroni's objects of the previous store are deleted afterwards, because they would name an outdated leader. Other
+operators and releases up to 0.3.0 left them behind. So the next store is emptied before the move: with its old
+configuration, Patroni would drop every slot that was declared since.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 from pgherd.desired.store_situation import has_arrived
+from pgherd.facts.observed import Observed
+from pgherd.facts.patroni_state import StateObject
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.steps import Delete, Step
 from pgherd.plan.store_steps import ReleaseLock
 from pgjobs.keys import STORE_MOVING
 
-_REASON = "the cluster has moved to another store"
-
 
 def plan_previous_store(cluster: Cluster) -> Iterator[Step]:
-    """Delete what the previous store has left in Kubernetes. The StatefulSet loses its mark after this."""
+    """Delete outdated state in Kubernetes, before the StatefulSet changes its store and before it loses its mark."""
     observed, store = cluster.observed, cluster.context.store
-    current, namespace = observed.statefulset, observed.key.namespace
-    if current is None or STORE_MOVING not in current.metadata.annotations or store != observed.store:
+    current = observed.statefulset
+    if current is None:
         return
-    if not has_arrived(observed):
-        return
-    for stored in observed.known_state.objects:
-        if not stored.belongs_to(store):
-            yield Delete(reason=_REASON, kind=stored.kind, namespace=namespace, name=stored.name, uid=stored.uid)
+    if store != observed.store:
+        members = (observed.store_of(pod.metadata.name) for pod in observed.pods)
+        in_use = [one for one in (observed.store, *members) if one is not None]
+        yield from _removal(
+            observed,
+            lambda stored: stored.belongs_to(store) and not any(map(stored.belongs_to, in_use)),
+            "the cluster moves to a store that has its state from an earlier time",
+        )
+    elif STORE_MOVING in current.metadata.annotations and has_arrived(observed):
+        yield from _removal(
+            observed, lambda stored: not stored.belongs_to(store), "the cluster has moved to another store"
+        )
+
+
+def _removal(observed: Observed, is_outdated: Callable[[StateObject], bool], reason: str) -> Iterator[Step]:
+    namespace, state = observed.key.namespace, observed.known_state
+    for stored in filter(is_outdated, state.objects):
+        yield Delete(reason=reason, kind=stored.kind, namespace=namespace, name=stored.name, uid=stored.uid)
     # The primary Service still needs the object that has its address.
-    for lock in observed.known_state.locks:
-        if lock.has_address and not lock.stored_in.belongs_to(store):
-            yield ReleaseLock(reason=_REASON, namespace=namespace, lock=lock, what="remove the old lock")
+    for lock in state.locks:
+        if lock.has_address and is_outdated(lock.stored_in):
+            yield ReleaseLock(reason=reason, namespace=namespace, lock=lock, what="remove the old lock")

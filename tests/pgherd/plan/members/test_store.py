@@ -177,6 +177,21 @@ def test_a_move_within_kubernetes_leaves_nothing_for_a_move_back(kind: str, to_c
     assert effects(plan_cluster(arrived), "previous store") == [f"delete {kind}/acid-demo-config"]
 
 
+@pytest.mark.parametrize(("kind", "to_configmaps"), [("Endpoints", False), ("ConfigMap", True)])
+def test_what_an_earlier_operator_left_in_the_next_store_is_deleted_first(kind: str, to_configmaps: bool) -> None:
+    options, had = ({"kubernetes_use_configmaps": value} for value in (to_configmaps, not to_configmaps))
+    both = [child(one, "acid-demo-config", config=f'{{"from": "{one}"}}') for one in ("Endpoints", "ConfigMap")]
+    moving = checked(make_cluster([LEADER], options=options, had=had, extra=both))
+    assert moving.observed.known_state.configuration != {"from": kind}
+    steps = effects(plan_cluster(moving), "previous store", "pods")
+    assert steps == [f"delete {kind}/acid-demo-config", "apply StatefulSet/acid-demo"]
+    staying = make_cluster([LEADER], options=had, extra=both)
+    refused = make_cluster([LEADER, REPLICA], options=options, had=had, extra=both)
+    taken_back = with_pod_in(moving, moving.context.store)
+    for cluster in (staying, refused, taken_back):
+        assert effects(plan_cluster(cluster), "previous store") == []
+
+
 def test_running_members_keep_their_store_without_a_statefulset() -> None:
     cluster = with_pod_in(make_cluster([LEADER, REPLICA]), IN_ENDPOINTS)
     seen = replace(cluster.observed, children={**cluster.observed.children, "StatefulSet": {}})

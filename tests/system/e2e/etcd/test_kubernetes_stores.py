@@ -20,14 +20,20 @@ def move(place, cluster, source):
     cluster.wait_settled(members=1)
 
 
-def test_a_move_back_keeps_the_slot_that_was_declared_in_between():
+@pytest.mark.parametrize("was_left", [False, True], ids=["moved by pgherd", "moved by an earlier operator"])
+def test_a_move_back_keeps_the_slot_that_was_declared_in_between(was_left):
     with platform({"kubernetes_use_configmaps": False}) as place:
         place.operator.start()
         logical = {"version": "18", "parameters": {"wal_level": "logical"}}
         cluster = Cluster(place.api, "acid-moving").create(numberOfInstances=1, postgresql=logical)
         cluster.wait_settled(members=1)
+        config = cluster.children("endpoints")["acid-moving-config"]["metadata"]
         with Writer(cluster) as writer:
             move(place, cluster, "endpoints")
+            if was_left:
+                metadata = {key: config[key] for key in ("name", "labels", "annotations")}
+                left = {"apiVersion": "v1", "kind": "Endpoints", "metadata": metadata}
+                place.api.call("POST", f"{cluster.core}/endpoints", left)
             slot = {"type": "logical", "database": "postgres", "plugin": "pgoutput"}
             cluster.change(patroni={"slots": {"changes": slot}})
             position = eventually(lambda: cluster.ask(f"SELECT ({SLOT})"), "the slot exists")
