@@ -190,6 +190,8 @@ def _noticed(facts: Mapping[str, Any]) -> str:
     ends = facts["writePause"] and {Impact.AWAY, Impact.NO_STANDBY, Impact.READ_ONLY}.isdisjoint(facts["impacts"])
     pause = f"; writes pause for about {in_words(facts['writePause'])}" if ends else ""
     length = f"all steps together take about {in_words(facts['seconds'])}"
+    if facts.get("faults") and not noticed:
+        return f"the plan is incomplete because of the errors below; {length}"
     nothing = " nothing of the steps, but see the warnings" if facts.get("dangerous") else " nothing"
     return f"clients notice{f': {noticed}{pause}' if noticed else nothing}; {length}"
 

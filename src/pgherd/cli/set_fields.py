@@ -66,6 +66,8 @@ async def change_one(session: Session, name: str, patch: Mapping[str, Any], opti
     edit = ManifestEdit(session, resource, patch)
     edit.announce(output.warn)
     if options.dry_run:
+        if desired["spec"] != resource["spec"]:
+            output.note(f"without --dry-run, this changes the manifest of {session.namespace}/{name}")
         return
     if asks:
         confirm(f"Change {session.namespace}/{name} on {session.server}?", yes=options.yes)

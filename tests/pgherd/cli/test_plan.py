@@ -222,6 +222,15 @@ async def test_a_manifest_that_the_operator_would_refuse_is_an_error(
     assert "error " in capsys.readouterr().out
 
 
+async def test_a_plan_with_an_error_does_not_call_itself_harmless(server, capsys):
+    await make_configuration(server, "one", kubernetes={"pod_environment_configmap": "default/absent"})
+    await make_cluster(server)
+    await show(server.invocation, NAME, PlanOptions())
+    printed = capsys.readouterr().out
+    assert "the plan is incomplete because of the errors below" in printed
+    assert "clients notice nothing" not in printed
+
+
 async def test_warnings_about_the_manifest_are_set_apart_from_the_steps(
     server: Server, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -35,7 +35,8 @@ async def test_only_the_named_field_changes(server: Server, capsys: pytest.Captu
     request = {"spec": {"volume": {"size": "2Gi"}}}
     await change(server.invocation, NAME, request, ChangeOptions(dry_run=True))
     assert (await server.kube.get(CLUSTER))["spec"] == before
-    preview = capsys.readouterr().out
+    preview, notes = capsys.readouterr()
+    assert f"without --dry-run, this changes the manifest of default/{NAME}" in notes
     assert f"default/{NAME}: set volume.size to 2Gi" in preview
     assert f"create StatefulSet/{NAME}" in preview
     await change(server.invocation, NAME, request, YES)
