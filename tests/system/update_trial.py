@@ -1,11 +1,12 @@
 """``make test-update``: the previous release's production example is updated under writes, by ``docs/updating.md``.
 
 The release runs with its own chart, images and command line. It needs a new Kubernetes, because CRDs never return to an
-earlier version.
+earlier version. Before the update, the cluster gets a tenant, and previous data from a restore in place.
 """
 
 from __future__ import annotations
 
+import base64
 import os
 import re
 import sys
@@ -14,11 +15,13 @@ from collections import Counter
 from functools import partial
 from pathlib import Path
 
+import psycopg
 from psycopg.conninfo import make_conninfo
 
+from pgjobs.keys import KEPT_COPIES
 from tests.pgherd.api.scripts import program
 from tests.support.clients.driver_clients import PROGRAMS, TABLE, Clients, writing
-from tests.support.host.releases import VERSION_0_2
+from tests.support.host.releases import VERSION_0_3
 from tests.support.kube.api_client import eventually
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.kubernetes_platform import version
@@ -37,7 +40,7 @@ from tests.support.platform.production_site import (
 )
 from tests.support.stores.object_stores import Servers
 
-PREVIOUS, PREVIOUS_VERSION = VERSION_0_2, "0.2.0"
+PREVIOUS, PREVIOUS_VERSION = VERSION_0_3, "0.3.0"
 OWNER = {"user": "shop_owner_user", "database": "shop"}
 RENEWING = "pooled, a new connection every 50 rows"
 LASTING = "pooled, lasting connections"
@@ -45,6 +48,13 @@ CLIENTS = {RENEWING: ("-pooler", 50), LASTING: ("-pooler", 0), "direct": ("", 0)
 """Suffix of the Service, and rows per connection. A lasting connection ends with its pod."""
 SESSIONS = 4
 ROLLOUT_SECONDS = 900
+TENANT = """
+apiVersion: pgherd.io/v1alpha1
+kind: PostgresDatabase
+metadata: {name: main, namespace: wiki}
+spec:
+  cluster: {namespace: default, name: acid-shop}
+"""
 
 
 def previous_checkout() -> Path:
@@ -56,9 +66,8 @@ def previous_checkout() -> Path:
         # With the modes of a checkout, both versions share the cached layers.
         run("git", "-c", "tar.umask=022", "archive", "--output", checkout / "source.tar", PREVIOUS)
         run("tar", "-xf", checkout / "source.tar", "-C", checkout)
-        # Up to 0.2.0, this file cannot add Debian releases to a base with the official apt settings.
-        run("cp", "images/postgres/debian_archive.py", checkout / "images/postgres")
-        run("env", "MAJORS=18", f"PGHERD_KUBERNETES_HOME={STATE / 'update'}", checkout / "images/build.sh")
+        majors = f"MAJORS={os.environ.get('MAJORS', '18')}"
+        run("env", majors, f"PGHERD_KUBERNETES_HOME={STATE / 'update'}", checkout / "images/build.sh")
     return checkout
 
 
@@ -134,8 +143,60 @@ def point_in_time(cluster: Cluster) -> tuple[str, set[str]]:
     return cluster.ask("SELECT now()").isoformat(), committed
 
 
+def command_of(checkout: Path) -> tuple[str, ...]:
+    return ("env", f"PYTHONPATH={checkout / 'src'}", sys.executable, "-m", "pgherd.cli")
+
+
+def add_tenant(cluster: Cluster) -> dict[str, str]:
+    """Give a tenant a table, and return the login of its Secret."""
+    kubectl = program("kubectl")
+    run(kubectl, "create", "namespace", "wiki")
+    run(kubectl, "apply", "-f", "-", stdin=TENANT)
+    run(kubectl, "-n", "wiki", "wait", "postgresdatabase/main", "--for=condition=Ready", "--timeout=5m")
+    login = tenant_login(cluster)
+    with psycopg.connect(host=cluster.service_address(), autocommit=True, **login) as session:
+        session.execute("CREATE TABLE pages AS SELECT 'home' AS title")
+    return login
+
+
+def tenant_login(cluster: Cluster) -> dict[str, str]:
+    data = cluster.api.get("/api/v1/namespaces/wiki/secrets/main-postgres")["data"]
+    keys = {"user": "username", "password": "password", "dbname": "dbname"}
+    return {option: base64.b64decode(data[key]).decode() for option, key in keys.items()}
+
+
+def check_tenant(cluster: Cluster, login: dict[str, str]) -> None:
+    """The first login must still read and write, also through the pooler."""
+    run(program("kubectl"), "-n", "wiki", "wait", "postgresdatabase/main", "--for=condition=Ready", "--timeout=5m")
+    is_unchanged = tenant_login(cluster) == login
+    assert is_unchanged
+    for suffix in ("", "-pooler"):
+        cluster.wait_routed(suffix)
+        with psycopg.connect(host=cluster.service_address(suffix), autocommit=True, **login) as session:
+            assert session.execute("UPDATE pages SET title = title RETURNING title").fetchall() == [("home",)]
+    say("the tenant's login works")
+
+
+def leave_previous_data(cluster: Cluster, checkout: Path) -> None:
+    """Restore in place with the previous release, so that only the previous data has the table ``undone``."""
+    before = cluster.ask("SELECT now()").isoformat()
+    with cluster.connect() as session:
+        session.execute("CREATE TABLE undone AS SELECT 42 AS answer")
+    last = cluster.ask("SELECT pg_walfile_name(pg_switch_wal())")
+    eventually(lambda: cluster.ask(f"SELECT last_archived_wal >= '{last}' FROM pg_stat_archiver"), "it is archived")
+    say(run(*command_of(checkout), "restore", NAME, "--at", before, "--in-place", "--yes"))
+    cluster.wait_settled(members=3)
+    assert cluster.ask("SELECT to_regclass('undone')") is None
+
+
+def return_to_previous_data(cluster: Cluster, checkout: Path) -> None:
+    say(run(*command_of(checkout), "restore", NAME, "--back", "--yes"))
+    assert eventually(lambda: cluster.ask("SELECT answer FROM undone"), "the previous data serves") == 42
+    say("the previous data has survived the update and the rollback")
+
+
 def update(cluster: Cluster, clients: Clients, checkout: Path) -> None:
-    previous_cli = ("env", f"PYTHONPATH={checkout / 'src'}", sys.executable, "-m", "pgherd.cli")
+    previous_cli = command_of(checkout)
     say(run(*previous_cli, "get", "-A"))
     say(run(*previous_cli, "backup", NAME, "--yes"))
     backup = max(re.findall(r"base_\w+", run(*previous_cli, "backups", NAME, "-o", "json")))
@@ -149,6 +210,8 @@ def update(cluster: Cluster, clients: Clients, checkout: Path) -> None:
     check_clients(cluster, clients)
     assert not clients.each[LASTING].errors
     say(f"changed parameters: {sorted(earlier_settings ^ settings(cluster))}")
+    claims = cluster.children("persistentvolumeclaims").values()
+    assert any(KEPT_COPIES in claim["metadata"].get("annotations", {}) for claim in claims)
     show("status", NAME)
     show("backups", NAME)
 
@@ -160,9 +223,11 @@ def main() -> None:
     checkout = previous_checkout()
     with Servers(s3_bucket=BUCKET) as servers:
         relay = Relay(servers.variables("s3", "")["AWS_ENDPOINT"])
-        with site(STATE / "update", relay, checkout) as cluster:
+        with site(STATE / "update", relay, checkout, tenants={"namespaces": ["wiki"]}) as cluster:
             wait_for_versions(cluster, members=PREVIOUS_VERSION, poolers=PREVIOUS_VERSION)
             eventually(lambda: cluster.condition("BackedUp").get("status") == "True", "it has a backup")
+            tenant = add_tenant(cluster)
+            leave_previous_data(cluster, checkout)
             with cluster.connect(**OWNER) as session:
                 session.execute(TABLE)
             with writing(programs(cluster), process_of("control-plane")) as clients:
@@ -170,10 +235,13 @@ def main() -> None:
                 run_block("connection_pooler_image=\n")
                 wait_for_versions(cluster, members=version(), poolers=version())
                 check_clients(cluster, clients)
+                check_tenant(cluster, tenant)
                 run_block("helm rollback")
                 wait_for_versions(cluster, members=PREVIOUS_VERSION, poolers=PREVIOUS_VERSION)
                 check_clients(cluster, clients)
             assert not clients.each[RENEWING].errors
+            check_tenant(cluster, tenant)
+            return_to_previous_data(cluster, checkout)
     say("passed; deleting the Kubernetes")
     kubernetes("wipe")
 
