@@ -7,7 +7,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -36,7 +36,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 spec:
   failurePolicy: Ignore
   paramKind:
@@ -65,7 +65,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 spec:
   policyName: pgherd-protected-clusters
   validationActions:
@@ -78,7 +78,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 spec:
   policyName: pgherd-protected-namespaces
   validationActions:

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 rules:
 - apiGroups:
   - acid.zalan.do
@@ -309,7 +309,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -327,18 +327,18 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 data:
   api_port: '8080'
-  connection_pooler_image: ghcr.io/pgherd/pooler:0.3.0
-  docker_image: ghcr.io/pgherd/postgres:0.3.0
+  connection_pooler_image: ghcr.io/pgherd/pooler:0.4.0
+  docker_image: ghcr.io/pgherd/postgres:0.4.0
   enable_admin_role_for_users: 'false'
   enable_crd_registration: 'true'
   enable_master_load_balancer: 'false'
   enable_patroni_failsafe_mode: 'true'
   enable_postgres_team_crd: 'false'
   enable_teams_api: 'false'
-  logical_backup_docker_image: ghcr.io/pgherd/postgres:0.3.0
+  logical_backup_docker_image: ghcr.io/pgherd/postgres:0.4.0
   pod_priority_class_name: pgherd-pod
   pod_security_restricted: 'true'
   pod_service_account_name: postgres-pod
@@ -352,7 +352,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 spec:
   replicas: 2
   revisionHistoryLimit: 3
@@ -366,7 +366,7 @@ spec:
         app.kubernetes.io/name: pgherd
         app.kubernetes.io/instance: pgherd
       annotations:
-        checksum/config: 22f88d53dd29b823465b6408d1a595d3c80e12e84eefd9059ff4622b002fa2df
+        checksum/config: a259841c81f0e0200c33b1392ce2350fd2255e1cf637b9176014317e320cdf96
     spec:
       serviceAccountName: pgherd
       securityContext:
@@ -394,7 +394,7 @@ spec:
             app.kubernetes.io/instance: pgherd
       containers:
       - name: operator
-        image: ghcr.io/pgherd/operator:0.3.0
+        image: ghcr.io/pgherd/operator:0.4.0
         imagePullPolicy: IfNotPresent
         args:
         - run
@@ -453,7 +453,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 spec:
   podSelector:
     matchLabels:
@@ -523,7 +523,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 spec:
   maxUnavailable: 1
   unhealthyPodEvictionPolicy: AlwaysAllow
@@ -540,7 +540,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 rules:
 - apiGroups:
   - coordination.k8s.io
@@ -584,7 +584,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -602,7 +602,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 spec:
   type: ClusterIP
   selector:
@@ -622,4 +622,4 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
