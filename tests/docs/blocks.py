@@ -30,7 +30,6 @@ NOT_RUN = {
     ("install.md", "kustomization.yaml"): "built by tests/system/chart/test_manifests.py",
     ("install.md", "# values.yaml\nimagePullSecrets"): "rendered by tests/system/chart/test_manifests.py",
     ("laptop.md", ""): "needs Docker, as the page says",
-    ("minor-updates.md", "composite_type_mismatch"): "run by tests/pgherd_instance/test_minor_versions.py",
     ("minor-updates.md", "gist_trgm_ops"): "run by tests/pgherd_instance/test_minor_versions.py",
     ("monitoring.md", "scrape_configs"): "run by tests/system/e2e/alerts",
     ("monitoring.md", "inhibit_rules"): "run by tests/system/e2e/alerts",
@@ -38,7 +37,8 @@ NOT_RUN = {
     ("object-stores.md", "rclone copy"): "run by tests/pgarchive/test_bucket_rules.py",
     ("operations.md", "pgherd failover"): "run by tests/system/e2e/interruptions",
     ("platforms.md", "is held back"): "needs a webhook; tests/pgherd/plan/members/test_repetition.py has the message",
-    ("minor-updates.md", "TRUNCATE parts"): "needs old locales; the tests of the repair have these steps",
+    ("runbooks/damaged-rows.md", "composite_type_mismatch"): "run by tests/pgherd_instance/test_minor_versions.py",
+    ("runbooks/indexes-out-of-order.md", "TRUNCATE"): "needs old locales; the tests of the repair have these steps",
     ("schema-changes.md", "initContainers"): PART_OF_A_POD,
     ("updating.md", ""): "needs real Kubernetes with an earlier release",
 }
@@ -96,12 +96,12 @@ class Block:
         return []
 
 
-def blocks() -> list[Block]:
-    """Return the blocks of ``docs/*.md``."""
+def blocks(pages: str = r"docs/[^/]+") -> list[Block]:
+    """Return the blocks of the pages whose path matches, by default of the task pages."""
     return [
         Block(page.removeprefix("docs/"), token.info, token.content)
         for page, token in tokens("fence")
-        if re.fullmatch(r"docs/[^/]+", page)
+        if re.fullmatch(pages, page)
     ]
 
 

@@ -22,7 +22,7 @@ def test_each_block_is_run_or_has_a_reason() -> None:
 
 
 def test_each_listed_reason_belongs_to_one_block() -> None:
-    everything = blocks()
+    everything = blocks("docs/.+")
     for page, text in NOT_RUN:
         selected = [block for block in everything if block.page == page and text in block.text]
         assert len(selected) == 1 if text else selected, (page, text)

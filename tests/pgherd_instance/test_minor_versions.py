@@ -23,6 +23,7 @@ from tests.support.servers.postgresql_server import current, pinned
 pytestmark = pytest.mark.cluster
 
 MANUAL = Path(__file__).parents[2] / "docs/minor-updates.md"
+RUNBOOK = MANUAL.parent / "runbooks/damaged-rows.md"
 REFUSED = "To fix: use an image with PostgreSQL 15.20 or later"
 SCHEMA = (
     "CREATE TYPE address AS (city text, zip int)",
@@ -131,7 +132,7 @@ def test_an_update_can_be_undone_until_the_promotion_and_a_failover_loses_no_row
     lead(old, current(15))
     with pytest.raises(subprocess.CalledProcessError):
         old.sql("TABLE customers")
-    find, repair = re.findall(r"```sql\n(.*?)```", MANUAL.read_text().partition("## Repair rows")[2], re.DOTALL)[:2]
+    find, repair = re.findall(r"```sql\n(.*?)```", RUNBOOK.read_text(), re.DOTALL)
     assert old.sql(find).splitlines() == ["customers|home|address", "customers|earlier|address[]"]
     old.sql(*repair.splitlines())
     assert old.sql(find) == ""

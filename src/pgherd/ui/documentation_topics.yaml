@@ -115,6 +115,7 @@ slow-database: slow queries, high cpu load, performance latency, who is holding 
 slow-database#end-a-session: find kill terminate cancel long running queries, idle in transaction, pg_terminate_backend
 slow-database#prevent-incidents: bloat vacuum autovacuum, missing unused index, table sizes, recommendations
 slow-database#memory: oomkilled out of memory oom
+sort-order: glibc icu collation version mismatch, reindex, corrupt index
 support: which postgres kubernetes versions are supported, eol
 tenants: multi-tenant, self-service, postgresdatabase, shared between teams
 transaction-pooling: prepared statement already exists does not exist, listen notify, advisory locks, set search_path, unsupported startup parameter

@@ -470,7 +470,7 @@ def test_every_alert_is_actionable() -> None:
         assert alert["for"], name
         assert alert["labels"]["severity"] in ("critical", "warning"), name
         assert alert["annotations"]["runbook_url"].endswith(f"/docs/runbooks/{name}.md")
-    assert {path.stem for path in RUNBOOKS.glob("*.md")} == set(alerts())
+    assert {path.stem for path in RUNBOOKS.glob("[A-Z]*.md")} == set(alerts()), "repairs have names in lower case"
 
 
 def test_every_alert_has_a_real_fault() -> None:
