@@ -34,7 +34,6 @@ NOT_RUN = {
     ("monitoring.md", "scrape_configs"): "run by tests/system/e2e/alerts",
     ("monitoring.md", "inhibit_rules"): "run by tests/system/e2e/alerts",
     ("object-stores.md", '"Rules"'): "run by tests/pgarchive/test_bucket_rules.py",
-    ("object-stores.md", "rclone copy"): "run by tests/pgarchive/test_bucket_rules.py",
     ("operations.md", "pgherd failover"): "run by tests/system/e2e/interruptions",
     ("platforms.md", "is held back"): "needs a webhook; tests/pgherd/plan/members/test_repetition.py has the message",
     ("runbooks/damaged-rows.md", "composite_type_mismatch"): "run by tests/pgherd_instance/test_minor_versions.py",

@@ -35,6 +35,7 @@ from tests.support.stores.scripted_store import Fault, ScriptedStore
 
 MAJOR, ROWS = 17, 150_000
 MANUAL = Path(__file__).parents[2] / "docs/object-stores.md"
+RUNBOOK = MANUAL.parent / "runbooks/deleted-archive.md"
 IMMUTABLE = Fault(409, "BlobImmutableDueToPolicy", "This operation is not permitted as the blob is immutable.")
 Variables = Mapping[str, str]
 Scripted = tuple[ScriptedStore, Variables]
@@ -205,7 +206,7 @@ def test_a_database_returns_after_everything_in_a_locked_bucket_was_deleted(serv
     store.delete(names)
     assert not read_contents(open_archive(variables)).backups
 
-    command = re.search(r"^rclone (.*)", manual, re.MULTILINE)[1].replace("shop-backups", BUCKET)
+    command = re.search(r"^rclone (.*)", RUNBOOK.read_text(), re.MULTILINE)[1].replace("shop-backups", BUCKET)
     command = re.sub(r"'.*Z'", f"'{intact.isoformat()}'", command)
     keys = {name.removeprefix("AWS_"): value for name, value in S3_KEYS.items()}
     remote = {"TYPE": "s3", "PROVIDER": "Minio", "ENDPOINT": variables["AWS_ENDPOINT"], **keys}
