@@ -22,6 +22,7 @@ backup#restore-in-place: rewind revert existing cluster, overwrite, go back in t
 backup#restore-a-stopped-or-deleted-cluster: accidentally deleted cluster namespace
 disaster: lost kubernetes, recover everything, region lost, all volumes gone
 second-store: offsite backups, two buckets, another provider, second repository, bucket lost, copybehind
+namespace-backups: velero kasten, volume snapshots of a namespace
 object-stores#a-shared-volume: nfs readwritemany, backups without an object store
 backup#backup-proofs: verify test validate backups, know they actually work, restore test, corruption check
 backup#if-the-store-is-unavailable: wal piling up, backup failing, s3 outage

@@ -73,7 +73,7 @@ def test_the_documented_pull_secret_reaches_the_operator_and_the_account_of_the_
     assert pod["imagePullSecrets"] == account["imagePullSecrets"] == [{"name": "registry"}]
 
 
-@pytest.mark.parametrize("page", ["install.md", "zalando/migrate.md"])
+@pytest.mark.parametrize("page", ["install.md", "reference/install-details.md", "zalando/migrate.md"])
 def test_documented_values_exist(helm: Helm, page: str) -> None:
     text = (ROOT / "docs" / page).read_text()
     given = re.findall(r"--set ([\w.]+=[^\s`]+)", text)
