@@ -16,7 +16,7 @@ from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
 from pgherd.client.objects import Object, conditions_of
 from pgherd.client.recovery.archive import ArchiveContent, Window, archive_content
-from pgherd.client.recovery.archive_copy import copy_content, has_copy
+from pgherd.client.recovery.archive_copy import copy_or_error, has_copy
 from pgherd.client.recovery.deleted import FoundArchive, Owner, archives_of_name
 from pgherd.client.recovery.location import clone_sections
 from pgherd.client.recovery.sizes import shown_data_size
@@ -32,26 +32,33 @@ async def show(invocation: Invocation, name: str, form: Format) -> None:
     """Print base backups and recovery windows. Raises PgherdError if there is no archive."""
     async with invocation.session() as session:
         resource = await find(session, name, for_backups=True)
-        copy = await _copy(session, name) if has_copy(resource) else None
+        copy = await copy_or_error(session, name) if has_copy(resource) else None
         try:
             content = replace(await archive_content(session, name), uid=resource["metadata"]["uid"])
         except PgherdError:
             if copy is not None and not form.for_programs:
-                _print_copy(copy)
+                await _print_only_copy(session, resource, copy)
             raise
         is_recovering = _is_recovering(resource, content)
         earlier = await _earlier_archives(session, name) if is_recovering else ()
+        earlier_copies = await _earlier_copies(session, name, copy) if is_recovering else ()
     if form.for_programs:
         others = [{"version": other.major, "restorable": _windows(other)} for other in content.others]
         described = {**_described(content), "otherVersions": others}
         if copy is not None:
             described["copy"] = {"error": str(copy)} if isinstance(copy, PgherdError) else _described_copy(copy)
         if is_recovering:
-            described["earlierArchives"] = None if earlier is None else list(map(_with_owner, earlier))
+            described["earlierArchives"] = _described_earlier(earlier)
+        if is_recovering and copy is not None:
+            described["copy"] = {**described["copy"], "earlierArchives": _described_earlier(earlier_copies)}
         output.data(described, form)
         return
     if is_recovering:
-        _print_earlier(name, earlier or (), conditions_of(resource).get(ConditionType.READY, {}))
+        _print_earlier(earlier or ())
+        _print_earlier(earlier_copies or (), " in spec.backup.copy")
+        if isinstance(copy, PgherdError):
+            _print_copy(copy)
+        _print_wait(resource, has_archives=bool(earlier or earlier_copies))
         return
     _print(content, conditions_of(resource))
     for other in content.others:
@@ -65,12 +72,14 @@ async def show(invocation: Invocation, name: str, form: Format) -> None:
     output.say(f"uid of this archive, for spec.clone.uid: {content.uid}")
 
 
-async def _copy(session: Session, name: str) -> ArchiveContent | PgherdError:
-    """An error of the second store must not hide the first."""
-    try:
-        return await copy_content(session, name)
-    except PgherdError as error:
-        return error
+async def _print_only_copy(session: Session, resource: Object, copy: ArchiveContent | PgherdError) -> None:
+    """Print what the second store has while the first cannot be read."""
+    is_recovering = isinstance(copy, ArchiveContent) and _is_recovering(resource, copy)
+    if is_recovering and (earlier := await _earlier_copies(session, resource["metadata"]["name"], copy)):
+        _print_earlier(earlier, " in spec.backup.copy")
+        _print_wait(resource, has_archives=True)
+    else:
+        _print_copy(copy)
 
 
 def _described_copy(copy: ArchiveContent) -> Mapping[str, Any]:
@@ -101,28 +110,43 @@ def _is_recovering(resource: Object, content: ArchiveContent) -> bool:
     return bool(recovers) and not (is_ready or content.backups or content.others)
 
 
-async def _earlier_archives(session: Session, name: str) -> Sequence[FoundArchive] | None:
-    """Return the archives that the cluster could continue, or None if they cannot be read."""
+async def _earlier_archives(session: Session, name: str, *, copy: bool = False) -> Sequence[FoundArchive] | None:
+    """Return the archives in one store that the cluster could continue, or None if they cannot be read."""
     try:
-        found = await archives_of_name(session, name, in_own_store=True)
+        found = await archives_of_name(session, name, in_own_store=True, copy=copy)
     except PgherdError as error:
-        output.note(f"the earlier archives of this name are unknown: {error}")
+        output.note(f"the earlier archives of this name{' in spec.backup.copy' if copy else ''} are unknown: {error}")
         return None
     return [archive for archive in found if archive.owner in (Owner.DELETED, Owner.UNKNOWN)]
 
 
-def _print_earlier(name: str, archives: Sequence[FoundArchive], ready: Object) -> None:
-    """Print the archives, and last the reason for the wait, which names the one to choose."""
+async def _earlier_copies(
+    session: Session, name: str, copy: ArchiveContent | PgherdError | None
+) -> Sequence[FoundArchive] | None:
+    """Like :func:`_earlier_archives`, for the second store. It is not asked again if it has just failed."""
+    return await _earlier_archives(session, name, copy=True) if isinstance(copy, ArchiveContent) else None
+
+
+def _described_earlier(archives: Sequence[FoundArchive] | None) -> Sequence[Mapping[str, Any]] | None:
+    return None if archives is None else list(map(_with_owner, archives))
+
+
+def _print_earlier(archives: Sequence[FoundArchive], where: str = "") -> None:
     for archive in archives:
         _print(archive.content, {})
         if archive.owner is Owner.UNKNOWN:
             output.say(UNKNOWN_OWNER, style="red")
-        output.say(f"uid of this earlier archive, for spec.clone.uid: {archive.content.uid or 'omit that field'}")
+        uid = archive.content.uid or "omit that field"
+        output.say(f"uid of this earlier archive{where}, for spec.clone.uid: {uid}")
         output.say()
-    if archives:
+
+
+def _print_wait(resource: Object, *, has_archives: bool) -> None:
+    """Print the reason for the wait. It comes last, because it names the archive to choose."""
+    if has_archives:
         output.say("an archive without a base backup is not listed, but may have later commits")
-    output.say(f"{name} has no backup of its own yet")
-    if message := ready.get("message"):
+    output.say(f"{resource['metadata']['name']} has no backup of its own yet")
+    if message := conditions_of(resource).get(ConditionType.READY, {}).get("message"):
         output.say(message, style="red")
 
 
@@ -141,11 +165,29 @@ async def show_deleted(invocation: Invocation, name: str, form: Format) -> None:
         raise PgherdError(f"the operator's archives contain no backup of a cluster named {session.namespace}/{name}")
     for archive in archives:
         _print(archive.content, {})
-        _print_way_back(name, archive, is_latest=archive is archives[0])
+        _print_way_back(name, archive, purpose_of(archive, archives))
         output.say()
 
 
-def _print_way_back(name: str, archive: FoundArchive, *, is_latest: bool) -> None:
+def purpose_of(archive: FoundArchive, archives: Sequence[FoundArchive]) -> str:
+    """Say what a restore of this archive returns. It is the latest data only if no other place may have later data."""
+    if archive.owner is Owner.UNKNOWN:
+        return "only if you know that this archive is yours"
+    later = {other.owner for other in archives if _end(other) > _end(archive)}
+    if later - {Owner.UNKNOWN}:
+        return "to restore this earlier data, not the latest"
+    if archive.is_name_in_use:
+        return "a cluster with this name exists, and may have later data; to restore this archive"
+    if later or archive is not archives[0]:
+        return "another archive may have later data; to restore this one"
+    return "to restore the latest data"
+
+
+def _end(archive: FoundArchive) -> float:
+    return max((window.end.timestamp() for window in archive.content.windows or ()), default=0)
+
+
+def _print_way_back(name: str, archive: FoundArchive, purpose: str) -> None:
     """Print whose archive it is and, unless its cluster still exists, the sections of a manifest that restore it."""
     content = archive.content
     if archive.owner is Owner.RUNNING:
@@ -154,9 +196,6 @@ def _print_way_back(name: str, archive: FoundArchive, *, is_latest: bool) -> Non
     if archive.owner is Owner.UNKNOWN:
         output.say(UNKNOWN_OWNER, style="red")
     if content.windows:
-        purpose = "to restore the latest data" if is_latest else "to restore this earlier data, not the latest"
-        if archive.owner is Owner.UNKNOWN:
-            purpose = "only if you know that this archive is yours"
         sections = clone_sections(name, content.uid, content.windows[-1].end.isoformat(), content.location)
         output.say(f"{purpose}, add this to the spec of a new cluster with PostgreSQL {content.major}:")
         output.say(textwrap.indent(yaml.safe_dump(sections, sort_keys=False).rstrip().replace("'", '"'), "  "))

@@ -19,6 +19,14 @@ def has_copy(resource: Object) -> bool:
     return bool(at_path(resource, ".spec.backup.copy"))
 
 
+async def copy_or_error(session: Session, name: str) -> ArchiveContent | PgherdError:
+    """Like :func:`copy_content`, for a view of both stores. An error of the second must not hide the first."""
+    try:
+        return await copy_content(session, name)
+    except PgherdError as error:
+        return error
+
+
 async def copy_content(session: Session, name: str) -> ArchiveContent:
     """Read the copy through a member, or else through a temporary pod. Raises PgherdError."""
     request = Request.of(READ_ARCHIVE, ArchiveArguments(copy=True))

@@ -30,23 +30,29 @@ class Owner(StrEnum):
 
 @dataclass(frozen=True)
 class FoundArchive:
+    """``is_name_in_use`` is true if the user's namespace has a cluster with the archive's name."""
+
     content: ArchiveContent
     owner: Owner
+    is_name_in_use: bool = False
 
 
-async def archives_of_name(session: Session, name: str, *, in_own_store: bool = False) -> Sequence[FoundArchive]:
+async def archives_of_name(
+    session: Session, name: str, *, in_own_store: bool = False, copy: bool = False
+) -> Sequence[FoundArchive]:
     """The archives of all clusters that had this name, by owner and then newest data first. Raises PgherdError.
 
-    ``in_own_store`` searches the existing cluster's store instead of the operator's.
+    ``in_own_store`` searches the existing cluster's store instead of the operator's; with ``copy``, its second store.
     """
-    archives = await read_archives(session, name, deleted=not in_own_store, earlier=in_own_store)
+    archives = await read_archives(session, name, deleted=not in_own_store, earlier=in_own_store, copy=copy)
     is_doubtful = any(archive["uid"] and not archive.get("owner") for archive in archives)
     return by_owner(archives, session.namespace, await _existing(session, name, needs_all=is_doubtful))
 
 
 def by_owner(archives: Sequence[ArchiveEntry], namespace: str, existing: Mapping[str, str]) -> Sequence[FoundArchive]:
     """``existing`` maps the uids of the clusters that have the name now to their namespaces."""
-    found = [FoundArchive(content_of(archive), _owner(archive, namespace, existing)) for archive in archives]
+    is_in_use = namespace in existing.values()
+    found = [FoundArchive(content_of(one), _owner(one, namespace, existing), is_in_use) for one in archives]
     return sorted(found, key=lambda one: list(Owner).index(one.owner))
 
 

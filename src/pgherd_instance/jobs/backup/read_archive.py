@@ -15,6 +15,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime
 from typing import Any
+from uuid import UUID
 
 from pgarchive import wal
 from pgarchive.catalog import Directory, read_catalog
@@ -139,10 +140,11 @@ def _location(environment: Environment, variables: Mapping[str, str]) -> Mapping
 
 def _suffixes(environment: Environment, which: str) -> Iterator[str]:
     """Yield the suffixes of all paths that clusters of this name may have used, from the archive's directory names."""
-    marked = {**environment.variables, which + UID: "/"}
+    marker = f"/{UUID(int=0)}"
+    marked = {**environment.variables, which + UID: marker}
     variables = wal_environment.variables(replace(environment, variables=marked), which, "")
     name = next((name for name in variables if name.endswith("_PREFIX")), "")
-    above, found, _ = variables.get(name, "").partition("//wal/")
+    above, found, _ = variables.get(name, "").partition(f"{marker}/wal/")
     if not found:
         # A fixed prefix.
         yield ""
@@ -151,4 +153,7 @@ def _suffixes(environment: Environment, which: str) -> Iterator[str]:
     if not wal_environment.has_directory(above_all):
         return
     for directory in open_store(above_all).listing("").directories:
-        yield "" if directory.strip("/") == "wal" else f"/{directory.strip('/')}"
+        suffix = "" if directory.strip("/") == "wal" else f"/{directory.strip('/')}"
+        # The path of a copy always has a uid.
+        if which != COPY or wal_environment.uid_in(suffix):
+            yield suffix

@@ -54,6 +54,20 @@ def test_an_unknown_cluster_name(capsys: pytest.CaptureFixture[str]) -> None:
     assert json.loads(capsys.readouterr().out) == []
 
 
+def test_the_earlier_copies_of_a_name_are_listed(
+    bucket: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    earlier, own = (str(UUID(int=number)) for number in (1, 2))
+    monkeypatch.setenv("COPY_WAL_BUCKET_SCOPE_SUFFIX", f"/{own}")
+    monkeypatch.setenv("COPY_WAL_S3_BUCKET", "on-this-machine/offsite")
+    for path in (f"{earlier}/wal", "wal"):
+        store_rolled_back_upgrade(bucket.parent / "offsite/spilo/acid-x" / path, ROLLED_BACK)
+    (bucket.parent / f"offsite/spilo/acid-x/{own}/wal").mkdir(parents=True)
+    assert read_archive.main(["--deleted", "--copy"]) == 0
+    listed = json.loads(capsys.readouterr().out)
+    assert [(entry["uid"], entry["major"]) for entry in listed] == [(earlier, "17"), (earlier, "18")]
+
+
 def test_the_copy_is_listed_by_itself_and_an_unreachable_one_is_named_at_once(
     bucket: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
