@@ -6,15 +6,16 @@ Pages reach the API server only through :attr:`PageRequest.kube`, which has the 
 from __future__ import annotations
 
 import time
-from collections.abc import Hashable, Mapping
+from collections.abc import Awaitable, Callable, Hashable, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import Any
+from typing import Any, Generic, TypeVar
 from urllib.parse import unquote
 
 from starlette.requests import Request
 
 from pgherd.client.recovery.archive import ArchiveContent, archive_content
+from pgherd.client.recovery.archive_copy import copy_or_error
 from pgherd.client.refusals import with_fix
 from pgherd.client.session import Session, Unread
 from pgherd.client.views.figures import Trends
@@ -31,20 +32,24 @@ from pgherd.ui.transfer_runs import Runs
 FRESH = 60.0
 """Seconds to cache a listing. Each one runs a program in a pod."""
 
+Listing = TypeVar("Listing")
 
-class Archives:
-    """Recent listings by user and cluster."""
 
-    def __init__(self) -> None:
-        self._answers: dict[tuple[Hashable, str, str], tuple[float, ArchiveContent]] = {}
+class Archives(Generic[Listing]):
+    """Recent listings of one store by user and cluster."""
 
-    async def content(self, person: Hashable, session: Session, cluster: str) -> ArchiveContent:
-        """Raises PgherdError when the archive cannot be read."""
+    def __init__(self, read: Callable[[Session, str], Awaitable[Listing]]) -> None:
+        self._read = read
+        self._answers: dict[tuple[Hashable, str, str], tuple[float, Listing]] = {}
+
+    async def content(self, person: Hashable, session: Session, cluster: str) -> Listing:
+        """Return a recent listing, or read it. An exception is not cached."""
         now = time.monotonic()
         self._answers = {place: entry for place, entry in self._answers.items() if entry[0] > now - FRESH}
         place = (person, session.namespace, cluster)
         if place not in self._answers:
-            self._answers[place] = (now, await archive_content(session, cluster))
+            listing = await self._read(session, cluster)
+            self._answers[place] = (now, listing)
         return self._answers[place][1]
 
 
@@ -57,7 +62,8 @@ class Console:
     operator: Session | None = None
     """Reads the operator's configuration for forecasts, on behalf of users who may not read it."""
     permissions: Permissions = field(default_factory=Permissions)
-    archives: Archives = field(default_factory=Archives)
+    archives: Archives[ArchiveContent] = field(default_factory=lambda: Archives(archive_content))
+    copies: Archives[ArchiveContent | PgherdError] = field(default_factory=lambda: Archives(copy_or_error))
     runs: Runs = field(default_factory=Runs)
     trends: Background[Trends] = field(default_factory=Background)
 
@@ -142,6 +148,10 @@ class PageRequest:
     async def archive(self) -> ArchiveContent:
         """List the cluster's archive. Raises PgherdError if it cannot be read."""
         return await self.console.archives.content(self.person.key, self.session, self.key.name)
+
+    async def archive_copy(self) -> ArchiveContent | PgherdError:
+        """List the copy in the second store. Its error is cached too, so that it does not delay each click."""
+        return await self.console.copies.content(self.person.key, self.session, self.key.name)
 
     def query(self, name: str, default: str = "") -> str:
         """Return a query parameter."""

@@ -22,12 +22,13 @@ EDGE = 6.0
 """Percent of the width: a text whose middle is nearer to an end than this would be cut off there."""
 MARGIN = 0.02
 """Margin at both ends, as a fraction of the time range."""
+NOTHING = ArchiveContent((), ())
 
 
 @dataclass(frozen=True)
 class Mark:
     """A point, or with ``width`` a span. ``kind``: window, newest (with the members only), gap,
-    backup, chosen or tick."""
+    backup, copy and copied (a window and a backup in the second store), chosen or tick."""
 
     x: float
     kind: str
@@ -53,12 +54,17 @@ class Timeline:
 
 
 def timeline(
-    content: ArchiveContent, possible: Sequence[Window], chosen: datetime | None, clock: Clock
+    content: ArchiveContent,
+    possible: Sequence[Window],
+    chosen: datetime | None,
+    clock: Clock,
+    copy: ArchiveContent = NOTHING,
 ) -> Timeline | None:
     """Lay out the timeline, or return None if nothing is restorable. ``possible`` includes unarchived WAL."""
     if not content.windows:
         return None
-    first, last = content.windows[0].start, max(clock.now, content.windows[-1].end)
+    edges = [edge for window in (*content.windows, *(copy.windows or ())) for edge in (window.start, window.end)]
+    first, last = min(edges), max(clock.now, *edges)
     margin = max((last - first) * MARGIN, timedelta(seconds=30))
     start, end = first - margin, last + margin
 
@@ -73,10 +79,10 @@ def timeline(
     if possible[-1].end > content.windows[-1].end:
         marks.append(span("newest", content.windows[-1].end, possible[-1].end))
     marks += [span("gap", *edges) for edges in gaps(content.windows)]
-    for backup in content.backups:
-        finished = datetime.fromisoformat(backup["finished"])
-        if finished >= start:
-            marks.append(Mark(place(finished), "backup", f"base backup of {clock.minute(finished)}"))
+    marks += [span("copy", window.start, window.end) for window in copy.windows or ()]
+    for kind, backups in (("backup", content.backups), ("copied", copy.backups)):
+        times = (datetime.fromisoformat(backup["finished"]) for backup in backups)
+        marks += [Mark(place(time), kind, f"base backup of {clock.minute(time)}") for time in times if time >= start]
     if chosen is not None and start <= chosen <= end:
         marks.append(Mark(place(chosen), "chosen", clock.second(chosen)))
     return Timeline(start, end, (*marks, *(Mark(place(at), "tick", label) for at, label in ticks(start, end, clock))))

@@ -22,3 +22,12 @@ def test_times_at_both_ends_stay_inside() -> None:
         ("11:45", ""),
         ("12:00", "last"),
     ]
+
+
+def test_the_line_includes_the_longer_retention_of_the_copy() -> None:
+    first, copied = (Window(NOW - timedelta(days=days), NOW) for days in (1, 2))
+    copy = ArchiveContent([{"finished": copied.start.isoformat()}], [copied])
+    line = timeline(ArchiveContent([], [first]), [first], None, Clock(NOW, "UTC"), copy)
+    assert line is not None
+    spans = [(round(mark.x), round(mark.width)) for kind in ("window", "copy", "copied") for mark in line.of(kind)]
+    assert spans == [(50, 48), (2, 96), (2, 0)]

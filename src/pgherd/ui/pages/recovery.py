@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
 from collections.abc import Mapping, Sequence
 from datetime import datetime, timedelta
@@ -10,6 +11,7 @@ from typing import Any
 from pgherd.api.manifest.names import name_of_copy
 from pgherd.client.manifests.yaml_text import dump
 from pgherd.client.recovery.archive import ArchiveContent, Window, locate_archive
+from pgherd.client.recovery.archive_copy import has_copy
 from pgherd.client.recovery.inherited import inherit
 from pgherd.client.recovery.restore import (
     archive_to_restore,
@@ -28,7 +30,7 @@ from pgherd.ui import fleet
 from pgherd.ui.change_preview import Draft
 from pgherd.ui.page_request import Page, PageRequest
 from pgherd.ui.pages.editor import creation
-from pgherd.ui.timeline import base_of, gaps, timeline
+from pgherd.ui.timeline import NOTHING, base_of, gaps, timeline
 
 SHOWN = 200
 SHIFT = re.compile(r"-?\d{1,5}")
@@ -42,13 +44,35 @@ async def recovery(request: PageRequest) -> Page:
     conditions = {condition["type"]: condition for condition in status.get("conditions") or ()}
     content: dict[str, Any] = {"key": request.key, "conditions": conditions, "problem": "", "archive": None}
     content["offers"] = await request.offers()
+    first, copy = await asyncio.gather(_first_store(request), _second_store(request, resource))
+    problem = str(first) if isinstance(first, PgherdError) else ""
+    content |= {"problem": problem, "has_copy": has_copy(resource), "copy_problem": "", "is_only_copy": False}
+    if isinstance(copy, PgherdError):
+        content["copy_problem"], copy = str(copy), NOTHING
+    if isinstance(first, ArchiveContent) and first.windows is None:
+        content["problem"] = _of_walg(request, first)
+    elif isinstance(first, ArchiveContent) and (_restorable(first) or not _restorable(copy)):
+        content |= _view(request, first, conditions, copy)
+    elif _restorable(copy):
+        # Without conditions, no window is extended to the present.
+        content |= {**_view(request, copy, {}), "is_only_copy": True}
+    return Page("recovery.html", content, request.key)
+
+
+async def _first_store(request: PageRequest) -> ArchiveContent | PgherdError:
     try:
-        archive = await request.archive()
+        return await request.archive()
     except PgherdError as error:
-        return Page("recovery.html", {**content, "problem": str(error)}, request.key)
-    if archive.windows is None:
-        return Page("recovery.html", {**content, "problem": _of_walg(request, archive)}, request.key)
-    return Page("recovery.html", {**content, **_view(request, archive, conditions)}, request.key)
+        return error
+
+
+async def _second_store(request: PageRequest, resource: Mapping[str, Any]) -> ArchiveContent | PgherdError:
+    return await request.archive_copy() if has_copy(resource) else NOTHING
+
+
+def _restorable(store: ArchiveContent) -> list[ArchiveContent]:
+    """Return the archives of all major versions that have a window."""
+    return [content for content in (store, *store.others) if content.windows]
 
 
 def _of_walg(request: PageRequest, archive: ArchiveContent) -> str:
@@ -58,25 +82,33 @@ def _of_walg(request: PageRequest, archive: ArchiveContent) -> str:
     return f"{found}. The restorable time range is unknown; only pgherd's own image reports it."
 
 
-def _view(request: PageRequest, current: ArchiveContent, conditions: Mapping[str, Any]) -> dict[str, Any]:
+def _view(
+    request: PageRequest, current: ArchiveContent, conditions: Mapping[str, Any], copy: ArchiveContent = NOTHING
+) -> dict[str, Any]:
     """Build the view model for the time in the URL, or for the latest restorable time.
 
-    The page shows the archive of the major version that ran at that time.
+    The page shows the archive of the major version that ran at that time. As in a restore, the ``copy`` is the source
+    only of times that the first store lacks.
     """
     clock = request.clock
     chosen, refusal = _requested_time(request)
     works = all(conditions.get(kind, {}).get("status") == "True" for kind in ("Ready", "Archiving"))
-    archives = [content for content in (current, *current.others) if content.windows]
+    archives = _restorable(current)
     archive = locate_archive(current, chosen) if chosen else current
     archive = archive if archive.windows or not archives else archives[0]
     stored, until_now = archive.windows or (), works and archive is current
     windows = with_newest(stored, clock.now) if until_now else stored
-    refusal = _refusal(chosen, with_other_versions(windows, current)) if chosen else refusal
+    in_first = with_other_versions(windows, current)
+    refusal = _refusal(chosen, (*in_first, *with_other_versions(copy.windows or (), copy))) if chosen else refusal
+    is_from_copy = bool(chosen and not refusal and _refusal(chosen, in_first))
     chosen = chosen or (windows[-1].end.replace(microsecond=0) if windows else None)
-    base = base_of(archive, chosen) if chosen else None
+    second = locate_archive(copy, chosen) if chosen else copy
+    base = base_of(second if is_from_copy else archive, chosen) if chosen else None
     return {
         "archive": archive,
         "others": [content for content in archives if content is not archive],
+        "copies": _restorable(copy),
+        "is_from_copy": is_from_copy,
         "is_current": archive is current,
         "chosen": chosen,
         "text": request.query("at") if refusal else "",
@@ -85,7 +117,7 @@ def _view(request: PageRequest, current: ArchiveContent, conditions: Mapping[str
         "other": _other(chosen) if chosen and clock.is_ambiguous(chosen) else None,
         "base": base,
         "replay": chosen - base if base and chosen else None,
-        "line": timeline(archive, windows, chosen, clock),
+        "line": timeline(archive, windows, chosen, clock, second),
         "until_now": until_now,
         "gaps": gaps(stored),
         "name": request.query("as") or name_of_copy(request.key.name, "-then"),
