@@ -88,7 +88,7 @@ CONDITIONS: Mapping[str, Description] = {
             ),
             Reason.NO_PRIMARY: Meaning(ACTION, "no member accepts writes or is the standby leader"),
             Reason.CHECKING_INDEXES: Meaning(
-                PASSING, "the primary rejects clients until it has checked its unique indexes", "minor-updates.md"
+                PASSING, "the primary rejects clients until it has checked its unique indexes", "sort-order.md"
             ),
             Reason.NO_ADDRESS: Meaning(
                 ACTION, "a member accepts writes, but the primary Service does not lead to it", "etcd.md"
@@ -161,7 +161,9 @@ CONDITIONS: Mapping[str, Description] = {
                 ACTION, "the claims of all volumes that held the data were deleted", "disaster.md"
             ),
             Reason.INDEXES_OUT_OF_ORDER: Meaning(
-                ACTION, "indexes have another sort order than the image, and could not be rebuilt", "minor-updates.md"
+                ACTION,
+                "indexes have another sort order than the image, and could not be rebuilt",
+                "runbooks/indexes-out-of-order.md",
             ),
             Reason.MEMBERS_UNHEALTHY: Meaning(
                 WARNING, "members are missing or do not follow the primary", names_edits=True
