@@ -24,6 +24,13 @@ and an older server would refuse those that it does not know. Each value must be
 does not write a parameter that its session already has.
 """
 
+NO_SESSION_TIMEOUTS: LiteralString = """
+SELECT 1 FROM pg_catalog.pg_settings
+ WHERE name IN ('idle_in_transaction_session_timeout', 'idle_session_timeout', 'transaction_timeout')
+HAVING pg_catalog.count(pg_catalog.set_config(name, '0', false)) < 0"""
+"""Turns off the timeouts that end a session, as far as the server has them. It returns no row, so ``psql -At`` prints
+nothing."""
+
 
 def startup_options(settings: Mapping[str, str]) -> str:
     """Format libpq's ``options``. A later option overrides an earlier one."""

@@ -19,6 +19,7 @@ from pgherd.kube.exec_pipe import End, pipe
 from pgherd.kube.execute import Command, execute
 from pgherd.kube.resources import PODS
 from pgjobs.dumps.column_versions import VersionFilter
+from pgjobs.session_options import NO_SESSION_TIMEOUTS
 
 SET_TIMEOUTS = "SET LOCAL lock_timeout = '10s'; SET LOCAL statement_timeout = 0"
 """Lock waits are limited, because a waiting lock request blocks other users of the table."""
@@ -69,7 +70,7 @@ class Server:
 
     async def run(self, *statements: str) -> None:
         """Run the statements in one read-write transaction. Raises PgherdError with the server's message."""
-        text = "; ".join(("BEGIN READ WRITE", SET_TIMEOUTS, *statements, "COMMIT"))
+        text = "; ".join(("BEGIN READ WRITE", NO_SESSION_TIMEOUTS, SET_TIMEOUTS, *statements, "COMMIT"))
         await rows(self.session, self.pod, self.user, text, self.database, LONG)
 
 
@@ -110,7 +111,7 @@ async def copy(source: Server, target: Server, dump: Sequence[str], first: str =
         source.session.kube,
         End(place, CONTAINER, dump),
         End(PODS.at(target.session.namespace, target.pod), CONTAINER, psql),
-        f"BEGIN READ WRITE;\n{first}\n".encode(),
+        f"{NO_SESSION_TIMEOUTS};\nBEGIN READ WRITE;\n{first}\n".encode(),
         f"\n{last}\nCOMMIT;\n".encode(),
         VersionFilter(),
     )

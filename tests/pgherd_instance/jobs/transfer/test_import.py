@@ -103,6 +103,15 @@ def import_everything(service: Server, local: Server, directory: Path, method: s
     assert "s3cret" not in local.log.read_text().replace(f"app LOGIN PASSWORD '{PASSWORD}'", "") + str(move.reports)
 
 
+def test_timeouts_of_a_database_end_no_session(service, local, directory):
+    shop = new_shop(service)
+    timeouts = "SELECT name, setting FROM pg_settings WHERE name ~ '^(idle_.*session|transaction)_timeout$'"
+    for name, _ in run(service, shop, timeouts):
+        run(service, "postgres", f"ALTER DATABASE {shop} SET {name} = '1h'")
+    with Move.of(local, service, directory, shop).transfer().remote.connect(shop) as session:
+        assert {setting for _, setting in session.execute(timeouts)} == {"0"}
+
+
 def test_the_check_names_each_obstacle_with_its_fix(service: Server, local: Server, directory: Path) -> None:
     shop = new_shop(service, "ALTER TABLE orders ENABLE ALWAYS TRIGGER note")
     run(service, shop, "CREATE ROLE stranger LOGIN; CREATE TABLE theirs (); ALTER TABLE theirs OWNER TO stranger")

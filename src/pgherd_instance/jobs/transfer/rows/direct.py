@@ -161,7 +161,7 @@ def _stream(link: Link, table: Table, into: sql.Identifier, reading: Reading) ->
     columns = sql.SQL("({})").format(table.column_list) if table.columns else sql.SQL("")
     write = sql.SQL("COPY {} {} FROM STDIN (ENCODING {})").format(into, columns, encoding)
     # psql delivers large blocks. The driver would deliver one row at a time, which is several times slower.
-    command = [str(source.programs / "psql"), "-Xq", "-v", "ON_ERROR_STOP=1", "-c", SETTINGS]
+    command = [str(source.programs / "psql"), "-XqAt", "-v", "ON_ERROR_STOP=1", "-c", SETTINGS]
     if reading.snapshot:
         begin = sql.SQL("BEGIN ISOLATION LEVEL REPEATABLE READ; SET TRANSACTION SNAPSHOT {}").format(reading.snapshot)
         command += ["-c", begin.as_string()]

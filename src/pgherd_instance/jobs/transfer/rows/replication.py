@@ -26,6 +26,7 @@ from pgherd_instance.replication import catch_up, event_triggers, limits, publis
 from pgherd_instance.replication.slots import Slots, create_slot
 from pgherd_instance.system import whole_files
 from pgherd_instance.system.errors import FixableError
+from pgjobs.session_options import NO_SESSION_TIMEOUTS
 
 # Older servers do not let every user read the OID in pg_subscription.
 SUBSCRIBED = """
@@ -183,8 +184,7 @@ def new_slot(link: Link) -> Iterator[str]:
     server = link.source.server
     conninfo = server.conninfo(link.source.name, replication="database")
     with psycopg.connect(conninfo, password=server.libpq.get("password"), autocommit=True) as sender:
-        for timeout in ("lock_timeout", "statement_timeout", "idle_in_transaction_session_timeout"):
-            sender.execute(sql.SQL("SET {} = 0").format(sql.Identifier(timeout)))
+        sender.execute(f"SET lock_timeout = 0; SET statement_timeout = 0; {NO_SESSION_TIMEOUTS}")
         create = sql.SQL("CREATE_REPLICATION_SLOT {} LOGICAL pgoutput EXPORT_SNAPSHOT")
         snapshot = sender.execute(create.format(sql.Identifier(name_of(link)))).fetchall()[0][2]
         yield snapshot.decode() if isinstance(snapshot, bytes) else snapshot

@@ -28,12 +28,13 @@ from pgherd_instance.jobs.transfer.servers.state import TransferState
 from pgherd_instance.replication import Session, event_triggers
 from pgherd_instance.replication.event_triggers import SILENCE, QuietSession
 from pgherd_instance.system.errors import FixableError
+from pgjobs.session_options import NO_SESSION_TIMEOUTS
 from pgjobs.transfer import TransferRequest
 
 # These override the settings of the role and the database. Both sides must print values in the same way.
-SETTINGS: LiteralString = """
+SETTINGS: LiteralString = f"""{NO_SESSION_TIMEOUTS};
 SET search_path = pg_catalog; SET statement_timeout = 0; SET lock_timeout = '2s'; SET row_security = off;
-SET idle_in_transaction_session_timeout = 0; SET default_transaction_read_only = off; SET synchronous_commit = on;
+SET default_transaction_read_only = off; SET synchronous_commit = on;
 SET default_transaction_isolation = 'read committed'; SET client_min_messages = error; SET timezone = 'GMT';
 SET datestyle = 'ISO, MDY'; SET intervalstyle = postgres; SET extra_float_digits = 3; SET bytea_output = hex;
 SET lc_monetary = 'C'; SET standard_conforming_strings = on; SET xmloption = content; SET array_nulls = on"""
