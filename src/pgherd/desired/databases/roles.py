@@ -51,7 +51,8 @@ class DesiredRole:
     (:attr:`waits_for_password`). ``admin`` may grant this role. ``like`` is the parent of a rotated role, whose
     settings are copied while the role is ``unused``, that is, not in the Secret yet. ``waits_for_secret``: the Secret
     must be created first. ``departed_name``: the role's name while its user is in no team. ``options``: its entry of
-    ``spec.userOptions``, which ``member_of`` and ``settings`` include.
+    ``spec.userOptions``, which ``member_of`` and ``settings`` include. ``lists_path``: the manifest gives this prepared
+    role a search path, even if that entry is skipped because of a mistake.
     """
 
     name: str
@@ -66,6 +67,7 @@ class DesiredRole:
     waits_for_secret: bool = False
     departed_name: str = ""
     options: UserOptions = field(default_factory=UserOptions)
+    lists_path: bool = False
 
     @property
     def waits_for_password(self) -> bool:
@@ -209,6 +211,7 @@ def _prepared_roles(ctx: Context) -> Iterator[DesiredRole]:
     for database in prepared_databases(ctx).databases:
         for role in roles_of(database):
             owner_roles = tuple(ctx.config.users.additional_owner_roles) if role.owns else ()
+            entry = (ctx.postgresql.spec.user_options or {}).get(role.name)
             yield DesiredRole(
                 name=role.name,
                 origin=RoleOrigin.PREPARED,
@@ -216,6 +219,7 @@ def _prepared_roles(ctx: Context) -> Iterator[DesiredRole]:
                 member_of=(*role.member_of, *owner_roles),
                 admin=role.admin,
                 settings={SEARCH_PATH: path_text(("$user", *role.path))},
+                lists_path=entry is not None and SEARCH_PATH in map(str.lower, entry.settings or ()),
             )
 
 
@@ -304,6 +308,7 @@ def _with_password(
                 member_of=(role.name,),
                 settings={**role.settings, **mark},
                 options=UserOptions(settings=role.options.settings),
+                lists_path=role.lists_path,
                 like=role.name,
                 unused=name != credential.username,
             )

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from pgherd.desired.context import Context
 from pgherd.desired.databases.roles import ACTS_AS, DesiredRole, DesiredRoles
 from pgherd.desired.databases.secrets import RoleOrigin
-from pgherd.facts.catalogs import SEARCH_PATH, Catalogs, RoleFacts, path_text, setting_values
+from pgherd.facts.catalogs import SEARCH_PATH, Catalogs, RoleFacts, setting_values
 from pgherd.facts.declared import OptionKind
 from pgherd.facts.observed import NOT_ASKED
 from pgherd.facts.unknown import LoginRefused, Unknown
@@ -24,6 +24,7 @@ from pgherd.plan.comparison.user_options import options_to_undo, role_of_login
 from pgherd.plan.databases.hashes import method_of_new_roles, method_of_role, method_without_catalogs
 from pgherd.plan.databases.login_limits import limit_changes
 from pgherd.plan.databases.passwords import outdated_pods, plan_login
+from pgherd.plan.databases.prepared_paths import REPLACED_PATH, path_settings
 from pgherd.plan.databases.sql_steps import (
     AlterRole,
     CreateRole,
@@ -271,14 +272,22 @@ def _administrator(role: DesiredRole, catalogs: Catalogs, available: frozenset[s
 def _settings(role: DesiredRole, catalogs: Catalogs) -> Iterator[Step]:
     existing, first = catalogs.roles.get(role.name), _first_settings(role, catalogs)
     listed = {name.lower() for name in role.options.settings or ()}
-    for name, desired in {**first, **role.settings}.items():
+    desired: dict[str, str | None] = {**first, **role.settings}
+    if role.origin is RoleOrigin.PREPARED:
+        present = existing.settings if existing is not None and SEARCH_PATH in existing.settings else first
+        desired = {name: value for name, value in desired.items() if name not in (SEARCH_PATH, REPLACED_PATH)}
+        desired |= path_settings(role, present)
+
+    for name, value in desired.items():
         current = existing.setting(name) if existing is not None else None
-        is_extended = name == SEARCH_PATH and extends_path(role)
-        value = _with_new_schemas(current or first.get(name, ""), desired) if is_extended else desired
-        if current is None or setting_values(name, current) != setting_values(name, value):
+        if value is None:
+            if current is not None:
+                yield ResetRoleSetting(reason="spec.userOptions lists no search_path", role=role.name, setting=name)
+        elif current is None or setting_values(name, current) != setting_values(name, value):
             origin = _IN_OPTIONS if name in listed else _SOURCES[role.origin]
             source = f"it stands in for role {role.like}" if name in first else origin
-            yield SetRoleSetting(reason=f"it differs, and {source}", role=role.name, setting=name, value=value)
+            reason = "removing search_path restores it" if name == REPLACED_PATH else f"it differs, and {source}"
+            yield SetRoleSetting(reason=reason, role=role.name, setting=name, value=value)
 
 
 def _is_new_login(role: DesiredRole, catalogs: Catalogs) -> bool:
@@ -309,19 +318,3 @@ def _settings_in_databases(role: DesiredRole, catalogs: Catalogs) -> Iterator[St
         for name, value in settings.items():
             if name not in present or setting_values(name, present[name]) != setting_values(name, value):
                 yield SetRoleSetting(reason=reason, role=role.name, setting=name, value=value, database=database)
-
-
-def extends_path(role: DesiredRole) -> bool:
-    """True if the role's desired search path is added to its present one, instead of replacing it."""
-    return role.origin is RoleOrigin.PREPARED and SEARCH_PATH not in map(str.lower, role.options.settings or ())
-
-
-def _with_new_schemas(current: str, desired: str) -> str:
-    """Append missing schemas to a role's current search path.
-
-    The order determines which table an application finds and where it creates new ones. It must not change when a
-    schema is added, or after a takeover from the Zalando operator, whose order is random (spec lifecycle W-23).
-    """
-    path = setting_values(SEARCH_PATH, current) if current else ()
-    missing = [schema for schema in setting_values(SEARCH_PATH, desired) if schema not in path]
-    return path_text((*path, *missing))

@@ -21,7 +21,8 @@ from pgherd.desired.databases.search_paths import OWN_PATH, SharedSchemas, share
 from pgherd.desired.databases.secrets import RoleOrigin
 from pgherd.facts.catalogs import SEARCH_PATH, Catalogs, path_text, setting_values
 from pgherd.facts.contents import Contents
-from pgherd.plan.databases.roles import available_roles, extends_path
+from pgherd.plan.databases.prepared_paths import extends_path, path_settings
+from pgherd.plan.databases.roles import available_roles
 from pgherd.plan.databases.sql_steps import SetSearchPath
 
 Path = tuple[str, ...]
@@ -89,8 +90,9 @@ class _Paths:
 
     def of_prepared(self, role: DesiredRole) -> Path:
         """Return the path that a prepared role has in all databases after this pass."""
-        desired = _path(role.settings.get(SEARCH_PATH))
-        return _joined(self._general(role), desired) if extends_path(role) else desired
+        existing = self.catalogs.roles.get(role.name)
+        desired = path_settings(role, existing.settings if existing else {})
+        return _path(desired.get(SEARCH_PATH)) or self._general(role)
 
     def desired(self, role: DesiredRole, database: str) -> Path:
         shared, usual = self.shared.get((role.name, database)), self._usual(role, database)

@@ -35,6 +35,7 @@ class Wishes:
     readable: set[str] = field(default_factory=set)
     schemas: tuple[str, ...] = ("data",)
     handed_over: set[str] = field(default_factory=set)
+    paths: dict[str, str] = field(default_factory=dict)
 
     @property
     def roles(self) -> list[str]:
@@ -52,6 +53,7 @@ class Wishes:
         if "blog" not in assign:
             spec["databases"] = {"blog": self.owner}
         if "shop" not in assign:
+            spec["userOptions"] |= {role: {"settings": {"search_path": path}} for role, path in self.paths.items()}
             schemas = {name: {} for name in self.schemas}
             spec["preparedDatabases"] = {"shop": {"defaultUsers": True, "schemas": schemas}}
         for role, key in self.rotations.items():
@@ -101,6 +103,8 @@ class User:
             self.rotate_as_released: 1,
             self.migrate: 3,
             self.add_schema: 1,
+            self.choose_path: 1,
+            self.take_path_back: 2,
             self.change_owner: 1,
             self.hand_over: 1,
         }
@@ -201,6 +205,20 @@ class User:
 
     async def add_schema(self) -> None:
         self.wishes.schemas = ("data", "extra")
+
+    async def choose_path(self) -> None:
+        role = self._choose("shop_reader_user", "shop_writer_user")
+        if self.wishes.paths.pop(role, None) is None:
+            self.wishes.paths[role] = self._choose("public", "public, data")
+
+    async def take_path_back(self) -> None:
+        """The application's login gets a path by mistake, and may rotate before that is reverted."""
+        self.wishes.paths["shop_owner_user"] = "public, data"
+        await self.cluster.apply(**self.wishes.spec())
+        if self._choose("at once", "after a rotation") != "at once":
+            await self.cluster.rotate()
+        del self.wishes.paths["shop_owner_user"]
+        await self.apply()
 
     async def change_owner(self) -> None:
         if "blog" not in self.wishes.handed_over:

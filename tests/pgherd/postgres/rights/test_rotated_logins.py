@@ -105,6 +105,19 @@ async def test_logins_follow_the_limits_of_their_role_unless_they_have_their_own
     assert "shop: log in" in rights(cluster.server, current, ["shop"])
 
 
+async def test_a_role_that_left_with_the_policy_is_disabled_by_the_steps_of_the_manual(cluster: Installation) -> None:
+    await cluster.apply(users={"app": []}, usersWithSecretRotation=["app"])
+    original = cluster.secrets()["app"]
+    await cluster.rotate()
+    logins, disable = (original, cluster.secrets()["app"]), {"roles": "disable"}
+    await cluster.apply(removal=disable)
+    assert all(rights(cluster.server, login, ["postgres"]) for login in logins)
+
+    await cluster.apply(removal=disable, users={"app": []})
+    await cluster.apply(removal=disable)
+    assert not any(rights(cluster.server, login, ["postgres"]) for login in logins)
+
+
 async def test_a_closed_role_does_not_lock_out_the_login_of_a_release(cluster: Installation) -> None:
     await cluster.apply(**SHOP)
     original = cluster.secrets()["app"]

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from pgherd.plan.databases.prepared_paths import REPLACED_PATH
 from tests.pgherd.postgres.rights.installation import Installation
 from tests.pgherd.postgres.rights.judge import rights
 
@@ -55,6 +56,51 @@ async def test_no_new_table_hides_those_that_a_second_login_has_created(cluster:
     cluster.run("CREATE TABLE orders ()", "shop", second)
     cluster.run("TRUNCATE items, orders", "shop", cluster.secrets()["shop_owner_user"])
     assert cluster.differences() == []
+
+
+def with_path(path: str, **options: Any) -> dict[str, Any]:
+    return {**SHOP, "userOptions": {"shop_owner_user": {"settings": {"search_path": path}, **options}}}
+
+
+async def test_a_removed_search_path_gives_way_to_the_previous_one(cluster: Installation) -> None:
+    def path() -> str:
+        return str(cluster.run(PATH, "shop", cluster.secrets()["shop_owner_user"]))
+
+    await cluster.apply(**with_path("public"))
+    await cluster.apply(**SHOP)
+    assert path() == '"$user", data'
+
+    cluster.run("ALTER ROLE shop_owner_user SET search_path = mine, data")
+    for listed in ("public", '"It\'s", public'):
+        await cluster.apply(**with_path(listed))
+        assert path() == listed
+    await cluster.apply(**with_path("public", memberOf=["shop_owner_user"]))
+    assert cluster.blocked, "the entry is not skipped"
+    assert path().startswith('"It\'s", public')
+    await cluster.apply(**SHOP)
+    assert path() == 'mine, data, "$user"'
+    assert cluster.run("SELECT count(*) FROM pg_db_role_setting WHERE setconfig::text LIKE '%pgherd%'") == 0
+
+
+@pytest.mark.parametrize(
+    "statement", ["SET search_path = public, mine", f"RESET {REPLACED_PATH}"], ids=["SQL", "0.3.0"]
+)
+async def test_a_removal_keeps_a_search_path_from_another_source(cluster: Installation, statement: str) -> None:
+    await cluster.apply(**with_path("public, mine" if "RESET" in statement else "public"))
+    cluster.run(f"ALTER ROLE shop_owner_user {statement}")
+    await cluster.apply(**SHOP)
+    assert cluster.run(PATH, "shop", cluster.secrets()["shop_owner_user"]) == 'public, mine, "$user", data'
+
+
+async def test_a_listed_search_path_puts_a_later_default_schema_first(cluster: Installation) -> None:
+    await cluster.apply(**SHOP)
+    login = cluster.secrets()["shop_owner_user"]
+    later = {"preparedDatabases": {"shop": {"defaultUsers": True, "defaultSchema": "public"}}}
+    await cluster.apply(**later)
+    assert cluster.run("SELECT current_schema()", "shop", login) == "data"
+    await cluster.apply(**with_path("public, data") | later)
+    cluster.run("CREATE TABLE orders ()", "shop", login)
+    assert cluster.run("SELECT schemaname FROM pg_tables WHERE tablename = 'orders'", "shop") == "public"
 
 
 async def test_a_login_that_cannot_act_as_the_listed_role_is_named(cluster: Installation) -> None:
