@@ -21,7 +21,7 @@ The answer names the condition that applies, as in "paused until other-server". 
 tell the servers apart. Images up to 0.2.0 ignore the parameter, and name no condition.
 
 Each answer has the header ``Server-Unreachable-Seconds``, which is 0 while the server accepts connections. Images up to
-0.3.0 lack it.
+0.3.0 lack it. If the pod reaches the server and PgBouncer does not, the header ``PgBouncer-Error`` has the cause.
 
 Invariant: the gate reopens on its own after the requested time. If the caller dies, clients only wait a little longer.
 
@@ -49,6 +49,7 @@ from pgherd_pooler.configuration import SettingError, flag, pool_mode
 from pgherd_pooler.listener import Listener
 from pgherd_pooler.pgbouncer import WRITABLE, PgBouncer
 from pgherd_pooler.server import START_TIME, SYSTEM_IDENTIFIER, Answer, State
+from pgherd_pooler.trial import Trial
 
 PORT = 8008
 """Default port. In a pod where Patroni already uses it, ``CONNECTION_POOLER_GATE_PORT`` sets another."""
@@ -60,7 +61,7 @@ MAINTENANCE_INTERVAL = 0.4
 """Seconds in which PgBouncer visits each idle server connection. It does so three times a second."""
 PREPARED_FOR = 5.0
 RESUME, OTHER_SERVER = "resume", "other-server"
-UNREACHABLE = "Server-Unreachable-Seconds"
+UNREACHABLE, ERROR = "Server-Unreachable-Seconds", "PgBouncer-Error"
 
 
 @dataclass
@@ -71,6 +72,7 @@ class Gate:
     """
 
     pgbouncer: PgBouncer
+    trial: Trial
     _opens: threading.Timer | None = None
     _lock: threading.Lock = field(default_factory=threading.Lock)
 
@@ -129,9 +131,12 @@ class Gate:
         if (pause := self._opens) is not None:
             self._resume_when(pause, "NULL", lambda _: True)
 
+    def is_open(self) -> bool:
+        return self._opens is None
+
     def wait(self) -> None:
         """Return when the gate is open."""
-        while self._opens is not None:
+        while not self.is_open():
             time.sleep(POLL_INTERVAL)
 
     @contextlib.contextmanager
@@ -259,7 +264,11 @@ class _Handler(BaseHTTPRequestHandler):
         body = f"{text}\n".encode()
         self.send_response(code)
         self.send_header("Content-Length", str(len(body)))
-        self.send_header(UNREACHABLE, str(math.ceil(self.gate.pgbouncer.server.unreachable_for)))
+        seconds, failure = self.gate.pgbouncer.server.unreachable_for, self.gate.trial.failure
+        if failure is not None and not seconds:
+            seconds = time.monotonic() - failure.since
+            self.send_header(ERROR, failure.error)
+        self.send_header(UNREACHABLE, str(math.ceil(seconds)))
         self.end_headers()
         self.wfile.write(body)
 

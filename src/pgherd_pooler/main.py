@@ -27,6 +27,7 @@ from pgherd_pooler.headroom import Headroom
 from pgherd_pooler.pgbouncer import DRAIN, PgBouncer
 from pgherd_pooler.queue import QueueReporter
 from pgherd_pooler.server import State
+from pgherd_pooler.trial import Trial
 from pgherd_pooler.watchdog import Watchdog
 
 DIRECTORIES = ("/run/pgbouncer", "/tmp", "/dev/shm")
@@ -45,7 +46,8 @@ def main(environment: Mapping[str, str]) -> int:
     """Return the container's exit status. Raises SettingError."""
     signal.pthread_sigmask(signal.SIG_BLOCK, SIGNALS)
     pgbouncer = PgBouncer(environment, certificates(environment, private_directory(environment)))
-    clients = gate.Gate(pgbouncer)
+    trial = Trial(pgbouncer)
+    clients = gate.Gate(pgbouncer, trial)
     watchdog = Watchdog(clients)
     if not await_server(pgbouncer):
         return 0
@@ -54,7 +56,13 @@ def main(environment: Mapping[str, str]) -> int:
     start_reporting(pgbouncer)
     headroom = Headroom(pgbouncer)
     threading.Thread(target=headroom.run, name="headroom", daemon=True).start()
-    pgbouncer.start(headroom.before_connection)
+    threading.Thread(target=trial.run, args=(clients.is_open,), name="trial", daemon=True).start()
+
+    def before_connection() -> None:
+        trial.before_connection()
+        headroom.before_connection()
+
+    pgbouncer.start(before_connection)
     status = supervise(pgbouncer, watchdog)
     pgbouncer.finish()
     return status

@@ -18,8 +18,8 @@ SIDECAR = "connection-pooler"
 GATE, GATE_BESIDE_PATRONI = 8008, 8009
 """Ports of the gate of PgBouncer: in a pooler pod, and for the primary's pooler in a database pod."""
 
-UNREACHABLE = "Server-Unreachable-Seconds"
-"""Header in the answers of a gate."""
+UNREACHABLE, ERROR = "Server-Unreachable-Seconds", "PgBouncer-Error"
+"""Headers in the answers of a gate."""
 
 _SIDECARS = {SIDECAR: ("-pooler", GATE_BESIDE_PATRONI), f"{SIDECAR}-repl": ("-pooler-repl", GATE_BESIDE_PATRONI + 1)}
 """Container → end of the pooler's name, and port of its gate."""
@@ -65,7 +65,7 @@ class Gate:
 
     ``settings`` are the variables that it can change, if it was asked for them. ``unreachable_for`` is the number of
     seconds for which the pod has not reached its server. Images up to 0.3.0 neither report that nor close idle
-    connections near a limit.
+    connections near a limit. ``error`` is the cause if only PgBouncer fails, and the pod reaches the server.
     """
 
     pooler: str
@@ -76,6 +76,7 @@ class Gate:
     terminating: bool = False
     settings: Mapping[str, str] = field(default_factory=dict)
     unreachable_for: int = 0
+    error: str = ""
     closes_idle_connections: bool = True
 
     @property

@@ -12,7 +12,7 @@ from dataclasses import replace
 import aiohttp
 import msgspec
 
-from pgherd.facts.poolers import UNREACHABLE, Gate
+from pgherd.facts.poolers import ERROR, UNREACHABLE, Gate
 
 TIMEOUT = aiohttp.ClientTimeout(total=2.0, sock_connect=0.5)
 
@@ -27,8 +27,13 @@ async def answering_gates(http: aiohttp.ClientSession, gates: Iterable[Gate]) ->
         except (aiohttp.ClientError, TimeoutError, msgspec.DecodeError):
             return None
         seconds = answer.headers.get(UNREACHABLE, "")
-        unreachable_for = int(seconds) if seconds.isdecimal() else 0
-        return replace(gate, settings=settings, unreachable_for=unreachable_for, closes_idle_connections=bool(seconds))
+        return replace(
+            gate,
+            settings=settings,
+            unreachable_for=int(seconds) if seconds.isdecimal() else 0,
+            error=answer.headers.get(ERROR, ""),
+            closes_idle_connections=bool(seconds),
+        )
 
     answers = await asyncio.gather(*(ask(gate) for gate in gates if gate.ready))
     return tuple(gate for gate in answers if gate is not None)

@@ -22,10 +22,11 @@ def pooler_problems(facts: StatusFacts, now: datetime) -> Iterator[str]:
         # Deleting the pod of a sidecar would stop a member.
         restart = "" if any(gate.is_sidecar for gate in cut_off) else f", or run: kubectl delete pod {' '.join(pods)}"
         namespace = f" -n {observed.key.namespace}" if restart else ""
-        yield (
-            f"connection pooler {cut_off[0].pooler} cannot reach the primary from {', '.join(pods)}; "
-            f"check Service {observed.key.name} and the network policies{restart}{namespace}"
-        )
+        check = f"check Service {observed.key.name} and the network policies"
+        if error := next((gate.error for gate in cut_off if gate.error), ""):
+            check = f"PgBouncer reports: {error}; check spec.connectionPooler.parameters and the pod's log"
+        problem = f"connection pooler {cut_off[0].pooler} cannot reach the primary from {', '.join(pods)}"
+        yield f"{problem}; {check}{restart}{namespace}"
 
 
 def _has_been_ready(facts: StatusFacts, now: datetime) -> bool:

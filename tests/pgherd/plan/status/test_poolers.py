@@ -26,6 +26,13 @@ def test_the_pod_and_the_cure_are_named() -> None:
     )
 
 
+def test_the_error_of_pgbouncer_replaces_the_advice_on_the_network() -> None:
+    assert (
+        "from acid-demo-pooler-x; PgBouncer reports: connect failed; check spec.connectionPooler.parameters and the "
+        "pod's log, or run: kubectl delete pod acid-demo-pooler-x -n "
+    ) in degraded(replace(CUT_OFF, error="connect failed"))
+
+
 def test_no_member_is_to_be_deleted_for_its_sidecar() -> None:
     assert degraded(replace(CUT_OFF, port=GATE_BESIDE_PATRONI)).endswith("and the network policies")
 
