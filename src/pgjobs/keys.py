@@ -522,6 +522,12 @@ RELOADED_SETTINGS = _annotation(
     _OPERATOR,
     "The current values of the settings that the pooler's pods reload while they run.",
 )
+USER_LIST_VERSION = _annotation(
+    "pgherd.io/user-list-version",
+    "Secret, pooler pod",
+    _OPERATOR,
+    "How often a login in the pooler's user list has changed, and after the dot, how often its own password has.",
+)
 
 # Credentials
 

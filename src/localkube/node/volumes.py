@@ -2,8 +2,8 @@
 
 Nothing is mounted. A container's root is a directory (``PGHERD_POD_ROOT``), and a mount is a symlink to the volume's
 directory. A claim's directory outlives the pod; an ephemeral volume has no claim and does not. Files of Secrets and
-ConfigMaps are replaced atomically whenever they change. An image volume is the directory ``images/REFERENCE`` of the
-home.
+ConfigMaps are replaced atomically whenever they change. As on Kubernetes, a ``subPath`` mount of them keeps what it had
+when the container started. An image volume is the directory ``images/REFERENCE`` of the home.
 """
 
 from __future__ import annotations
@@ -68,17 +68,20 @@ class Volumes:
                 files = list(self._files(volume, place))
             except ConfigError as error:
                 raise MountError(f'MountVolume.SetUp failed for volume "{volume["name"]}" : {error}') from None
-            if any(kind in volume for kind in ("secret", "configMap")):
+            if _is_made_of_objects(volume):
                 self._write_tree(place, files)
 
     def mount(self, container: Object, root: Path) -> None:
         """Link the container's mounts into its root, outer ones first."""
         by_name = {volume["name"]: volume for volume in self.sources.pod["spec"].get("volumes") or []}
         mounts = sorted(container.get("volumeMounts") or [], key=lambda mount: len(mount["mountPath"]))
-        for mount in mounts:
-            target = self._place(by_name[mount["name"]]) / (mount.get("subPath") or "")
+        for number, mount in enumerate(mounts):
+            volume = by_name[mount["name"]]
+            target = self._place(volume) / (mount.get("subPath") or "")
             if not target.exists():
                 self.make_directory(target)
+            if mount.get("subPath") and _is_made_of_objects(volume):
+                target = self._frozen(target, self.directory / ".subpaths" / container["name"] / str(number))
             link = root / mount["mountPath"].strip("/")
             self.make_directory(link.parent)
             if link.is_symlink():
@@ -124,6 +127,18 @@ class Volumes:
             return Path(str(volume["hostPath"]["path"]))
         self.make_directory(place)
         return place
+
+    def _frozen(self, source: Path, place: Path) -> Path:
+        """Copy a file or a directory into ``place``, and return the copy."""
+        shutil.rmtree(place, ignore_errors=True)
+        self.make_directory(place)
+        for path in (source, *source.rglob("*")):
+            copy = place / path.relative_to(source.parent)
+            if path.is_dir():
+                self.make_directory(copy)
+            else:
+                self.write(copy, path.read_bytes(), stat.S_IMODE(path.stat().st_mode))
+        return place / source.name
 
     def _image(self, reference: str) -> Path:
         """Return the directory that stands for an image's files. Raises PackageError if there is none."""
@@ -199,6 +214,10 @@ class Volumes:
             self.write(root / TOKEN_DIRECTORY / "token", self.token.encode(), 0o600)
             namespace = self.sources.pod["metadata"]["namespace"]
             self.write(root / TOKEN_DIRECTORY / "namespace", namespace.encode())
+
+
+def _is_made_of_objects(volume: Object) -> bool:
+    return "secret" in volume or "configMap" in volume
 
 
 def link_postgresql(root: Path, major: int, installed: Path) -> Path:

@@ -27,6 +27,7 @@ from pgherd.facts.store import Store, StoreKind
 from pgherd.facts.teams import Teams
 from pgherd.facts.template_check import NO_CHECK, TemplateCheck
 from pgherd.facts.unknown import Unknown
+from pgherd.facts.user_lists import UserList
 from pgherd.facts.verdicts import Verdicts
 from pgherd.facts.volume_kinds import DATA, WAL, VolumeKind
 from pgherd.facts.wal_volume import WalSetup
@@ -104,6 +105,8 @@ class Context:
         where the operator's pods are; empty while it runs in none.
     ``sidecar_services``
         pooler Services that currently select the PgBouncer sidecars.
+    ``user_lists``
+        the existing user lists of the poolers, by the names of their Secrets.
     ``event_streams_installed``
         the CRD ``fabriceventstreams.zalando.org`` exists; without it streams are left alone (spec objects 13).
     ``stream_slots_left``
@@ -172,6 +175,7 @@ class Context:
     is_temporary_clone: bool = False
     operator_namespace: str = ""
     sidecar_services: frozenset[str] = frozenset()
+    user_lists: Mapping[str, UserList] = field(default_factory=dict)
     event_streams_installed: bool = False
     stream_slots_left: bool = False
     starts_in_parallel: bool = False

@@ -35,6 +35,7 @@ from pgherd.plan.previous_secrets import PreviousSecrets, previous_secrets
 from pgherd.plan.secret_access import SecretAccess
 from pgherd.plan.secret_logins import without_foreign_logins
 from pgherd.plan.takeover import was_taken_over
+from pgherd.plan.user_lists import user_lists
 from pgjobs.keys import UPGRADE_SCRIPT_REPORT
 
 
@@ -85,6 +86,7 @@ def requested_context(
     bare = with_inheritance(observed, bare)
     bare = replace(bare, store_choice=store_choice(observed, bare))
     bare = with_capacities(observed, bare)
+    bare = replace(bare, user_lists=user_lists(observed, bare))
     return without_foreign_logins(observed, _with_credentials(observed, bare, draw))
 
 

@@ -138,6 +138,31 @@ async def test_volumes_follow_their_objects() -> None:
         await machine.until("the claim's folder goes with it", lambda: not folders[0].exists())
 
 
+async def test_a_sub_path_keeps_its_content_until_the_container_restarts() -> None:
+    async with local_machine() as machine:
+        machine.api.create("secrets", {"metadata": {"name": "s"}, "stringData": {"a": "old"}})
+        volume = {"name": "s", "secret": {"secretName": "s", "items": [{"key": "a", "path": "deep/a"}]}}
+        mounts = [
+            {"name": "s", "mountPath": "/whole"},
+            {"name": "s", "mountPath": "/etc/file", "subPath": "deep/a"},
+            {"name": "s", "mountPath": "/folder", "subPath": "deep"},
+        ]
+        script = "cd $PGHERD_POD_ROOT; echo started; until rm restart 2>/dev/null; do sleep 0.1; done"
+        machine.make_pod("p", script, volumeMounts=mounts, spec={"volumes": [volume]})
+        await machine.logged("p", "started")
+        root = machine.root("p", "c")
+
+        def parts() -> list[str]:
+            return [(root / path).read_text() for path in ("etc/file", "folder/a")]
+
+        machine.api.patch("secrets", "default", "s", {"data": {"a": "bmV3"}})
+        await machine.until("the volume follows", lambda: (root / "whole/deep/a").read_text() == "new")
+        assert parts() == ["old", "old"]
+        (root / "restart").touch()
+        await machine.until("it has restarted", lambda: machine.container("p")["restartCount"] == 1)
+        assert parts() == ["new", "new"]
+
+
 async def test_logs() -> None:
     async with local_machine() as machine:
         machine.make_pod("p", "for i in 1 2 3 4 5; do echo line $i; done; sleep 1000")

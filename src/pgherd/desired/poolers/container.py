@@ -24,8 +24,10 @@ from pgherd.desired.pods.security import image_user, pooler_container_security
 from pgherd.desired.pods.tls import certificates
 from pgherd.desired.poolers.settings import pooler_section, pooler_user, sidecar_poolers
 from pgherd.desired.poolers.sizes import pod_sizes
+from pgherd.desired.poolers.user_list import VERSION_VARIABLE, desired_version
 from pgherd.desired.server_certificate import makes_certificate
 from pgherd.facts.poolers import GATE_BESIDE_PATRONI, SIDECAR
+from pgherd.facts.user_lists import FILE
 from pgjobs.keys import SIDECAR_POOLER
 
 USER, GROUP = 100, 101
@@ -63,7 +65,7 @@ def pooler_container(ctx: Context, role: ServiceRole, place: PoolerPlacement) ->
     user_list = {
         "name": pooler_auth_secret(ctx, role),
         "mountPath": "/etc/pgbouncer/userlist.txt",
-        "subPath": "userlist.txt",
+        "subPath": FILE,
         "readOnly": True,
     }
     parameters = [variable(EXTRA + name.upper(), value) for name, value in sorted(_parameters(section).items())]
@@ -111,7 +113,7 @@ def _environment(ctx: Context, role: ServiceRole, place: PoolerPlacement) -> Env
         # Only then, because a new variable replaces the pods. Earlier releases of the image understand this one too.
         environment.append(variable(f"{EXTRA}IGNORE_STARTUP_PARAMETERS", "extra_float_digits"))
     if place.gate:
-        environment += _sidecar_environment(ctx, place)
+        environment += _sidecar_environment(ctx, role, place)
     elif ctx.infrastructure_roles:
         environment.append(variable("INFRASTRUCTURE_ROLES", ",".join(sorted(ctx.infrastructure_roles))))
     tls = certificates(ctx)
@@ -134,17 +136,18 @@ def _parameters(section: ConnectionPooler) -> dict[str, str]:
     return parameters
 
 
-def _sidecar_environment(ctx: Context, place: PoolerPlacement) -> Environment:
+def _sidecar_environment(ctx: Context, role: ServiceRole, place: PoolerPlacement) -> Environment:
     """Return the sidecar's variables. Changing them recreates the database pods.
 
-    Infrastructure roles, which only read statistics, are therefore omitted. The pooler's login is included, because
-    PgBouncer reads it at startup. The sidecar does not wait for the database, because the Service selects a pod only
+    Infrastructure roles, which only read statistics, are therefore omitted. Changes of logins are included, because
+    PgBouncer reads them at startup. The sidecar does not wait for the database, because the Service selects a pod only
     when all its containers are ready.
     """
     credential = ctx.credentials.get(pooler_user(ctx))
     rotated = credential.rotated if credential is not None else ""
     ports = [variable("CONNECTION_POOLER_GATE_PORT", str(place.gate)), variable("CONNECTION_POOLER_PATIENCE", "0")]
-    return [*ports, *([variable("PGHERD_LOGIN_ROTATED", rotated)] if rotated else [])]
+    logins = {"PGHERD_LOGIN_ROTATED": rotated, VERSION_VARIABLE: desired_version(ctx, role).text}
+    return [*ports, *(variable(name, value) for name, value in logins.items() if value)]
 
 
 def _defaults(ctx: Context) -> ResourceDefaults:

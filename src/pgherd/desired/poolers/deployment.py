@@ -3,7 +3,7 @@
 Where PgBouncer runs as a sidecar there is no Deployment (:mod:`pgherd.desired.poolers.container`).
 
 Invariant: every change of the pod template replaces the pooler pods, and each replaced pod cuts its clients off. So the
-template holds nothing that may change without need: lists are sorted, nothing here is random or counted.
+template holds nothing that may change without need: lists are sorted, and nothing here is random.
 """
 
 from __future__ import annotations
@@ -30,10 +30,13 @@ from pgherd.desired.poolers.settings import (
     runs_beside_postgresql,
     sidecar_poolers,
 )
+from pgherd.desired.poolers.user_list import desired_passwords, desired_version
 from pgherd.facts.instances import WRITTEN_BY_OTHERS
-from pgherd.facts.secret import Secret
-from pgjobs.keys import ROTATED
+from pgherd.facts.user_lists import FILE, user_list_text
+from pgjobs.keys import ROTATED, USER_LIST_VERSION
 
+READ_AT_START = (ROTATED, USER_LIST_VERSION)
+"""Annotations of the pod template that change with the logins, which PgBouncer reads only when it starts."""
 MIN_READY_SECONDS = 10
 """Time in which clients of a replaced pod connect to the others, before the next pod is replaced."""
 MANY = 4
@@ -59,20 +62,15 @@ def desired_pooler_auth_secret(ctx: Context, role: ServiceRole) -> Manifest:
 
     :raises LookupError: the context lacks the credential of the pooler's role.
     """
-    user = pooler_user(ctx)
-    credential = ctx.credentials.get(user)
-    if credential is None:
-        raise LookupError(f"the context of {ctx.namespace}/{ctx.name} has no credential of role {user}")
-    lines = [_user_line(credential.username, credential.password)]
-    lines += [_user_line(name, ctx.infrastructure_roles[name].password) for name in sorted(ctx.infrastructure_roles)]
+    annotations = {**inherited_annotations(ctx), **_user_list_version(ctx, role)}
     return {
         "apiVersion": "v1",
         "kind": "Secret",
         "metadata": secret_metadata(
-            ctx, pooler_auth_secret(ctx, role), labels=pooler_labels(ctx, role), annotations=inherited_annotations(ctx)
+            ctx, pooler_auth_secret(ctx, role), labels=pooler_labels(ctx, role), annotations=annotations
         ),
         "type": "Opaque",
-        "data": {"userlist.txt": encoded_secret(Secret("".join(lines)))},
+        "data": {FILE: encoded_secret(user_list_text(desired_passwords(ctx)))},
     }
 
 
@@ -110,7 +108,12 @@ def desired_pooler_deployment(ctx: Context, role: ServiceRole) -> Manifest:
     template_metadata = {
         "namespace": ctx.namespace,
         "labels": {**(section.pod_labels or {}), **pooler_labels(ctx, role)},
-        "annotations": {**shared_pod_annotations(ctx), **annotations, **_rotation(ctx)},
+        "annotations": {
+            **shared_pod_annotations(ctx),
+            **annotations,
+            **_rotation(ctx),
+            **_user_list_version(ctx, role),
+        },
     }
     return {
         "apiVersion": "apps/v1",
@@ -141,6 +144,11 @@ def _rotation(ctx: Context) -> dict[str, str]:
     return {ROTATED: credential.rotated} if credential is not None and credential.rotated else {}
 
 
+def _user_list_version(ctx: Context, role: ServiceRole) -> dict[str, str]:
+    version = desired_version(ctx, role).text
+    return {USER_LIST_VERSION: version} if version else {}
+
+
 def _pod(ctx: Context, role: ServiceRole) -> Manifest:
     auth = pooler_auth_secret(ctx, role)
     tls, section, selector = certificates(ctx), pooler_section(ctx), pooler_selector(ctx, role)
@@ -161,8 +169,3 @@ def _pod(ctx: Context, role: ServiceRole) -> Manifest:
             "volumes": [{"name": auth, "secret": {"secretName": auth}}, *(tls.volumes if tls else ())],
         }
     )
-
-
-def _user_line(user: str, password: Secret) -> str:
-    """A line of PgBouncer's user list; a quote inside is doubled: https://www.pgbouncer.org/config.html"""
-    return " ".join('"{}"'.format(text.replace('"', '""')) for text in (user, password.reveal())) + "\n"

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from pgherd.desired.poolers.deployment import desired_pooler_deployment
+from pgherd.desired.poolers.deployment import READ_AT_START, desired_pooler_deployment
 from pgherd.desired.poolers.settings import poolers, runs_beside_postgresql, unknown_users
 from pgherd.facts.pods import Pod
 from pgherd.facts.poolers import LABEL
@@ -21,7 +21,7 @@ from pgherd.facts.workloads import Deployment
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.pooler_pods import changes_template
 from pgherd.plan.steps import Manifest, PatchObject, Step
-from pgjobs.keys import POOLER_POD_ANNOTATIONS, ROTATED
+from pgjobs.keys import POOLER_POD_ANNOTATIONS
 
 
 def plan_pooler_annotations(cluster: Cluster) -> Iterator[Step]:
@@ -61,15 +61,20 @@ def with_present_annotations(cluster: Cluster, manifest: Manifest) -> Manifest:
     carried = {*present, *(key for pod in _pods(cluster, current.metadata.name) for key in pod.metadata.annotations)}
     manifest = _recording(manifest, target.keys() | (_recorded(current) & carried))
     desired = manifest["spec"]["template"]["metadata"].get("annotations") or {}
-    if present.get(ROTATED) != desired.get(ROTATED):
-        return manifest  # PgBouncer reads its login when it starts
+    if not has_same_logins(present, desired):
+        return manifest
     kept = _with_template_annotations(manifest, present)
     return manifest if changes_template(current, kept) else kept
 
 
+def has_same_logins(present: Mapping[str, str], desired: Mapping[str, str]) -> bool:
+    """True if a pod or template with the annotations ``present`` has the logins of one with ``desired``."""
+    return all(present.get(key) == desired.get(key) for key in READ_AT_START)
+
+
 def _desired(manifest: Manifest) -> Mapping[str, str]:
     annotations: Mapping[str, str] = manifest["spec"]["template"]["metadata"].get("annotations") or {}
-    return {key: text for key, text in annotations.items() if key != ROTATED}
+    return {key: text for key, text in annotations.items() if key not in READ_AT_START}
 
 
 def _recorded(deployment: Deployment) -> set[str]:

@@ -26,11 +26,11 @@ from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import fields
 from pgherd.facts.workloads import Deployment
 from pgherd.plan.children.pooler_additions import earlier_forms
-from pgherd.plan.children.pooler_annotations import with_present_annotations
+from pgherd.plan.children.pooler_annotations import has_same_logins, with_present_annotations
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.pooler_pods import changes_template
 from pgherd.plan.steps import Manifest, Step
-from pgjobs.keys import APPLIED, RELOADED_SETTINGS, ROTATED
+from pgjobs.keys import APPLIED, RELOADED_SETTINGS
 
 RELOADED = (
     "CONNECTION_POOLER_DEFAULT_SIZE",
@@ -149,7 +149,7 @@ def _of_own_pod(cluster: Cluster, role: ServiceRole, gate: Gate) -> dict[str, st
     template = desired_pooler_deployment(ctx, role)["spec"]["template"]
     pod = cluster.observed.child("Pod", gate.pod)
     # A pod with the previous password would refuse the request, and is being replaced.
-    if pod is None or pod.metadata.annotations.get(ROTATED) != template["metadata"].get("annotations", {}).get(ROTATED):
+    if pod is None or not has_same_logins(pod.metadata.annotations, template["metadata"].get("annotations", {})):
         return drain
     return drain | _reloaded(_variables(template))
 

@@ -18,6 +18,7 @@ from pgherd.desired.names import ServiceRole, pooler_name
 from pgherd.desired.poolers.container import PLACES
 from pgherd.desired.poolers.deployment import ONE_AT_A_TIME, desired_pooler
 from pgherd.desired.poolers.settings import poolers, runs_beside_postgresql, unknown_users
+from pgherd.desired.poolers.user_list import desired_version
 from pgherd.errors import Fault
 from pgherd.facts.pods import Pod
 from pgherd.facts.poolers import LABEL
@@ -31,6 +32,7 @@ from pgherd.plan.comparison.template import flag_in_template
 from pgherd.plan.plan import Blocked
 from pgherd.plan.rollout_slots import held_back
 from pgherd.plan.steps import Apply, Delete, Manifest, Step, Wait
+from pgherd.plan.user_lists import template_version
 from pgjobs.keys import ROLLING_UPDATE_FLAG
 
 RECHECK = 10.0
@@ -57,7 +59,7 @@ def plan_poolers(cluster: Cluster) -> Iterator[Step | Blocked]:
             if manifest["kind"] == "Deployment":
                 manifest = _with_digest(cluster, _with_room(cluster, with_present_template(cluster, manifest)))
             for step in plan_apply(cluster, manifest):
-                yield _with_impact(cluster, step)
+                yield _with_impact(cluster, role, step)
     yield from _flagged_pods(cluster)
     yield from _rollouts(cluster)
 
@@ -160,7 +162,7 @@ def _missing_pods(cluster: Cluster, role: ServiceRole) -> str:
     return "" if pooler is not None and pooler.ready >= pooler.desired else "its pods are not ready yet"
 
 
-def _with_impact(cluster: Cluster, step: Step) -> Step | Blocked:
+def _with_impact(cluster: Cluster, role: ServiceRole, step: Step) -> Step | Blocked:
     current = cluster.live(step.manifest) if isinstance(step, Apply) else None
     if not isinstance(step, Apply) or not isinstance(current, Deployment) or not replaces_pods(current, step.manifest):
         return step
@@ -168,7 +170,9 @@ def _with_impact(cluster: Cluster, step: Step) -> Step | Blocked:
         return step  # its clients have lost their database already
     if fault := _breaks_new_pods(cluster, current):
         return Blocked(f"replace the pods of {step.subject}", str(fault))
-    held = held_back(cluster, "pooler_update", f"replace the pods of {step.subject}")
+    # Pods whose password the server refuses cannot wait for a maintenance window.
+    is_locked_out = template_version(current).lockouts < desired_version(cluster.context, role).lockouts
+    held = None if is_locked_out else held_back(cluster, "pooler_update", f"replace the pods of {step.subject}")
     return held or replace(step, replaces_poolers=True)
 
 

@@ -55,7 +55,7 @@ def test_a_user_list_with_another_password_is_written() -> None:
         "data": {"username": base64.b64encode(b"pooler").decode(), "password": base64.b64encode(b"new").decode()},
     }
     made = plan([LEADER, REPLICA], spec={"enableConnectionPooler": True}, extra=[role])
-    assert lines(made, "poolers") == [f"apply Secret/acid-demo-pooler-u ({CHANGED})"]
+    assert effects(made, "poolers") == ["apply Secret/acid-demo-pooler-u", "apply Deployment/acid-demo-pooler"]
     (write,) = [step for step in made.steps if isinstance(step, Apply) and "pooler-u" in step.subject]
     assert "new" not in repr(write) + repr(write.manifest)
 
