@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import urllib.request
-from collections.abc import Iterator
 
 import psycopg
 import pytest
@@ -15,7 +14,7 @@ from tests.support.host.polling import eventually
 from tests.support.servers.pooler_pod import PASSWORD, SETUP, pooler_pod
 from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, running_server
 
-pytestmark = [pytest.mark.system, pytest.mark.xdist_group("pooler-trial")]
+pytestmark = [pytest.mark.system, pytest.mark.long, pytest.mark.xdist_group("pooler-trial")]
 
 PODS = {
     "healthy": {},
@@ -33,10 +32,8 @@ def report(host: str) -> tuple[int, str]:
         return int(answer.headers[UNREACHABLE]), answer.headers.get(ERROR, "")
 
 
-@contextlib.contextmanager
-def console(host: str) -> Iterator[psycopg.Connection]:
-    with psycopg.connect(host=host, user="pooler", password=PASSWORD, dbname="pgbouncer", autocommit=True) as session:
-        yield session
+def console(host: str) -> psycopg.Connection:
+    return psycopg.connect(host=host, user="pooler", password=PASSWORD, dbname="pgbouncer", autocommit=True)
 
 
 def test_only_a_pgbouncer_that_cannot_connect_is_reported() -> None:
@@ -49,12 +46,14 @@ def test_only_a_pgbouncer_that_cannot_connect_is_reported() -> None:
         for name, variables in PODS.items():
             more = {f"CONNECTION_POOLER_{key}": value for key, value in variables.items()}
             pods.enter_context(pooler_pod((hosts[name], 5432), (server.host, server.port), more))
-        eventually(lambda: pods.enter_context(console(hosts["paused"])).execute("PAUSE postgres"), "it is paused")
+        for host in hosts.values():
+            eventually(lambda host=host: report(host), "the gate answers", ignored=(OSError,))
+        with eventually(lambda: console(hosts["paused"]), "PgBouncer listens", ignored=(psycopg.Error,)) as session:
+            session.execute("PAUSE postgres")
 
         for name in ("timeout", "other CA"):
             eventually(lambda name=name: report(hosts[name])[0] > 5, f"{name} is reported")
         reports = {name: report(host) for name, host in hosts.items()}
-        print(reports)
         assert {name for name, (seconds, error) in reports.items() if seconds or error} == {"timeout", "other CA"}
         assert all(reports[name][1] for name in ("timeout", "other CA"))
         with console(hosts["healthy"]) as session:

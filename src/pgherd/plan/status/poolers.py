@@ -24,7 +24,9 @@ def pooler_problems(facts: StatusFacts, now: datetime) -> Iterator[str]:
         namespace = f" -n {observed.key.namespace}" if restart else ""
         check = f"check Service {observed.key.name} and the network policies"
         if error := next((gate.error for gate in cut_off if gate.error), ""):
-            check = f"PgBouncer reports: {error}; check spec.connectionPooler.parameters and the pod's log"
+            check = (
+                f"a query through PgBouncer fails ({error}); check spec.connectionPooler.parameters and the pod's log"
+            )
         problem = f"connection pooler {cut_off[0].pooler} cannot reach the primary from {', '.join(pods)}"
         yield f"{problem}; {check}{restart}{namespace}"
 

@@ -28,8 +28,8 @@ def test_the_pod_and_the_cure_are_named() -> None:
 
 def test_the_error_of_pgbouncer_replaces_the_advice_on_the_network() -> None:
     assert (
-        "from acid-demo-pooler-x; PgBouncer reports: connect failed; check spec.connectionPooler.parameters and the "
-        "pod's log, or run: kubectl delete pod acid-demo-pooler-x -n "
+        "from acid-demo-pooler-x; a query through PgBouncer fails (connect failed); "
+        "check spec.connectionPooler.parameters and the pod's log, or run: kubectl delete pod acid-demo-pooler-x -n "
     ) in degraded(replace(CUT_OFF, error="connect failed"))
 
 

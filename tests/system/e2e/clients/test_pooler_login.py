@@ -70,7 +70,7 @@ def test_a_pgbouncer_that_cannot_connect_is_named_until_its_parameter_is_removed
 ) -> None:
     pooler = {"numberOfInstances": 1, "parameters": {"server_connect_timeout": "0.00001"}}
     cluster = new_cluster().create(**example("pooler") | SMALL | {"connectionPooler": pooler})
-    eventually(lambda: "PgBouncer reports" in cluster.condition("Degraded").get("message", ""), "the pod is named")
+    eventually(lambda: "through PgBouncer" in cluster.condition("Degraded").get("message", ""), "the pod is named")
     (pod,), degraded = pods(cluster), cluster.condition("Degraded")
     assert degraded["reason"] == "PoolersUnhealthy"
     assert f"cannot reach the primary from {pod};" in degraded["message"]
